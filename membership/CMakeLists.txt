@@ -38,5 +38,6 @@ syntropy_library(
           slot_map.cc
           voter.cc
           voter_set.cc
+          witnesses.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

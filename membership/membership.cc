@@ -85,6 +85,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   const bool told = state.own != nullptr && !state.own->entries.empty();
   const bool known = told || !state.ownership.slots.empty();
   blank_ = !known && state.others.empty();
+  if (!state.others.empty()) witnesses_.await(self_, patience_until());
   if (known && state.others.empty() && !lost_data_) introduce(now);
   pump(now);
 }
@@ -230,7 +231,10 @@ bool Membership::takes_from(const NodeId& from, TimeMs now) {
   if (members().find(from) != nullptr) return true;
   const bool lost = !introduced_ && (blank_ || members().size() == 1);
   if (!lost || forgotten_stamp(from) != 0 || !gossip_.add_contact(from, now)) return false;
-  if (!stranger_at_) stranger_at_ = now;
+  if (!stranger_at_) {
+    stranger_at_ = now;
+    witnesses_.await(self_, now + patience());
+  }
   return true;
 }
 
@@ -249,6 +253,7 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     if (tells_all(*gossip)) {
       behind_ = false;
       told_all_ = true;
+      witnesses_.heard(from);
     }
     // Whoever answers has told what it remembers of this node beyond its disk.
     if (!introduced_) {
@@ -292,8 +297,20 @@ bool Membership::heard_enough(const NodeId& from, const GossipMessage& message, 
   return options_.gossip.mode == GossipMode::kPush && ++pushes_heard_ >= kEnoughPushes;
 }
 
+// Others wait for their leases, so this isn't left to the random choice of the rounds.
+void Membership::ask_witness(TimeMs now) {
+  const std::vector<NodeId> missing = witnesses_.missing(slots());
+  if (missing.empty()) return;
+  gossip_.look_deep();
+  gossip_.exchange_with(missing[random_.below(missing.size())], now);
+}
+
 void Membership::tick(TimeMs now) {
-  if (gossip_.next_deadline() <= now) gossip_.tick(now);
+  witnesses_.tick(now);
+  if (gossip_.next_deadline() <= now) {
+    ask_witness(now);
+    gossip_.tick(now);
+  }
   if (detector_.next_deadline() <= now) detector_.tick(now);
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
@@ -307,7 +324,7 @@ void Membership::tick(TimeMs now) {
 TimeMs Membership::next_deadline() const {
   TimeMs next =
       std::min({gossip_.next_deadline(), detector_.next_deadline(), ownership_.next_deadline(),
-                introduced_ ? election_.next_deadline() : UINT64_MAX});
+                witnesses_.next_deadline(), introduced_ ? election_.next_deadline() : UINT64_MAX});
   for (const PendingMeet& meet : pending_meets_) next = std::min(next, meet.next_at);
   for (const auto& [node, until] : spared_) next = std::min(next, until);
   if (lost_data_) next = std::min(next, lost_data_check_);

@@ -21,7 +21,7 @@
 // slots have answered, or, if it was met, for a second in which no stranger did so; if it knows that
 // it has lost data, until nobody has spoken to it for two node timeouts. One whose disk knows the
 // others waits for the answers of three of them, or for a second: the disk may be an old one, and
-// until then it serves nothing either.
+// until then it serves nothing either. Its leases wait as well (membership/witnesses.h).
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -47,6 +47,7 @@
 #include "membership/origins.h"
 #include "membership/ownership.h"
 #include "membership/roster.h"
+#include "membership/witnesses.h"
 
 namespace syntropy {
 
@@ -293,6 +294,7 @@ class Membership final : private Roster, private ElectionView {
   void end_loss(TimeMs now);
   bool may_vote(TimeMs now) const;
   bool heard_enough(const NodeId& from, const GossipMessage& message, TimeMs now);
+  void ask_witness(TimeMs now);
   void check_lost_data(TimeMs now);
   HlcStamp told_clock() const;
   bool has_better_replica() const;
@@ -366,6 +368,7 @@ class Membership final : private Roster, private ElectionView {
   std::optional<TimeMs> met_at_;       // when it was met first, with an empty disk
   std::optional<TimeMs> stranger_at_;  // when nodes that it doesn't know spoke to it as to a member
   std::set<NodeId> answered_;
+  Witnesses witnesses_;
   bool forgotten_changed_ = false;
   bool twin_ = false;
   bool behind_ = false;   // was cut off, and hasn't been told since what happened meanwhile

@@ -81,6 +81,7 @@ bool Membership::votes(size_t rank) const { return slots().owns_slots(roster_.at
 
 bool Membership::lease_withheld(const NodeId& id) const {
   if (slots().is_superseded(id) || election_.is_open(id)) return true;
+  if (!witnesses_.allow_lease(id, slots())) return true;
   // It serves nothing, and may go on at any moment, when a vote to replace it is on its way.
   const MemberRecordPtr* member = members().find(id);
   return member != nullptr && hollow(**member);

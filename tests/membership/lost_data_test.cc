@@ -101,5 +101,68 @@ TEST_F(LostDataTest, NewerNewsOfItsPastUndoWhatOlderNewsHadItDo) {
   EXPECT_EQ(cluster.node(3).primary(), replaced ? NodeId() : cluster.id(0));
 }
 
+// Node 1 has helped to replace node 0, which is cut off and doesn't know.
+class ForgottenVoteTest : public LostDataTest {
+ protected:
+  void SetUp() override {
+    before_vote = cluster.stored(1);
+    for (const size_t peer : {1, 2, 3}) cluster.cut(0, peer);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).epochs().slots.contains(0); }));
+    cluster.run_for(1000);
+    cluster.kill(1);
+    cluster.run_for(10);
+    cluster.heal();
+    for (const size_t peer : {2, 3}) {
+      cluster.cut(0, peer);
+      cluster.cut(1, peer);
+    }
+  }
+
+  bool replaced_primary_serves_within(TimeMs ms) {
+    const Membership& old = cluster.node(0);
+    return cluster.run_until([&] { return !old.primary() && old.serve_until() > cluster.now(); },
+                             ms);
+  }
+
+  void expect_no_lease_while_the_others_are_slow() {
+    EXPECT_FALSE(replaced_primary_serves_within(950));
+    cluster.heal();
+    EXPECT_FALSE(replaced_primary_serves_within(5000));
+    EXPECT_EQ(cluster.node(0).primary(), cluster.id(3));
+  }
+
+  MembershipState before_vote;
+};
+
+TEST_F(ForgottenVoteTest, VoterWithAnOlderDiskHearsAnotherBeforeItGivesALease) {
+  cluster.restart_with(1, before_vote);
+  expect_no_lease_while_the_others_are_slow();
+}
+
+TEST_F(ForgottenVoteTest, VoterWithAnEmptyDiskHearsAnotherBeforeItGivesALease) {
+  cluster.restart_empty(1);
+  expect_no_lease_while_the_others_are_slow();
+}
+
+TEST_F(LostDataTest, RestartedVoterDoesNotWaitForADeadWitnessForEver) {
+  for (const size_t i : {1, 2, 3}) cluster.kill(i);
+  cluster.run_for(3000);
+  ASSERT_LE(cluster.node(0).serve_until(), cluster.now());
+  cluster.restart(1);
+  EXPECT_TRUE(
+      cluster.run_until([&] { return cluster.node(0).serve_until() > cluster.now(); }, 2000));
+}
+
+TEST_F(LostDataTest, RestartOfTwoNodesDoesNotInterruptTheOthers) {
+  for (TimeMs away = 100; away < 2000; away += 50) {
+    const auto interrupted = [&] { return cluster.node(0).serve_until() <= cluster.now(); };
+    for (const size_t i : {1, 3}) cluster.kill(i);
+    cluster.run_for(away);
+    for (const size_t i : {1, 3}) cluster.restart(i);
+    EXPECT_FALSE(cluster.run_until(interrupted, 3000)) << "away for " << away << " ms";
+    cluster.run_for(2000);
+  }
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -186,7 +186,10 @@ TEST_F(MembershipTest, WhoStartsAgainBelievesNoSingleOneWhoIsBehind) {
   cluster.run_for(300);
   EXPECT_FALSE(cluster.node(3).health(cluster.now()) == ClusterHealth::kOk);
   cluster.heal();
-  EXPECT_TRUE(cluster.run_until([&] { return cluster.agreed() && cluster.all_see_owner(0, 3); }));
+  // It takes up its claim, finds that its disk is old, and is replaced by its replica.
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).has_lost_data(); }));
+  EXPECT_TRUE(cluster.node(3).epochs().slots.contains(0));
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.agreed() && cluster.all_see_owner(0, 0); }));
 }
 
 // A part of what it had was lost while it was down: syntropy salvage.
