@@ -129,6 +129,12 @@ class Cluster {
   virtual SlotMoves& mover() = 0;
   /// After calls to membership(): obeys what it wants done.
   virtual void obey_membership() = 0;
+  /// obey_membership() for a change that an operator asked for, who may be told OK only if this is
+  /// ok. kIoError: the change isn't on disk. It takes effect if the disk recovers before a restart.
+  virtual Status commit_membership() {
+    obey_membership();
+    return Status();
+  }
   virtual TimeMs now() const = 0;
   /// CLUSTER RESET. kUnavailable for a primary that holds keys.
   virtual Status reset(bool hard) = 0;

@@ -280,6 +280,14 @@ void ClusterNode::obey_membership() {
   rearm();
 }
 
+Status ClusterNode::commit_membership() {
+  store_retry_at_ = 0;  // the disk may have recovered since the last attempt
+  obey_membership();
+  if (!unstored_) return Status();
+  return Status::io_error(
+      "the change can't be stored: it takes effect only if the disk recovers before a restart");
+}
+
 void ClusterNode::obey(MembershipReady& ready, TimeMs at) {
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {

@@ -120,6 +120,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   Membership& membership() override { return *membership_; }
   SlotMover& mover() override { return mover_; }
   void obey_membership() override;
+  Status commit_membership() override;
   TimeMs now() const override { return transport_.now(); }
   Status reset(bool hard) override;
   Status store() override;

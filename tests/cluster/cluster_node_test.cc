@@ -57,6 +57,20 @@ TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
   EXPECT_GE(votes, 2);
 }
 
+// After an OK the operator tells the former owner to give the slot up.
+TEST_F(ClusterNodeTest, SlotThatIsNotStoredIsNotConfirmed) {
+  form(3, 3);
+  SimNode& target = node(1);
+  target.engine().fail_next_sync(Status::io_error("the disk fails"));
+  ASSERT_TRUE(target.membership().set_slot_owner(0, target.id(), target.now()).ok());
+  EXPECT_FALSE(target.cluster().commit_membership().ok());
+  EXPECT_FALSE(target.cluster().commit_membership().ok()) << "nor when it is asked again";
+  EXPECT_FALSE(remembered(target).ownership.slots.contains(0));
+  target.engine().mend();
+  EXPECT_TRUE(target.cluster().commit_membership().ok());
+  EXPECT_TRUE(remembered(target).ownership.slots.contains(0));
+}
+
 TEST_F(ClusterNodeTest, WhoCannotStoreItsVoteGivesNone) {
   form(3, 4);
   for (size_t i = 0; i < 3; ++i) fail_disk(node(i));

@@ -97,7 +97,7 @@ void Simulation::tell_owner(uint16_t slot, SimNode& owner, std::vector<SimNode*>
   if (over() || !node.running() || node.membership().primary()) return;
   if (node.cluster().mover().leaving().contains(slot)) return;
   if (!node.membership().set_slot_owner(slot, owner.id(), node.now()).ok()) return;
-  node.cluster().obey_membership();
+  if (!node.cluster().commit_membership().ok()) return;
   // Replicas aren't told.
   std::erase_if(to,
                 [](SimNode* other) { return other->running() && other->membership().primary(); });
