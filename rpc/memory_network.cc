@@ -102,24 +102,25 @@ MemoryNetwork::~MemoryNetwork() {
 }
 
 void MemoryNetwork::at(TimeMs at, std::function<void()> job) {
-  events_.push({std::max(at, now_), ++numbers_, std::move(job)});
+  events_[std::max(at, now_)].jobs.push_back(std::move(job));
 }
 
 void MemoryNetwork::step() {
-  Event event = events_.top();
-  events_.pop();
-  now_ = event.at;
-  event.job();
+  auto& [due, moment] = *events_.begin();
+  now_ = due;
+  const std::function<void()> job = std::move(moment.jobs[moment.next++]);
+  if (moment.next == moment.jobs.size()) events_.erase(events_.begin());
+  job();
 }
 
 void MemoryNetwork::run_until(TimeMs until) {
-  while (!events_.empty() && events_.top().at <= until) step();
+  while (!events_.empty() && events_.begin()->first <= until) step();
   now_ = std::max(now_, until);
 }
 
 bool MemoryNetwork::run_until(const std::function<bool()>& done, TimeMs limit) {
   while (!done()) {
-    if (events_.empty() || events_.top().at > limit) {
+    if (events_.empty() || events_.begin()->first > limit) {
       now_ = std::max(now_, limit);
       return done();
     }

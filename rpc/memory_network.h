@@ -12,7 +12,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <queue>
 #include <set>
 #include <string>
 #include <string_view>
@@ -115,15 +114,10 @@ class MemoryNetwork {
  private:
   friend class MemorySocket;
 
-  struct Event {
-    TimeMs at;
-    uint64_t number;
-    std::function<void()> job;
-  };
-  struct Later {
-    bool operator()(const Event& a, const Event& b) const {
-      return std::pair(a.at, a.number) > std::pair(b.at, b.number);
-    }
+  // The jobs of one millisecond, in the order in which they were given.
+  struct Moment {
+    std::vector<std::function<void()>> jobs;
+    size_t next = 0;  // below jobs.size()
   };
 
   // Runs `job` when something from `sender` arrives at its other side.
@@ -143,9 +137,8 @@ class MemoryNetwork {
   uint64_t latency_ms_ = 1;
   std::map<std::pair<std::string, std::string>, LinkDelay> links_;
   uint64_t unacknowledged_ms_ = 20'000;
-  uint64_t numbers_ = 0;
   uint16_t last_port_ = 40'000;
-  std::priority_queue<Event, std::vector<Event>, Later> events_;
+  std::map<TimeMs, Moment> events_;
   std::map<PeerAddress, std::function<void(MemorySocketPtr)>> listeners_;
   std::set<std::pair<std::string, std::string>> cuts_;
   std::vector<std::weak_ptr<MemorySocket>> sockets_;

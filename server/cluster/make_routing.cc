@@ -26,6 +26,15 @@ std::vector<Routing::Moving> moving(const Routing& routing,
   return result;
 }
 
+// In blocks of a fixed size, which the compiler turns into vector stores.
+void fill_owner(Routing& routing, SlotRange range, uint16_t index) {
+  constexpr size_t kBlock = 32;
+  uint16_t* at = &routing.owner[range.first];
+  size_t left = range.count();
+  for (; left >= kBlock; left -= kBlock) at = std::fill_n(at, kBlock, index);
+  std::fill_n(at, left, index);
+}
+
 }  // namespace
 
 std::shared_ptr<const Routing> make_routing(const Membership& membership, bool full_coverage,
@@ -51,8 +60,7 @@ std::shared_ptr<const Routing> make_routing(const Membership& membership, bool f
   uint32_t served = 0;
   for (const SlotRun& run : membership.slots().view()) {
     const uint16_t index = index_of(*routing, run.owner);
-    std::fill(routing->owner.begin() + run.range.first, routing->owner.begin() + run.range.last + 1,
-              index);
+    fill_owner(*routing, run.range, index);
     if (index != Routing::kNobody && !routing->nodes[index].failed) served += run.range.count();
   }
   routing->covered = !full_coverage || served == kSlotCount;

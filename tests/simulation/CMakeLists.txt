@@ -18,6 +18,6 @@ syntropy_library(
   LINK syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 5)
 
-syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation)
+syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)
 
-syntropy_test(simulation_tests SOURCES simulation_test.cc LINK simulation TIMEOUT 600)
+syntropy_test(simulation_tests SOURCES simulation_test.cc LINK simulation syntropy::jemalloc TIMEOUT 600)

@@ -51,6 +51,10 @@ void Observer::look_at_routing(SimNode& node) {
   const std::shared_ptr<const Routing> routing = node.cluster().gate().routing();
   std::shared_ptr<const Routing>& complete = complete_[node.index()];
   if (routing == complete || routing == nullptr) return;
+  if (complete != nullptr && routing->owner == complete->owner) {  // faster than the search
+    complete = routing;
+    return;
+  }
   const auto nobody = std::find(routing->owner.begin(), routing->owner.end(), Routing::kNobody);
   if (nobody == routing->owner.end()) {
     complete = routing;
