@@ -42,6 +42,7 @@ foreach(
   server/replication
   server/cluster
   server/services
+  server/execution
   server/commands
   server/proxy
   server/migration

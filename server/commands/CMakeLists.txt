@@ -61,6 +61,7 @@ syntropy_library(
     transactions.cc
     unknown_command.cc
     values.cc
-  LINK syntropy_services syntropy_types syntropy_resp syntropy_config syntropy_membership
-       syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis OpenSSL::Crypto
+  LINK syntropy_execution syntropy_services syntropy_types syntropy_resp syntropy_config
+       syntropy_membership syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis
+       OpenSSL::Crypto
   PRECOMPILED precompiled_logging)

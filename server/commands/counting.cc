@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "server/execution/execution.h"
 #include "server/services/context.h"
 #include "server/trees/row_trees.h"
 #include "storage/base/slot.h"
@@ -20,7 +21,7 @@ void drain_expired(Call& call) {
   while (call.tick.drain_expired(kBatch) != 0) {
     if (!commits) continue;
     // On a failed disk they stay counted.
-    if (!call.tick.commit().ok()) break;
+    if (!commit_tick(call.tick, call.server.durability).applied) break;
     call.tick.begin_write();
   }
 }

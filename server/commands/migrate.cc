@@ -15,8 +15,8 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/values.h"
+#include "server/execution/execution.h"
 #include "server/services/context.h"
-#include "storage/engine/durability.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 
@@ -180,9 +180,13 @@ class Migration {
     Tick tick(call_.server.keyspace);
     const bool in_cluster = call_.server.cluster != nullptr;
     for (const std::string& key : keys) {
-      tick.begin_command(call_.server.clock.wall_ms(), ReadTier::kDisk);
-      const std::optional<RowView> row = tick.get(call_.db(), key);
-      if (!tick.error().ok()) return tick.error();
+      std::optional<RowView> row;
+      std::string payload;
+      const RunOutcome read = run_command(tick, {.now_ms = call_.server.clock.wall_ms()}, [&] {
+        row = tick.get(call_.db(), key);
+        if (row) payload = dump_payload(*row, tick.now_ms());
+      });
+      if (read != RunOutcome::kDone) return tick.error();
       if (!row) continue;
       const Result<HlcStamp> newest = newest_stamp_of(*row);
       if (!newest.ok()) return newest.status();
@@ -196,7 +200,7 @@ class Migration {
                            : expires_at_ms > now_ms ? expires_at_ms - now_ms
                                                     : 1;
       std::vector<std::string> words = {in_cluster ? "RESTORE-ASKING" : "RESTORE", key,
-                                        std::to_string(ttl), dump_payload(*row, tick.now_ms())};
+                                        std::to_string(ttl), std::move(payload)};
       if (replace) words.emplace_back("REPLACE");
       target_->append(words);
       Sent one{key, {}, *newest};
@@ -260,18 +264,16 @@ class Migration {
   /// Removes what is still as it was sent; the rest has to be sent again.
   Status remove(const std::vector<Sent>& sent, std::vector<std::string>* again) {
     if (sent.empty()) return {};
-    Tick tick(call_.server.keyspace);
-    tick.begin_command(0, ReadTier::kDisk);
-    tick.begin_write();
-    for (const Sent& one : sent) {
-      const Result<bool> gone = tick.purge_row(one.row_key, one.stamp, Tick::LiveRow::kRemove);
-      if (!gone.ok()) return gone.status();
-      if (!*gone) again->push_back(one.key);
-      removed_ += *gone ? 1 : 0;
-    }
-    const Status committed = tick.commit();
-    call_.tick.set_changes(removed_);
-    return committed.ok() ? call_.server.durability.finish_tick(/*wrote=*/true) : committed;
+    return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
+      for (const Sent& one : sent) {
+        const Result<bool> gone = tick.purge_row(one.row_key, one.stamp, Tick::LiveRow::kRemove);
+        if (!gone.ok()) return gone.status();
+        if (!*gone) again->push_back(one.key);
+        removed_ += *gone ? 1 : 0;
+      }
+      call_.tick.set_changes(removed_);
+      return Status();
+    });
   }
 
   Call& call_;

@@ -12,7 +12,6 @@
 #include "server/commands/table.h"
 #include "server/commands/transactions.h"
 #include "server/commands/unknown_command.h"
-#include "server/services/follower.h"
 #include "server/services/latency.h"
 #include "server/services/monitor.h"
 #include "server/services/redaction.h"
@@ -29,7 +28,6 @@ using std::chrono::steady_clock;
 constexpr int kMaxFetches = 3;
 // How long a request for a slot that is just going waits to be told where.
 constexpr uint64_t kMostHoldMs = 2000;
-constexpr std::string_view kLoadingError = "LOADING Redis is loading the dataset in memory";
 constexpr std::string_view kTooManyClients = "ERR max number of clients reached";
 
 // A browser that was lured into sending a form to our port begins with these. Whatever follows is
@@ -44,6 +42,10 @@ bool drains(const Client& client) {
   return std::any_of(client.queue.begin(), client.queue.end(), [](const QueuedCommand& queued) {
     return (queued.spec->flags & kWorker) != 0;
   });
+}
+
+void use_up_asking(Client& client) {
+  if (client.asking != 0 && !client.in_multi) --client.asking;
 }
 
 }  // namespace
@@ -90,29 +92,18 @@ std::string Dispatcher::refusal(const Client& client, Request& request, Turn& tu
     request.redirected = !elsewhere.empty();
     if (request.redirected || request.undecided) return elsewhere;
   }
-  if (server_.follower != nullptr) {
-    const std::string_view refused = refusal_of_follower(client, *spec);
-    if (!refused.empty()) return std::string(refused);
-  }
+  request.writes = writes(client, *spec);
+  const std::string_view follows =
+      follower_refusal(server_, (spec->flags & kReadOnly) != 0, request.writes);
+  if (!follows.empty()) return std::string(follows);
   if (client.shared.monitor.load(std::memory_order_relaxed) &&
       (spec->flags & (kReadOnly | kWrite)) != 0) {
     return "ERR Replica can't interact with the keyspace";
   }
-  if (writes(client, *spec)) {
-    const Status health = server_.engine.health();
-    if (!health.ok()) return disk_error(health);
-    if (lacks_replicas(turn.config.replication, server_.cluster)) return std::string(kNoReplicas);
-  }
-  return {};
-}
-
-std::string_view Dispatcher::refusal_of_follower(const Client& client,
-                                                 const CommandSpec& spec) const {
-  const Follower::Mode mode = server_.follower->mode();
-  if (mode == Follower::Mode::kNone) return {};
-  if (writes(client, spec)) return "READONLY You can't write against a read only replica.";
-  const bool copying = mode == Follower::Mode::kCopying;
-  return copying && (spec.flags & kReadOnly) != 0 ? kLoadingError : std::string_view();
+  if (!request.writes) return {};
+  const Status refused = write_refusal(server_, turn.config);
+  if (refused.ok()) return {};
+  return refused.message() == kNoReplicas ? std::string(kNoReplicas) : disk_error(refused);
 }
 
 // What asks the loop may wait for it, and so not hold the lock that rows in a transaction need: it
@@ -204,7 +195,7 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   } else if (must_queue(client, *request.spec)) {
     queue(client, request);
     reply.simple_string("QUEUED");
-  } else if (server_.pause.holds(turn.now_ms, writes(client, *request.spec))) {
+  } else if (server_.pause.holds(turn.now_ms, request.writes)) {
     wait = Session::Wait::kPause;
   } else if (login_must_wait(client, request)) {
     wait = Session::Wait::kLogin;
@@ -216,7 +207,8 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
     wait = run(session, request, turn);
   }
   if (Session::comes_again(wait)) return wait;
-  if (client.asking != 0 && !client.in_multi) --client.asking;
+  // A worker admits the request again, and needs ASKING for that.
+  if (wait != Session::Wait::kWorker) use_up_asking(client);
   if (is_silent(client)) {
     reply.truncate(mark);
     reply.raw(std::exchange(client.pushes, {}));
@@ -244,39 +236,39 @@ void Dispatcher::reject(Client& client, const Request& request, std::string_view
   reply.error(error);
 }
 
-Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& turn) {
-  Client& client = session.client();
-  ReplyWriter reply(&session.output_, client.protocol);
+RunLock Dispatcher::lock_of_transaction(const Client& client, const Request& exec) {
+  if (asks_loop(client)) return RunLock::kNone;
+  return exec.writes || drains(client) ? RunLock::kExclusive : RunLock::kShared;
+}
+
+bool Dispatcher::answer(Client& client, const Request& request, std::string* output, Turn& turn) {
+  ReplyWriter reply(output, client.protocol);
   const size_t mark = reply.size();
-  turn.tick.begin_command(turn.now_ms, request.tier);
   const bool exec = is_exec(*request.spec);
-  const bool exclusive = writes(client, *request.spec) || (exec && drains(client));
-  if (exclusive) turn.tick.begin_write();
-  const bool shared = !exclusive && ((request.spec->flags & kManyRows) != 0 || exec);
-  if (shared) turn.tick.begin_shared();
-  bool loaded = true;
-  if (exec && client.in_multi && !client.exec_aborted) loaded = load_transaction(client, turn.tick);
-  if (loaded && exec) {
+  const RunLock lock = exec ? lock_of_transaction(client, request) : lock_for(*request.spec);
+  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, lock, request.tier}, [&] {
+    if (!exec) return call(client, request, reply, turn);
+    const bool runs = client.in_multi && !client.exec_aborted;
+    if (runs && !load_transaction(client, turn.tick)) return;
     call_transaction(client, request, reply, turn);
-  } else if (loaded) {
-    call(client, request, reply, turn);
-  }
-  if (shared) turn.tick.end_shared();
-  if (!turn.tick.misses().empty() && request.tier == ReadTier::kMemory) {
-    turn.tick.rollback_command();
+  });
+  if (outcome != RunOutcome::kDone) {
     reply.truncate(mark);
-    return wait_for_rows(session, turn);
-  }
-  session.fetches_ = 0;
-  if (!turn.tick.error().ok()) {
-    turn.tick.rollback_command();
-    reply.truncate(mark);
+    if (outcome == RunOutcome::kMissed) return false;
     reply.error("ERR reading from disk failed: " + std::string(turn.tick.error().message()));
   }
-  account(client, request, std::string_view(session.output_).substr(mark), turn);
+  account(client, request, std::string_view(*output).substr(mark), turn);
+  return true;
+}
+
+Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& turn) {
+  Client& client = session.client();
+  const size_t mark = session.output_.size();
+  if (!answer(client, request, &session.output_, turn)) return wait_for_rows(session, turn);
+  session.fetches_ = 0;
   // A reply that is not sent has nothing to be replaced.
   if (turn.tick.touched_uncommitted() && !is_silent(client)) {
-    turn.dependents.push_back({&session, {mark, reply.size()}});
+    turn.dependents.push_back({&session, {mark, session.output_.size()}});
   }
   return client.replica_wait ? Session::Wait::kReplicas : Session::Wait::kNone;
 }
@@ -311,6 +303,7 @@ void Dispatcher::look_up_rows(const Client& client, std::span<const std::string_
   for (const size_t position : key_positions(*spec, args)) {
     (void)tick.get(client.db, args[position]);
   }
+  tick.end_shared();
 }
 
 void Dispatcher::warm_rows(const Client& client, std::span<const std::string_view> args,
@@ -346,6 +339,7 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
     discard_transaction(client);
     return reply.null_array();
   }
+  if (asks_loop(client)) turn.tick.end_shared();  // in case reading the watched keys took it
   const std::vector<QueuedCommand> queue = std::move(client.queue);
   discard_transaction(client);
   client.in_transaction = true;
@@ -415,31 +409,33 @@ void Dispatcher::account_slot(const Request& request, size_t reply_bytes,
   server_.stats.record_slot(turn.stats, *request.slot, {nanos, request_bytes, reply_bytes});
 }
 
-std::string Dispatcher::execute_on_worker(Client& client, const std::vector<std::string>& args,
-                                          Turn& turn) {
+std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
+                                                         const std::vector<std::string>& args,
+                                                         Turn& turn) {
   std::string output;
   const std::vector<std::string_view> views(args.begin(), args.end());
   Request request{views, nullptr, ReadTier::kDisk};
   ReplyWriter reply(&output, client.protocol);
   const std::string error = refusal(client, request, turn);
+  // Only the I/O thread can hold a request back or forward it.
+  if (request.redirected) return std::nullopt;
   turn.last = steady_clock::now();
   if (!error.empty()) {
     reject(client, request, error, reply, turn);
   } else {
-    turn.tick.begin_command(turn.now_ms, ReadTier::kDisk);
-    if (is_exec(*request.spec)) {
-      call_transaction(client, request, reply, turn);
-    } else {
-      call(client, request, reply, turn);
-    }
-    Status failed = turn.tick.error();
-    if (failed.ok() && turn.tick.has_writes()) failed = turn.tick.commit();
-    if (!failed.ok()) {
+    const WriteAcks acks = request.writes
+                               ? client.write_acks.value_or(turn.config.cluster.write_acks)
+                               : WriteAcks::kOne;
+    answer(client, request, &output, turn);  // it reads the disk, so it misses no row
+    const Commit commit = commit_tick(turn.tick, server_.durability);
+    const Status durable = wait_until_durable(commit, server_, acks);
+    if (!durable.ok()) {
+      const bool lacks_copies = durable.message().starts_with("NOREPLICAS ");
       reply.truncate(0);
-      reply.error("ERR the store cannot be read or written: " + std::string(failed.message()));
+      reply.error(lacks_copies ? std::string(durable.message()) : disk_error(durable));
     }
-    account(client, request, output, turn);
   }
+  use_up_asking(client);
   if (client.reply_mode == Client::ReplyMode::kOff) output.clear();
   if (client.reply_mode == Client::ReplyMode::kSkipThis) {
     output.clear();

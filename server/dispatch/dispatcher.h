@@ -18,6 +18,7 @@
 #include "server/cluster/routing.h"
 #include "server/config/config.h"
 #include "server/dispatch/session.h"
+#include "server/execution/execution.h"
 #include "server/services/command.h"
 #include "server/services/context.h"
 #include "server/services/stats.h"
@@ -73,8 +74,10 @@ class Dispatcher {
   Session::Wait execute(Session& session, std::span<const std::string_view> args, Turn& turn);
 
   /// Executes the request of a session that waits for a worker, on the worker's thread; returns
-  /// the reply. Commits what it wrote.
-  std::string execute_on_worker(Client& client, const std::vector<std::string>& args, Turn& turn);
+  /// the reply when it may leave: what the request read and wrote is durable. Nullopt if its slot
+  /// is no longer served here: nothing was done, and Session::repeat_worker_request() is next.
+  std::optional<std::string> execute_on_worker(Client& client, const std::vector<std::string>& args,
+                                               Turn& turn);
 
   /// The reply to a WAIT: so many replicas hold what was written.
   static void reply_replicas(Session& session, uint64_t replicas);
@@ -94,6 +97,7 @@ class Dispatcher {
     std::span<const std::string_view> args;
     const CommandSpec* spec = nullptr;  // of the subcommand, where there is one
     ReadTier tier = ReadTier::kMemory;
+    bool writes = false;                          // it, or the transaction that it executes
     bool redirected = false;                      // refused by the cluster's rules
     bool undecided = false;                       // they need rows that are the tick's misses()
     std::optional<uint16_t> slot = std::nullopt;  // of its keys, in a cluster
@@ -104,8 +108,6 @@ class Dispatcher {
   /// Cluster mode (dispatcher_cluster.cc).
   std::string redirection(const Client& client, Request& request, Turn& turn) const;
   void look_up_moving(const Client& client, Request& request, RequestKeys* keys, Turn& turn) const;
-  /// Of a node that follows a redis-server.
-  std::string_view refusal_of_follower(const Client& client, const CommandSpec& spec) const;
   static bool may_join_transaction(const Client& client, const CommandSpec& spec);
   static bool asks_loop(const Client& client);
   bool must_queue(const Client& client, const CommandSpec& spec) const;
@@ -119,6 +121,9 @@ class Dispatcher {
   std::optional<Session::Wait> forward(Session& session, std::span<const std::string_view> args,
                                        bool even_here, Turn& turn);
   Session::Wait run(Session& session, const Request& request, Turn& turn);
+  static RunLock lock_of_transaction(const Client& client, const Request& exec);
+  /// Runs an admitted request and appends its reply. False, with no reply, if it missed rows.
+  bool answer(Client& client, const Request& request, std::string* output, Turn& turn);
   static Session::Wait wait_for_rows(Session& session, Turn& turn);
   void call(Client& client, const Request& request, ReplyWriter& reply, Turn& turn);
   void call_transaction(Client& client, const Request& exec, ReplyWriter& reply, Turn& turn);

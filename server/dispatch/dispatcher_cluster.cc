@@ -58,12 +58,14 @@ std::string Dispatcher::redirection(const Client& client, Request& request, Turn
 // Of a slot that is on its way, some keys may be here and some not.
 void Dispatcher::look_up_moving(const Client& client, Request& request, RequestKeys* keys,
                                 Turn& turn) const {
-  turn.tick.begin_command(turn.now_ms, request.tier);
-  for_each_key_of(client, *request.spec, request.args, [&](std::string_view key) {
-    keys->note_lookup(turn.tick.get(client.db, key).has_value());
-  });
+  const RunOutcome outcome =
+      run_command(turn.tick, {turn.now_ms, RunLock::kNone, request.tier}, [&] {
+        for_each_key_of(client, *request.spec, request.args, [&](std::string_view key) {
+          keys->note_lookup(turn.tick.get(client.db, key).has_value());
+        });
+      });
   (void)turn.tick.take_lookups();  // the client hasn't looked yet
-  request.undecided = request.tier == ReadTier::kMemory && !turn.tick.misses().empty();
+  request.undecided = outcome == RunOutcome::kMissed;
 }
 
 }  // namespace syntropy

@@ -68,6 +68,15 @@ void Session::resume() {
   wait_ = Wait::kNone;
 }
 
+void Session::repeat_worker_request() {
+  std::string request;
+  ReplyWriter writer(&request, 2);
+  writer.array(worker_args_.size());
+  for (const std::string& arg : worker_args_) writer.bulk(arg);
+  input_.insert(0, request);
+  needs_input_ = false;
+}
+
 size_t Session::other_bytes() const {
   size_t bytes = input_.capacity() - input_.size() + args_.capacity() * sizeof(args_.front());
   if (output_.empty()) bytes += output_.capacity();

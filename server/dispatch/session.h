@@ -58,6 +58,8 @@ class Session {
 
   /// The wait is over: run() goes on with the command that waited, or with the one after it.
   void resume();
+  /// Before resume(): puts the request that a worker did not execute back in front of the input.
+  void repeat_worker_request();
   Wait wait() const { return wait_; }
   const std::vector<std::string>& misses() const { return misses_; }
   const std::vector<std::string>& worker_args() const { return worker_args_; }

@@ -11,8 +11,8 @@
 #include "server/commands/key_spec_parts.h"
 #include "server/commands/table.h"
 #include "server/commands/values.h"
+#include "server/execution/execution.h"
 #include "server/resp/quoting.h"
-#include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -68,6 +68,14 @@ UpstreamStore::UpstreamStore(ServerContext& server, bool leave_out)
   client_.authenticated = true;
 }
 
+// Nothing has expired that the other hasn't deleted: it knows when that was, between its writes.
+template <class Body>
+Status UpstreamStore::run(const Body& body) {
+  if (!tick_) tick_.emplace(server_.keyspace);
+  const RunOutcome outcome = run_command(*tick_, {.now_ms = 0, .lock = RunLock::kExclusive}, body);
+  return outcome == RunOutcome::kDone ? Status() : tick_->error();
+}
+
 Status UpstreamStore::begin_copy() {
   counts_ = {};
   incomplete_.clear();
@@ -75,18 +83,12 @@ Status UpstreamStore::begin_copy() {
   transaction_.clear();
   client_.db = 0;
   reached_ = {};
-  begin_command();
-  for (uint32_t db = 0; db < server_.keyspace.databases(); ++db) {
-    tick_->flush_db(static_cast<uint16_t>(db));
-  }
-  return commit();
-}
-
-// Nothing has expired that the other hasn't deleted: it knows when that was, between its writes.
-void UpstreamStore::begin_command() {
-  if (!tick_) tick_.emplace(server_.keyspace);
-  tick_->begin_command(0, ReadTier::kDisk);
-  tick_->begin_write();
+  const Status flushed = run([&] {
+    for (uint32_t db = 0; db < server_.keyspace.databases(); ++db) {
+      tick_->flush_db(static_cast<uint16_t>(db));
+    }
+  });
+  return flushed.ok() ? commit() : flushed;
 }
 
 Status UpstreamStore::put(const RdbReader::Entry& entry) {
@@ -95,9 +97,10 @@ Status UpstreamStore::put(const RdbReader::Entry& entry) {
   if (!selected.ok()) return selected;
   const uint64_t expiry =
       entry.expires_at_ms ? static_cast<uint64_t>(std::max<int64_t>(*entry.expires_at_ms, 1)) : 0;
-  begin_command();
-  const Status written = write_value(*tick_, client_.db, entry.key, entry.value, expiry);
-  if (!tick_->error().ok()) return tick_->error();
+  Status written;
+  const Status ran =
+      run([&] { written = write_value(*tick_, client_.db, entry.key, entry.value, expiry); });
+  if (!ran.ok()) return ran;
   if (!written.ok()) {
     ++counts_.left_out[entry.type + " that is too large"];
     incomplete_.emplace(client_.db, entry.key);
@@ -172,15 +175,15 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
   }
   if (is_about_incomplete(*spec, command)) {
     ++counts_.left_out[lower(command[0])];
-    leave_out_keys(*spec, command);
-    return Status();
+    return leave_out_keys(*spec, command);
   }
-  begin_command();
   std::string reply;
-  ReplyWriter writer(&reply, 2);
-  Call call{command, *spec, client_, *tick_, writer, server_, tick_->now_ms()};
-  spec->handler(call);
-  if (!tick_->error().ok()) return tick_->error();
+  const Status ran = run([&] {
+    ReplyWriter writer(&reply, 2);
+    Call call{command, *spec, client_, *tick_, writer, server_, tick_->now_ms()};
+    spec->handler(call);
+  });
+  if (!ran.ok()) return ran;
   ++counts_.commands;
   ++batched_;
   if (!reply.starts_with('-')) return Status();
@@ -197,8 +200,7 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
   if (counts_.failed <= kFailuresLogged) {
     spdlog::warn("a command of the redis-server, '{}', failed here: {}", full_name(*spec), error);
   }
-  leave_out_keys(*spec, command);
-  return Status();
+  return leave_out_keys(*spec, command);
 }
 
 // Whether it depends on what a key was, of which a part at most is here. What replaces or deletes the key
@@ -220,13 +222,14 @@ bool UpstreamStore::is_about_incomplete(const CommandSpec& spec,
 }
 
 // Whatever the keys that it writes are there, what they were here they aren't.
-void UpstreamStore::leave_out_keys(const CommandSpec& spec,
-                                   std::span<const std::string_view> command) {
-  begin_command();
-  for_each_use(spec, command, [&](std::string_view key, std::string_view use) {
-    if (use.starts_with("RO")) return;
-    tick_->erase(client_.db, key);
-    incomplete_.emplace(client_.db, key);
+Status UpstreamStore::leave_out_keys(const CommandSpec& spec,
+                                     std::span<const std::string_view> command) {
+  return run([&] {
+    for_each_use(spec, command, [&](std::string_view key, std::string_view use) {
+      if (use.starts_with("RO")) return;
+      tick_->erase(client_.db, key);
+      incomplete_.emplace(client_.db, key);
+    });
   });
 }
 
@@ -265,12 +268,10 @@ Status UpstreamStore::commit() {
     committed_ = reached_;
     return Status();
   }
-  const bool wrote = tick_->has_writes();
-  const Status committed = tick_->commit();
+  const Commit commit = commit_tick(*tick_, server_.durability);
   tick_.reset();
-  if (!committed.ok()) return committed;
-  committed_ = reached_;
-  return server_.durability.finish_tick(wrote);
+  if (commit.applied) committed_ = reached_;
+  return wait_until_durable(commit, server_);
 }
 
 void UpstreamStore::abandon() {

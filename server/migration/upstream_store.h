@@ -80,11 +80,13 @@ class UpstreamStore {
   };
 
   Status execute(std::span<const std::string_view> command);
-  void begin_command();
+  /// Runs `body()` as a command of tick_. Fails if a row could not be read.
+  template <class Body>
+  Status run(const Body& body);
   Status select(std::string_view database);
   Status set_database(uint64_t database);
   bool is_about_incomplete(const CommandSpec& spec, std::span<const std::string_view> command);
-  void leave_out_keys(const CommandSpec& spec, std::span<const std::string_view> command);
+  Status leave_out_keys(const CommandSpec& spec, std::span<const std::string_view> command);
 
   ServerContext& server_;
   const bool leave_out_;

@@ -383,13 +383,14 @@ void IoThread::start_worker(const ConnectionPtr& connection) {
     Session& session = connection->session;
     Tick tick(server_.keyspace);
     Turn turn{tick, stats, *config, server_.clock.wall_ms(), Turn::Clock::now(), 1, {}};
-    auto reply = std::make_shared<std::string>(
+    auto reply = std::make_shared<std::optional<std::string>>(
         Dispatcher(server_).execute_on_worker(session.client(), session.worker_args(), turn));
-    // Under "always" what it read must be durable before the reply leaves; what it wrote is only
-    // bookkeeping, so an error is the engine's to report.
-    (void)durability_.finish_tick(false);
     loop_.post([this, connection, reply] {
-      connection->session.output().append(*reply);
+      if (*reply) {
+        connection->session.output().append(**reply);
+      } else {
+        connection->session.repeat_worker_request();
+      }
       resume(connection);
     });
   });

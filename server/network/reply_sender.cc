@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "server/cluster/cluster.h"
+#include "server/execution/execution.h"
 #include "server/services/latency.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/tick.h"
@@ -47,26 +48,24 @@ ReplySender::ReplySender(ServerContext& server, Durability& durability, ThreadSt
       events_(std::move(events)) {}
 
 void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
-  const bool wrote = turn.tick.has_writes();
   const uint64_t started_us = server_.clock.monotonic_us();
-  Status ended = turn.tick.commit();
-  if (wrote) {
+  const Commit commit = commit_tick(turn.tick, durability_);
+  if (commit.wrote) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);
   }
-  const Result<Durability::Point> point = durability_.end_tick(wrote && ended.ok());
-  if (ended.ok() && !point.ok()) ended = point.status();
+  Status ended = commit.status;
   Held tick{std::move(connections), std::move(turn.dependents)};
-  if (ended.ok() && wrote && server_.cluster != nullptr) {
-    hold_for_copies(tick, WriteAcks::kMajority, turn.config, *point);
-    hold_for_copies(tick, WriteAcks::kAll, turn.config, *point);
+  if (ended.ok() && commit.wrote && server_.cluster != nullptr) {
+    hold_for_copies(tick, WriteAcks::kMajority, turn.config, commit.point);
+    hold_for_copies(tick, WriteAcks::kAll, turn.config, commit.point);
   }
-  if (ended.ok() && *point != 0) {
+  if (ended.ok() && commit.point != 0) {
     std::optional<Status> synced;
-    if (turn.executed <= kFewCommands) synced = durability_.sync_here(*point);
+    if (turn.executed <= kFewCommands) synced = durability_.sync_here(commit.point);
     if (!synced) {
       connections = {};
-      return hold(std::move(tick), *point);
+      return hold(std::move(tick), commit.point);
     }
     ended = *synced;
   }

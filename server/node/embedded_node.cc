@@ -1,15 +1,13 @@
 // The public API (server/public/syntropy/node.h) over a Server whose loop has a thread of its own.
 #include <algorithm>
-#include <future>
 #include <set>
 #include <thread>
 
-#include "server/cluster/good_replicas.h"
 #include "server/cluster/redirect.h"
 #include "server/config/load.h"
+#include "server/execution/execution.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
-#include "server/services/follower.h"
 #include "server/system/process_limits.h"
 #include "storage/keyspace/tick.h"
 #include "storage/types/collection_reader.h"
@@ -97,18 +95,14 @@ struct Node::State {
     const Status elsewhere = this->elsewhere(tick, keys, writes);
     if (!elsewhere.ok() || !writes || std::empty(keys)) return elsewhere;
     const ServerContext& context = server->context();
-    const bool lacks = lacks_replicas(context.config.current()->replication, context.cluster);
-    return lacks ? Status::unavailable(std::string(kNoReplicas)) : Status();
+    return write_refusal(context, *context.config.current());
   }
 
   /// Whether it is for another node to serve them.
   template <class Keys>
   Status elsewhere(Tick& tick, const Keys& keys, bool writes) {
-    if (Follower* const follower = server->context().follower; follower != nullptr) {
-      const Follower::Mode mode = follower->mode();
-      if (mode == Follower::Mode::kCopying || (writes && mode == Follower::Mode::kFollowing)) {
-        return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
-      }
+    if (!follower_refusal(server->context(), /*reads=*/true, writes).empty()) {
+      return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
     }
     Cluster* const cluster = server->context().cluster;
     if (cluster == nullptr) return Status();
@@ -131,37 +125,26 @@ struct Node::State {
     return error.empty() ? Status() : Status::unavailable(error);
   }
 
-  /// Waits until as many nodes hold what was written as is promised.
-  Status await_copies() {
-    Cluster* const cluster = server->context().cluster;
-    const auto config = server->context().config.current();
-    if (cluster == nullptr || config->cluster.write_acks == WriteAcks::kOne) return Status();
-    std::promise<Status> promise;
-    cluster->await(config->cluster.write_acks, config->cluster.write_acks_timeout_ms,
-                   [&promise](const Status& held) { promise.set_value(held); });
-    const Status held = promise.get_future().get();
-    return held.ok() ? held : Status::unavailable("NOREPLICAS " + std::string(held.message()));
+  /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.
+  template <class Keys, class Write>
+  Status commit(const Keys& keys, const Write& write) {
+    const ServerContext& context = server->context();
+    const auto admitted = [&](Tick& tick) {
+      const Status refused = refusal(tick, keys, /*writes=*/true);
+      return refused.ok() ? write(tick) : refused;
+    };
+    return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted,
+                     context.config.current()->cluster.write_acks);
   }
 
-  /// Runs `write` in a tick of its own and waits as the durability policy says.
-  template <class Keys, class Write>
-  Status commit(const Keys& keys, Write&& write) {
-    Durability& durability = server->durability();
-    Status ended;
-    bool wrote = false;
-    {
-      Tick tick(server->keyspace());
-      tick.begin_command(server->context().clock.wall_ms(), ReadTier::kDisk);
-      tick.begin_write();
-      ended = refusal(tick, keys, true);
-      if (ended.ok()) ended = write(tick);
-      if (!tick.error().ok()) ended = tick.error();
-      wrote = ended.ok() && tick.has_writes();
-      if (ended.ok()) ended = tick.commit();
-    }  // nobody waits for a sync while it holds the writers' lock
-    const Status durable = durability.finish_tick(wrote && ended.ok());
-    if (!ended.ok() || !wrote) return ended;
-    return durable.ok() ? await_copies() : durable;
+  /// Admits and runs `body`, which reads the key.
+  template <class Body>
+  Status read(std::string_view key, const Body& body) {
+    const ServerContext& context = server->context();
+    return run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
+      const Status refused = refusal(tick, std::initializer_list{key}, /*writes=*/false);
+      return refused.ok() ? body(tick) : refused;
+    });
   }
 
   uint64_t expiry_of(std::chrono::milliseconds ttl) const {
@@ -216,15 +199,14 @@ Result<Node> Node::open(const NodeOptions& options) {
 
 Result<std::optional<std::string>> Node::get(std::string_view key) {
   if (!state_) return closed();
-  Tick tick(state_->server->keyspace());
-  tick.begin_command(state_->server->context().clock.wall_ms(), ReadTier::kDisk);
-  const Status refused = state_->refusal(tick, std::initializer_list{key}, false);
-  if (!refused.ok()) return refused;
-  const std::optional<RowView> row = tick.get(kDatabase, key);
-  if (!tick.error().ok()) return tick.error();
-  if (!row) return std::optional<std::string>();
-  std::optional<std::string> value = string_of(*row);
-  if (!value) return Status::invalid_argument("the key does not hold a string");
+  std::optional<std::string> value;
+  const Status done = state_->read(key, [&](Tick& tick) {
+    const std::optional<RowView> row = tick.get(kDatabase, key);
+    if (!row) return Status();
+    value = string_of(*row);
+    return value ? Status() : Status::invalid_argument("the key does not hold a string");
+  });
+  if (!done.ok()) return done;
   return value;
 }
 
@@ -273,15 +255,13 @@ Status Node::write(const WriteBatch& batch) {
 template <class Read>
 Status Node::read_elements(std::string_view key, bool of_hash, const Read& read) {
   if (!state_) return closed();
-  Tick tick(state_->server->keyspace());
-  tick.begin_command(state_->server->context().clock.wall_ms(), ReadTier::kDisk);
-  const Status refused = state_->refusal(tick, std::initializer_list{key}, false);
-  if (!refused.ok()) return refused;
-  const CollectionReader elements(tick, kDatabase, key, of_hash ? RowKind::kHash : RowKind::kSet);
-  if (!tick.error().ok()) return tick.error();
-  if (elements.is_other_type()) return other_type(of_hash ? RowKind::kHash : RowKind::kSet);
-  read(elements);
-  return Status();
+  const RowKind kind = of_hash ? RowKind::kHash : RowKind::kSet;
+  return state_->read(key, [&](Tick& tick) {
+    const CollectionReader elements(tick, kDatabase, key, kind);
+    if (elements.is_other_type()) return other_type(kind);
+    read(elements);
+    return Status();
+  });
 }
 
 Result<std::optional<std::string>> Node::get_field(std::string_view key, std::string_view field) {
@@ -328,16 +308,18 @@ Status Node::scan(std::string_view prefix, const Visitor& visit) {
   bool go_on = true;
   while (position && go_on) {
     std::vector<std::pair<std::string, std::string>> found;
-    Tick tick(state_->server->keyspace());
-    tick.begin_command(state_->server->context().clock.wall_ms(), ReadTier::kDisk);
-    auto next =
-        tick.scan(kDatabase, *position, kScanRows, [&](std::string_view key, const RowView& row) {
-          if (!key.starts_with(prefix)) return true;
-          if (auto value = string_of(row)) found.emplace_back(key, *value);
-          return true;
-        });
-    if (!next.ok()) return next.status();
-    position = *next;
+    const auto collect = [&](std::string_view key, const RowView& row) {
+      if (!key.starts_with(prefix)) return true;
+      if (auto value = string_of(row)) found.emplace_back(key, *value);
+      return true;
+    };
+    const ServerContext& context = state_->server->context();
+    const Status done = run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
+      const auto next = tick.scan(kDatabase, *position, kScanRows, collect);
+      if (next.ok()) position = *next;
+      return next.status();
+    });
+    if (!done.ok()) return done;
     for (const auto& [key, value] : found) {
       if (!(go_on = visit(key, value))) break;
     }

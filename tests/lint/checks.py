@@ -13,7 +13,7 @@ MAX_README_LINES = 30
 # From the lowest to the highest: a layer includes itself and those before it.
 STORAGE_LAYERS = ("base", "row", "engine", "log", "keyspace", "types")
 SERVER_LAYERS = ("system", "resp", "config", "trees", "replication", "cluster", "services",
-                 "commands", "proxy", "migration", "dispatch", "network", "node")
+                 "execution", "commands", "proxy", "migration", "dispatch", "network", "node")
 BELOW_SERVER = ("storage/", "merkle/", "membership/", "rpc/")
 
 

@@ -5,6 +5,7 @@ syntropy_test(
     cluster_routing_test.cc
     cold_read_test.cc
     embedded_node_test.cc
+    execution_test.cc
     failed_commit_test.cc
     health_log_test.cc
     interleaving_test.cc

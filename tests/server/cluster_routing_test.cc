@@ -249,6 +249,22 @@ TEST_F(ClusterRoutingTest, AskingGoesForOneCommand) {
   EXPECT_EQ(send("ASKING\r\nPING\r\nGET a\r\n"), ok_ + "+PONG\r\n" + kMoved);
 }
 
+TEST_F(ClusterRoutingTest, AskingGoesForACommandOnAWorker) {
+  import();
+  send("ASKING\r\nSET a 1\r\n");
+  EXPECT_EQ(send("ASKING\r\nLCS a a\r\nGET a\r\n"), ok_ + bulk("1") + kMoved);
+}
+
+TEST_F(ClusterRoutingTest, AWorkerHandsBackARequestWhoseSlotHasLeft) {
+  node_.begin_tick();
+  node_.run(session_, "LCS b b\r\nPING\r\n");
+  ASSERT_TRUE(node_.end_tick().ok());
+  change([](Routing& routing) { routing.owner[3300] = routing.owner[15495]; });
+  node_.serve_worker(session_);
+  EXPECT_EQ(session_.output(), "");
+  EXPECT_EQ(send(""), error("MOVED 3300 127.0.0.1:7002") + "+PONG\r\n");
+}
+
 TEST_F(ClusterRoutingTest, AskingGoesForATransaction) {
   import();
   EXPECT_EQ(send("ASKING\r\nMULTI\r\nSET a 1\r\nGET a\r\nEXEC\r\nGET a\r\n"),

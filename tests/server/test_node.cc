@@ -112,7 +112,12 @@ void TestNode::serve_worker(Session& session) {
   Tick tick(*keyspace);
   const auto current = config.current();
   Turn turn{tick, stats.slot(0), *current, clock.wall_ms(), Turn::Clock::now(), 1, {}};
-  session.output() += dispatcher_.execute_on_worker(session.client(), session.worker_args(), turn);
+  const auto reply = dispatcher_.execute_on_worker(session.client(), session.worker_args(), turn);
+  if (reply) {
+    session.output() += *reply;
+  } else {
+    session.repeat_worker_request();
+  }
   session.resume();
 }
 

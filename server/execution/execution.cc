@@ -1,0 +1,94 @@
+#include "server/execution/execution.h"
+
+#include <cassert>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "server/cluster/cluster.h"
+#include "server/cluster/good_replicas.h"
+#include "server/config/config_store.h"
+#include "server/services/follower.h"
+
+namespace syntropy {
+namespace {
+
+/// Calls `start(done)` and blocks until some thread has called `done(status)`.
+template <class Start>
+Status block_on(const Start& start) {
+  const auto promise = std::make_shared<std::promise<Status>>();
+  std::future<Status> result = promise->get_future();
+  start([promise](const Status& status) { promise->set_value(status); });
+  return result.get();
+}
+
+Status wait_for_copies(const ServerContext& server, WriteAcks acks) {
+  if (server.cluster == nullptr || acks == WriteAcks::kOne) return {};
+  const uint64_t timeout_ms = server.config.current()->cluster.write_acks_timeout_ms;
+  const Status held =
+      block_on([&](const auto& done) { server.cluster->await(acks, timeout_ms, done); });
+  return held.ok() ? held : Status::unavailable("NOREPLICAS " + std::string(held.message()));
+}
+
+}  // namespace
+
+std::string_view follower_refusal(const ServerContext& server, bool reads, bool writes) {
+  if (server.follower == nullptr) return {};
+  const Follower::Mode mode = server.follower->mode();
+  if (mode == Follower::Mode::kNone) return {};
+  if (writes) return "READONLY You can't write against a read only replica.";
+  if (reads && mode == Follower::Mode::kCopying) {
+    return "LOADING Redis is loading the dataset in memory";
+  }
+  return {};
+}
+
+Status write_refusal(const ServerContext& server, const Config& config) {
+  Status refusal = server.engine.health();
+  if (refusal.ok() && lacks_replicas(config.replication, server.cluster)) {
+    refusal = Status::unavailable(std::string(kNoReplicas));
+  }
+  return refusal;
+}
+
+Commit commit_tick(Tick& tick, Durability& durability) {
+  const bool has_writes = tick.has_writes();
+  Commit commit{.status = tick.commit()};
+  assert(!tick.holds_lock());
+  if (!commit.status.ok()) return commit;
+  commit.applied = true;
+  commit.wrote = has_writes;
+  const Result<Durability::Point> point = durability.end_tick(has_writes);
+  if (point.ok()) {
+    commit.point = *point;
+  } else {
+    commit.status = point.status();
+  }
+  return commit;
+}
+
+Status wait_until_durable(const Commit& commit, const ServerContext& server, WriteAcks acks) {
+  Status durable = commit.status;
+  if (commit.point != 0) {
+    durable = block_on([&](const auto& done) { server.durability.await(commit.point, 1, done); });
+  }
+  if (commit.applied && !commit.wrote) return {};
+  return durable.ok() ? wait_for_copies(server, acks) : durable;
+}
+
+Status run_alone(const ServerContext& server, const RunTerms& terms,
+                 const std::function<Status(Tick&)>& body, WriteAcks acks) {
+  assert(terms.tier == ReadTier::kDisk);
+  std::optional<Tick> tick(std::in_place, server.keyspace);
+  Status ran;
+  if (run_command(*tick, terms, [&] { ran = body(*tick); }) != RunOutcome::kDone) {
+    ran = tick->error();
+  }
+  // An error drops the writes. It still waits, because it may reveal what was read.
+  if (!ran.ok()) tick.emplace(server.keyspace);
+  const Status durable = wait_until_durable(commit_tick(*tick, server.durability), server, acks);
+  return ran.ok() ? durable : ran;
+}
+
+}  // namespace syntropy
