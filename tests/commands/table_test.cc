@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <cctype>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -385,28 +386,44 @@ TEST(CommandTable, HasEveryCommandOfTheGolden) {
   }
 }
 
-TEST(CommandTable, StandsInTheManual) {
-  const auto top = std::filesystem::path(__FILE__).parent_path().parent_path().parent_path();
-  std::ifstream page(top / "docs/commands.md");
-  ASSERT_TRUE(page.is_open());
-  std::set<std::string> listed;
-  bool in_list = false;
-  for (std::string line; std::getline(page, line) && !(in_list && line.empty());) {
-    in_list = in_list || line.starts_with("| group | commands |");
-    if (!in_list) continue;
-    std::istringstream words(line.substr(line.find('|', 1) + 1));
-    for (std::string word; words >> word;) {
-      if (word.ends_with(',')) word.pop_back();
-      if (std::isupper(static_cast<unsigned char>(word.front())) != 0) listed.insert(word);
-    }
-  }
-  std::set<std::string> offered;
+constexpr std::string_view kListHead = "| group | commands |\n|---|---|\n";
+
+/// The list of commands in docs/commands.md: a row for each group of COMMAND DOCS.
+std::string list_for_the_manual() {
+  std::map<std::string_view, std::set<std::string>> groups;
   for (const CommandSpec* spec : all_commands()) {
     std::string name(spec->name);
     for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-    offered.insert(name);
+    groups[spec->group].insert(name);
   }
-  EXPECT_EQ(listed, offered);
+  std::string list(kListHead);
+  for (const auto& [group, names] : groups) {
+    list.append("| ").append(group);
+    for (const std::string& name : names) {
+      list.append(name == *names.begin() ? " | " : ", ").append(name);
+    }
+    list += " |\n";
+  }
+  return list;
+}
+
+TEST(CommandTable, StandsInTheManual) {
+  const auto top = std::filesystem::path(__FILE__).parent_path().parent_path().parent_path();
+  const auto path = top / "docs/commands.md";
+  std::ostringstream content;
+  content << std::ifstream(path).rdbuf();
+  std::string page = content.str();
+  const size_t begin = page.find(kListHead);
+  const size_t last = page.find("\n\n", begin);
+  ASSERT_NE(last, page.npos) << path << " has no list of commands";
+  const size_t length = last + 1 - begin;
+  if (std::getenv("SYNTROPY_REWRITE_GOLDENS") != nullptr) {
+    std::ofstream out(path);
+    ASSERT_TRUE(out << page.replace(begin, length, list_for_the_manual()) << std::flush);
+    return;
+  }
+  EXPECT_EQ(page.substr(begin, length), list_for_the_manual())
+      << "To update the page, run this test with SYNTROPY_REWRITE_GOLDENS=1.";
 }
 
 }  // namespace
