@@ -58,11 +58,21 @@ void reply_deprecation(ReplyWriter& reply, const CommandSpec& spec) {
   reply_text(reply, "replaced_by", spec.replaced_by);
 }
 
+// The name of an argument gives its type. Only "increment" has two: see INCRBY and INCRBYFLOAT.
+Result<std::vector<SyntaxArgument>> arguments_of(const CommandSpec& spec) {
+  Result<std::vector<SyntaxArgument>> arguments = parse_syntax(spec.syntax);
+  if (!arguments.ok() || !spec.name.ends_with("float")) return arguments;
+  for (SyntaxArgument& argument : *arguments) {
+    if (argument.name == "increment") argument.type = ArgumentType::kDouble;
+  }
+  return arguments;
+}
+
 }  // namespace
 
 void reply_command_docs(ReplyWriter& reply, const CommandSpec& spec) {
   const bool deprecated = !spec.deprecated_since.empty();
-  const Result<std::vector<SyntaxArgument>> arguments = parse_syntax(spec.syntax);
+  const Result<std::vector<SyntaxArgument>> arguments = arguments_of(spec);
   const bool has_arguments = arguments.ok() && !arguments->empty();
   const bool has_subcommands = !spec.subcommands.empty();
 

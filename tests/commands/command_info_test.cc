@@ -107,6 +107,14 @@ TEST_F(CommandInfoTest, DocsOfACommandWithArguments) {
           .starts_with("%1\r\n$4\r\ncopy\r\n%5\r\n" + head + "%3\r\n" + text("name", "source")));
 }
 
+TEST_F(CommandInfoTest, DocsGiveTheTypeOfAnIncrement) {
+  const std::string increment = text("name", "increment");
+  for (const std::string docs : {"COMMAND DOCS incrby", "COMMAND DOCS hincrby"}) {
+    EXPECT_THAT(run(docs), HasSubstr(increment + text("type", "integer")));
+    EXPECT_THAT(run(docs + "float"), HasSubstr(increment + text("type", "double")));
+  }
+}
+
 TEST_F(CommandInfoTest, DocsSayWhatIsDeprecated) {
   const std::string docs = run("COMMAND DOCS getset");
   EXPECT_THAT(docs, HasSubstr("$9\r\ndoc_flags\r\n*1\r\n+deprecated\r\n" +
