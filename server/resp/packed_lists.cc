@@ -183,12 +183,11 @@ Result<std::vector<std::string>> read_intset(std::string_view bytes) {
 }
 
 Result<std::vector<std::string>> read_zipmap(std::string_view bytes) {
-  constexpr uint8_t kLongLength = 0xFD;
+  constexpr uint8_t kLongLength = 0xFE;
   Reader in(bytes);
   std::vector<std::string> texts;
   in.skip(1);  // how many there are, if they are few
   for (uint8_t first = in.byte(); in.ok() && first != kEnd; first = in.byte()) {
-    if (first > kLongLength) return ill_formed("a zipmap");
     const bool is_value = texts.size() % 2 == 1;
     const uint64_t length = first == kLongLength ? in.little_endian(4) : first;
     const uint8_t free_bytes = is_value ? in.byte() : 0;

@@ -37,9 +37,9 @@ void check_payload(std::string_view payload) {
   SYNTROPY_CHECK(same.ok() && encode_dump_value(*same) == again);
 }
 
-std::string with_footer(std::string_view body) {
+std::string with_footer(std::string_view body, uint16_t version) {
   std::string payload(body);
-  payload.push_back(static_cast<char>(kRdbVersion));
+  payload.push_back(static_cast<char>(version));
   payload.push_back('\0');
   const uint64_t crc = rdb_crc64(payload);
   for (int i = 0; i < 8; ++i) payload.push_back(static_cast<char>(crc >> (8 * i) & 0xFF));
@@ -52,7 +52,8 @@ std::string with_footer(std::string_view body) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (syntropy::verify_dump_payload(input).ok()) syntropy::check_payload(input);
-  syntropy::check_payload(syntropy::with_footer(input));
+  syntropy::check_payload(syntropy::with_footer(input, syntropy::kRdbVersion));
+  syntropy::check_payload(syntropy::with_footer(input, syntropy::kValkeyRdbVersion));
   syntropy::check_value(input);
   return 0;
 }

@@ -95,7 +95,7 @@ TEST(PackedLists, LyingLengthsAreRefused) {
   EXPECT_FALSE(read_intset(from_hex("03000000010000000100ff")).ok());
   EXPECT_FALSE(read_listpack(from_hex("0c0000000100f0ffffffff61ff")).ok());
   EXPECT_FALSE(read_listpack(from_hex("0a0000000200816102ff")).ok());
-  EXPECT_FALSE(read_zipmap(from_hex("01fd"
+  EXPECT_FALSE(read_zipmap(from_hex("01fe"
                                     "ffffff7f"
                                     "61ff"))
                    .ok());
