@@ -17,6 +17,7 @@
 #include "server/commands/values.h"
 #include "server/execution/execution.h"
 #include "server/services/context.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 
@@ -266,7 +267,8 @@ class Migration {
     if (sent.empty()) return {};
     return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
       for (const Sent& one : sent) {
-        const Result<bool> gone = tick.purge_row(one.row_key, one.stamp, Tick::LiveRow::kRemove);
+        const Result<bool> gone =
+            RowMerger(tick).purge_row(one.row_key, one.stamp, RowMerger::LiveRow::kRemove);
         if (!gone.ok()) return gone.status();
         if (!*gone) again->push_back(one.key);
         removed_ += *gone ? 1 : 0;

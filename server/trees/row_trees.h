@@ -163,7 +163,7 @@ class RowTrees final : private RowChangeListener {
   Result<Mended> mend_leaf(const Leaf& leaf, std::span<const ReconcileRow> theirs);
   /// The same, where that isn't enough: this node follows another one, and `theirs` are all rows that
   /// its primary has there. Where a file is damaged it goes on with the log without knowing what that
-  /// replaces (Tick::load()), which is in the leaf's sums ever since. Merges `theirs`, and takes what
+  /// replaces (TickRows::load()), which is in the leaf's sums ever since. Merges `theirs`, and takes what
   /// is there then for all that the leaf has. kUnavailable: it follows nobody; else as verify().
   Status adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> theirs);
   /// Once no file is damaged any more: brings the counts and the expiry index in line with the leaves

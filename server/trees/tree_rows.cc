@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
 
 namespace syntropy {
@@ -27,8 +28,8 @@ void TreeRows::end() {
 Status TreeRows::merge(std::span<const ReconcileRow> rows) {
   if (access_) access_->release();
   // What isn't covered isn't there: a session that has told of a row as missing must bring it.
-  const auto deletions =
-      keyspace_.covers_dead_rows() ? Tick::Deletions::kCount : Tick::Deletions::kForgotten;
+  const auto deletions = keyspace_.covers_dead_rows() ? RowMerger::Deletions::kCount
+                                                      : RowMerger::Deletions::kForgotten;
   Status merged;
   {
     Tick tick(keyspace_);
@@ -41,7 +42,7 @@ Status TreeRows::merge(std::span<const ReconcileRow> rows) {
       } else if (!slots_.contains(key->slot)) {
         merged = Status::invalid_argument("a row of a slot that the session isn't about");
       } else {
-        merged = tick.merge_row(row.key, row.value, deletions).status();
+        merged = RowMerger(tick).merge_row(row.key, row.value, deletions).status();
       }
       if (!merged.ok()) break;
     }

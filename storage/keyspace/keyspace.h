@@ -20,7 +20,7 @@
 // say so, and expire_due() counts them again.
 //
 // Purging. Where other nodes hold copies, dead rows stay until the layer above has proved that all
-// replicas hold them; then Tick::purge_row() removes them for good. The *purge watermark* is a
+// replicas hold them; then RowMerger::purge_row() removes them for good. The *purge watermark* is a
 // stamp: rows that died at or before it may have been removed, here and by whoever holds the same
 // one.
 //
@@ -37,8 +37,6 @@
 //
 // Thread safety: any thread.
 #pragma once
-
-#include <pthread.h>
 
 #include <atomic>
 #include <cstdint>
@@ -59,6 +57,7 @@
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/row_cache.h"
 #include "storage/keyspace/row_changes.h"
+#include "storage/keyspace/shared_state.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"
 
@@ -87,22 +86,6 @@ struct KeyspaceStats {
   WriterId writer_id = 0;
 };
 
-/// A reader-writer lock that doesn't let a stream of readers keep a writer out.
-class KeyspaceLock {
- public:
-  KeyspaceLock();
-  ~KeyspaceLock() { pthread_rwlock_destroy(&lock_); }
-  KeyspaceLock(const KeyspaceLock&) = delete;
-  KeyspaceLock& operator=(const KeyspaceLock&) = delete;
-  void lock() { pthread_rwlock_wrlock(&lock_); }
-  void unlock() { pthread_rwlock_unlock(&lock_); }
-  void lock_shared() { pthread_rwlock_rdlock(&lock_); }
-  void unlock_shared() { pthread_rwlock_unlock(&lock_); }
-
- private:
-  pthread_rwlock_t lock_;
-};
-
 class Keyspace {
  public:
   /// Reads the node-local records and makes those that are missing. `engine`, `clock` and `purge`
@@ -110,7 +93,7 @@ class Keyspace {
   static Result<std::unique_ptr<Keyspace>> open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                 const KeyspaceOptions& options);
 
-  uint32_t databases() const { return databases_; }
+  uint32_t databases() const { return shared_.databases.count; }
   /// Which rows listeners are told of, as of now.
   RowCoverage coverage();
   /// Keys of the database, with those expired that aren't drained yet. For INFO; a tick's
@@ -126,7 +109,7 @@ class Keyspace {
   /// many. Also settles a part of what an overrun has left.
   Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
-  uint64_t overrun_ms() const { return overrun_ms_.load(); }
+  uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
   /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether a
@@ -135,28 +118,28 @@ class Keyspace {
 
   /// The purge watermark: 0 when nothing was ever purged. Stored in the same write as the removals
   /// that it allows; never goes back but by discard_rows().
-  HlcStamp purged_up_to() const { return purged_up_to_.load(); }
+  HlcStamp purged_up_to() const { return shared_.databases.purged_up_to.load(); }
 
   /// Other nodes may hold rows with stamps up to this one that never came here. 0: all that they have
   /// is here. Any thread.
-  HlcStamp unheard_up_to() const { return unheard_up_to_.load(std::memory_order_relaxed); }
+  HlcStamp unheard_up_to() const { return shared_.versions.unheard_up_to(); }
   /// From now on there may be such rows, whatever their stamps. Any thread; doesn't wait.
-  void expect_unheard();
+  void expect_unheard() { shared_.versions.expect_unheard(); }
   /// The same, and those that were written until now are older than what is written from now on.
   void date_unheard();
   /// Every other node holds all that was here when the clock stood at `proved`, and nothing else.
   /// False: that was before there was reason to expect unheard rows.
-  bool all_heard(HlcStamp proved);
+  bool all_heard(HlcStamp proved) { return shared_.versions.all_heard(proved); }
 
   /// No row, flush or purge that was committed here has a greater stamp. Any thread.
-  HlcStamp latest_stamp() const { return latest_stamp_.load(std::memory_order_relaxed); }
+  HlcStamp latest_stamp() const { return shared_.versions.committed(); }
   /// Moves the clock to the present, as a write does. Who is told where it stands (FrozenRows::clock)
   /// knows by that how far it is ahead.
   void refresh_clock();
 
   /// Null when the store isn't replicated. Until LogApplier::begin_lineage() makes it the writer, a
   /// replicated keyspace refuses to commit changes of rows.
-  ReplicationLog* replication_log() const { return log_view_.load(std::memory_order_acquire); }
+  ReplicationLog* replication_log() const { return shared_.log.load(std::memory_order_acquire); }
   /// Makes a store that isn't replicated one that is, and the writer of a first lineage; nothing if
   /// it is one. On an error it isn't.
   Status start_replication(const ReplicationLogOptions& options, const LineageId& first);
@@ -177,7 +160,7 @@ class Keyspace {
   FrozenRows freeze(const std::function<void(uint64_t commit)>& frozen);
   /// Whose rows the database's are: SWAPDB exchanges these numbers.
   uint16_t physical_database(uint16_t db) const {
-    return physical_[db].load(std::memory_order_relaxed);
+    return shared_.databases.physical[db].load(std::memory_order_relaxed);
   }
   /// What is covered (storage/keyspace/row_changes.h).
   bool covers_dead_rows() const { return replication_log() != nullptr; }
@@ -190,7 +173,7 @@ class Keyspace {
   Status mend_row(const std::string& row_key, const std::optional<std::string>& present,
                   std::optional<std::string_view> value);
   /// Rows that were lost for good, and replaced or purged by the log of a node that this one follows
-  /// (Tick::load()), have left records in the expiry index. Takes out those whose row key `was_lost`,
+  /// (TickRows::load()), have left records in the expiry index. Takes out those whose row key `was_lost`,
   /// and counts the others. Reads the whole index.
   Status settle_lost_expiries(const std::function<bool(std::string_view row_key)>& was_lost);
   /// The physical database has so many more keys than were counted; may be negative.
@@ -200,88 +183,25 @@ class Keyspace {
   Status mark_clean();
 
   KeyspaceStats stats() const;
-  void set_row_cache_bytes(size_t bytes) { cache_.set_capacity(bytes); }
-  Engine& engine() { return engine_; }
+  void set_row_cache_bytes(size_t bytes) { shared_.cache.set_capacity(bytes); }
+  Engine& engine() { return shared_.engine; }
+  /// For ticks.
+  SharedState& shared() { return shared_; }
 
  private:
-  friend class Tick;
-
-  // One per physical database. Written under the lock held exclusively.
-  struct Database {
-    std::atomic<int64_t> keys{0};
-    std::atomic<int64_t> expiring{0};
-    std::atomic<HlcStamp> flush_stamp{0};
-  };
-
   Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const KeyspaceOptions& options,
-           HlcStamp clock_bound);
-
-  // Whether this node decides what has expired. Not known between the start and the first lineage.
-  enum class Role : uint8_t { kUnknown, kWriter, kFollower };
+           const VersionClock::Stored& stored);
 
   RowCoverage coverage_locked() const;
   Status settle_overrun(uint64_t now_ms);
-  void publish_overrun(const Overrun& overrun);
   Status load_databases();
   Status discard(std::string begin, std::string end);
   Status load_database_map();
   Status load_watermark();
-  void publish_watermark();
-  void publish_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys);
   bool compaction_pays();
 
-  Engine& engine_;
-  Clock& clock_;
-  PurgePolicy& purge_;
-  std::unique_ptr<ReplicationLog> log_;  // changed under lock_ held exclusively
-  std::atomic<ReplicationLog*> log_view_{nullptr};
-  const uint32_t databases_;
-  WriterId writer_id_ = 0;
-  RowCache cache_;
-  KeyspaceLock lock_;
-
-  std::unique_ptr<Database[]> database_;               // by physical number
-  std::unique_ptr<std::atomic<uint16_t>[]> physical_;  // by logical number
-  /// Odd while a commit that changes flush stamps or the mapping is on its way (Tick::get).
-  std::atomic<uint64_t> database_epoch_{0};
-  std::atomic<HlcStamp> latest_stamp_{0};     // of the clock, when the last commit ended
-  std::atomic<uint64_t> watermark_ms_{0};     // watermark_.expires_at_ms, without the lock
-  std::atomic<uint64_t> overrun_ms_{0};       // overrun_.until_ms, and...
-  std::atomic<bool> overrun_returns_{false};  // ...overrun_.returns, without the lock
-  std::atomic<Role> role_{Role::kWriter};
-  std::atomic<uint64_t> expired_keys_{0};
-  std::atomic<HlcStamp> purged_up_to_{0};  // written under lock_ held exclusively
-  std::atomic<HlcStamp> unheard_up_to_{0};
-  std::atomic<HlcStamp> unheard_since_{0};  // the clock when that was so last
-
-  // Guarded by lock_ held exclusively.
-  RowChangeListener* row_listener_ = nullptr;
-  uint64_t commits_ = 0;  // that row_listener_ was told of; over restarts
-  Hlc hlc_;
-  HlcStamp unsaved_clock_bound_ =
-      0;  // the clock counts on it; the next batch must carry it. 0: none
-  /// Not below any row's stamp that the clock did not follow, because it was too far ahead. 0:
-  /// none.
-  HlcStamp ahead_stamp_ = 0;
-  bool ahead_unsaved_ = false;  // the next batch must carry it
-  HlcStamp newest_remote_ = 0;  // the greatest stamp of another node that came since the start
-  uint64_t newest_remote_at_us_ = 0;    // and when: boot time...
-  uint64_t newest_remote_wall_ms_ = 0;  // ...and the date
-  /// Writes are stamped above it as well: ahead_stamp_ when this node became the writer.
-  HlcStamp reign_floor_ = 0;
-  ExpiryWatermark watermark_;
-  Overrun overrun_;
-  std::string settled_to_;  // rows below it have nothing left of the overrun
-
-  // What the purge policy may learn once it is durable.
-  std::mutex purge_mutex_;
-  uint64_t unsettled_watermark_ms_ = 0;  // 0: nothing new
-  std::vector<std::pair<uint16_t, HlcStamp>> unsettled_flush_stamps_;
-  std::map<uint16_t, uint64_t> flushed_keys_;  // by physical database; since a compaction was due
-  uint64_t discards_ = 0;                      // what was unsettled before one is void
-
-  std::atomic<uint64_t> clock_refusals_{0};
-  std::atomic<uint64_t> clock_worst_drift_ms_{0};
+  SharedState shared_;
+  std::unique_ptr<ReplicationLog> log_;  // that shared_ points to
 };
 
 }  // namespace syntropy

@@ -47,36 +47,37 @@ uint64_t bytes_of(const Engine& engine, uint16_t db) {
 bool Keyspace::compaction_pays() {
   std::map<uint16_t, uint64_t> flushed;
   {
-    const std::lock_guard lock(purge_mutex_);
-    flushed = flushed_keys_;
+    const std::lock_guard lock(shared_.unsettled.mutex);
+    flushed = shared_.unsettled.flushed_keys;
   }
   uint64_t dead_bytes = 0;
   for (const auto& [db, keys] : flushed) {
-    const auto alive = static_cast<double>(std::max<int64_t>(database_[db].keys.load(), 0));
+    const auto alive =
+        static_cast<double>(std::max<int64_t>(shared_.databases.at[db].keys.load(), 0));
     const auto dead = static_cast<double>(keys);
-    dead_bytes +=
-        static_cast<uint64_t>(static_cast<double>(bytes_of(engine_, db)) * dead / (dead + alive));
+    dead_bytes += static_cast<uint64_t>(static_cast<double>(bytes_of(shared_.engine, db)) * dead /
+                                        (dead + alive));
   }
-  const std::vector<uint64_t> all = engine_.sizes({std::string(), kRowKeysEnd});
+  const std::vector<uint64_t> all = shared_.engine.sizes({std::string(), kRowKeysEnd});
   if (dead_bytes == 0 || all.empty() || dead_bytes * kRewrittenPerFreed < all.front()) return false;
-  const std::lock_guard lock(purge_mutex_);
-  flushed_keys_.clear();
+  const std::lock_guard lock(shared_.unsettled.mutex);
+  shared_.unsettled.flushed_keys.clear();
   return true;
 }
 
 // One batch after the other, each found anew.
 Status Keyspace::discard(std::string begin, std::string end) {
   for (size_t erased = kKeysPerBatch; erased == kKeysPerBatch;) {
-    const std::lock_guard lock(lock_);
-    const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
-    const std::unique_ptr<EngineIterator> at = engine_.iterate(begin, end, nullptr);
+    const std::lock_guard lock(shared_.lock);
+    const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
+    const std::unique_ptr<EngineIterator> at = shared_.engine.iterate(begin, end, nullptr);
     erased = 0;
     for (at->seek(begin); at->valid() && erased < kKeysPerBatch; at->next(), ++erased) {
       batch->erase(at->key());
     }
     if (!at->status().ok()) return at->status();
     if (erased == 0) break;
-    const Status written = engine_.write(*batch);
+    const Status written = shared_.engine.write(*batch);
     if (!written.ok()) return written;
   }
   return Status();
@@ -84,8 +85,8 @@ Status Keyspace::discard(std::string begin, std::string end) {
 
 Status Keyspace::discard_rows() {
   {
-    const std::lock_guard lock(lock_);
-    if (row_listener_ != nullptr) row_listener_->recount();
+    const std::lock_guard lock(shared_.lock);
+    if (shared_.row_listener != nullptr) shared_.row_listener->recount();
   }
   // Rows first: what is left of them after a crash is still counted, or counted too high.
   Status done = discard({}, kRowKeysEnd);
@@ -94,23 +95,23 @@ Status Keyspace::discard_rows() {
   if (done.ok()) done = discard(flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = discard(purged_record_key(), purged_record_key() + '\0');
   if (!done.ok()) return done;
-  const std::lock_guard lock(lock_);
-  for (uint32_t db = 0; db < databases_; ++db) {
-    database_[db].keys = 0;
-    database_[db].expiring = 0;
-    database_[db].flush_stamp = 0;
+  const std::lock_guard lock(shared_.lock);
+  for (uint32_t db = 0; db < shared_.databases.count; ++db) {
+    shared_.databases.at[db].keys = 0;
+    shared_.databases.at[db].expiring = 0;
+    shared_.databases.at[db].flush_stamp = 0;
   }
-  purged_up_to_ = 0;
+  shared_.databases.purged_up_to = 0;
   {
     // Rows below these stamps may come from now on, and compaction must leave them alone.
-    const std::lock_guard purge_lock(purge_mutex_);
-    purge_.forget_flush_stamps();
-    unsettled_flush_stamps_.clear();
-    flushed_keys_.clear();
-    ++discards_;
+    const std::lock_guard purge_lock(shared_.unsettled.mutex);
+    shared_.purge.forget_flush_stamps();
+    shared_.unsettled.flush_stamps.clear();
+    shared_.unsettled.flushed_keys.clear();
+    ++shared_.unsettled.discards;
   }
-  cache_.begin_empty();
-  if (row_listener_ != nullptr) row_listener_->emptied();
+  shared_.cache.begin_empty();
+  if (shared_.row_listener != nullptr) shared_.row_listener->emptied();
   return Status();
 }
 

@@ -26,29 +26,52 @@ Result<std::optional<std::string>> read_record(Engine& engine, const std::string
   return std::optional<std::string>(std::move(value));
 }
 
+// Of these records of the expiry index those that stand for no row: as if it had expired.
+Status drop_expiries(TickStore& store, const std::vector<std::string>& records) {
+  for (const std::string& record_key : records) {
+    const std::optional<ExpiryKeyView> record = decode_expiry_key(record_key);
+    const Result<std::optional<std::string>> bytes = read_record(store.shared().engine, record_key);
+    if (!bytes.ok()) return bytes.status();
+    if (!*bytes) continue;  // it has been drained meanwhile
+    const Result<uint64_t> stamp = decode_u64(**bytes);
+    if (!stamp.ok()) return stamp.status();
+    const Result<RowPlace*> at = store.locate_given(record->row_key);
+    if (!at.ok()) return at.status();
+    const Result<RowView> row =
+        (*at)->row ? decode_row((*at)->row->value()) : Result<RowView>(RowView{});
+    if (!row.ok()) return row.status();
+    const bool stands = (*at)->row && row->expires_at_ms == record->expires_at_ms &&
+                        store.counts(*row, (*at)->db, record->row_key);
+    if (stands) continue;
+    store.expiry().drain(
+        {record->expires_at_ms, *stamp, (*at)->db, (*at)->hash, std::string(record->row_key)});
+  }
+  return {};
+}
+
 }  // namespace
 
 Status Keyspace::mend_row(const std::string& row_key, const std::optional<std::string>& present,
                           std::optional<std::string_view> value) {
-  const std::lock_guard lock(lock_);
-  Result<std::optional<std::string>> now = read_record(engine_, row_key);
+  const std::lock_guard lock(shared_.lock);
+  Result<std::optional<std::string>> now = read_record(shared_.engine, row_key);
   if (!now.ok()) return now.status();
   if (*now != present) return Status::unavailable("the row was written to meanwhile");
-  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+  const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
   if (value) {
     batch->put(row_key, *value);
   } else {
     batch->erase(row_key);
   }
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
-  cache_.begin_commit(hash, row_key, RowRef());
-  const Status written = engine_.write(*batch);
+  shared_.cache.begin_commit(hash, row_key, RowRef());
+  const Status written = shared_.engine.write(*batch);
   if (!written.ok()) {
-    cache_.abort_commit(hash, row_key);
+    shared_.cache.abort_commit(hash, row_key);
   } else if (value) {
-    cache_.end_commit(RowBlock::make(hash, row_key, *value), RowRef());
+    shared_.cache.end_commit(RowBlock::make(hash, row_key, *value), RowRef());
   } else {
-    cache_.end_removal(hash, row_key);
+    shared_.cache.end_removal(hash, row_key);
   }
   return written;
 }
@@ -57,13 +80,14 @@ Status Keyspace::settle_lost_expiries(
     const std::function<bool(std::string_view row_key)>& was_lost) {
   std::vector<int64_t> counted;
   const FrozenRows frozen = freeze([&](uint64_t) {
-    for (uint32_t db = 0; db < databases_; ++db) counted.push_back(database_[db].expiring.load());
+    for (uint32_t db = 0; db < shared_.databases.count; ++db)
+      counted.push_back(shared_.databases.at[db].expiring.load());
   });
   const RowCoverage& coverage = frozen.coverage;
-  std::vector<int64_t> records(databases_);
+  std::vector<int64_t> records(shared_.databases.count);
   std::vector<std::string> doubtful;
   const std::string begin = expiry_position(0);
-  const auto at = engine_.iterate(begin, expiry_keys_end(), frozen.snapshot.get());
+  const auto at = shared_.engine.iterate(begin, expiry_keys_end(), frozen.snapshot.get());
   for (at->seek(begin); at->valid(); at->next()) {
     const std::optional<ExpiryKeyView> record = decode_expiry_key(at->key());
     const Result<uint64_t> stamp = decode_u64(at->value());
@@ -72,7 +96,7 @@ Status Keyspace::settle_lost_expiries(
     }
     const Result<RowKeyView> key = decode_row_key(record->row_key);
     if (!key.ok()) return key.status();
-    if (key->db >= databases_ || *stamp <= coverage.flush_stamps[key->db]) continue;
+    if (key->db >= shared_.databases.count || *stamp <= coverage.flush_stamps[key->db]) continue;
     if (coverage.watermark.covers(record->expires_at_ms, record->row_key)) continue;
     ++records[key->db];
     if (was_lost(record->row_key)) doubtful.emplace_back(at->key());
@@ -81,49 +105,25 @@ Status Keyspace::settle_lost_expiries(
   Tick tick(*this);
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_write();
-  Status settled = tick.drop_expiries(doubtful);
+  Status settled = drop_expiries(tick.store_to_write(), doubtful);
   if (settled.ok()) settled = tick.commit();
-  for (uint32_t db = 0; db < databases_ && settled.ok(); ++db) {
+  for (uint32_t db = 0; db < shared_.databases.count && settled.ok(); ++db) {
     settled = correct_counts(static_cast<uint16_t>(db), 0, records[db] - counted[db]);
   }
   return settled;
 }
 
-// Of these records of the expiry index those that stand for no row: as if it had expired.
-Status Tick::drop_expiries(const std::vector<std::string>& records) {
-  for (const std::string& record_key : records) {
-    const std::optional<ExpiryKeyView> record = decode_expiry_key(record_key);
-    const Result<std::optional<std::string>> bytes = read_record(keyspace_.engine_, record_key);
-    if (!bytes.ok()) return bytes.status();
-    if (!*bytes) continue;  // it has been drained meanwhile
-    const Result<uint64_t> stamp = decode_u64(**bytes);
-    if (!stamp.ok()) return stamp.status();
-    const Result<Located*> at = locate_given(record->row_key);
-    if (!at.ok()) return at.status();
-    const Result<RowView> row =
-        (*at)->row ? decode_row((*at)->row->value()) : Result<RowView>(RowView{});
-    if (!row.ok()) return row.status();
-    const bool stands = (*at)->row && row->expires_at_ms == record->expires_at_ms &&
-                        counts(*row, (*at)->db, record->row_key);
-    if (stands) continue;
-    drained_.push_back(
-        {record->expires_at_ms, *stamp, (*at)->db, (*at)->hash, std::string(record->row_key)});
-    move_watermark(watermark());  // where it is
-  }
-  return {};
-}
-
 Status Keyspace::correct_counts(uint16_t db, int64_t keys, int64_t expiring) {
   if (keys == 0 && expiring == 0) return {};
-  const std::lock_guard lock(lock_);
-  Database& database = database_[db];
+  const std::lock_guard lock(shared_.lock);
+  CommittedDatabases::Database& database = shared_.databases.at[db];
   const auto sum = [](int64_t counted, int64_t more) {
     return static_cast<uint64_t>(std::max<int64_t>(counted + more, 0));
   };
-  const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
+  const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
   batch->put(count_record_key(db), encode_counts({sum(database.keys.load(), keys),
                                                   sum(database.expiring.load(), expiring)}));
-  const Status written = engine_.write(*batch);
+  const Status written = shared_.engine.write(*batch);
   if (!written.ok()) return written;
   database.keys.fetch_add(keys);
   database.expiring.fetch_add(expiring);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
 
 namespace syntropy {
@@ -33,14 +34,14 @@ Status for_each_item(std::string_view records, Apply&& apply) {
 Status apply_item(Tick& tick, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
-      return tick.merge_row(item.row_key, item.row_value).status();
+      return RowMerger(tick).merge_row(item.row_key, item.row_value).status();
     case LogItem::Kind::kFlush:
-      return tick.merge_flush(item.db, item.stamp).status();
+      return RowMerger(tick).merge_flush(item.db, item.stamp).status();
     case LogItem::Kind::kPurgeWatermark:
-      tick.raise_purge_watermark(item.stamp);
+      RowMerger(tick).raise_purge_watermark(item.stamp);
       return {};
     case LogItem::Kind::kPurge:
-      return tick.purge_row(item.row_key, item.stamp).status();
+      return RowMerger(tick).purge_row(item.row_key, item.stamp).status();
   }
   return {};
 }
@@ -51,11 +52,13 @@ Status take_over_item(Tick& tick, const LogItem& item, LogApplier::Purged purged
     if (purged == Purged::kTaken || purged == Purged::kReturned) return {};
     if (item.kind == LogItem::Kind::kPurgeWatermark && purged == Purged::kMoved) return {};
     if (item.kind == LogItem::Kind::kPurge && purged != Purged::kDropped) {
-      return tick.purge_row(item.row_key, item.stamp, Tick::LiveRow::kRemoveForeign).status();
+      return RowMerger(tick)
+          .purge_row(item.row_key, item.stamp, RowMerger::LiveRow::kRemoveForeign)
+          .status();
     }
   } else if (item.kind == LogItem::Kind::kRow &&
              (purged == Purged::kDropped || purged == Purged::kReturned)) {
-    return tick.merge_unless_purged(item.row_key, item.row_value).status();
+    return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
   }
   return apply_item(tick, item);
 }
@@ -78,8 +81,8 @@ Status LogApplier::move(std::optional<HlcStamp> writes_above, Make&& make) {
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_write();  // the log stands still from here on
   if (writes_above) {
-    tick.observe(*writes_above);
-    tick.advance_past_last_writer();
+    RowMerger(tick).observe(*writes_above);
+    RowMerger(tick).advance_past_last_writer();
   }
   LogChange change;
   change.kind = LogChange::Kind::kMove;
@@ -117,9 +120,9 @@ Status LogApplier::purge(HlcStamp watermark, std::span<const PurgedRow> rows) {
   return commit(std::nullopt, [&](Tick& tick) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;
-    tick.raise_purge_watermark(watermark);
+    RowMerger(tick).raise_purge_watermark(watermark);
     for (const PurgedRow& row : rows) {
-      const Result<bool> purged = tick.purge_row(row.row_key, row.stamp);
+      const Result<bool> purged = RowMerger(tick).purge_row(row.row_key, row.stamp);
       if (!purged.ok()) return purged.status();
     }
     return Status();
@@ -131,7 +134,8 @@ Status LogApplier::remove(std::span<const PurgedRow> rows) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;
     for (const PurgedRow& row : rows) {
-      const Result<bool> gone = tick.purge_row(row.row_key, row.stamp, Tick::LiveRow::kRemove);
+      const Result<bool> gone =
+          RowMerger(tick).purge_row(row.row_key, row.stamp, RowMerger::LiveRow::kRemove);
       if (!gone.ok()) return gone.status();
     }
     return Status();
@@ -144,9 +148,9 @@ Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
   return commit(std::nullopt, [&](Tick& tick) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;
-    tick.observe(floor);  // what is written from now on is above it as well
+    RowMerger(tick).observe(floor);  // what is written from now on is above it as well
     for (const PurgedRow& row : rows) {
-      const Result<bool> anew = tick.restamp_row(row.row_key, floor);
+      const Result<bool> anew = RowMerger(tick).restamp_row(row.row_key, floor);
       if (!anew.ok()) return anew.status();
     }
     return Status();
@@ -262,7 +266,7 @@ Status LogApplier::drop(std::span<const std::string> row_keys, HlcStamp watermar
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
     for (const std::string& row_key : row_keys) {
-      const Result<bool> purged = tick.purge_row(row_key, watermark);
+      const Result<bool> purged = RowMerger(tick).purge_row(row_key, watermark);
       if (!purged.ok()) return purged.status();
     }
     return Status();
@@ -275,7 +279,7 @@ Status LogApplier::raise_watermark(HlcStamp watermark) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
-    tick.raise_purge_watermark(watermark);
+    RowMerger(tick).raise_purge_watermark(watermark);
     return Status();
   });
 }
@@ -286,7 +290,7 @@ Status LogApplier::follow_clock(HlcStamp stamp) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
   const Status followed = commit(std::move(change), [&](Tick& tick) {
-    tick.observe(stamp);
+    RowMerger(tick).observe(stamp);
     return Status();
   });
   return followed.ok() ? keyspace_.engine().sync() : followed;

@@ -47,7 +47,7 @@ class LogApplier {
   /// a point of the log that has them all. kUnavailable when this node isn't the writer.
   /// What to do with rows that were purged, and with what the records say was.
   enum class Purged {
-    /// Rows that were purged here (Tick::merge_unless_purged()) are dropped: who hands them over was away
+    /// Rows that were purged here (RowMerger::merge_unless_purged()) are dropped: who hands them over was away
     /// for
     /// longer than the purge watermark. What was purged there is purged here if it is dead.
     kDropped,
@@ -64,7 +64,7 @@ class LogApplier {
     kReturned,
   };
   Result<LogPoint> take_over(std::string_view records, Purged purged = Purged::kDropped);
-  /// Raises the purge watermark and removes those of `rows` that Tick::purge_row() lets go, in one
+  /// Raises the purge watermark and removes those of `rows` that RowMerger::purge_row() lets go, in one
   /// record of the log. `watermark` has to be proved: every replica holds what died at or before
   /// it, and its clock has followed it. Not above the newest stamp of any row that all of them hold
   /// is enough. kUnavailable when this node isn't the writer; nothing has changed then, nor after
@@ -73,7 +73,7 @@ class LogApplier {
   /// Removes rows for good, dead or alive, as long as nothing of them is newer than it was: of slots
   /// that are another node's, who has them. Errors as purge().
   Status remove(std::span<const PurgedRow> rows);
-  /// Writes those of the rows that are alive anew, with versions above `floor` (Tick::restamp_row()),
+  /// Writes those of the rows that are alive anew, with versions above `floor` (RowMerger::restamp_row()),
   /// and has the clock follow that. Errors as purge().
   Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where

@@ -72,6 +72,7 @@ bool Overlay::is_saved(uint32_t index) const {
 }
 
 void Overlay::undo_to(size_t mark) {
+  marked_ = mark;
   while (undo_.size() > mark) {
     Undo& last = undo_.back();
     Entry& entry = entries_[last.entry];

@@ -43,8 +43,8 @@ class Overlay {
   /// is valid until the next call. `removed_up_to` as in Entry.
   Entry& set(const Entry& fresh, RowRef current, HlcStamp removed_up_to = 0);
 
-  /// Everything set after mark() is undone by undo_to(mark). Only the last mark counts: of what a row was
-  /// between it and now nothing is kept.
+  /// Everything set after mark() is undone by undo_to(mark). Marks may be nested. Of what a row was
+  /// between two of them nothing is kept.
   size_t mark() { return marked_ = undo_.size(); }
   void undo_to(size_t mark);
 

@@ -1,5 +1,4 @@
-// The reading half of a tick and the life of a command; tick_write.cc has the writing half,
-// tick_commit.cc the end.
+// The reading half of a tick and the life of a command; tick_write.cc has the writing half.
 #include "storage/keyspace/tick.h"
 
 #include <xxhash.h>
@@ -13,39 +12,30 @@
 
 namespace syntropy {
 
-Tick::Tick(Keyspace& keyspace) : keyspace_(keyspace), batch_(keyspace.engine().new_batch()) {}
+Tick::Tick(Keyspace& keyspace) : store_(keyspace.shared()) {}
 
 Tick::~Tick() { unlock(); }
 
 void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
-  asked_ms_ = now_ms;
-  now_ms_ =
-      std::max(now_ms, has_watermark_ ? watermark_.expires_at_ms
-                                      : keyspace_.watermark_ms_.load(std::memory_order_relaxed));
-  if (lock_ == Lock::kExclusive) follow_clock_back();
-  tier_ = tier;
-  located_.known = false;
-  pinned_.clear();
-  misses_.clear();
-  if (!error_.ok()) error_ = Status();
-  touched_uncommitted_ = false;
+  expiry_.begin_command(now_ms);
+  if (lock_ == Lock::kExclusive) expiry_.follow_clock_back();
+  rows_.begin_command(tier);
   lookups_ = {};
-  overlay_mark_ = overlay_.mark();
-  saved_changes_.reset();
+  command_began_ = savepoint();
 }
 
 void Tick::begin_write() {
   if (lock_ == Lock::kExclusive) return;
   assert(lock_ == Lock::kNone);
-  keyspace_.lock_.lock();
+  shared_.lock.lock();
   lock_ = Lock::kExclusive;
-  located_.known = false;  // what was read without the lock may be old by now
-  follow_clock_back();
+  rows_.forget_located();  // what was read without the lock may be old by now
+  expiry_.follow_clock_back();
 }
 
 void Tick::begin_shared() {
   if (lock_ != Lock::kNone) return;
-  keyspace_.lock_.lock_shared();
+  shared_.lock.lock_shared();
   lock_ = Lock::kShared;
 }
 
@@ -55,129 +45,71 @@ void Tick::end_shared() {
 }
 
 void Tick::unlock() {
-  if (lock_ == Lock::kExclusive) keyspace_.lock_.unlock();
-  if (lock_ == Lock::kShared) keyspace_.lock_.unlock_shared();
+  if (lock_ == Lock::kExclusive) shared_.lock.unlock();
+  if (lock_ == Lock::kShared) shared_.lock.unlock_shared();
   lock_ = Lock::kNone;
 }
 
-void Tick::rollback_command() {
-  overlay_.undo_to(overlay_mark_);
-  if (saved_changes_) {
-    changes_ = std::move(*saved_changes_);
-    saved_changes_.reset();
-  }
-  located_.known = false;
+Tick::Savepoint Tick::savepoint() {
+  Savepoint now;
+  now.rows = rows_.overlay().mark();
+  if (databases_.changed()) now.databases = databases_.changes();
+  return now;
 }
 
-uint16_t Tick::physical(uint16_t db) const {
-  assert(db < keyspace_.databases_);
-  if (!changes_.physical.empty()) return changes_.physical[db];
-  return keyspace_.physical_[db].load(std::memory_order_relaxed);
+void Tick::rollback_to(const Savepoint& savepoint) {
+  rows_.overlay().undo_to(savepoint.rows);
+  rows_.forget_located();
+  databases_.restore(savepoint.databases.value_or(TickDatabases::Changes{}));
 }
 
-HlcStamp Tick::committed_flush_stamp(uint16_t physical_db) const {
-  return keyspace_.database_[physical_db].flush_stamp.load(std::memory_order_relaxed);
+Status Tick::commit() {
+  if (lock_ != Lock::kExclusive) return {};
+  const Result<bool> logged = has_writes() ? commit_.write() : false;
+  command_began_ = savepoint();
+  unlock();
+  if (logged.ok() && *logged) shared_.log.load()->notify();
+  return logged.status();
 }
 
-HlcStamp Tick::flush_stamp(uint16_t physical_db) const {
-  if (!changes_.flush_stamp.empty() && changes_.flush_stamp[physical_db] != 0) {
-    return changes_.flush_stamp[physical_db];
-  }
-  return committed_flush_stamp(physical_db);
-}
+uint64_t Tick::key_count(uint16_t db) { return counts_of(db).keys; }
 
-bool Tick::live(const RowView& row, uint16_t physical_db, std::string_view row_key) {
-  return is_there(row, flush_stamp(physical_db)) && !row.expired(now_ms_) &&
-         !stays_dead(row, row_key);
-}
+uint64_t Tick::expiring_count(uint16_t db) { return counts_of(db).expiring; }
 
-bool Tick::counts(const RowView& row, uint16_t physical_db, std::string_view row_key) const {
-  const auto is_drained = [&] { return watermark().covers(row.expires_at_ms, row_key); };
-  return life_of(row, flush_stamp(physical_db), is_drained) == Life::kCounted &&
-         !has_subkey(row_key);
-}
-
-bool Tick::is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key) {
-  return counts(row, physical_db, row_key) && !drained_early(row, row_key);
-}
-
-RowRef Tick::load(uint64_t hash, std::string_view row_key, bool* known) {
-  RowCache::Lookup cached = keyspace_.cache_.lookup(hash, row_key);
-  *known = true;
-  if (cached.row || cached.absent) return cached.row;
-  const Status read = keyspace_.engine_.get(row_key, tier_, &scratch_);
-  if (read.ok()) {
-    RowRef row = RowBlock::make(hash, row_key, scratch_);
-    keyspace_.cache_.fill(row, cached.generation);
-    return row;
-  }
-  if (read.is(StatusCode::kNotFound)) return RowRef();
-  // What this node follows says for itself which rows there are, so it goes on where a file is
-  // damaged. The row that is replaced there stays in the trees and the counts until the file is mended
-  // (RowTrees::mend_leaf()).
-  if (read.is(StatusCode::kCorruption) && log_change_) return RowRef();
-  *known = false;
-  if (read.is(StatusCode::kIncomplete)) {
-    misses_.emplace_back(row_key);
-  } else {
-    error_ = read;
-  }
-  return RowRef();
+DatabaseCounts Tick::counts_of(uint16_t db) {
+  if (has_writes()) rows_.note_uncommitted();
+  return commit_.counts_of(databases_.physical(db));
 }
 
 void Tick::warm(uint16_t db, std::string_view key) {
   thread_local std::string row_key;
   row_key.clear();
-  encode_row_key(physical(db), key, {}, &row_key);
+  encode_row_key(databases_.physical(db), key, {}, &row_key);
   warm_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
 }
 
 void Tick::prefetch() {
-  keyspace_.cache_.prefetch(warm_);
+  shared_.cache.prefetch(warm_);
   warm_.clear();
-}
-
-Tick::Located& Tick::locate(uint16_t db, std::string_view key) {
-  // A handler reads a key and then writes it: the second call finds what the first one did.
-  const uint16_t physical_db = physical(db);
-  thread_local std::string row_key;
-  row_key.clear();
-  encode_row_key(physical_db, key, {}, &row_key);
-  return locate_row(physical_db, row_key);
-}
-
-Tick::Located& Tick::locate_row(uint16_t physical_db, std::string_view row_key) {
-  if (located_.known && located_.row_key == row_key) return located_;
-  located_.row_key = row_key;
-  located_.hash = XXH3_64bits(located_.row_key.data(), located_.row_key.size());
-  located_.db = physical_db;
-  located_.entry = overlay_.find(located_.hash, located_.row_key);
-  if (located_.entry != nullptr) {
-    located_.row = located_.entry->removed() ? RowRef() : located_.entry->current;
-    located_.known = true;
-  } else {
-    located_.row = load(located_.hash, located_.row_key, &located_.known);
-  }
-  return located_;
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   if (lock_ != Lock::kNone) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
-    const uint64_t epoch = keyspace_.database_epoch_.load();
-    if (keyspace_.overrun_ms() != 0) {
+    const uint64_t epoch = shared_.databases.epoch.load();
+    if (shared_.expiry.overrun_ms.load() != 0) {
       begin_shared();  // nor are the row and its record in the expiry index
-      located_.known = false;
+      rows_.forget_located();
       std::optional<RowView> row = get_once(db, key);
       end_shared();
       return row;
     }
     if (epoch % 2 == 0) {
       std::optional<RowView> row = get_once(db, key);
-      if (keyspace_.database_epoch_.load() == epoch) return row;
-      located_.known = false;
-      misses_.clear();
+      if (shared_.databases.epoch.load() == epoch) return row;
+      rows_.forget_located();
+      rows_.forget_misses();
     }
     begin_shared();  // until that commit has ended
     end_shared();
@@ -185,55 +117,53 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
 }
 
 std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
-  Located& at = locate(db, key);
-  const bool databases_changed = !changes_.flush_stamp.empty() || !changes_.physical.empty();
-  if (at.entry != nullptr || databases_changed) touched_uncommitted_ = true;
+  RowPlace& at = store_.locate(db, key);
+  if (at.written || databases_.rearranged()) rows_.note_uncommitted();
   if (!at.row) {
     ++lookups_.absent;
     return std::nullopt;
   }
   Result<RowView> row = decode_row(at.row->value());
   if (!row.ok()) {
-    error_ = row.status();
+    rows_.fail(row.status());
     return std::nullopt;
   }
   // Handlers take the payload for well-formed.
   if (const Status checked = check_payload(*at.row.get(), *row); !checked.ok()) {
-    error_ = checked;
+    rows_.fail(checked);
     return std::nullopt;
   }
-  if (!live(*row, at.db, at.row_key)) {
+  if (!store_.live(*row, at.db, at.row_key)) {
     ++lookups_.absent;
     return std::nullopt;
   }
   ++lookups_.found;
-  pinned_.push_back(at.row);
+  rows_.pin(at.row);
   return *row;
 }
 
 HlcStamp Tick::latest_stamp() const {
   // Holding the lock exclusively, the tick's own uncommitted rows count as well.
-  return lock_ == Lock::kExclusive ? std::max(keyspace_.hlc_.last(), keyspace_.ahead_stamp_)
-                                   : keyspace_.latest_stamp_.load();
+  return lock_ == Lock::kExclusive ? shared_.versions.highest() : shared_.versions.committed();
 }
 
 uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
   if (get(db, key)) {
-    const std::string_view bytes = located_.row->value();
+    const std::string_view bytes = rows_.located().row->value();
     return XXH3_64bits(bytes.data(), bytes.size()) | 2;
   }
   // Of what was purged since, nobody knows any more whether it had come and gone.
-  if (!located_.row) return purged_up_to() > since ? 1 : 0;
-  const Result<RowView> dead = decode_row(located_.row->value());
+  if (!rows_.located().row) return databases_.purged_up_to() > since ? 1 : 0;
+  const Result<RowView> dead = decode_row(rows_.located().row->value());
   return dead.ok() && dead->version.stamp > since ? 1 : 0;
 }
 
 Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, uint64_t budget,
                                                const Visitor& visit) {
-  if (has_writes()) touched_uncommitted_ = true;
-  const uint16_t physical_db = physical(db);
+  if (has_writes()) rows_.note_uncommitted();
+  const uint16_t physical_db = databases_.physical(db);
   // As in get().
-  const bool shared = lock_ == Lock::kNone && keyspace_.overrun_ms() != 0;
+  const bool shared = lock_ == Lock::kNone && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();
   Result<std::optional<ScanPosition>> next = scan_on(physical_db, from, budget, visit);
   if (shared) end_shared();
@@ -244,7 +174,7 @@ Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosi
                                                   uint64_t budget, const Visitor& visit) {
   std::string lower;
   encode_row_position(from.slot, physical_db, from.hash, &lower);
-  TickScan walk(keyspace_.engine_, overlay_, physical_db, std::move(lower));
+  TickScan walk(shared_.engine, rows_.overlay(), physical_db, std::move(lower));
   std::optional<ScanPosition> group;
   bool stop = false;
   for (uint64_t visited = 0; walk.valid(); walk.next(), ++visited) {
@@ -256,7 +186,7 @@ Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosi
     if (!at.subkey.empty() || stop) continue;
     Result<RowView> row = decode_row(walk.value());
     if (!row.ok()) return row.status();
-    if (live(*row, physical_db, walk.row_key()) && !visit(at.key, *row)) stop = true;
+    if (store_.live(*row, physical_db, walk.row_key()) && !visit(at.key, *row)) stop = true;
   }
   if (!walk.status().ok()) return walk.status();
   return std::optional<ScanPosition>();

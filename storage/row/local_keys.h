@@ -41,6 +41,12 @@ inline void encode_expiry_key(uint64_t expires_at_ms, std::string_view row_key, 
   out->append(row_key);
 }
 
+inline std::string expiry_key(uint64_t expires_at_ms, std::string_view row_key) {
+  std::string key;
+  encode_expiry_key(expires_at_ms, row_key, &key);
+  return key;
+}
+
 /// Where the expiry records of `expires_at_ms` begin: not above any of them.
 inline std::string expiry_position(uint64_t expires_at_ms) {
   std::string key;

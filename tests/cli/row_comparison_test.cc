@@ -5,6 +5,7 @@
 
 #include <functional>
 
+#include "storage/keyspace/row_merger.h"
 #include "tests/trees/tree_node.h"
 
 namespace syntropy::testing {
@@ -33,7 +34,7 @@ class MemorySide final : public ReconcileSide {
     node.run([&](Tick& tick) {
       const auto row = from.node.engine().iterate({}, "\x40", nullptr);
       for (row->seek({}); row->valid(); row->next()) {
-        EXPECT_TRUE(tick.merge_row(row->key(), row->value()).ok());
+        EXPECT_TRUE(RowMerger(tick).merge_row(row->key(), row->value()).ok());
       }
     });
   }

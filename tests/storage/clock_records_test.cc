@@ -2,6 +2,7 @@
 // is ever given twice or out of order, however writes fail, the process ends, or the date is set.
 #include <gtest/gtest.h>
 
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/counter.h"
 #include "tests/storage/purge_store.h"
 
@@ -57,7 +58,8 @@ TEST_P(ClockRecords, AFlushKillsWhatWasStampedFarAheadBeforeTheRestart) {
   const HlcStamp ahead = hlc_stamp(store_.clock.wall_ms() + kHourMs, 0);
   const std::string row = encoded({RowKind::kString, {ahead, 7}, 0, "v"});
   commit([&] {
-    return store_.run([&](Tick& tick) { EXPECT_TRUE(tick.merge_row(row_key_of("k"), row).ok()); });
+    return store_.run(
+        [&](Tick& tick) { EXPECT_TRUE(RowMerger(tick).merge_row(row_key_of("k"), row).ok()); });
   });
   store_.open();
   store_.lead('b');
@@ -99,7 +101,9 @@ TEST(ClockOfAStore, FollowsWhateverIsStampedInARow) {
     encode_counter(counter, &payload);
     const std::string row = encoded({RowKind::kCounter, {part == 0 ? later : 1, 7}, 0, payload});
     ASSERT_TRUE(
-        store.run([&](Tick& tick) { EXPECT_TRUE(*tick.merge_row(row_key_of("n"), row)); }).ok());
+        store
+            .run([&](Tick& tick) { EXPECT_TRUE(*RowMerger(tick).merge_row(row_key_of("n"), row)); })
+            .ok());
     store.put("k", "v");
     EXPECT_GT(stamp_of(*store.row("k")), later);
   }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/counter.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
@@ -83,7 +84,7 @@ class ModelRun {
     HlcStamp newest = 0;
     for (const auto& node : nodes_) newest = std::max(newest, node->keyspace().latest_stamp());
     for (const auto& node : nodes_) {
-      node->run([&](Tick& tick) { tick.raise_purge_watermark(newest); });
+      node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
     }
   }
 

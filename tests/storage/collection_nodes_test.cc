@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/keyspace/row_merger.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
@@ -76,7 +77,7 @@ class CollectionNodes : public ::testing::Test {
       newest = std::max(newest, node->keyspace().latest_stamp());
     }
     for (MergingNode* node : {&a_, &b_, &c_}) {
-      node->run([&](Tick& tick) { tick.raise_purge_watermark(newest); });
+      node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
     }
   }
   void forget_tombstones(MergingNode& node) {
@@ -155,7 +156,7 @@ TEST_F(CollectionNodes, AnExpiryThatWasUnheardTakesNothingThatWasWrittenSince) {
   const Change unheard =
       a_.run([&](Tick& tick) { ASSERT_TRUE(tick.set_expiry(kDb, kKey, now_ms + 1000)); });
   pass(3'600'000);
-  b_.run([](Tick& tick) { tick.advance_past_last_writer(); });
+  b_.run([](Tick& tick) { RowMerger(tick).advance_past_last_writer(); });
   b_.run([](Tick& tick) { set(tick, "new", "2"); });
   b_.merge(unheard);
   EXPECT_EQ(shown(b_), "new=2 old=1");
@@ -243,7 +244,7 @@ TEST_F(CollectionNodes, ARowWhoseHeadIsNewerThanItIsRefused) {
   std::string row;
   CollectionBuilder().finish(RowKind::kHash, {hlc_stamp(1'600'000'000'000, 0), 9}, head, &row);
   a_.run([&](Tick& tick) {
-    const Result<bool> merged = tick.merge_row(testing::row_key(kDb, kKey), row);
+    const Result<bool> merged = RowMerger(tick).merge_row(testing::row_key(kDb, kKey), row);
     EXPECT_TRUE(merged.status().is(StatusCode::kCorruption));
   });
 }
@@ -302,7 +303,7 @@ TEST(CollectionHistory, CopiesOfOneWriterAreLikeIt) {
         const HlcStamp newest = writer.keyspace().latest_stamp();
         late.merge(all_of(writer));
         for (MergingNode* node : {&writer, &follower, &late}) {
-          node->run([&](Tick& tick) { tick.raise_purge_watermark(newest); });
+          node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
         }
       }
     }

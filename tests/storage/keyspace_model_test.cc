@@ -9,6 +9,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/counter.h"
 #include "tests/support/manual_clock.h"
@@ -256,8 +257,8 @@ class KeyspaceRun {
 
   // Nothing changes for readers: what is alive stays, and what is dead they don't see.
   void purge_one(Tick& tick, const std::string& row_key) {
-    if (random_.one_in(3)) tick.raise_purge_watermark(tick.latest_stamp());
-    const Result<bool> purged = tick.purge_row(row_key, tick.latest_stamp());
+    if (random_.one_in(3)) RowMerger(tick).raise_purge_watermark(tick.latest_stamp());
+    const Result<bool> purged = RowMerger(tick).purge_row(row_key, tick.latest_stamp());
     // With a miss the command is rolled back.
     if (!purged.ok()) {
       ASSERT_FALSE(tick.misses().empty());

@@ -10,6 +10,7 @@
 
 #include "storage/base/last_stamp.h"
 #include "storage/base/random.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
@@ -213,12 +214,12 @@ class MergeRow : public ::testing::Test {
  protected:
   Result<bool> merge_row(std::string_view key, std::string_view value) {
     std::optional<Result<bool>> merged;
-    node_.run([&](Tick& tick) { merged = tick.merge_row(key, value); });
+    node_.run([&](Tick& tick) { merged = RowMerger(tick).merge_row(key, value); });
     return *merged;
   }
   Result<bool> merge_flush(HlcStamp stamp) {
     std::optional<Result<bool>> merged;
-    node_.run([&](Tick& tick) { merged = tick.merge_flush(0, stamp); });
+    node_.run([&](Tick& tick) { merged = RowMerger(tick).merge_flush(0, stamp); });
     return *merged;
   }
   std::optional<std::string> get(std::string_view key) {
@@ -312,7 +313,8 @@ TEST_F(MergeRow, RowThatIsNotInMemoryIsAMissAndNothingChanges) {
   tick.begin_command(node_.clock().wall_ms(), ReadTier::kMemory);
   tick.begin_write();
   node_.engine().set_cold(true);
-  EXPECT_TRUE(tick.merge_row(row_key(0, "k"), value).status().is(StatusCode::kIncomplete));
+  EXPECT_TRUE(
+      RowMerger(tick).merge_row(row_key(0, "k"), value).status().is(StatusCode::kIncomplete));
   EXPECT_EQ(tick.misses(), std::vector<std::string>{row_key(0, "k")});
   EXPECT_FALSE(tick.has_writes());
 }
@@ -388,12 +390,12 @@ TEST_F(MergeRow, FlushAndWritesOfOneTickAddUp) {
   node_.run([&](Tick& tick) {
     tick.put(0, "a", RowKind::kString, "3", 0);
     tick.put(0, "b", RowKind::kString, "3", 0);
-    ASSERT_TRUE(*tick.merge_flush(0, flush));
+    ASSERT_TRUE(*RowMerger(tick).merge_flush(0, flush));
     tick.put(0, "c", RowKind::kString, "4", 0);
     EXPECT_EQ(tick.key_count(0), 3u);
     // Rolled back, the flush is as if it had not been.
     tick.begin_command(node_.clock().wall_ms(), ReadTier::kDisk);
-    ASSERT_TRUE(*tick.merge_flush(0, stamp_at(50'000)));
+    ASSERT_TRUE(*RowMerger(tick).merge_flush(0, stamp_at(50'000)));
     EXPECT_EQ(tick.key_count(0), 0u);
     tick.rollback_command();
     EXPECT_EQ(tick.key_count(0), 3u);

@@ -11,6 +11,7 @@
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/log_applier.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
@@ -118,9 +119,10 @@ class MergingNode {
 
   void merge(const Change& change) {
     run([&](Tick& tick) {
-      for (auto& [db, stamp] : change.flushes) ASSERT_TRUE(tick.merge_flush(db, stamp).ok());
+      for (auto& [db, stamp] : change.flushes)
+        ASSERT_TRUE(RowMerger(tick).merge_flush(db, stamp).ok());
       for (auto& [key, value] : change.rows) {
-        const Result<bool> merged = tick.merge_row(key, value);
+        const Result<bool> merged = RowMerger(tick).merge_row(key, value);
         ASSERT_TRUE(merged.ok()) << merged.status().message();
       }
     });

@@ -1,6 +1,7 @@
 // Rows that are removed for good by the ticks of a writer: counts, index, caches, rollback.
 #include <gtest/gtest.h>
 
+#include "storage/keyspace/row_merger.h"
 #include "tests/storage/purge_store.h"
 
 namespace syntropy {
@@ -50,7 +51,7 @@ TEST_F(PurgeRows, ExpiredRowThatIsDrainedInTheSameTickCountsOnce) {
                       if (drained_first) {
                         EXPECT_EQ(tick.drain_expired(10), 1u);
                       }
-                      EXPECT_TRUE(*tick.purge_row(row_key_of("k"), tick.latest_stamp()));
+                      EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
                       if (!drained_first) {
                         EXPECT_EQ(tick.drain_expired(10), 1u);
                       }
@@ -109,14 +110,15 @@ TEST_F(PurgeRows, RollbackUndoesIt) {
                   .run([&](Tick& tick) {
                     tick.put(0, "other", RowKind::kString, "v", 0);
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("k"), death));
-                    tick.raise_purge_watermark(death);
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death));
+                    RowMerger(tick).raise_purge_watermark(death);
                     tick.rollback_command();
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("k"), death)) << "it is there again";
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death))
+                        << "it is there again";
                     tick.put(0, "k", RowKind::kString, "new", 0);
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
                     EXPECT_TRUE(tick.erase(0, "k"));
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("k"), tick.latest_stamp()));
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
                     EXPECT_EQ(tick.get(0, "k"), std::nullopt);
                     tick.rollback_command();
                     EXPECT_TRUE(tick.get(0, "k"));
@@ -134,7 +136,7 @@ TEST_F(PurgeRows, RolledBackToARemovalItIsStillRemoved) {
   const HlcStamp death = kill("k");
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("k"), death));
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death));
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
                     tick.put(0, "k", RowKind::kString, "v", 0);
                     tick.rollback_command();
@@ -151,8 +153,8 @@ TEST_F(PurgeRows, WhatTheTickWritesOverItStays) {
   follower_.pull(writer_);
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("k"), stamp));
-                    EXPECT_TRUE(*tick.purge_row(row_key_of("n"), stamp));
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), stamp));
+                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("n"), stamp));
                     tick.put(0, "k", RowKind::kString, "new", 0);
                     ASSERT_TRUE(tick.increment(0, "n", 3).ok());
                     EXPECT_EQ(tick.key_count(0), 2u);
@@ -173,7 +175,7 @@ TEST_F(PurgeRows, WhatTheTickWroteGoes) {
           .run([&](Tick& tick) {
             tick.put(0, "k", RowKind::kString, "v", 0);
             EXPECT_TRUE(tick.erase(0, "k"));
-            EXPECT_TRUE(*tick.purge_row(row_key_of("k"), tick.latest_stamp()));
+            EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
             EXPECT_TRUE(tick.has_writes());
             int seen = 0;
             EXPECT_TRUE(
@@ -192,29 +194,32 @@ TEST_F(PurgeRows, ScanOfTheTickPassesOverThem) {
   std::vector<HlcStamp> deaths;
   for (int i = 0; i < 20; ++i) writer_.put("live" + std::to_string(i), "v");
   for (int i = 0; i < 20; ++i) deaths.push_back(kill("dead" + std::to_string(i)));
-  ASSERT_TRUE(
-      writer_
-          .run([&](Tick& tick) {
-            for (int i = 0; i < 20; ++i) {
-              EXPECT_TRUE(*tick.purge_row(row_key_of("dead" + std::to_string(i)), deaths.back()));
-            }
-            uint64_t visited = 0;
-            // One row a call: those that are gone aren't looked at.
-            for (std::optional<ScanPosition> at = ScanPosition{}; at;) {
-              at = *tick.scan(0, *at, 1, [](std::string_view, const RowView&) { return true; });
-              ++visited;
-            }
-            EXPECT_EQ(visited, 20u);
-          })
-          .ok());
+  ASSERT_TRUE(writer_
+                  .run([&](Tick& tick) {
+                    for (int i = 0; i < 20; ++i) {
+                      EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("dead" + std::to_string(i)),
+                                                             deaths.back()));
+                    }
+                    uint64_t visited = 0;
+                    // One row a call: those that are gone aren't looked at.
+                    for (std::optional<ScanPosition> at = ScanPosition{}; at;) {
+                      at = *tick.scan(0, *at, 1,
+                                      [](std::string_view, const RowView&) { return true; });
+                      ++visited;
+                    }
+                    EXPECT_EQ(visited, 20u);
+                  })
+                  .ok());
 }
 
 TEST_F(PurgeRows, RefusesKeysThatAreNone) {
   const auto refusal = [&](std::string_view row_key, HlcStamp stamp) {
     StatusCode code = StatusCode::kOk;
-    EXPECT_TRUE(
-        writer_.run([&](Tick& tick) { code = tick.purge_row(row_key, stamp).status().code(); })
-            .ok());
+    EXPECT_TRUE(writer_
+                    .run([&](Tick& tick) {
+                      code = RowMerger(tick).purge_row(row_key, stamp).status().code();
+                    })
+                    .ok());
     return code;
   };
   EXPECT_EQ(refusal("x", 5), StatusCode::kCorruption);
@@ -230,7 +235,8 @@ TEST_F(PurgeRows, RowThatIsNotInMemoryIsAMiss) {
   Tick tick(writer_.keyspace());
   tick.begin_command(writer_.clock.wall_ms(), ReadTier::kMemory);
   tick.begin_write();
-  EXPECT_TRUE(tick.purge_row(row_key_of("k"), death).status().is(StatusCode::kIncomplete));
+  EXPECT_TRUE(
+      RowMerger(tick).purge_row(row_key_of("k"), death).status().is(StatusCode::kIncomplete));
   EXPECT_EQ(tick.misses(), std::vector<std::string>{row_key_of("k")});
   EXPECT_FALSE(tick.has_writes());
 }

@@ -13,6 +13,7 @@
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/log_applier.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "tests/storage/derived_records.h"
@@ -138,7 +139,8 @@ class PurgeStore {
   }
   bool purge(std::string_view key, HlcStamp stamp) {
     std::optional<Result<bool>> purged;
-    EXPECT_TRUE(run([&](Tick& tick) { purged = tick.purge_row(row_key_of(key), stamp); }).ok());
+    EXPECT_TRUE(
+        run([&](Tick& tick) { purged = RowMerger(tick).purge_row(row_key_of(key), stamp); }).ok());
     return **purged;
   }
   std::optional<std::string> get(std::string_view key) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/trees/tree_node.h"
@@ -71,7 +72,7 @@ class Conversation : public ::testing::TestWithParam<bool> {
     theirs_.node.run([&](Tick& tick) {
       for (const auto& [key, value] : mine_.rows()) {
         if (decode_row(value)->payload == payload && decode_row_key(key)->key != "key0") {
-          EXPECT_TRUE(tick.merge_row(key, value).ok());
+          EXPECT_TRUE(RowMerger(tick).merge_row(key, value).ok());
         }
       }
     });

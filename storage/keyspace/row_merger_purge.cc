@@ -10,7 +10,7 @@
 //   2. The writer doesn't purge what is alive: between the proof and the purge a dead counter can
 //      have come to life by a merge that brought nothing newer. Followers do as the log says.
 //   3. What is written from then on, counters that begin anew included, is above the watermark
-//      (purge_floor()). So whatever comes back with another node loses against it.
+//      (TickStore::purge_floor()). So whatever comes back with another node loses against it.
 //   4. A row of which nothing is above the watermark, and of which this node knows nothing, was
 //      purged here, and is no news (merge_unless_purged()); so is an element of a collection. The other way round, a writer that has come back
 //      with an older disk hears from a follower with a greater watermark what was purged meanwhile,
@@ -20,44 +20,32 @@
 #include <cassert>
 
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/tick.h"
+#include "storage/keyspace/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
 
-// The row of a key that another node, or the caller, names.
-Result<Tick::Located*> Tick::locate_given(std::string_view row_key) {
-  assert(lock_ == Lock::kExclusive);
-  const Result<RowKeyView> key = decode_row_key(row_key);
-  if (!key.ok()) return key.status();
-  const Status ours = check_database(key->db);
-  if (!ours.ok()) return ours;
-  Located& at = locate_row(key->db, row_key);
-  if (at.known) return &at;
-  return error_.ok() ? Status::incomplete("the row to purge is not in memory") : error_;
-}
-
 // Whether something in the row was written by this writer: since the last start that was not clean.
-bool Tick::is_ours(const RowView& row) const {
-  if (row.version.writer == keyspace_.writer_id_) return true;
+bool RowMerger::is_ours(const RowView& row) const {
+  if (row.version.writer == shared_.versions.writer()) return true;
   if (is_collection(row.kind)) {
     const Result<CollectionView> view = parse_collection(row);
     return !view.ok() ||
            std::any_of(view->head.seen.begin(), view->head.seen.end(),
-                       [&](Version seen) { return seen.writer == keyspace_.writer_id_; });
+                       [&](Version seen) { return seen.writer == shared_.versions.writer(); });
   }
   if (row.kind != RowKind::kCounter) return false;
   const Result<Counter> counter = parse_counter(row);
   return !counter.ok() || std::any_of(counter->entries.begin(), counter->entries.end(),
                                       [&](const CounterEntry& entry) {
-                                        return entry.writer == keyspace_.writer_id_;
+                                        return entry.writer == shared_.versions.writer();
                                       });
 }
 
-Result<bool> Tick::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive) {
+Result<bool> RowMerger::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive) {
   if (stamp == UINT64_MAX) return Status::corruption("purge: the stamp is no time");
-  const Result<Located*> at = locate_given(row_key);
+  const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
   if (!(*at)->row || stamp == 0) return false;
   const Result<RowView> row = decode_row((*at)->row->value());
@@ -66,28 +54,29 @@ Result<bool> Tick::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow a
   if (!newest.ok()) return newest.status();
   if (*newest > stamp) return false;
   const bool may_live =
-      !log_change_ &&
+      !rows_.follows_log() &&
       (alive == LiveRow::kKeep || (alive == LiveRow::kRemoveForeign && is_ours(*row)));
-  if (may_live && live(*row, (*at)->db, row_key)) return false;
-  remove_row(**at, stamp);
+  if (may_live && store_.live(*row, (*at)->db, row_key)) return false;
+  store_.remove_row(**at, stamp);
   return true;
 }
 
-Result<bool> Tick::restamp_row(std::string_view row_key, HlcStamp floor) {
-  const Result<Located*> at = locate_given(row_key);
+Result<bool> RowMerger::restamp_row(std::string_view row_key, HlcStamp floor) {
+  const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
   if (!(*at)->row) return false;
   const Result<RowView> row = decode_row((*at)->row->value());
   if (!row.ok()) return row.status();
-  if (!live(*row, (*at)->db, row_key)) return false;
-  const HlcStamp above = std::max({floor, write_floor(**at), expiry_version_of(*row).stamp});
-  const Version version{stamp_above(above), keyspace_.writer_id_};
-  if (!error_.ok()) return error_;
+  if (!store_.live(*row, (*at)->db, row_key)) return false;
+  const HlcStamp above = std::max({floor, store_.write_floor(**at), expiry_version_of(*row).stamp});
+  const Version version{store_.stamp_above(above), shared_.versions.writer()};
+  if (!rows_.error().ok()) return rows_.error();
   if (is_collection(row->kind)) {
     const Status sound = check_payload(*(*at)->row.get(), *row);
     if (!sound.ok()) return sound;
-    write_encoded(**at, renew_collection(*row, version, {above, UINT64_MAX}, key_expiry(*row),
-                                         now_ms_, keyspace_.covers_dead_rows()));
+    store_.write_encoded(**at,
+                         renew_collection(*row, version, {above, UINT64_MAX}, key_expiry(*row),
+                                          expiry_.now_ms(), shared_.has_copies()));
     return true;
   }
   RowView anew = *row;
@@ -102,52 +91,33 @@ Result<bool> Tick::restamp_row(std::string_view row_key, HlcStamp floor) {
   anew.version = version;
   std::string encoded;
   encode_row(anew, &encoded);
-  write_encoded(**at, encoded);
+  store_.write_encoded(**at, encoded);
   return true;
 }
 
-void Tick::remove_row(Located& at, HlcStamp up_to) {
-  Overlay::Entry fresh;
-  if (at.entry == nullptr) fresh = entry_over(at);
-  at.entry = &overlay_.set(at.entry != nullptr ? *at.entry : fresh,
-                           RowBlock::make(at.hash, at.row_key, {}), up_to);
-  at.row = RowRef();
-  touched_uncommitted_ = true;
+void RowMerger::raise_purge_watermark(HlcStamp stamp) {
+  assert(stamp != UINT64_MAX);
+  if (stamp <= databases_.purged_up_to()) return;
+  databases_.set_purged_up_to(stamp);
+  rows_.note_uncommitted();
+  shared_.versions.follow(stamp);
 }
 
-void Tick::raise_purge_watermark(HlcStamp stamp) {
-  assert(lock_ == Lock::kExclusive && stamp != UINT64_MAX);
-  if (stamp <= purged_up_to()) return;
-  save_changes();
-  changes_.purged_up_to = stamp;
-  touched_uncommitted_ = true;
-  follow_clock(stamp);
-}
-
-Result<bool> Tick::merge_unless_purged(std::string_view row_key, std::string_view row_value) {
+Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {
   const Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return row.status();
   const Result<HlcStamp> newest = newest_stamp_of(*row);
   if (!newest.ok()) return newest.status();
-  const Result<Located*> at = locate_given(row_key);
+  const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
-  if (*newest <= purged_up_to() && !(*at)->row) return false;
+  if (*newest <= databases_.purged_up_to() && !(*at)->row) return false;
   if (!is_collection(row->kind)) return merge_row(row_key, row_value);
   const Status checked = check_collection(*row);
   if (!checked.ok()) return checked;
   if ((*at)->row) return merge_row(row_key, row_value);  // which knows what was deleted
   std::string news;
-  drop_purged(*row, purged_up_to(), &news);
+  drop_purged(*row, databases_.purged_up_to(), &news);
   return merge_row(row_key, news);
-}
-
-HlcStamp Tick::purged_up_to() const {
-  return std::max(changes_.purged_up_to, keyspace_.purged_up_to());
-}
-
-HlcStamp Tick::purge_floor(const Located& at) const {
-  const HlcStamp removed = at.entry != nullptr ? at.entry->removed_up_to : 0;
-  return std::max(purged_up_to(), removed);
 }
 
 }  // namespace syntropy

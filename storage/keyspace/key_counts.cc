@@ -1,0 +1,103 @@
+#include "storage/keyspace/key_counts.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "storage/row/life.h"
+
+namespace syntropy {
+
+bool KeyCounts::base_survives(const Overlay::Entry& entry) const {
+  if (!databases_.flushed_here(entry.db)) return true;
+  if (!entry.base) return false;
+  Result<RowView> base = decode_row(entry.base->value());
+  return base.ok() && is_there(*base, databases_.flush_stamp(entry.db));
+}
+
+// What the tick changes of the counts. A database that it flushes starts from what survives that
+// (nothing, if the flush is our own), so there only what is live after the flush adds to it.
+void KeyCounts::measure() {
+  for (const uint16_t db : counted_) count_delta_[db] = {};
+  counted_.clear();
+  for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
+    if (databases_.changes().flush_stamp[db] != 0) delta_of(static_cast<uint16_t>(db));
+  }
+  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+    CountDelta& delta = delta_of(entry.db);
+    entry.keys_delta = 0;
+    if (base_survives(entry)) {
+      entry.keys_delta = entry.base_counted ? -1 : 0;
+      delta.expiring -= entry.base_expiring;
+    }
+    if (!entry.removed()) {
+      Result<RowView> row = decode_row(entry.current->value());
+      assert(row.ok());
+      if (store_.counts(*row, entry.db, entry.current->key())) {
+        ++entry.keys_delta;
+        delta.expiring += row->expires_at_ms != 0;
+      }
+    }
+    delta.keys += entry.keys_delta;
+  });
+  for (DueKey& due : expiry_.drained()) {
+    due.leaves_count = false;
+    if (due.stamp <= databases_.flush_stamp(due.db)) continue;
+    // A row that the tick wrote before it was drained is accounted for by its entry.
+    const Overlay::Entry* entry = rows_.overlay().find(due.hash, due.row_key);
+    if (entry != nullptr && entry->base_counted) continue;
+    due.leaves_count = true;
+    --delta_of(due.db).keys;
+    --delta_of(due.db).expiring;
+  }
+  for (const DueKey& due : expiry_.recounted()) {
+    ++delta_of(due.db).keys;
+    ++delta_of(due.db).expiring;
+  }
+}
+
+KeyCounts::CountDelta& KeyCounts::delta_of(uint16_t physical_db) {
+  if (count_delta_.empty()) count_delta_.resize(shared_.databases.count);
+  CountDelta& delta = count_delta_[physical_db];
+  if (!delta.measured) counted_.push_back(physical_db);
+  delta.measured = true;
+  return delta;
+}
+
+DatabaseCounts KeyCounts::of(uint16_t physical_db) {
+  const CountDelta& delta = delta_of(physical_db);
+  const CommittedDatabases::Database& committed = shared_.databases.at[physical_db];
+  const DatabaseCounts left = databases_.survivors(physical_db);
+  const auto sum = [&](uint64_t survivors, int64_t before, int64_t more) {
+    if (databases_.flushed_here(physical_db)) before = static_cast<int64_t>(survivors);
+    return static_cast<uint64_t>(std::max<int64_t>(before + more, 0));
+  };
+  return {sum(left.keys, committed.keys, delta.keys),
+          sum(left.expiring, committed.expiring, delta.expiring)};
+}
+
+void KeyCounts::save(EngineBatch& batch) {
+  for (const uint16_t db : counted_) {
+    const CountDelta& delta = count_delta_[db];
+    const bool flushed = databases_.flushed_here(db);
+    if (flushed) batch.put(flush_record_key(db), encode_u64(databases_.flush_stamp(db)));
+    if (!flushed && delta.keys == 0 && delta.expiring == 0) continue;
+    batch.put(count_record_key(db), encode_counts(of(db)));
+  }
+}
+
+void KeyCounts::publish() {
+  for (const uint16_t db : counted_) {
+    CommittedDatabases::Database& database = shared_.databases.at[db];
+    if (databases_.flushed_here(db)) {
+      shared_.set_flush_stamp(db, databases_.changes().flush_stamp[db],
+                              databases_.survivors(db).keys);
+      database.keys.store(static_cast<int64_t>(databases_.survivors(db).keys));
+      database.expiring.store(static_cast<int64_t>(databases_.survivors(db).expiring));
+    }
+    const CountDelta& delta = count_delta_[db];
+    if (delta.keys != 0) database.keys.fetch_add(delta.keys);
+    if (delta.expiring != 0) database.expiring.fetch_add(delta.expiring);
+  }
+}
+
+}  // namespace syntropy

@@ -1,0 +1,79 @@
+// RowMerger: what a tick does with the rows, flushes and purges of other nodes.
+//
+// Nodes that merge the same rows and flush stamps hold the same ones, in whatever order and however
+// often they come. SWAPDB has no version and is not merged: a node with a replication log refuses to
+// commit it (storage/log/replication_log.h).
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "storage/base/status.h"
+#include "storage/keyspace/tick.h"
+
+namespace syntropy {
+
+class RowMerger {
+ public:
+  /// The tick has begun to write, and must outlive this.
+  explicit RowMerger(Tick& tick) : store_(tick.store_to_write()) {}
+
+  /// kForgotten: a deletion stored here stands in nobody's way, however new it is. For stores whose
+  /// deletions nobody has to hear of (storage/keyspace/purge.h): there the next compaction may remove it,
+  /// and what a merge does must not depend on whether it has.
+  enum class Deletions { kCount, kForgotten };
+
+  /// Merges a row that another node wrote, of whatever version, into what is stored. False: that
+  /// changes nothing, or the row's database was flushed after it. Errors, after which nothing has
+  /// changed: kCorruption (not a row, or not where such a row belongs), kInvalidArgument (of a
+  /// database above ours), kIncomplete (what is stored isn't in memory: see Tick::misses()), or what
+  /// reading it met. A stamp too far ahead of our clock is counted for an alarm, and stored.
+  Result<bool> merge_row(std::string_view row_key, std::string_view row_value,
+                         Deletions deletions = Deletions::kCount);
+  /// This node becomes the writer: from here on its versions are above all that the last writer can
+  /// have given until now, what never came here included. That one's clock may be ahead of ours,
+  /// and what it still hands over is older than what is written here from now on. Until it has, there
+  /// are unheard rows (storage/keyspace/keyspace.h).
+  void advance_past_last_writer() { shared_.versions.advance_past_last_writer(); }
+  /// Another node's clock has come to `stamp`: what is written here from now on is above it.
+  void observe(HlcStamp stamp) { shared_.versions.follow(stamp); }
+  /// merge_row() for what somebody hands over who was away: but for what was purged here meanwhile. That is
+  /// a row, or an element, that isn't here, and of which nothing is newer than Keyspace::purged_up_to().
+  Result<bool> merge_unless_purged(std::string_view row_key, std::string_view row_value);
+  /// Merges what FLUSHDB does on another node: rows of the *physical* database with a stamp up to
+  /// `stamp` are dead; the greatest stamp stays. False when that changes nothing. Constant time if
+  /// `stamp` is above all rows here, else it counts those that survive, holding the lock. Not in a
+  /// tick that has drained. Errors as merge_row().
+  Result<bool> merge_flush(uint16_t physical_db, HlcStamp stamp);
+
+  // --- purging: row_merger_purge.cc has the rules. It goes to the log of a writer ---------------
+
+  /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
+  /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
+  /// no log, it is alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
+  /// What is written in its place is stamped above `stamp`. Errors as merge_row().
+  enum class LiveRow { kKeep, kRemoveForeign, kRemove };
+  Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
+  /// Writes what is alive there anew, with a version above `floor`: as it is, but that a counter
+  /// begins again from its sum. False when there is nothing alive. Errors as merge_row().
+  Result<bool> restamp_row(std::string_view row_key, HlcStamp floor);
+  /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
+  /// that is written here is stamped above it.
+  void raise_purge_watermark(HlcStamp stamp);
+
+ private:
+  void follow_clocks_of(const RowView& row);
+  bool is_ours(const RowView& row) const;
+  Result<DatabaseCounts> count_survivors(uint16_t physical_db);
+  Status clear_survivors(uint16_t physical_db);
+
+  TickStore& store_;
+  SharedState& shared_ = store_.shared();
+  TickRows& rows_ = store_.rows();
+  TickDatabases& databases_ = store_.databases();
+  TickExpiry& expiry_ = store_.expiry();
+};
+
+}  // namespace syntropy

@@ -1,0 +1,41 @@
+#include "storage/keyspace/shared_state.h"
+
+#include <algorithm>
+
+namespace syntropy {
+
+KeyspaceLock::KeyspaceLock() {
+  pthread_rwlockattr_t attributes;
+  pthread_rwlockattr_init(&attributes);
+  pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+  pthread_rwlock_init(&lock_, &attributes);
+  pthread_rwlockattr_destroy(&attributes);
+}
+
+void CommittedExpiry::set_overrun(const Overrun& to) {
+  // There is more to look for, below as well.
+  if (to.until_ms > overrun.until_ms) settled_to.clear();
+  overrun = to;
+  overrun_returns.store(to.returns);
+  overrun_ms.store(to.until_ms);
+}
+
+void SharedState::set_watermark(ExpiryWatermark to) {
+  expiry.watermark = std::move(to);
+  expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_relaxed);
+  // Of the last millisecond some may still have to be drained.
+  const std::lock_guard guard(unsettled.mutex);
+  purge.limit_drained_watermark(expiry.watermark.expires_at_ms);
+  if (expiry.watermark.expires_at_ms > 0)
+    unsettled.watermark_ms = expiry.watermark.expires_at_ms - 1;
+}
+
+void SharedState::set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys) {
+  databases.at[db].flush_stamp.store(stamp);
+  const auto keys = static_cast<uint64_t>(std::max<int64_t>(databases.at[db].keys.load(), 0));
+  const std::lock_guard guard(unsettled.mutex);
+  if (keys > surviving_keys) unsettled.flushed_keys[db] += keys - surviving_keys;
+  unsettled.flush_stamps.emplace_back(db, stamp);
+}
+
+}  // namespace syntropy

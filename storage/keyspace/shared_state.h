@@ -1,0 +1,106 @@
+// SharedState: what all ticks of a keyspace share: the store as of its last commit. A keyspace loads
+// and owns it, the parts of a tick read it, and TickCommit moves it on.
+//
+// Thread safety: written under `lock`, held exclusively. What is atomic may be read without it.
+#pragma once
+
+#include <pthread.h>
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/engine/engine.h"
+#include "storage/keyspace/purge.h"
+#include "storage/keyspace/row_cache.h"
+#include "storage/keyspace/row_changes.h"
+#include "storage/keyspace/version_clock.h"
+#include "storage/log/replication_log.h"
+#include "storage/row/local_records.h"
+
+namespace syntropy {
+
+/// A reader-writer lock that doesn't let a stream of readers keep a writer out.
+class KeyspaceLock {
+ public:
+  KeyspaceLock();
+  ~KeyspaceLock() { pthread_rwlock_destroy(&lock_); }
+  KeyspaceLock(const KeyspaceLock&) = delete;
+  KeyspaceLock& operator=(const KeyspaceLock&) = delete;
+  void lock() { pthread_rwlock_wrlock(&lock_); }
+  void unlock() { pthread_rwlock_unlock(&lock_); }
+  void lock_shared() { pthread_rwlock_rdlock(&lock_); }
+  void unlock_shared() { pthread_rwlock_unlock(&lock_); }
+
+ private:
+  pthread_rwlock_t lock_;
+};
+
+struct CommittedDatabases {
+  struct Database {
+    std::atomic<int64_t> keys{0};
+    std::atomic<int64_t> expiring{0};
+    std::atomic<HlcStamp> flush_stamp{0};  // 0: never flushed
+  };
+
+  explicit CommittedDatabases(uint32_t number) : count(number), at(number), physical(number) {}
+
+  const uint32_t count;
+  std::vector<Database> at;                     // by physical number
+  std::vector<std::atomic<uint16_t>> physical;  // by logical number
+  /// Odd while a commit that changes flush stamps or the mapping is on its way (Tick::get).
+  std::atomic<uint64_t> epoch{0};
+  std::atomic<HlcStamp> purged_up_to{0};
+};
+
+/// Whether this node decides what has expired. Not known between the start and the first lineage.
+enum class ExpiryRole : uint8_t { kUnknown, kWriter, kFollower };
+
+struct CommittedExpiry {
+  void set_overrun(const Overrun& to);
+
+  ExpiryWatermark watermark;
+  Overrun overrun;
+  std::string settled_to;                    // rows below it have nothing left of the overrun
+  std::atomic<uint64_t> watermark_ms{0};     // watermark.expires_at_ms, without the lock
+  std::atomic<uint64_t> overrun_ms{0};       // overrun.until_ms, and...
+  std::atomic<bool> overrun_returns{false};  // ...overrun.returns, without the lock
+  std::atomic<ExpiryRole> role{ExpiryRole::kWriter};
+  std::atomic<uint64_t> expired_keys{0};  // since the start
+};
+
+/// What the purge policy may learn once it is durable. Guarded by its own mutex.
+struct UnsettledPurge {
+  std::mutex mutex;
+  uint64_t watermark_ms = 0;  // 0: nothing new
+  std::vector<std::pair<uint16_t, HlcStamp>> flush_stamps;
+  std::map<uint16_t, uint64_t> flushed_keys;  // by physical database; since a compaction was due
+  uint64_t discards = 0;                      // what was unsettled before one is void
+};
+
+struct SharedState {
+  /// Whether other nodes may hold the same rows, and so have to hear of dead ones.
+  bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
+  void set_watermark(ExpiryWatermark to);
+  void set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys);
+
+  Engine& engine;
+  Clock& clock;
+  PurgePolicy& purge;
+  RowCache cache;
+  VersionClock versions;
+  CommittedDatabases databases;
+  CommittedExpiry expiry{};
+  UnsettledPurge unsettled{};
+  KeyspaceLock lock{};
+  std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
+  RowChangeListener* row_listener = nullptr;
+  uint64_t commits = 0;  // that row_listener was told of; over restarts
+};
+
+}  // namespace syntropy

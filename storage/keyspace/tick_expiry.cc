@@ -1,0 +1,131 @@
+#include "storage/keyspace/tick_expiry.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "storage/row/local_keys.h"
+
+namespace syntropy {
+
+void TickExpiry::begin_command(uint64_t now_ms) {
+  asked_ms_ = now_ms;
+  now_ms_ = std::max(now_ms, has_watermark_
+                                 ? watermark_.expires_at_ms
+                                 : shared_.expiry.watermark_ms.load(std::memory_order_relaxed));
+}
+
+void TickExpiry::follow_clock_back() {
+  const uint64_t drained_ms = watermark().expires_at_ms;
+  if (asked_ms_ >= drained_ms) return;
+  const uint64_t wall_ms = shared_.clock.wall_ms();
+  if (wall_ms >= drained_ms) return;  // the command was begun with a time that is a moment old
+  move_watermark({wall_ms, {}});
+  overrun_.until_ms = std::max(overrun_.until_ms, drained_ms);
+  now_ms_ = std::max(asked_ms_, wall_ms);
+}
+
+void TickExpiry::move_watermark(ExpiryWatermark to) {
+  if (!has_watermark_) overrun_ = shared_.expiry.overrun;
+  watermark_ = std::move(to);
+  has_watermark_ = true;
+}
+
+Overrun TickExpiry::overrun() const {
+  if (has_watermark_) return overrun_;
+  return {shared_.expiry.overrun_ms.load(), shared_.expiry.overrun_returns.load()};
+}
+
+bool TickExpiry::is_indexed(uint64_t expires_at_ms, std::string_view row_key) {
+  std::string stamp;
+  const Status read =
+      shared_.engine.get(expiry_key(expires_at_ms, row_key), ReadTier::kDisk, &stamp);
+  if (!read.ok() && !read.is(StatusCode::kNotFound)) rows_.fail(read);
+  return read.ok();
+}
+
+bool TickExpiry::drained_early(const RowView& row, std::string_view row_key) {
+  return row.expires_at_ms != 0 && row.expires_at_ms <= overrun().until_ms &&
+         !watermark().covers(row.expires_at_ms, row_key) && !is_indexed(row.expires_at_ms, row_key);
+}
+
+bool TickExpiry::stays_dead(const RowView& row, std::string_view row_key) {
+  if (row.expires_at_ms == 0 || row.expires_at_ms > overrun().until_ms) return false;
+  if (overrun().returns || shared_.expiry.role == ExpiryRole::kFollower) return false;
+  const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
+  return rows_.overlay().find(hash, row_key) == nullptr && !is_indexed(row.expires_at_ms, row_key);
+}
+
+Status TickExpiry::drain_due(uint64_t limit) {
+  const ExpiryWatermark from = watermark();
+  const std::string begin = expiry_key(from.expires_at_ms, from.row_key);
+  auto index = shared_.engine.iterate(begin, expiry_position(now_ms_ + 1), nullptr);
+  index->seek(begin);
+  for (; index->valid() && limit > 0; index->next()) {
+    const std::optional<ExpiryKeyView> record = decode_expiry_key(index->key());
+    Result<uint64_t> stamp = decode_u64(index->value());
+    if (!record || !stamp.ok())
+      return Status::corruption("a record of the expiry index is ill-formed");
+    if (from.covers(record->expires_at_ms, record->row_key)) continue;
+    Result<RowKeyView> key = decode_row_key(record->row_key);
+    if (!key.ok()) return key.status();
+    if (key->db >= shared_.databases.count) continue;
+    drained_.push_back({record->expires_at_ms, *stamp, key->db,
+                        XXH3_64bits(record->row_key.data(), record->row_key.size()),
+                        std::string(record->row_key)});
+    move_watermark({record->expires_at_ms, std::string(record->row_key)});
+    --limit;
+  }
+  const bool all = index->status().ok() && limit > 0;
+  if (all && overrun().until_ms != 0 && now_ms_ > watermark().expires_at_ms) {
+    // What was drained before its time has no record that would move the watermark over it.
+    move_watermark({now_ms_, {}});
+    if (now_ms_ > overrun_.until_ms) overrun_ = {};
+  }
+  return index->status();
+}
+
+void TickExpiry::drain(DueKey key) {
+  drained_.push_back(std::move(key));
+  move_watermark(watermark());
+}
+
+void TickExpiry::settle_up_to(std::string row_key, const Overrun& overrun) {
+  move_watermark(watermark());
+  overrun_ = overrun;
+  settled_to_ = std::move(row_key);
+}
+
+void TickExpiry::save(EngineBatch& batch) const {
+  for (const DueKey& due : drained_) {
+    batch.erase(expiry_key(due.expires_at_ms, due.row_key));
+  }
+  for (const DueKey& due : recounted_) {
+    batch.put(expiry_key(due.expires_at_ms, due.row_key), encode_u64(due.stamp));
+  }
+  if (has_watermark_) {
+    batch.put(watermark_record_key(), encode_watermark(watermark_));
+    if (overrun_ == Overrun{}) {
+      if (shared_.expiry.overrun != overrun_) batch.erase(overrun_record_key());
+    } else if (shared_.expiry.overrun != overrun_) {
+      batch.put(overrun_record_key(), encode_overrun(overrun_));
+    }
+  }
+}
+
+void TickExpiry::publish() {
+  if (!has_watermark_) return;
+  shared_.expiry.set_overrun(overrun_);  // before readers see a watermark that was set back
+  if (settled_to_) shared_.expiry.settled_to = *settled_to_;
+  shared_.set_watermark(watermark_);
+  shared_.expiry.expired_keys.fetch_add(drained_.size(), std::memory_order_relaxed);
+}
+
+void TickExpiry::clear() {
+  drained_.clear();
+  recounted_.clear();
+  settled_to_.reset();
+  has_watermark_ = false;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,92 @@
+// TickRows: rows as bytes, as one tick sees them: its own uncommitted ones first (the overlay), then
+// the row cache, then the engine. It knows nothing of versions or of what is alive.
+//
+// A read that fails, or that needs the disk and may not use it, gives no row and is noted in error()
+// or misses(). Whoever runs the command looks there afterwards and rolls it back.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "storage/base/status.h"
+#include "storage/engine/engine.h"
+#include "storage/keyspace/overlay.h"
+#include "storage/keyspace/row_cache.h"
+
+namespace syntropy {
+
+/// A row key, and what the tick sees there.
+struct RowPlace {
+  uint64_t hash = 0;           // of row_key
+  uint16_t db = 0;             // physical
+  std::string row_key;         // encoded
+  RowRef row;                  // empty: there is none, not even a dead one
+  bool known = false;          // false: it wasn't in memory, or reading failed
+  bool written = false;        // by this tick
+  HlcStamp removed_up_to = 0;  // not 0: this tick has removed a row of at most that stamp
+};
+
+class TickRows {
+ public:
+  /// Both must outlive this.
+  TickRows(Engine& engine, RowCache& cache) : engine_(engine), cache_(cache) {}
+
+  /// Forgets the previous command's misses, error and pinned rows.
+  void begin_command(ReadTier tier);
+  /// Whether the tick does what another node's log says. That one decides which rows there are.
+  bool follows_log() const { return follows_log_; }
+  void follow_log() { follows_log_ = true; }
+
+  /// Finds a row. A command reads a key and then writes it, so the last place is remembered. The
+  /// reference is valid until the next call.
+  RowPlace& locate(uint16_t physical_db, std::string_view row_key);
+  RowPlace& located() { return located_; }
+  void forget_located() { located_.known = false; }
+  /// The committed row, whatever the tick has written. `known` as in RowPlace.
+  RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known);
+
+  /// Writes `value` at the place; if `removed_up_to` isn't 0, removes the row instead. `fresh` says
+  /// what is replaced, and counts only if the tick hasn't written there before.
+  void set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
+           HlcStamp removed_up_to = 0);
+  Overlay& overlay() { return overlay_; }
+  const Overlay& overlay() const { return overlay_; }
+  /// Drops all that was written.
+  void clear();
+
+  /// Keeps views into the row valid until unpin() or the next command.
+  void pin(RowRef row) { pinned_.push_back(std::move(row)); }
+  void unpin() { pinned_.clear(); }
+
+  // Of the current command; Tick describes them.
+  const std::vector<std::string>& misses() const { return misses_; }
+  void forget_misses() { misses_.clear(); }
+  const Status& error() const { return error_; }
+  void fail(Status error) { error_ = std::move(error); }
+  /// Ok if the command has had all that it asked for. Otherwise error(), or kIncomplete.
+  Status outcome() const;
+  bool touched_uncommitted() const { return touched_uncommitted_; }
+  void note_uncommitted() { touched_uncommitted_ = true; }
+
+ private:
+  Engine& engine_;
+  RowCache& cache_;
+  Overlay overlay_;
+  bool follows_log_ = false;
+  std::string scratch_;
+
+  // The current command.
+  ReadTier tier_ = ReadTier::kMemory;
+  RowPlace located_;
+  std::vector<RowRef> pinned_;
+  std::vector<std::string> misses_;
+  Status error_;
+  bool touched_uncommitted_ = false;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,128 @@
+#include "storage/keyspace/tick_store.h"
+
+#include <algorithm>
+
+#include "storage/base/last_stamp.h"
+#include "storage/row/counter.h"
+#include "storage/row/life.h"
+
+namespace syntropy {
+
+RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
+  const uint16_t physical_db = databases_.physical(db);
+  row_key_.clear();
+  encode_row_key(physical_db, key, {}, &row_key_);
+  return rows_.locate(physical_db, row_key_);
+}
+
+Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  if (!key.ok()) return key.status();
+  if (key->db >= shared_.databases.count) {
+    return Status::invalid_argument("a row of database " + std::to_string(key->db) +
+                                    ", of which this node has " +
+                                    std::to_string(shared_.databases.count));
+  }
+  RowPlace& at = rows_.locate(key->db, row_key);
+  if (!at.known) return rows_.outcome();
+  return &at;
+}
+
+bool TickStore::live(const RowView& row, uint16_t physical_db, std::string_view row_key) {
+  return is_there(row, databases_.flush_stamp(physical_db)) && !row.expired(expiry_.now_ms()) &&
+         !expiry_.stays_dead(row, row_key);
+}
+
+bool TickStore::counts(const RowView& row, uint16_t physical_db, std::string_view row_key) const {
+  const auto is_drained = [&] { return expiry_.watermark().covers(row.expires_at_ms, row_key); };
+  return life_of(row, databases_.flush_stamp(physical_db), is_drained) == Life::kCounted &&
+         !has_subkey(row_key);
+}
+
+bool TickStore::is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key) {
+  return counts(row, physical_db, row_key) && !expiry_.drained_early(row, row_key);
+}
+
+HlcStamp TickStore::stamp_above(HlcStamp floor) {
+  // Other nodes would refuse what is written above it.
+  if (floor >= kLastStamp) {
+    rows_.fail(
+        Status::unavailable("what is stored has the last stamp there is: no write can follow"));
+  }
+  return shared_.versions.stamp_above(floor);
+}
+
+HlcStamp TickStore::write_floor(const RowPlace& at) const {
+  return std::max({databases_.flush_stamp(at.db), shared_.versions.reign_floor(), purge_floor(at)});
+}
+
+Version TickStore::next_version(const RowPlace& replaced) {
+  // Stamps that came from elsewhere may be ahead of our clock, and our write must win.
+  HlcStamp floor = write_floor(replaced);
+  if (replaced.row) {
+    Result<RowView> row = decode_row(replaced.row->value());
+    if (row.ok()) floor = std::max(floor, expiry_version_of(*row).stamp);
+  }
+  return Version{stamp_above(floor), shared_.versions.writer()};
+}
+
+// A counter that begins where no live row was gets a version that every replica would choose, so
+// that two that begin it apart from each other hold one counter, and not two of which one is lost.
+// It is above what was purged, or an old row that comes back with another node would replace it.
+Version TickStore::origin_version(const RowPlace& at) const {
+  const HlcStamp flushed = databases_.flush_stamp(at.db);
+  const Version origin{std::max(flushed, purge_floor(at)) + 1, 0};
+  if (!at.row) return origin;
+  Result<RowView> dead = decode_row(at.row->value());
+  if (!dead.ok() || dead->version.stamp <= flushed) return origin;
+  Version death = dead->version;
+  if (dead->kind != RowKind::kTombstone) {
+    death = Version{dead->version.stamp + 1, 0};
+    // Not of what was drained before its time: see keyspace_overrun.cc.
+    if (dead->expired(expiry_.now_ms())) {
+      death = std::max(death, Version{hlc_stamp(dead->expires_at_ms, 0), 0});
+    }
+  }
+  return std::max(origin, death);
+}
+
+Version TickStore::death_at(const RowPlace& at) const {
+  const HlcStamp flushed = databases_.flush_stamp(at.db);
+  const Version floor = flushed == 0 ? Version{} : Version{flushed, UINT64_MAX};
+  if (!at.row) return floor;
+  const Result<RowView> dead = decode_row(at.row->value());
+  if (!dead.ok()) return floor;
+  const Version expired =
+      dead->expired(expiry_.now_ms()) ? Version{hlc_stamp(dead->expires_at_ms, 0), 0} : Version{};
+  return std::max({floor, dead->version, expired});
+}
+
+// The overlay's entry of what the tick is about to put into the place of a committed row.
+Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
+  Overlay::Entry fresh;
+  if (replaced.written) return fresh;
+  fresh.base = replaced.row;
+  fresh.db = replaced.db;
+  if (!replaced.row) return fresh;
+  Result<RowView> base = decode_row(replaced.row->value());
+  fresh.base_counted = base.ok() && is_counted(*base, replaced.db, replaced.row_key);
+  fresh.base_expires_at_ms = base.ok() ? base->expires_at_ms : 0;
+  fresh.base_expiring = fresh.base_counted && fresh.base_expires_at_ms != 0;
+  return fresh;
+}
+
+void TickStore::write_row(RowPlace& at, const RowView& row) {
+  encoded_.clear();
+  encode_row(row, &encoded_);
+  write_encoded(at, encoded_);
+}
+
+void TickStore::write_encoded(RowPlace& at, std::string_view row) {
+  rows_.set(at, entry_over(at), row);
+}
+
+void TickStore::remove_row(RowPlace& at, HlcStamp up_to) {
+  rows_.set(at, entry_over(at), {}, up_to);
+}
+
+}  // namespace syntropy

@@ -1,0 +1,82 @@
+// TickStore: rows with their versions, as one tick sees them. It says which are alive and counted
+// (by storage/row/life.h), and with which version a row is written. Every write of a row goes through it.
+//
+// For storage/ alone; all others use Tick.
+//
+// Thread safety: one thread. Writes and new versions need the keyspace's lock, held exclusively.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "storage/keyspace/shared_state.h"
+#include "storage/keyspace/tick_databases.h"
+#include "storage/keyspace/tick_expiry.h"
+#include "storage/keyspace/tick_rows.h"
+#include "storage/row/row.h"
+
+namespace syntropy {
+
+class TickStore {
+ public:
+  /// `shared` must outlive this.
+  explicit TickStore(SharedState& shared)
+      : shared_(shared),
+        rows_(shared.engine, shared.cache),
+        databases_(shared.databases),
+        expiry_(shared, rows_) {}
+
+  SharedState& shared() const { return shared_; }
+  TickRows& rows() { return rows_; }
+  TickDatabases& databases() { return databases_; }
+  TickExpiry& expiry() { return expiry_; }
+
+  /// The first row of a key in a client's database. Valid as TickRows::locate() says.
+  RowPlace& locate(uint16_t db, std::string_view key);
+  /// The row at a key that another node names. kCorruption: it is no row key. kInvalidArgument: of a
+  /// database above ours. Otherwise errors as TickRows::outcome().
+  Result<RowPlace*> locate_given(std::string_view row_key);
+
+  /// Whether clients see the row.
+  bool live(const RowView& row, uint16_t physical_db, std::string_view row_key);
+  /// Whether the row counts as a key when it is written now...
+  bool counts(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  /// ...and whether a committed one does.
+  bool is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key);
+
+  /// A new stamp above `floor`. If there is none, the command fails.
+  HlcStamp stamp_above(HlcStamp floor);
+  /// What died at the place up to this stamp may have been purged.
+  HlcStamp purge_floor(const RowPlace& at) const {
+    return std::max(databases_.purged_up_to(), at.removed_up_to);
+  }
+  /// What is written at the place is stamped above it, whatever the clock says.
+  HlcStamp write_floor(const RowPlace& at) const;
+  /// A version that wins over what is there.
+  Version next_version(const RowPlace& replaced);
+  /// The version of a counter that begins where no live row is.
+  Version origin_version(const RowPlace& at) const;
+  /// A new value at the place has nothing to do with what is as old as this, though another node
+  /// may hand it over yet: it was flushed or deleted, or has expired.
+  Version death_at(const RowPlace& at) const;
+
+  // The place is known, and the row well-formed.
+  void write_row(RowPlace& at, const RowView& row);
+  void write_encoded(RowPlace& at, std::string_view row);
+  /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
+  void remove_row(RowPlace& at, HlcStamp up_to);
+
+ private:
+  Overlay::Entry entry_over(const RowPlace& replaced);
+
+  SharedState& shared_;
+  TickRows rows_;
+  TickDatabases databases_;
+  TickExpiry expiry_;
+  std::string row_key_;  // buffers
+  std::string encoded_;
+};
+
+}  // namespace syntropy

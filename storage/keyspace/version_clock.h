@@ -1,0 +1,90 @@
+// VersionClock: gives the stamps of a store's writes, and follows those of other nodes.
+//
+// Invariants
+//   1. No stored row, flush or purge has a stamp above highest(), also after a crash: what the clock
+//      counts on goes into the same batch as the rows (save()).
+//   2. The stamps of a new writer are above all that the former one can have given.
+//
+// Thread safety: under the keyspace's lock, held exclusively, except where it says "any thread".
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+
+#include "storage/base/clock.h"
+#include "storage/base/hlc.h"
+#include "storage/engine/engine.h"
+#include "storage/row/version.h"
+
+namespace syntropy {
+
+class VersionClock {
+ public:
+  /// What a store keeps of the clock (storage/row/local_records.h).
+  struct Stored {
+    WriterId writer = 0;
+    HlcStamp bound = 0;
+    HlcStamp ahead = 0;
+  };
+
+  /// `clock` must outlive this. `max_drift_ms` as in HlcOptions.
+  VersionClock(Clock& clock, const Stored& stored, uint64_t max_drift_ms);
+
+  /// Any thread.
+  WriterId writer() const { return writer_; }
+  /// A new stamp, greater than `floor`.
+  HlcStamp stamp_above(HlcStamp floor);
+  /// Another node's clock has come to `remote`. A stamp that is too far ahead is noted and counted,
+  /// not followed.
+  void follow(HlcStamp remote);
+  /// This node becomes the writer. The former one's clock may be ahead of ours, and what it still
+  /// hands over must be older than what is written here. Until then there are unheard rows.
+  void advance_past_last_writer();
+  /// Moves the clock to the present, as a write does. Nothing happens if its bound can't be stored.
+  void refresh(Engine& engine);
+
+  /// The greatest stamp that was given or followed. The lock may be shared.
+  HlcStamp last() const { return hlc_.last(); }
+  /// Not below any stamp that was too far ahead to be followed; 0: there was none.
+  HlcStamp ahead() const { return ahead_stamp_; }
+  HlcStamp highest() const { return std::max(hlc_.last(), ahead_stamp_); }
+  /// Writes are stamped above it: ahead() when this node became the writer.
+  HlcStamp reign_floor() const { return reign_floor_; }
+  /// highest() when the last commit ended. Any thread.
+  HlcStamp committed() const { return committed_.load(); }
+
+  /// Adds what must be stored with the rows that were stamped; saved() follows if it was written.
+  void save(EngineBatch& batch) const;
+  void saved();
+
+  // Unheard rows, as Keyspace describes them. Any thread.
+  HlcStamp unheard_up_to() const { return unheard_up_to_.load(std::memory_order_relaxed); }
+  void expect_unheard();
+  bool all_heard(HlcStamp proved);
+
+  // Stamps that were not followed, and how far ahead the worst one was. Any thread.
+  uint64_t refusals() const { return refusals_.load(std::memory_order_relaxed); }
+  uint64_t worst_drift_ms() const { return worst_drift_ms_.load(std::memory_order_relaxed); }
+
+ private:
+  void note_ahead(HlcStamp stamp);
+
+  Clock& clock_;
+  const WriterId writer_;
+  Hlc hlc_;
+  HlcStamp unsaved_bound_ = 0;  // the clock counts on it; the next batch must carry it. 0: none
+  HlcStamp ahead_stamp_;
+  bool ahead_unsaved_ = false;  // the next batch must carry it
+  HlcStamp newest_remote_ = 0;  // the greatest stamp of another node that came since the start
+  uint64_t newest_remote_at_us_ = 0;    // and when: boot time...
+  uint64_t newest_remote_wall_ms_ = 0;  // ...and the date
+  HlcStamp reign_floor_ = 0;
+  std::atomic<HlcStamp> committed_;
+  std::atomic<HlcStamp> unheard_up_to_{0};
+  std::atomic<HlcStamp> unheard_since_{0};  // the clock when that was so last
+  std::atomic<uint64_t> refusals_{0};
+  std::atomic<uint64_t> worst_drift_ms_{0};
+};
+
+}  // namespace syntropy
