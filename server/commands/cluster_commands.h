@@ -45,7 +45,8 @@ void change_membership(Call& call, Change change) {
   if (cluster == nullptr) return;
   const std::string error = cluster->call([&change](Cluster& on_loop) {
     std::string refused = change(on_loop.membership(), on_loop.now());
-    on_loop.obey_membership();
+    const Status stored = on_loop.commit_membership();
+    if (refused.empty() && !stored.ok()) refused = error_text(stored);
     return refused;
   });
   if (error.empty()) return call.reply.ok();

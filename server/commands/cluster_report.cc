@@ -98,8 +98,8 @@ void cluster_bumpepoch_command(Call& call) {
   Cluster* const cluster = cluster_of(call);
   if (cluster == nullptr) return;
   const auto [bumped, epoch] = cluster->call([](Cluster& on_loop) {
-    const Result<std::optional<uint64_t>> raised = on_loop.membership().bump_epoch(on_loop.now());
-    on_loop.obey_membership();
+    Result<std::optional<uint64_t>> raised = on_loop.membership().bump_epoch(on_loop.now());
+    if (const Status stored = on_loop.commit_membership(); !stored.ok()) raised = stored;
     return std::pair(raised, on_loop.membership().epochs().config_epoch);
   });
   if (!bumped.ok()) return call.reply.error("ERR " + std::string(bumped.status().message()));
