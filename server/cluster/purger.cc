@@ -57,13 +57,14 @@ void Purger::begin_step() {
   });
 }
 
-// A row that is covered and is no key is a dead one.
+// A row that is covered and is neither a key nor a listed part is a dead one.
 bool Purger::has_dead_rows() const {
   uint64_t keys = 0;
   for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   }
-  return trees_.stats().rows > keys;
+  const Result<uint64_t> parts = keyspace_.listed_parts();
+  return !parts.ok() || trees_.stats().rows > keys + *parts;
 }
 
 Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& from,

@@ -180,23 +180,29 @@ bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
   return true;
 }
 
-bool get_string(Call& call, std::string_view key, StringRow* row) {
-  const std::optional<RowView> found = call.tick.get(call.db(), key);
-  if (!found) return true;
-  if (!is_string(*found)) {
-    call.reply.error(kWrongType);
-    return false;
-  }
-  row->present = true;
-  row->bytes = string_value(*found, &row->digits);
-  row->expires_at_ms = found->expires_at_ms;
-  return true;
+bool check_type(Call& call, const StringReader& string) {
+  if (string.is_other_type()) call.reply.error(kWrongType);
+  return !string.is_other_type();
 }
 
-bool reply_string(Call& call, const RowView& row) {
+void reply_range(Call& call, StringReader& string, uint64_t offset, uint64_t count) {
+  call.reply.bulk_header(count);
+  string.read_chunks(offset, count, [&](uint64_t, std::string_view bytes) {
+    call.reply.raw(bytes);
+    return true;
+  });
+  call.reply.end_bulk();
+}
+
+bool reply_string(Call& call, std::string_view key, const RowView& row) {
   if (!is_string(row)) {
     call.reply.error(kWrongType);
     return false;
+  }
+  if (row.kind == RowKind::kLongString) {
+    StringReader string(call.tick, stored_value(call.tick, call.db(), key, row));
+    reply_range(call, string, 0, string.size());
+    return true;
   }
   DigitsBuffer digits;
   call.reply.bulk(string_value(row, &digits));

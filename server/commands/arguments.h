@@ -15,7 +15,7 @@
 
 #include "server/services/command.h"
 #include "storage/row/counter.h"
-#include "storage/types/string_value.h"
+#include "storage/types/string_reader.h"
 
 namespace syntropy {
 
@@ -91,23 +91,13 @@ bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
 
 // --- rows ----------------------------------------------------------------------------------------
 
-/// A key's string, as get_string() found it.
-struct StringRow {
-  StringRow() = default;
-  StringRow(const StringRow&) = delete;  // `bytes` may point into `digits`
-  StringRow& operator=(const StringRow&) = delete;
+/// False after replying kWrongType: the key holds something that is no string.
+bool check_type(Call& call, const StringReader& string);
 
-  bool present = false;
-  std::string_view bytes;      // valid until the next command; empty when absent
-  uint64_t expires_at_ms = 0;  // 0: never
-  DigitsBuffer digits;
-};
-
-/// Reads the key into `*row`; false after replying kWrongType when it holds something else.
-bool get_string(Call& call, std::string_view key, StringRow* row);
-
-/// Replies the row as a bulk, or kWrongType (then false).
-bool reply_string(Call& call, const RowView& row);
+/// Replies the key's first row as a bulk, or kWrongType (then false).
+bool reply_string(Call& call, std::string_view key, const RowView& row);
+/// Replies bytes that lie within the string.
+void reply_range(Call& call, StringReader& string, uint64_t offset, uint64_t count);
 
 /// Whether a string may be `size` bytes long: proto-max-bulk-len, and never above 2 GiB.
 bool string_size_allowed(Call& call, uint64_t size);

@@ -153,10 +153,20 @@ FieldResult add_to_field(const FieldOperation& operation, int64_t base, int64_t 
 
 enum class FieldWrite : uint8_t { kFailed, kSame, kChanged };
 
+// The bytes in which the field lies, as the string has them now.
+std::string field_bytes(Call& call, const FieldOperation& operation) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  const size_t count = (operation.position % 8 + operation.type.width + 7) / 8;
+  std::string bytes(string.read(operation.position / 8, count));
+  bytes.resize(count);
+  return bytes;
+}
+
 // Runs SET or INCRBY on the string and replies.
-FieldWrite run_field_write(Call& call, const FieldOperation& operation, std::string* value) {
+FieldWrite run_field_write(Call& call, const FieldOperation& operation) {
   const FieldType type = operation.type;
-  const int64_t old = to_number(type, read_bits(*value, operation.position, type.width));
+  std::string bytes = field_bytes(call, operation);
+  const int64_t old = to_number(type, read_bits(bytes, operation.position % 8, type.width));
   const bool is_set = operation.action == FieldAction::kSet;
   const FieldResult result = is_set ? add_to_field(operation, operation.operand, 0)
                                     : add_to_field(operation, old, operation.operand);
@@ -165,12 +175,14 @@ FieldWrite run_field_write(Call& call, const FieldOperation& operation, std::str
     return FieldWrite::kFailed;
   }
   call.reply.integer(is_set ? old : result.value);
-  write_bits(value, operation.position, type.width, static_cast<uint64_t>(result.value));
-  return result.value == old ? FieldWrite::kSame : FieldWrite::kChanged;
+  if (result.value == old) return FieldWrite::kSame;
+  write_bits(&bytes, operation.position % 8, type.width, static_cast<uint64_t>(result.value));
+  write_range(call.tick, call.db(), call.args[1], operation.position / 8, bytes);
+  return FieldWrite::kChanged;
 }
 
 void reply_field(Call& call, const FieldOperation& operation, std::string_view bytes) {
-  const uint64_t pattern = read_bits(bytes, operation.position, operation.type.width);
+  const uint64_t pattern = read_bits(bytes, operation.position % 8, operation.type.width);
   call.reply.integer(to_number(operation.type, pattern));
 }
 
@@ -180,33 +192,33 @@ void run_bitfield(Call& call, bool read_only) {
   if (read_only && request.writes) {
     return call.reply.error("ERR BITFIELD_RO only supports the GET subcommand");
   }
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
 
   call.reply.array(request.operations.size());
   if (!request.writes) {
     for (const FieldOperation& operation : request.operations) {
-      reply_field(call, operation, row.bytes);
+      reply_field(call, operation, string.read(operation.position / 8, sizeof(uint64_t) + 1));
     }
     return;
   }
-  std::string value;
-  value.reserve(std::max(request.bytes_needed, row.bytes.size()));
-  value.assign(row.bytes);
+
   // The string grows even when every operation then fails: Redis does so, and STRLEN shows it.
-  const bool grows = value.size() < request.bytes_needed;
-  if (grows) value.resize(request.bytes_needed);
+  const bool grows = string.size() < request.bytes_needed;
+  if (grows) {
+    write_range(call.tick, call.db(), call.args[1], request.bytes_needed, {});
+  }
   uint64_t changes = 0;
   for (const FieldOperation& operation : request.operations) {
     if (operation.action == FieldAction::kGet) {
-      reply_field(call, operation, value);
-    } else if (const FieldWrite write = run_field_write(call, operation, &value);
+      reply_field(call, operation, field_bytes(call, operation));
+    } else if (const FieldWrite write = run_field_write(call, operation);
                write == FieldWrite::kChanged || (write == FieldWrite::kSame && grows)) {
       ++changes;
     }
   }
   if (!grows && changes == 0) return;
-  call.tick.put(call.db(), call.args[1], RowKind::kString, value, row.expires_at_ms);
+
   call.tick.set_changes(changes);
 }
 

@@ -42,25 +42,36 @@ std::optional<BitRange> to_bit_range(int64_t first, int64_t last, IndexUnit unit
                   static_cast<uint64_t>((last + 1) * bits_per_index - 1)};
 }
 
+// Calls `visit(bytes, bits, before)` for chunks of the string while it returns true. `bits`: those of the
+// range, counted from the chunk's start. `before`: how many bits the string has in front of the chunk.
+template <class Visit>
+void walk_bits(StringReader& string, BitRange range, const Visit& visit) {
+  string.read_chunks(range.first / 8, range.last / 8 - range.first / 8 + 1,
+                     [&](uint64_t offset, std::string_view bytes) {
+                       const uint64_t before = 8 * offset;
+                       const BitRange bits{
+                           std::max(range.first, before) - before,
+                           std::min<uint64_t>(range.last - before, 8 * bytes.size() - 1)};
+                       return visit(bytes, bits, before);
+                     });
+}
+
 void setbit_command(Call& call) {
   const std::optional<uint64_t> position = parse_bit_offset(call, call.args[2]);
   if (!position) return;
   const std::optional<int64_t> bit = int64_argument(call, 3, kBadBit);
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return call.reply.error(kBadBit);
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
 
-  const bool old = get_bit(row.bytes, *position);
-  const size_t needed = *position / 8 + 1;
+  std::string byte(string.read(*position / 8, 1));
+  const bool old = get_bit(byte, *position % 8);
   // What changes nothing is no write: a watched key stays untouched, as in Redis.
-  if (row.bytes.size() < needed || old != (*bit == 1)) {
-    std::string value;
-    value.reserve(std::max(needed, row.bytes.size()));
-    value.assign(row.bytes);
-    if (value.size() < needed) value.resize(needed);
-    set_bit(&value, *position, *bit == 1);
-    call.tick.put(call.db(), call.args[1], RowKind::kString, value, row.expires_at_ms);
+  if (byte.empty() || old != (*bit == 1)) {
+    byte.resize(1);
+    set_bit(&byte, *position % 8, *bit == 1);
+    write_range(call.tick, call.db(), call.args[1], *position / 8, byte);
   }
   call.reply.integer(old ? 1 : 0);
 }
@@ -68,15 +79,15 @@ void setbit_command(Call& call) {
 void getbit_command(Call& call) {
   const std::optional<uint64_t> position = parse_bit_offset(call, call.args[2]);
   if (!position) return;
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
-  call.reply.integer(get_bit(row.bytes, *position) ? 1 : 0);
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  call.reply.integer(get_bit(string.read(*position / 8, 1), *position % 8) ? 1 : 0);
 }
 
 void bitcount_command(Call& call) {
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
-  if (!row.present) return call.reply.integer(0);  // whatever the other arguments are
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!string.exists()) return call.reply.integer(0);  // whatever the other arguments are
   int64_t first = 0;
   int64_t last = -1;
   IndexUnit unit = IndexUnit::kByte;
@@ -92,8 +103,13 @@ void bitcount_command(Call& call) {
   } else if (call.argc() != 2) {
     return reply_syntax_error(call);
   }
-  const std::optional<BitRange> range = to_bit_range(first, last, unit, row.bytes.size());
-  const uint64_t count = range ? count_bits(row.bytes, range->first, range->last) : 0;
+  const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
+  if (!range) return call.reply.integer(0);
+  uint64_t count = 0;
+  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t) {
+    count += count_bits(bytes, bits.first, bits.last);
+    return true;
+  });
   call.reply.integer(static_cast<int64_t>(count));
 }
 
@@ -101,9 +117,9 @@ void bitpos_command(Call& call) {
   const std::optional<int64_t> bit = int64_argument(call, 2);
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return call.reply.error("ERR The bit argument must be 1 or 0.");
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
-  if (!row.present) return call.reply.integer(*bit == 1 ? -1 : 0);
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!string.exists()) return call.reply.integer(*bit == 1 ? -1 : 0);
 
   int64_t first = 0;
   int64_t last = -1;
@@ -121,13 +137,18 @@ void bitpos_command(Call& call) {
     if (!last_given) return;
     last = *last_given;
   }
-  const std::optional<BitRange> range = to_bit_range(first, last, unit, row.bytes.size());
+  const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
   if (!range) return call.reply.integer(-1);
-  const std::optional<uint64_t> found = find_bit(row.bytes, *bit == 1, range->first, range->last);
+  std::optional<uint64_t> found;
+  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t before) {
+    found = find_bit(bytes, *bit == 1, bits.first, bits.last);
+    if (found) *found += before;
+    return !found;
+  });
   if (found) return call.reply.integer(static_cast<int64_t>(*found));
   // Without an end, the string is taken as followed by zeros.
   const bool zero_behind = *bit == 0 && !has_end;
-  call.reply.integer(zero_behind ? static_cast<int64_t>(8 * row.bytes.size()) : -1);
+  call.reply.integer(zero_behind ? static_cast<int64_t>(8 * string.size()) : -1);
 }
 
 void bitop_command(Call& call) {
@@ -148,12 +169,12 @@ void bitop_command(Call& call) {
 
   std::string result;
   for (size_t i = 3; i < call.argc(); ++i) {
-    StringRow row;
-    if (!get_string(call, call.args[i], &row)) return;
+    StringReader string(call.tick, call.db(), call.args[i]);
+    if (!check_type(call, string)) return;
     if (i == 3) {
-      result.assign(row.bytes);
+      result.assign(string.all());
     } else {
-      combine_bits(operation, row.bytes, &result);
+      combine_bits(operation, string.all(), &result);
     }
   }
   if (invert) invert_bits(&result);

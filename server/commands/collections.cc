@@ -29,68 +29,55 @@ std::optional<CollectionReader> elements_at(Call& call, std::string_view key, Ro
   return std::nullopt;
 }
 
-void reply_refusal(Call& call, const Status& refusal) {
-  call.reply.error("ERR " + std::string(refusal.message()));
-}
-
 void scan_elements(Call& call, RowKind kind) {
-  if (!parse_cursor(call.args[2])) return call.reply.error("ERR invalid cursor");
+  const std::optional<uint64_t> cursor = parse_cursor(call.args[2]);
+  if (!cursor) return call.reply.error("ERR invalid cursor");
   const std::optional<CollectionReader> elements = elements_at(call, call.args[1], kind);
   if (!elements) return;
   ScanArguments arguments;
   if (elements->exists() && !parse_scan_arguments(call, 3, kind, &arguments)) return;
-  call.reply.array(2);
-  call.reply.bulk("0");
-  const size_t mark = call.reply.size();
+  std::string found;
+  ReplyWriter list(&found, call.client.protocol);
   size_t told = 0;
   DigitsBuffer digits;
-  elements->for_each([&](std::string_view name, const RowView& row) {
-    if (!arguments.matches(name)) return;
-    call.reply.bulk(name);
-    ++told;
-    if (kind != RowKind::kHash || arguments.without_values) return;
-    call.reply.bulk(string_value(row, &digits));
-    ++told;
-  });
-  call.reply.insert_array_header(mark, told);
+  const uint64_t next =
+      elements->scan(*cursor, arguments.count, [&](std::string_view name, const RowView& row) {
+        if (!arguments.matches(name)) return;
+        list.bulk(name);
+        ++told;
+        if (kind != RowKind::kHash || arguments.without_values) return;
+        list.bulk(string_value(row, &digits));
+        ++told;
+      });
+  call.reply.array(2);
+  call.reply.bulk(std::to_string(next));
+  call.reply.array(told);
+  call.reply.raw(found);
 }
 
-NamedRow choose_element(const CollectionReader& elements) {
-  uint64_t before = random_numbers().below(elements.size());
-  NamedRow chosen;
-  elements.for_each([&](std::string_view name, const RowView& row) {
-    if (before-- == 0) chosen = {name, row};
-  });
-  return chosen;
+std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements) {
+  std::vector<NamedValue> chosen = elements.sample(1, random_numbers());
+  if (chosen.empty()) {
+    call.reply.null();
+    return std::nullopt;
+  }
+  call.reply.bulk(chosen.front().name);
+  return std::move(chosen.front().name);
 }
 
-std::optional<std::vector<NamedRow>> choose_elements(Call& call, const CollectionReader& elements,
-                                                     int64_t count) {
-  std::vector<NamedRow> all;
-  all.reserve(elements.size());
+std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
+                                                       int64_t count) {
+  if (count >= 0) return elements.sample(static_cast<uint64_t>(count), random_numbers());
+  std::vector<NamedValue> chosen;
   uint64_t bytes = 0;
-  elements.for_each([&](std::string_view name, const RowView& row) {
-    all.emplace_back(name, row);
-    bytes += name.size() + row.payload.size();
+  elements.draw(static_cast<uint64_t>(-count), random_numbers(), [&](const NamedValue& one) {
+    chosen.push_back(one);
+    bytes += one.name.size() + one.value.size();
+    return bytes <= kMostRepeatedBytes;
   });
-  if (all.empty()) return all;
-  if (count < 0) {
-    const auto repeated = static_cast<uint64_t>(-count);
-    if (repeated * (bytes / all.size()) > kMostRepeatedBytes) {
-      call.reply.error("ERR value is out of range");
-      return std::nullopt;
-    }
-    std::vector<NamedRow> chosen(repeated);
-    for (NamedRow& one : chosen) one = all[random_numbers().below(all.size())];
-    return chosen;
-  }
-  const auto wanted =
-      static_cast<size_t>(std::min<uint64_t>(static_cast<uint64_t>(count), all.size()));
-  for (size_t i = 0; i < wanted; ++i) {
-    std::swap(all[i], all[i + random_numbers().below(all.size() - i)]);
-  }
-  all.resize(wanted);
-  return all;
+  if (bytes <= kMostRepeatedBytes) return chosen;
+  call.reply.error("ERR value is out of range");
+  return std::nullopt;
 }
 
 std::optional<int64_t> random_count(Call& call, size_t index) {

@@ -6,8 +6,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "server/services/command.h"
@@ -19,21 +19,15 @@ namespace syntropy {
 /// The hash or set at the key, which may be absent; nothing after replying kWrongType.
 std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind);
 
-/// Replies why a change was refused.
-void reply_refusal(Call& call, const Status& refusal);
-
-/// HSCAN and SSCAN. A collection is one record, so a step is all of it, as it is in Redis for a small one.
+/// HSCAN and SSCAN. Of a small collection a step is all of it, as in Redis.
 void scan_elements(Call& call, RowKind kind);
 
-/// An element with its row.
-using NamedRow = std::pair<std::string_view, RowView>;
-
-/// One of them; there is at least one.
-NamedRow choose_element(const CollectionReader& elements);
+/// Replies the name of one of them and returns it; or replies null.
+std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements);
 /// `count` different ones, or all; if it is negative, so many of which any may come several times.
 /// Nothing after replying with an error: the answer would be too large.
-std::optional<std::vector<NamedRow>> choose_elements(Call& call, const CollectionReader& elements,
-                                                     int64_t count);
+std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
+                                                       int64_t count);
 
 /// The count of HRANDFIELD and SRANDMEMBER; nothing after replying with an error.
 std::optional<int64_t> random_count(Call& call, size_t index);

@@ -11,6 +11,7 @@
 #include "server/commands/diagnosis.h"
 #include "server/services/context.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/string_reader.h"
 
 namespace syntropy {
 namespace {
@@ -54,15 +55,16 @@ class Digest {
   Bytes bytes_{};
 };
 
-void add_value(const RowView& row, uint64_t now_ms, Digest* digest) {
+void add_value(Tick& tick, const StoredValue& value, Digest* digest) {
+  const RowView& row = value.row;
   DigitsBuffer digits;
   if (is_string(row)) {
     digest->mix(std::string_view("\0\0\0\0", 4));  // the type
-    return digest->mix(string_value(row, &digits));
+    return digest->mix(StringReader(tick, value).all());
   }
   const bool is_hash = row.kind == RowKind::kHash;
   digest->mix(std::string_view(is_hash ? "\0\0\0\4" : "\0\0\0\2", 4));
-  CollectionReader(row, now_ms).for_each([&](std::string_view name, const RowView& element) {
+  CollectionReader(tick, value).for_each([&](std::string_view name, const RowView& element) {
     if (!is_hash) return digest->add(name);
     Digest field;
     field.mix(name);
@@ -74,27 +76,15 @@ void add_value(const RowView& row, uint64_t now_ms, Digest* digest) {
 }  // namespace
 
 void debug_digest_value(Call& call) {
-  // What a transaction has written only its own tick sees.
-  const bool in_transaction = call.client.in_transaction;
-  Tick own(call.server.keyspace);
-  Tick& tick = in_transaction ? call.tick : own;
-  std::vector<std::string> digests;
+  call.reply.array(call.argc() - 2);
   for (const std::string_view key : call.args.subspan(2)) {
-    if (!in_transaction) tick.begin_command(call.now_ms, ReadTier::kDisk);
-    const std::optional<RowView> row = tick.get(call.db(), key);
-    if (!tick.error().ok()) {
-      return call.reply.error("ERR reading from disk failed: " +
-                              std::string(tick.error().message()));
-    }
     Digest digest;
-    if (row) {
-      add_value(*row, call.now_ms, &digest);
-      if (key_expiry(*row) != 0) digest.add("!!expire!!");
+    if (const std::optional<StoredValue> value = find_value(call.tick, call.db(), key)) {
+      add_value(call.tick, *value, &digest);
+      if (key_expiry(value->row) != 0) digest.add("!!expire!!");
     }
-    digests.push_back(digest.hex());
+    call.reply.bulk(digest.hex());
   }
-  call.reply.array(digests.size());
-  for (const std::string& digest : digests) call.reply.bulk(digest);
 }
 
 }  // namespace syntropy

@@ -14,9 +14,9 @@ namespace syntropy {
 namespace {
 
 void dump_command(Call& call) {
-  const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
-  if (!row) return call.reply.null();
-  call.reply.bulk(dump_payload(*row, call.tick.now_ms()));
+  const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1]);
+  if (!value) return call.reply.null();
+  call.reply.bulk(dump_payload(call.tick, *value));
 }
 
 struct RestoreOptions {
@@ -97,8 +97,8 @@ void restore_command(Call& call) {
   const std::optional<RdbValue> value = decode_payload(call, call.args[3]);
   if (!value) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
-  const Status written = write_value(call.tick, call.db(), key, *value, expires_at_ms);
-  if (!written.ok()) return call.reply.error("ERR " + std::string(written.message()));
+  write_value(call.tick, call.db(), key, *value, expires_at_ms);
+
   call.reply.ok();
 }
 

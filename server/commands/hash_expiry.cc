@@ -94,8 +94,7 @@ std::optional<std::span<const std::string_view>> fields_argument(
 
 void change(Call& call, std::vector<ElementChange>* changes) {
   if (changes->empty()) return;
-  // What there is gets no larger.
-  (void)call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, *changes);
+  call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, *changes);
 }
 
 ElementChange change_of(std::string_view name, What what, uint64_t expires_at_ms = 0) {
@@ -350,9 +349,8 @@ void hsetex_command(Call& call) {
     // 0 would mean: never.
     if (options.expires_at_ms) change.expires_at_ms = std::max<uint64_t>(*options.expires_at_ms, 1);
   }
-  const Result<size_t> changed =
-      call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, changes);
-  if (!changed.ok()) return reply_refusal(call, changed.status());
+
+  call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, changes);
   call.reply.integer(1);
 }
 

@@ -20,10 +20,7 @@ std::optional<size_t> set_all(Call& call) {
     return std::nullopt;
   }
   if (!hash_at(call)) return std::nullopt;
-  const Result<size_t> added = set_fields(call.tick, call.db(), call.args[1], call.args.subspan(2));
-  if (added.ok()) return *added;
-  reply_refusal(call, added.status());
-  return std::nullopt;
+  return set_fields(call.tick, call.db(), call.args[1], call.args.subspan(2));
 }
 
 void hset_command(Call& call) {
@@ -36,10 +33,8 @@ void hmset_command(Call& call) {
 
 void hsetnx_command(Call& call) {
   if (!hash_at(call)) return;
-  const Result<bool> added =
-      add_field(call.tick, call.db(), call.args[1], call.args[2], call.args[3]);
-  if (!added.ok()) return reply_refusal(call, added.status());
-  call.reply.integer(*added ? 1 : 0);
+  const bool added = add_field(call.tick, call.db(), call.args[1], call.args[2], call.args[3]);
+  call.reply.integer(added ? 1 : 0);
 }
 
 void reply_value(Call& call, const std::optional<RowView>& field) {
@@ -118,8 +113,7 @@ void hincrby_command(Call& call) {
   if (sum.status().is(StatusCode::kNotFound)) {
     return call.reply.error("ERR hash value is not an integer");
   }
-  if (sum.status().is(StatusCode::kUnavailable)) return call.reply.error(kOverflow);
-  reply_refusal(call, sum.status());
+  call.reply.error(kOverflow);
 }
 
 void hincrbyfloat_command(Call& call) {
@@ -141,19 +135,15 @@ void hincrbyfloat_command(Call& call) {
   change.name = call.args[2];
   change.value = format_long_double(sum, &text);
   change.expires_at_ms = field ? field->expires_at_ms : 0;
-  const Result<size_t> changed =
-      call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, {&change, 1});
-  if (!changed.ok()) return reply_refusal(call, changed.status());
+
+  call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, {&change, 1});
   call.reply.bulk(change.value);
 }
 
 void hrandfield_command(Call& call) {
-  DigitsBuffer digits;
   if (call.argc() == 2) {
-    const auto hash = hash_at(call);
-    if (!hash) return;
-    if (!hash->exists()) return call.reply.null();
-    return call.reply.bulk(choose_element(*hash).first);
+    if (const auto hash = hash_at(call)) reply_any_name(call, *hash);
+    return;
   }
   const std::optional<int64_t> count = random_count(call, 2);
   if (!count) return;
@@ -166,10 +156,10 @@ void hrandfield_command(Call& call) {
   if (!chosen) return;
   const bool in_pairs = with_values && call.reply.is_resp3();
   call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
-  for (const auto& [name, row] : *chosen) {
+  for (const auto& [name, value] : *chosen) {
     if (in_pairs) call.reply.array(2);
     call.reply.bulk(name);
-    if (with_values) call.reply.bulk(string_value(row, &digits));
+    if (with_values) call.reply.bulk(value);
   }
 }
 

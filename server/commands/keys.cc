@@ -22,10 +22,12 @@ bool exists(Call& call, uint16_t db, std::string_view key) {
   return call.tick.get(db, key).has_value();
 }
 
-void write_copy(Call& call, const RowView& row, uint16_t db, std::string_view key) {
-  if (!is_string(row)) return call.tick.put_copy(db, key, row);
-  DigitsBuffer digits;
-  call.tick.put(db, key, RowKind::kString, string_value(row, &digits), row.expires_at_ms);
+// Copies the first key of the command, whose row this is. False after replying with an error.
+bool write_copy(Call& call, const RowView& row, uint16_t db, std::string_view key) {
+  const Status copied =
+      copy_value(call.tick, stored_value(call.tick, call.db(), call.args[1], row), db, key);
+  if (!copied.ok()) call.reply.error("ERR " + std::string(copied.message()));
+  return copied.ok();
 }
 
 // --- databases -----------------------------------------------------------------------------------
@@ -130,7 +132,7 @@ void rename(Call& call, bool only_if_absent) {
   const bool same = from == to;
   if (only_if_absent && (same || exists(call, call.db(), to))) return call.reply.integer(0);
   if (!same) {
-    write_copy(call, *row, call.db(), to);
+    if (!write_copy(call, *row, call.db(), to)) return;
     call.tick.erase(call.db(), from);
     call.tick.set_changes(1);
   }
@@ -166,7 +168,7 @@ void copy_command(Call& call) {
   if (target_db == call.db() && from == to) return call.reply.error(kSameObject);
   const std::optional<RowView> row = call.tick.get(call.db(), from);
   if (!row || (!replace && exists(call, target_db, to))) return call.reply.integer(0);
-  write_copy(call, *row, target_db, to);
+  if (!write_copy(call, *row, target_db, to)) return;
   call.reply.integer(1);
 }
 
@@ -180,7 +182,7 @@ void move_command(Call& call) {
   if (*target_db == call.db()) return call.reply.error(kSameObject);
   const std::optional<RowView> row = call.tick.get(call.db(), key);
   if (!row || exists(call, *target_db, key)) return call.reply.integer(0);
-  write_copy(call, *row, *target_db, key);
+  if (!write_copy(call, *row, *target_db, key)) return;
   call.tick.erase(call.db(), key);
   call.tick.set_changes(1);
   call.reply.integer(1);

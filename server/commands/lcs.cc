@@ -149,14 +149,13 @@ void reply_subsequence(Call& call, std::string_view a, std::string_view b, const
 
 // The two strings as of one moment; false after replying with an error. Only the reading takes the
 // keyspace's lock: the comparison may last seconds, and writers must not wait for it.
-bool read_strings(Call& call, StringRow (&rows)[2]) {
+bool read_strings(Call& call, std::string (&texts)[2]) {
   call.tick.begin_shared();
   bool strings = true;
   for (size_t i = 0; i < 2; ++i) {
-    const std::optional<RowView> found = call.tick.get(call.db(), call.args[i + 1]);
-    if (!found) continue;
-    strings = strings && is_string(*found);
-    if (strings) rows[i].bytes = string_value(*found, &rows[i].digits);
+    StringReader string(call.tick, call.db(), call.args[i + 1]);
+    strings = strings && !string.is_other_type();
+    if (strings) texts[i] = string.all();
   }
   // A transaction keeps the lock that it has for all of its commands.
   if (!call.client.in_transaction) call.tick.end_shared();
@@ -165,14 +164,14 @@ bool read_strings(Call& call, StringRow (&rows)[2]) {
 }
 
 void lcs_command(Call& call) {
-  StringRow rows[2];
-  if (!read_strings(call, rows)) return;
+  std::string texts[2];
+  if (!read_strings(call, texts)) return;
   LcsOptions options;
   if (!parse_lcs_options(call, &options)) return;
 
   // Redis' bound on its table of 32-bit lengths, for the same answer here. It bounds the time too.
-  const std::string_view a = rows[0].bytes;
-  const std::string_view b = rows[1].bytes;
+  const std::string_view a = texts[0];
+  const std::string_view b = texts[1];
   uint64_t table_bytes = 0;
   if (__builtin_mul_overflow(a.size() + 1, (b.size() + 1) * sizeof(uint32_t), &table_bytes) ||
       !string_size_allowed(call, table_bytes)) {

@@ -51,7 +51,9 @@ void memory_usage_command(Call& call) {
   }
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[2]);
   if (!row) return call.reply.null();
-  call.reply.integer(static_cast<int64_t>(stored_bytes(call.db(), call.args[2], *row)));
+  call.reply.integer(static_cast<int64_t>(
+      stored_bytes(call.db(), call.args[2], *row) +
+      part_bytes(call.tick, stored_value(call.tick, call.db(), call.args[2], *row))));
 }
 
 /// Pairs of a name and an integer or double, whose number is known only afterwards.

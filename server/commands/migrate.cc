@@ -185,7 +185,7 @@ class Migration {
       std::string payload;
       const RunOutcome read = run_command(tick, {.now_ms = call_.server.clock.wall_ms()}, [&] {
         row = tick.get(call_.db(), key);
-        if (row) payload = dump_payload(*row, tick.now_ms());
+        if (row) payload = dump_payload(tick, stored_value(tick, call_.db(), key, *row));
       });
       if (read != RunOutcome::kDone) return tick.error();
       if (!row) continue;
@@ -267,8 +267,7 @@ class Migration {
     if (sent.empty()) return {};
     return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
       for (const Sent& one : sent) {
-        const Result<bool> gone =
-            RowMerger(tick).purge_row(one.row_key, one.stamp, RowMerger::LiveRow::kRemove);
+        const Result<bool> gone = RowMerger(tick).remove_value(one.row_key, one.stamp);
         if (!gone.ok()) return gone.status();
         if (!*gone) again->push_back(one.key);
         removed_ += *gone ? 1 : 0;

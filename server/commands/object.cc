@@ -25,7 +25,8 @@ constexpr size_t kLongestInListpack = 64;
 constexpr size_t kMostInIntset = 512;
 
 std::string_view hash_encoding(const CollectionReader& fields) {
-  bool is_packed = fields.size() <= kMostInListpack;
+  if (fields.size() > kMostInListpack) return "hashtable";
+  bool is_packed = true;
   bool expires = false;
   DigitsBuffer digits;
   fields.for_each([&](std::string_view name, const RowView& value) {
@@ -38,24 +39,29 @@ std::string_view hash_encoding(const CollectionReader& fields) {
 }
 
 std::string_view set_encoding(const CollectionReader& members) {
-  bool is_intset = members.size() <= kMostInIntset;
+  if (members.size() > kMostInIntset) return "hashtable";
+  bool is_intset = true;
   members.for_each([&](std::string_view name, const RowView&) {
     is_intset = is_intset && parse_int64(name).has_value();
   });
   return is_intset ? "intset" : "hashtable";
 }
 
-std::string_view encoding_name(const RowView& row, uint64_t now_ms) {
+std::string_view encoding_name(Tick& tick, const StoredValue& value) {
+  const RowView& row = value.row;
+  if (row.kind == RowKind::kLongString) return "raw";
   if (row.kind == RowKind::kCounter) return "int";
-  if (row.kind == RowKind::kHash) return hash_encoding(CollectionReader(row, now_ms));
-  if (row.kind == RowKind::kSet) return set_encoding(CollectionReader(row, now_ms));
+  if (row.kind == RowKind::kHash) return hash_encoding(CollectionReader(tick, value));
+  if (row.kind == RowKind::kSet) return set_encoding(CollectionReader(tick, value));
   if (parse_int64(row.payload)) return "int";
   return row.payload.size() <= kMaxEmbeddedString ? "embstr" : "raw";
 }
 
 /// What Redis would say of the same value freshly set. Values are all stored alike.
 void encoding_command(Call& call) {
-  if (const auto row = object_row(call)) call.reply.bulk(encoding_name(*row, call.tick.now_ms()));
+  const auto row = object_row(call);
+  if (!row) return;
+  call.reply.bulk(encoding_name(call.tick, stored_value(call.tick, call.db(), call.args[2], *row)));
 }
 
 void freq_command(Call& call) {
@@ -69,7 +75,7 @@ void freq_command(Call& call) {
 void idletime_command(Call& call) {
   const auto row = object_row(call);
   if (!row) return;
-  const uint64_t written_ms = row->version.wall_ms();
+  const uint64_t written_ms = hlc_ms(*newest_stamp_of(*row));
   const uint64_t idle_ms = call.now_ms > written_ms ? call.now_ms - written_ms : 0;
   call.reply.integer(static_cast<int64_t>(idle_ms / 1000));
 }
@@ -149,6 +155,7 @@ std::string_view type_name(RowKind kind) {
   switch (kind) {
     case RowKind::kString:
     case RowKind::kCounter:
+    case RowKind::kLongString:
       return "string";
     case RowKind::kHash:
       return "hash";
@@ -161,7 +168,7 @@ std::string_view type_name(RowKind kind) {
     case RowKind::kStream:
       return "stream";
     case RowKind::kTombstone:
-    case RowKind::kElement:
+    case RowKind::kPiece:
       break;
   }
   return "none";

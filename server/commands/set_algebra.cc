@@ -8,7 +8,7 @@
 namespace syntropy {
 namespace {
 
-using Members = std::vector<std::string_view>;
+using Members = std::vector<std::string>;
 using Operation = Members (*)(std::span<const CollectionReader>);
 
 Members all_in_common(std::span<const CollectionReader> sets) { return intersection(sets); }
@@ -38,8 +38,7 @@ void store_members(Call& call, Operation operation) {
   const auto sets = sets_at(call, call.args.subspan(2));
   if (!sets) return;
   const Members members = operation(*sets);
-  const Status stored = put_members(call.tick, call.db(), call.args[1], members);
-  if (!stored.ok()) return reply_refusal(call, stored);
+  put_members(call.tick, call.db(), call.args[1], members);
   call.reply.integer(static_cast<int64_t>(members.size()));
 }
 

@@ -18,10 +18,8 @@ size_t remove_members(Call& call, std::span<const std::string_view> members) {
 
 void sadd_command(Call& call) {
   if (!set_at(call)) return;
-  const Result<size_t> added =
-      add_members(call.tick, call.db(), call.args[1], call.args.subspan(2));
-  if (!added.ok()) return reply_refusal(call, added.status());
-  call.reply.integer(static_cast<int64_t>(*added));
+  const size_t added = add_members(call.tick, call.db(), call.args[1], call.args.subspan(2));
+  call.reply.integer(static_cast<int64_t>(added));
 }
 
 void srem_command(Call& call) {
@@ -58,9 +56,9 @@ void spop_command(Call& call) {
   if (call.argc() == 2) {
     const auto set = set_at(call);
     if (!set) return;
-    if (!set->exists()) return call.reply.null();
-    const std::string_view member = choose_element(*set).first;
-    call.reply.bulk(member);
+    const std::optional<std::string> chosen = reply_any_name(call, *set);
+    if (!chosen) return;
+    const std::string_view member = *chosen;
     remove_members(call, {&member, 1});
     return;
   }
@@ -73,7 +71,7 @@ void spop_command(Call& call) {
   std::vector<std::string_view> members;
   const auto chosen = choose_elements(call, *set, *count);
   if (!chosen) return;
-  for (const auto& [member, row] : *chosen) members.push_back(member);
+  for (const auto& [member, value] : *chosen) members.push_back(member);
   call.reply.set(members.size());
   for (const std::string_view member : members) call.reply.bulk(member);
   if (!members.empty()) remove_members(call, members);
@@ -83,9 +81,8 @@ void srandmember_command(Call& call) {
   if (call.argc() > 3) return reply_syntax_error(call);
   if (call.argc() == 2) {
     const auto set = set_at(call);
-    if (!set) return;
-    if (!set->exists()) return call.reply.null();
-    return call.reply.bulk(choose_element(*set).first);
+    if (set) reply_any_name(call, *set);
+    return;
   }
   const std::optional<int64_t> count = random_count(call, 2);
   if (!count) return;
@@ -94,7 +91,7 @@ void srandmember_command(Call& call) {
   const auto chosen = choose_elements(call, *set, *count);
   if (!chosen) return;
   call.reply.array(chosen->size());
-  for (const auto& [member, row] : *chosen) call.reply.bulk(member);
+  for (const auto& [member, value] : *chosen) call.reply.bulk(member);
 }
 
 void smove_command(Call& call) {
@@ -105,8 +102,7 @@ void smove_command(Call& call) {
   if (!elements_at(call, call.args[2], RowKind::kSet)) return;
   if (!source->contains(member)) return call.reply.integer(0);
   if (call.args[1] == call.args[2]) return call.reply.integer(1);
-  const Result<size_t> added = add_members(call.tick, call.db(), call.args[2], {&member, 1});
-  if (!added.ok()) return reply_refusal(call, added.status());
+  add_members(call.tick, call.db(), call.args[2], {&member, 1});
   remove_members(call, {&member, 1});
   call.reply.integer(1);
 }

@@ -22,7 +22,7 @@ void set_with_options(Call& call) {
     if (options.get) {
       if (!old) {
         call.reply.null();
-      } else if (!reply_string(call, *old)) {
+      } else if (!reply_string(call, call.args[1], *old)) {
         return;
       }
     }
@@ -62,7 +62,7 @@ void put_pairs(Call& call) {
 void get_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
   if (!row) return call.reply.null();
-  reply_string(call, *row);
+  reply_string(call, call.args[1], *row);
 }
 
 void set_command(Call& call) {
@@ -85,7 +85,7 @@ void getset_command(Call& call) {
   const std::optional<RowView> old = call.tick.get(call.db(), call.args[1]);
   if (!old) {
     call.reply.null();
-  } else if (!reply_string(call, *old)) {
+  } else if (!reply_string(call, call.args[1], *old)) {
     return;
   }
   call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[2], 0);
@@ -93,7 +93,7 @@ void getset_command(Call& call) {
 
 void getdel_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
-  if (row && !reply_string(call, *row)) return;
+  if (row && !reply_string(call, call.args[1], *row)) return;
   if (!row) call.reply.null();
   call.tick.erase(call.db(), call.args[1]);  // another node may have it yet
 }
@@ -101,9 +101,9 @@ void getdel_command(Call& call) {
 void getex_command(Call& call) {
   StringOptions options;
   if (!parse_string_options(call, 2, StringOptionSet::kGetEx, &options)) return;
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
-  if (!row.present) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!string.exists()) {
     // Another node may have it yet.
     if (expires_in_the_past(call, options)) call.tick.erase(call.db(), call.args[1]);
     return call.reply.null();
@@ -112,7 +112,7 @@ void getex_command(Call& call) {
     const std::optional<uint64_t> expiry =
         parse_expiry(call, options.expiry, options.expiry_unit, options.expiry_base);
     if (!expiry) return;
-    call.reply.bulk(row.bytes);
+    call.reply.bulk(string.all());
     if (*expiry <= call.tick.now_ms()) {
       call.tick.erase(call.db(), call.args[1]);
     } else {
@@ -120,8 +120,8 @@ void getex_command(Call& call) {
     }
     return;
   }
-  call.reply.bulk(row.bytes);
-  if (options.persist && row.expires_at_ms != 0) {
+  call.reply.bulk(string.all());
+  if (options.persist && string.expires_at_ms() != 0) {
     call.tick.set_expiry(call.db(), call.args[1], 0);
   }
 }
@@ -131,7 +131,7 @@ void mget_command(Call& call) {
   for (size_t i = 1; i < call.argc(); ++i) {
     const std::optional<RowView> row = call.tick.get(call.db(), call.args[i]);
     if (row && is_string(*row)) {
-      reply_string(call, *row);
+      reply_string(call, call.args[i], *row);
     } else {
       call.reply.null();
     }

@@ -41,9 +41,10 @@ void decrby_command(Call& call) {
 }
 
 void incrbyfloat_command(Call& call) {
-  StringRow row;
-  if (!get_string(call, call.args[1], &row)) return;
-  const std::optional<long double> value = row.present ? parse_long_double(row.bytes) : 0.0L;
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (string.size() >= sizeof(LongDoubleText)) return call.reply.error(kNotFloat);
+  const std::optional<long double> value = string.exists() ? parse_long_double(string.all()) : 0.0L;
   if (!value) return call.reply.error(kNotFloat);
   const std::optional<long double> delta = parse_long_double(call.args[2]);
   if (!delta) return call.reply.error(kNotFloat);
@@ -52,7 +53,7 @@ void incrbyfloat_command(Call& call) {
   if (!std::isfinite(sum)) return call.reply.error("ERR increment would produce NaN or Infinity");
   LongDoubleText text;
   const std::string_view shown = format_long_double(sum, &text);
-  call.tick.put(call.db(), call.args[1], RowKind::kString, shown, row.expires_at_ms);
+  call.tick.put(call.db(), call.args[1], RowKind::kString, shown, string.expires_at_ms());
   call.reply.bulk(shown);
 }
 

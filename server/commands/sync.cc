@@ -31,6 +31,7 @@
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
+#include "storage/types/string_reader.h"
 
 namespace syntropy {
 namespace {
@@ -131,7 +132,8 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
   RdbWriter dump(call.now_ms / 1000);
   const auto row =
       call.server.engine.iterate({}, std::string(kRowKeysEnd), source.rows.snapshot.get());
-  DigitsBuffer digits;
+  Tick tick(call.server.keyspace);
+  tick.read_from(*source.rows.snapshot, call.now_ms);
   for (row->seek({}); row->valid(); row->next()) {
     const Result<RowKeyView> key = decode_row_key(row->key());
     const Result<RowView> value = decode_row(row->value());
@@ -143,12 +145,18 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
     const uint64_t expires_at_ms = key_expiry(*value);
     const std::optional<uint64_t> expiry =
         expires_at_ms == 0 ? std::nullopt : std::optional(expires_at_ms);
-    if (is_string(*value)) {
-      dump.put(source.logical[key->db], key->key, string_value(*value, &digits), expiry);
-    } else if (const Status checked = check_collection(*value); checked.ok()) {
-      dump.put(source.logical[key->db], key->key, rdb_value(*value, call.now_ms), expiry);
-    } else {
-      spdlog::error("SYNC: a {} is damaged: {}", type_name(value->kind), checked.message());
+    const StoredValue stored{key->db, key->key, *value};
+    Status read = check_row(*key, *value);
+    if (read.ok() && is_string(*value)) {
+      dump.put(source.logical[key->db], key->key, StringReader(tick, stored).all(), expiry);
+    } else if (read.ok()) {
+      const RdbValue collection = rdb_value(tick, stored);
+      if (!collection.elements.empty())
+        dump.put(source.logical[key->db], key->key, collection, expiry);
+    }
+    if (read.ok()) read = tick.error();
+    if (!read.ok()) {
+      spdlog::error("SYNC: a {} can't be read: {}", type_name(value->kind), read.message());
       return false;
     }
     if (dump.size() >= kChunkBytes && !sink(dump.take())) return false;

@@ -4,14 +4,14 @@
 
 #include "server/resp/rdb_string.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/string_reader.h"
 
 namespace syntropy {
 
-RdbValue rdb_value(const RowView& row, uint64_t now_ms) {
+RdbValue rdb_value(Tick& tick, const StoredValue& stored) {
   RdbValue value;
-  value.type = row.kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
-  const CollectionReader elements(row, now_ms);
-  value.elements.reserve(elements.size());
+  value.type = stored.row.kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
+  const CollectionReader elements(tick, stored);
   DigitsBuffer digits;
   elements.for_each([&](std::string_view name, const RowView& element) {
     value.elements.push_back(
@@ -20,17 +20,16 @@ RdbValue rdb_value(const RowView& row, uint64_t now_ms) {
   return value;
 }
 
-std::string dump_payload(const RowView& row, uint64_t now_ms) {
-  if (!is_string(row)) return encode_dump_value(rdb_value(row, now_ms));
-  DigitsBuffer digits;
-  return encode_dump_string(string_value(row, &digits));
+std::string dump_payload(Tick& tick, const StoredValue& stored) {
+  if (!is_string(stored.row)) return encode_dump_value(rdb_value(tick, stored));
+  return encode_dump_string(StringReader(tick, stored).all());
 }
 
-Status write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& value,
-                   uint64_t expires_at_ms) {
+void write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& value,
+                 uint64_t expires_at_ms) {
   if (value.type == RdbType::kString) {
     tick.put(db, key, RowKind::kString, value.text, expires_at_ms);
-    return {};
+    return;
   }
   std::vector<ElementChange> elements(value.elements.size());
   for (size_t i = 0; i < elements.size(); ++i) {
@@ -39,7 +38,7 @@ Status write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue
     elements[i].expires_at_ms = value.elements[i].expires_at_ms;
   }
   const RowKind kind = value.type == RdbType::kHash ? RowKind::kHash : RowKind::kSet;
-  return tick.put_elements(db, key, kind, elements, expires_at_ms);
+  tick.put_elements(db, key, kind, elements, expires_at_ms);
 }
 
 }  // namespace syntropy

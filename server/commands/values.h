@@ -11,19 +11,18 @@
 #include "server/resp/rdb_value.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
-#include "storage/row/row.h"
+#include "storage/types/stored_value.h"
 
 namespace syntropy {
 
-/// A collection's living elements. `row`: as a tick gives it out.
-RdbValue rdb_value(const RowView& row, uint64_t now_ms);
+/// A collection's living elements.
+RdbValue rdb_value(Tick& tick, const StoredValue& stored);
 
-/// What DUMP answers for such a row, of whatever type.
-std::string dump_payload(const RowView& row, uint64_t now_ms);
+/// What DUMP answers for a value of whatever type.
+std::string dump_payload(Tick& tick, const StoredValue& stored);
 
-/// Writes the value, whatever was at the key. `expires_at_ms` as Tick::put()'s. kInvalidArgument: a hash
-/// or set that is too large.
-Status write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& value,
-                   uint64_t expires_at_ms);
+/// Writes the value, whatever was at the key. `expires_at_ms` as Tick::put()'s.
+void write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& value,
+                 uint64_t expires_at_ms);
 
 }  // namespace syntropy

@@ -264,7 +264,18 @@ bool Dispatcher::answer(Client& client, const Request& request, std::string* out
 Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& turn) {
   Client& client = session.client();
   const size_t mark = session.output_.size();
-  if (!answer(client, request, &session.output_, turn)) return wait_for_rows(session, turn);
+  if (!answer(client, request, &session.output_, turn)) {
+    if (!turn.tick.is_too_long()) return wait_for_rows(session, turn);
+    // A long write holds the lock on any thread, and a worker's reply can't wait for forwarded ones.
+    if (writes(client, *request.spec) || !session.forwards_.empty()) {
+      Request here = request;
+      here.tier = ReadTier::kDisk;
+      return run(session, here, turn);
+    }
+    session.fetches_ = 0;
+    session.worker_args_.assign(request.args.begin(), request.args.end());
+    return Session::Wait::kWorker;
+  }
   session.fetches_ = 0;
   // A reply that is not sent has nothing to be replaced.
   if (turn.tick.touched_uncommitted() && !is_silent(client)) {

@@ -72,7 +72,7 @@ struct RunTerms {
 
 enum class RunOutcome : uint8_t {
   kDone,
-  kMissed,  // rolled back: fetch Tick::misses() and run it again; only with ReadTier::kMemory
+  kMissed,  // rolled back: fetch Tick::misses() and run it again, with the disk if it is_too_long()
   kFailed,  // rolled back: Tick::error() says why
 };
 
@@ -84,7 +84,8 @@ template <class Body>
   if (terms.lock == RunLock::kShared) tick.begin_shared();
   body();
   tick.end_shared();
-  const bool missed = terms.tier == ReadTier::kMemory && !tick.misses().empty();
+  const bool missed =
+      terms.tier == ReadTier::kMemory && (!tick.misses().empty() || tick.is_too_long());
   if (!missed && tick.error().ok()) return RunOutcome::kDone;
   tick.rollback_command();
   return missed ? RunOutcome::kMissed : RunOutcome::kFailed;

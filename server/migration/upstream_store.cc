@@ -97,15 +97,9 @@ Status UpstreamStore::put(const RdbReader::Entry& entry) {
   if (!selected.ok()) return selected;
   const uint64_t expiry =
       entry.expires_at_ms ? static_cast<uint64_t>(std::max<int64_t>(*entry.expires_at_ms, 1)) : 0;
-  Status written;
-  const Status ran =
-      run([&] { written = write_value(*tick_, client_.db, entry.key, entry.value, expiry); });
+  const Status ran = run([&] { write_value(*tick_, client_.db, entry.key, entry.value, expiry); });
   if (!ran.ok()) return ran;
-  if (!written.ok()) {
-    ++counts_.left_out[entry.type + " that is too large"];
-    incomplete_.emplace(client_.db, entry.key);
-    return Status();
-  }
+
   ++counts_.keys;
   ++batched_;
   return is_large() ? commit() : Status();

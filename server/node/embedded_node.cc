@@ -11,6 +11,7 @@
 #include "server/system/process_limits.h"
 #include "storage/keyspace/tick.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/string_reader.h"
 
 namespace syntropy {
 namespace {
@@ -46,9 +47,8 @@ Result<Config> config_of(const NodeOptions& options) {
   return std::move(invocation->config);
 }
 
-/// The bytes of a string row; nullopt for other types.
-std::optional<std::string> string_of(const RowView& row) {
-  if (!is_string(row)) return std::nullopt;
+/// The value of a field.
+std::string string_of(const RowView& row) {
   DigitsBuffer digits;
   return std::string(string_value(row, &digits));
 }
@@ -69,7 +69,8 @@ Status change_element(Tick& tick, RowKind kind, std::string_view key, std::strin
                 : kind == RowKind::kSet ? ElementChange::What::kAdd
                                         : ElementChange::What::kPut;
   if (value) change.value = *value;
-  return tick.change_elements(kDatabase, key, kind, {&change, 1}).status();
+  tick.change_elements(kDatabase, key, kind, {&change, 1});
+  return Status();
 }
 
 }  // namespace
@@ -201,10 +202,10 @@ Result<std::optional<std::string>> Node::get(std::string_view key) {
   if (!state_) return closed();
   std::optional<std::string> value;
   const Status done = state_->read(key, [&](Tick& tick) {
-    const std::optional<RowView> row = tick.get(kDatabase, key);
-    if (!row) return Status();
-    value = string_of(*row);
-    return value ? Status() : Status::invalid_argument("the key does not hold a string");
+    StringReader string(tick, kDatabase, key);
+    if (string.is_other_type()) return Status::invalid_argument("the key does not hold a string");
+    if (string.exists()) value = string.all();
+    return Status();
   });
   if (!done.ok()) return done;
   return value;
@@ -276,9 +277,8 @@ Result<std::optional<std::string>> Node::get_field(std::string_view key, std::st
 Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::string_view key) {
   std::vector<std::pair<std::string, std::string>> all;
   const Status done = read_elements(key, /*of_hash=*/true, [&](const CollectionReader& fields) {
-    fields.for_each([&](std::string_view name, const RowView& row) {
-      all.emplace_back(name, string_of(row).value_or(std::string()));
-    });
+    fields.for_each(
+        [&](std::string_view name, const RowView& row) { all.emplace_back(name, string_of(row)); });
   });
   if (!done.ok()) return done;
   return all;
@@ -308,15 +308,24 @@ Status Node::scan(std::string_view prefix, const Visitor& visit) {
   bool go_on = true;
   while (position && go_on) {
     std::vector<std::pair<std::string, std::string>> found;
+    std::vector<std::string> long_keys;
     const auto collect = [&](std::string_view key, const RowView& row) {
       if (!key.starts_with(prefix)) return true;
-      if (auto value = string_of(row)) found.emplace_back(key, *value);
+      if (row.kind == RowKind::kLongString) {
+        long_keys.emplace_back(key);
+      } else if (is_string(row)) {
+        found.emplace_back(key, string_of(row));
+      }
       return true;
     };
     const ServerContext& context = state_->server->context();
     const Status done = run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
       const auto next = tick.scan(kDatabase, *position, kScanRows, collect);
       if (next.ok()) position = *next;
+      for (const std::string& key : long_keys) {
+        StringReader string(tick, kDatabase, key);
+        if (string.exists()) found.emplace_back(key, string.all());
+      }
       return next.status();
     });
     if (!done.ok()) return done;

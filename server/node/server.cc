@@ -410,6 +410,7 @@ void Server::start_timer() {
 void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
   expire();
+  sweep_parts();
   evict_clients();
   const uint64_t now_ms = clock_.monotonic_us() / 1000;
   if (now_ms - rebalanced_ms_ >= kRebalanceIntervalMs) {
@@ -442,6 +443,18 @@ void Server::expire() {
     }
     latency_.record(kLatencyExpireCycle, now_us - started_us, clock_.wall_ms() / 1000);
     expiring_.store(false);
+  });
+}
+
+void Server::sweep_parts() {
+  if (!keyspace_->has_parts_to_sweep() || !engine_->health().ok() || sweeping_.exchange(true))
+    return;
+  workers_->post([this](ThreadStats&) {
+    const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
+    Result<bool> more = true;
+    while (more.ok() && *more && clock_.monotonic_us() < until_us) more = keyspace_->sweep_parts();
+    durability_->note_write();
+    sweeping_.store(false);
   });
 }
 

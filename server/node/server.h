@@ -83,6 +83,7 @@ class Server {
   void on_timer();
   void expire();
   void settle_purge();
+  void sweep_parts();
   void evict_clients();
   void stop();
 
@@ -118,6 +119,7 @@ class Server {
   DescriptorShares descriptors_;
   std::atomic<uint64_t> stall_until_us_{0};
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
+  std::atomic<bool> sweeping_{false};
   std::atomic<bool> compacting_{false};
   std::atomic<bool> stopping_{false};  // what may take long ends soon
   uint64_t settled_ms_ = 0;            // monotonic

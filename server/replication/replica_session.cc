@@ -239,6 +239,9 @@ std::optional<StoreOp> ReplicaSession::next_op() {
 
 std::optional<StoreOp> ReplicaSession::next_log_op() {
   if (!log_in_->has_records()) return std::nullopt;
+  // The rows here are frozen first. Old rows that the log brings, as the parts of a collection that was
+  // spread, would look like rows that the primary has purged.
+  if (state_ == State::kCopying && !comparison_->begun()) return std::nullopt;
   StoreOp op;
   op.session = session_;
   if (state_ == State::kCopying) {

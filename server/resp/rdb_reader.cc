@@ -439,7 +439,7 @@ void RdbReader::end_pass() {
   Result<RdbValue> value =
       read_rdb_value(type_, *std::exchange(kept_, std::nullopt), most_bytes_, valkey_);
   if (value.status().is(StatusCode::kInvalidArgument)) {
-    entry_.type += " of more than " + std::to_string(kMostCollectionBytes) + " bytes";
+    entry_.type += " of more than " + std::to_string(kMostElementsAtOnce) + " elements";
     entry_.is_too_large = true;
     return;
   }

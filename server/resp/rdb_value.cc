@@ -33,9 +33,6 @@ Status ill_formed(const char* what) {
   return Status::corruption(std::string("RDB value: ") + what);
 }
 
-// A row has no room for more elements, each with a value of its own.
-constexpr size_t kMostElements = kMostCollectionBytes / 20;
-
 // Reads the value of one key.
 class ValueReader {
  public:
@@ -87,7 +84,7 @@ class ValueReader {
   }
 
   Status add(RdbElement** element) {
-    if (value_.elements.size() == kMostElements) return too_large_collection();
+    if (value_.elements.size() == kMostElementsAtOnce) return too_large_collection();
     *element = &value_.elements.emplace_back();
     return {};
   }
@@ -168,7 +165,6 @@ class ValueReader {
     std::string bytes;
     const Status read = text(&bytes);
     if (!read.ok()) return read;
-    if (bytes.size() > kMostCollectionBytes) return too_large_collection();  // rows are less dense
     Result<Texts> texts = unpack(bytes);
     if (!texts.ok()) return texts.status();
     if (texts->size() % width != 0) return ill_formed("an element is cut short");

@@ -107,6 +107,7 @@ Status RowTrees::settle_adopted() {
   for (const auto& [first, end] : adopted) slots.insert(slot_of_position(first));
   int64_t more_keys = 0;
   for (const uint16_t slot : slots) {
+    if (settled.ok()) settled = keyspace_.settle_lost_parts(slot);
     if (settled.ok()) settled = read_slots({slot, slot}, &more_keys);
   }
   // Only a node of a cluster follows by a log, and it has one database.

@@ -1,6 +1,7 @@
 #include "server/trees/covered_rows.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "storage/row/local_keys.h"
@@ -19,58 +20,59 @@ void encode_lower(uint64_t position, uint16_t db, std::string* out) {
 
 }  // namespace
 
-// Shows the rows at the positions first..end-1, which are of one slot, of a database.
-Status CoveredRows::visit_database(uint16_t db, uint64_t first, uint64_t end,
-                                   const Show& show) const {
+// The rows of one database, or the parts, at the positions first..end-1, which are of one slot.
+void CoveredRows::seek(Run& run, uint16_t db, uint64_t first, uint64_t end) const {
   std::string lower;
-  std::string upper;
   encode_lower(first, db, &lower);
+  run.upper.clear();
   if (slot_of_position(end) == slot_of_position(first) && end < kPositions) {
-    encode_lower(end, db, &upper);
+    encode_lower(end, db, &run.upper);
   } else if (db == UINT16_MAX) {
-    encode_row_position(static_cast<uint16_t>(slot_of_position(first) + 1), 0, 0, &upper);
+    encode_row_position(static_cast<uint16_t>(slot_of_position(first) + 1), 0, 0, &run.upper);
   } else {
-    encode_row_position(slot_of_position(first), static_cast<uint16_t>(db + 1), 0, &upper);
+    encode_row_position(slot_of_position(first), static_cast<uint16_t>(db + 1), 0, &run.upper);
   }
-  if (rows_ == nullptr) rows_ = engine_.iterate({}, std::string(kRowKeysEnd), snapshot_);
-  EngineIterator* const row = rows_.get();
-  for (row->seek(lower); row->valid() && row->key() < upper; row->next()) {
-    const Result<RowKeyView> key = decode_row_key(row->key());
-    const Result<RowView> value = decode_row(row->value());
-    if (!key.ok() || !value.ok()) continue;
-    if (!coverage_.covers(*key, *value, row->key())) continue;
-    ++rows_read_;
-    const RowMark mark = mark_row(key->slot, key->hash, row->key(), row->value());
-    if (!show(mark, row->key(), row->value())) break;
-  }
-  return row->status();
+  if (run.rows == nullptr) run.rows = engine_.iterate({}, std::string(kRowKeysEnd), snapshot_);
+  run.rows->seek(lower);
+  find_covered(run);
 }
 
+void CoveredRows::find_covered(Run& run) const {
+  run.mark.reset();
+  for (EngineIterator& row = *run.rows; row.valid() && row.key() < run.upper; row.next()) {
+    const Result<RowKeyView> key = decode_row_key(row.key());
+    const Result<RowView> value = decode_row(row.value());
+    if (!key.ok() || !value.ok() || !coverage_.covers(*key, *value, row.key())) continue;
+    run.mark = mark_row(key->slot, key->hash, row.key(), row.value());
+    return;
+  }
+}
+
+// In the store a slot's databases lie one behind the other: their rows are merged by position.
 Status CoveredRows::visit_slot(uint64_t first, uint64_t end, const ReconcileStore::Visitor& visitor,
                                bool* stop) const {
-  if (databases_.size() == 1) {
-    return visit_database(databases_.front(), first, end,
-                          [&](const RowMark& mark, std::string_view key, std::string_view value) {
-                            *stop = !visitor(mark, key, value);
-                            return !*stop;
-                          });
-  }
-  // In the store a slot's databases lie one behind the other.
-  std::vector<Shown> rows;
+  size_t used = 0;
   for (const uint16_t db : databases_) {
-    const Status read = visit_database(
-        db, first, end, [&](const RowMark& mark, std::string_view key, std::string_view value) {
-          rows.push_back({mark, std::string(key), std::string(value)});
-          return true;
-        });
-    if (!read.ok()) return read;
+    if (used == runs_.size()) runs_.emplace_back();
+    Run& run = runs_[used];
+    seek(run, db, first, end);
+    if (!run.mark && !run.rows->status().ok()) return run.rows->status();
+    used += run.mark.has_value();
   }
-  std::stable_sort(rows.begin(), rows.end(), [](const Shown& a, const Shown& b) {
-    return position_of(a.mark.element) < position_of(b.mark.element);
-  });
-  for (const Shown& row : rows) {
+  const auto position = [](const Run& run) {
+    return run.mark ? position_of(run.mark->element) : kPositions;
+  };
+  const std::span<Run> runs(runs_.data(), used);
+  while (used != 0) {
+    Run& run = *std::ranges::min_element(runs, {}, position);
+    ++rows_read_;
+    *stop = !visitor(*run.mark, run.rows->key(), run.rows->value());
     if (*stop) break;
-    *stop = !visitor(row.mark, row.key, row.value);
+    run.rows->next();
+    find_covered(run);
+    if (run.mark) continue;
+    if (!run.rows->status().ok()) return run.rows->status();
+    --used;
   }
   return {};
 }

@@ -7,8 +7,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -42,21 +42,21 @@ class CoveredRows {
   }
   /// Lets go of what visit() keeps from call to call. It holds files on the disk that the engine
   /// would remove, so it shouldn't be kept while nothing is asked.
-  void rest() const { rows_.reset(); }
+  void rest() const { runs_.clear(); }
 
   /// Rows shown since the last call.
   uint64_t take_rows_read() const { return std::exchange(rows_read_, 0); }
   uint64_t rows_read() const { return rows_read_; }
 
  private:
-  struct Shown {
-    RowMark mark;
-    std::string key;
-    std::string value;
+  struct Run {
+    std::unique_ptr<EngineIterator> rows;  // over all
+    std::string upper;
+    std::optional<RowMark> mark;  // of the row that it stands at; nullopt: it has ended
   };
-  using Show = std::function<bool(const RowMark&, std::string_view, std::string_view)>;
 
-  Status visit_database(uint16_t db, uint64_t first, uint64_t end, const Show& show) const;
+  void seek(Run& run, uint16_t db, uint64_t first, uint64_t end) const;
+  void find_covered(Run& run) const;
   Status visit_slot(uint64_t first, uint64_t end, const ReconcileStore::Visitor& visitor,
                     bool* stop) const;
 
@@ -64,7 +64,7 @@ class CoveredRows {
   const EngineSnapshot* const snapshot_;
   RowCoverage coverage_;
   const std::vector<uint16_t> databases_;
-  mutable std::unique_ptr<EngineIterator> rows_;  // all; made by the first visit()
+  mutable std::vector<Run> runs_;
   mutable uint64_t rows_read_ = 0;
 };
 

@@ -83,11 +83,12 @@ void RowTrees::changing(uint64_t commit, Killed killed, std::span<const RowChang
 std::vector<uint16_t> RowTrees::databases() const {
   const std::lock_guard lock(noted_mutex_);
   std::vector<uint16_t> found;
-  for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
+  for (uint32_t db = 0; db < std::min<uint32_t>(keyspace_.databases(), kPartsArea); ++db) {
     if ((databases_ & database_bit(static_cast<uint16_t>(db))) != 0) {
       found.push_back(static_cast<uint16_t>(db));
     }
   }
+  if ((databases_ & database_bit(kPartsArea)) != 0) found.push_back(kPartsArea);
   return found;
 }
 
@@ -233,11 +234,16 @@ Result<std::vector<uint64_t>> RowTrees::key_counts(const SlotRanges& slots) {
 Result<SlotRanges> RowTrees::occupied_slots() {
   const auto lock = catch_up();
   if (const Status ready = check_ready(SlotRanges::all()); !ready.ok()) return ready;
+  tree_->sum_up();
+  constexpr unsigned kLevel = 10;  // a node of it without rows saves a look at each of its slots
+  constexpr unsigned kSlotsBelow = kSlotCount >> kLevel;
   SlotRanges occupied;
   for (unsigned slot = 0; slot < kSlotCount; ++slot) {
-    const std::span<const Summary> leaves = tree_->leaves(static_cast<uint16_t>(slot));
-    const bool rows = std::any_of(leaves.begin(), leaves.end(),
-                                  [](const Summary& leaf) { return leaf.rows != 0; });
+    if (slot % kSlotsBelow == 0 && tree_->node(kLevel, slot / kSlotsBelow).rows == 0) {
+      slot += kSlotsBelow - 1;
+      continue;
+    }
+    const bool rows = tree_->slot(static_cast<uint16_t>(slot)).rows != 0;
     if (rows) occupied.add({static_cast<uint16_t>(slot), static_cast<uint16_t>(slot)});
   }
   return occupied;

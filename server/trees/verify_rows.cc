@@ -3,6 +3,7 @@
 #include <set>
 
 #include "server/trees/row_trees.h"
+#include "storage/keyspace/part_check.h"
 
 namespace syntropy {
 namespace {
@@ -75,12 +76,21 @@ Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range,
   const Result<SlotMarks> marks = read_marks(rows, range, &verdict);
   if (!marks.ok()) return marks.status();
   verdict.rows = marks->rows;
+  std::set<uint16_t> miscounted;
+  if (keyspace_.shared().parts.any) {
+    const Status read = check_parts(
+        rows.coverage, range.first, range.last,
+        [&](const PartOwner& owner, const std::string&) { miscounted.insert(slot_of(owner.key)); });
+    if (!read.ok()) return read;
+  }
   Judged judged;
   for (size_t i = 0; i < marks->slots.size(); ++i) {
     const auto slot = static_cast<uint16_t>(range.first + i);
     judge(leaves.slots[i], slot, marks->slots[i], &judged);
     const bool rows_agree = judged.slots.empty() || judged.slots.back() != slot;
-    if (rows_agree && marks->keys[i] != leaves.keys[i]) {
+    if (rows_agree && (marks->keys[i] != leaves.keys[i] || miscounted.contains(slot))) {
+      // If that fails, the next verification finds the slot again.
+      if (miscounted.contains(slot)) (void)keyspace_.settle_lost_parts(slot);
       judged.slots.push_back(slot);
       count_anew(slot);
     }

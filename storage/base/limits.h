@@ -7,13 +7,14 @@
 
 namespace syntropy {
 
-/// No command makes a hash or set whose row is longer. What two nodes have written apart may be, after
-/// it was merged.
-inline constexpr size_t kMostCollectionBytes = size_t{1} << 20;
+/// A collection may grow without bound. But what writes one as a whole (RESTORE, RENAME, COPY) holds it
+/// in memory, in one commit, and takes at most so many elements.
+inline constexpr size_t kMostElementsAtOnce = size_t{1} << 24;
 
-/// What is said of one that would be.
+/// What is said of one that has more.
 inline Status too_large_collection() {
-  return Status::invalid_argument("a hash or set takes at most 1 MiB with all its elements");
+  return Status::invalid_argument(
+      "a collection of more than 16777216 elements can't be written in one command");
 }
 
 }  // namespace syntropy

@@ -22,12 +22,9 @@
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/engine/rocks_options.h"
+#include "storage/row/local_keys.h"
 
 namespace syntropy {
-
-/// The number of the store's format, in the meta record "format". A store of a greater number was
-/// written by a newer version and is not opened.
-inline constexpr uint32_t kStoreFormat = 1;
 
 /// Opens the store in options.dir, or makes an empty one. `purge` (may be null: nothing is dropped)
 /// must outlive the engine. Errors:

@@ -181,7 +181,7 @@ Status check_format(rocksdb::DB& db, const std::string& dir) {
   }
   if (!any->status().ok()) return from_rocks(any->status());
   value.clear();
-  put_fixed32_le(&value, kStoreFormat);
+  put_fixed32_le(&value, kFirstStoreFormat);
   rocksdb::WriteOptions synced;
   synced.sync = true;
   return from_rocks(db.Put(synced, key, value));

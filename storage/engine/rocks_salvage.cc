@@ -15,6 +15,7 @@
 #include "storage/engine/rocks_setup.h"
 #include "storage/engine/salvage_mark.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -70,7 +71,8 @@ Status check_format(rocksdb::DB& db, const std::string& dir) {
   at->SeekToFirst();
   if (at->Valid()) {
     const std::string_view key = at->key().ToStringView();
-    const bool local = key.starts_with(kMetaPrefix) || key.starts_with(kExpiryPrefix);
+    const bool local =
+        key.starts_with(kMetaPrefix) || key.starts_with(kExpiryPrefix) || is_part_record(key);
     if (!local && !decode_row_key(key).ok()) {
       return Status::invalid_argument(dir + " holds a RocksDB database that is not Syntropy's");
     }

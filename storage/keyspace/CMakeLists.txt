@@ -1,24 +1,31 @@
 syntropy_library(
   syntropy_keyspace
   SOURCES change_report.cc
+          collection_writer.cc
           derived_records.cc
           key_counts.cc
           keyspace.cc
           keyspace_discard.cc
           keyspace_mending.cc
           keyspace_overrun.cc
+          keyspace_parts.cc
           log_applier.cc
           overlay.cc
+          part_check.cc
+          part_directory.cc
+          part_expiry.cc
+          parts.cc
           purge.cc
           purge_scan.cc
           row_cache.cc
           row_changes.cc
           row_merger.cc
+          row_merger_parts.cc
           row_merger_purge.cc
           shared_state.cc
+          string_pieces.cc
           tick.cc
           tick_commit.cc
-          tick_elements.cc
           tick_expiry.cc
           tick_rows.cc
           tick_scan.cc

@@ -23,7 +23,7 @@ bool ChangeReport::covers(const RowView& row, uint16_t physical_db, std::string_
                           const ExpiryWatermark& watermark) const {
   const auto is_drained = [&] { return watermark.covers(row.expires_at_ms, row_key); };
   return is_covered(life_of(row, databases_.flush_stamp(physical_db), is_drained),
-                    shared_.has_copies());
+                    shared_.has_copies(), row_key);
 }
 
 // Until this tick drained the row that it replaces, if it did.
@@ -32,8 +32,8 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
   const Result<RowView> row = decode_row(entry.base->value());
   if (!row.ok() || !covers(*row, entry.db, entry.base->key(), shared_.expiry.watermark))
     return false;
-  const bool in_doubt =
-      row->expires_at_ms != 0 && row->expires_at_ms <= shared_.expiry.overrun.until_ms;
+  const bool in_doubt = !has_subkey(entry.base->key()) && row->expires_at_ms != 0 &&
+                        row->expires_at_ms <= shared_.expiry.overrun.until_ms;
   return shared_.has_copies() || !in_doubt ||
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }

@@ -7,6 +7,7 @@
 #include "storage/keyspace/row_cache.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/long_string.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -14,6 +15,7 @@ namespace syntropy {
 /// `row`: what `block` holds. kCorruption when its payload is ill-formed.
 inline Status check_payload(const RowBlock& block, const RowView& row) {
   if (row.kind == RowKind::kCounter) return counter_value_saturated(row).status();
+  if (row.kind == RowKind::kLongString) return parse_long_string(row).status();
   if (!is_collection(row.kind) || block.was_checked()) return {};
   Status checked = check_collection(row);
   if (checked.ok()) block.note_checked();

@@ -5,6 +5,9 @@
 #include <string>
 
 #include "storage/base/hlc.h"
+#include "storage/base/slot.h"
+#include "storage/keyspace/parts.h"
+#include "storage/keyspace/tick_commit.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
@@ -34,6 +37,8 @@ class Making {
 
   Result<DerivedRecords> run() {
     Status done = read_records();
+    if (done.ok()) done = erase(kPartRecordsBegin, kPartRecordsEnd);
+    if (done.ok()) done = make_part_records();
     if (done.ok()) done = erase(expiry_position(0), expiry_keys_end());
     if (done.ok()) done = erase(count_records_begin(), end_of(count_records_begin()));
     if (done.ok()) done = read_rows();
@@ -111,6 +116,27 @@ class Making {
     return walked.ok() ? write() : walked;
   }
 
+  // Slot by slot, in ticks of their own. What these make of the counts is replaced afterwards.
+  Status make_part_records() {
+    SystemClock clock;
+    PurgePolicy purge(PurgePolicy::Mode::kNever);
+    SharedState shared{engine_,
+                       clock,
+                       purge,
+                       RowCache(0),
+                       VersionClock(clock, {.writer = clock_}, 0),
+                       CommittedDatabases(uint32_t{UINT16_MAX} + 1)};
+    for (const auto& [db, stamp] : flushed_) shared.databases.at[db].flush_stamp = stamp;
+    TickStore store(shared);
+    TickCommit commit(store);
+    for (const uint16_t slot : slots_with_parts(store.rows(), 0, kSlotCount - 1)) {
+      Parts::rebuild(store, slot);
+      const Status done = store.rows().ok() ? commit.write().status() : store.rows().outcome();
+      if (!done.ok()) return done;
+    }
+    return store.rows().outcome();
+  }
+
   Status read_rows() {
     return walk({}, kRowKeysEnd, [&](std::string_view key, std::string_view value) {
       if (++made_.rows % kProgressRows == 0 && progress_) progress_(made_.rows);
@@ -131,7 +157,9 @@ class Making {
     const auto flushed = flushed_.find(at.db);
     const auto is_drained = [&] { return watermark_.covers(row.expires_at_ms, key); };
     const Life life = life_of(row, flushed == flushed_.end() ? 0 : flushed->second, is_drained);
-    if (life != Life::kCounted) return;
+    RowCoverage coverage;
+    coverage.engine = &engine_;
+    if (life != Life::kCounted || !coverage.has_elements(row, key, 0)) return;
     DatabaseCounts& counts = made_.databases[at.db];
     ++counts.keys;
     if (row.expires_at_ms == 0) return;

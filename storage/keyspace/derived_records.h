@@ -2,6 +2,7 @@
 // versions of some back (storage/engine/rocks_salvage.h).
 //
 //   key counts, expiry index    from the rows that are there (storage/keyspace/keyspace.h, invariants 1, 2)
+//   part records                the same (storage/keyspace/parts.h)
 //   clock's bound               not below any stamp that is there, nor the wall clock
 //   writer's id                 none: the next keyspace takes a new one, because a counter's total
 //                               that goes on from an older one would replace the newer elsewhere

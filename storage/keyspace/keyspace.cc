@@ -77,6 +77,12 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   std::unique_ptr<Keyspace> keyspace(
       new Keyspace(engine, clock, purge, options, {*writer, *clock_bound, *ahead}));
   keyspace->shared_.databases.purged_up_to = *purged;
+  keyspace->shared_.part_limits = options.part_limits;
+  const Result<std::optional<std::string>> format = read_record(engine, meta_key("format"));
+  if (!format.ok()) return format.status();
+  uint32_t number = kFirstStoreFormat;
+  if (*format) ByteReader(**format).read_fixed32_le(&number);
+  keyspace->shared_.parts.any = number > kFirstStoreFormat;
   if (replicated) {
     Result<std::unique_ptr<ReplicationLog>> log = ReplicationLog::open(engine, options.log);
     if (!log.ok()) return log.status();
@@ -89,7 +95,8 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   if (!loaded.ok()) return loaded;
   const std::unique_ptr<EngineIterator> rows = engine.iterate({}, kRowKeysEnd, nullptr);
   rows->seek({});
-  if (!rows->valid() && rows->status().ok()) keyspace->shared_.cache.begin_empty();
+  const bool is_empty = !rows->valid() && rows->status().ok() && !keyspace->shared_.parts.any;
+  if (is_empty) keyspace->shared_.cache.begin_empty();
   return keyspace;
 }
 

@@ -76,6 +76,7 @@ struct KeyspaceOptions {
   /// replace the newer.
   bool replicated = false;
   ReplicationLogOptions log;
+  PartLimits part_limits;
 };
 
 struct KeyspaceStats {
@@ -110,6 +111,15 @@ class Keyspace {
   Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
+
+  /// In a store without peers: removes some parts of values that were deleted, overwritten or have
+  /// expired. True: there is more to do. Reads the disk. From one thread at a time.
+  Result<bool> sweep_parts();
+  bool has_parts_to_sweep() const {
+    return shared_.parts.any && shared_.parts.unswept && !covers_dead_rows();
+  }
+  /// How many parts belong to values. Reads one record for each value that has parts.
+  Result<uint64_t> listed_parts();
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
   /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether a
@@ -176,6 +186,8 @@ class Keyspace {
   /// (TickRows::load()), have left records in the expiry index. Takes out those whose row key `was_lost`,
   /// and counts the others. Reads the whole index.
   Status settle_lost_expiries(const std::function<bool(std::string_view row_key)>& was_lost);
+  /// The same for the records of the parts in a slot.
+  Status settle_lost_parts(uint16_t slot);
   /// The physical database has so many more keys than were counted; may be negative.
   Status correct_counts(uint16_t db, int64_t keys, int64_t expiring);
 
@@ -201,6 +213,7 @@ class Keyspace {
   bool compaction_pays();
 
   SharedState shared_;
+  std::string swept_to_;  // where sweep_parts() goes on: a row key, or the end of a slot
   std::unique_ptr<ReplicationLog> log_;  // that shared_ points to
 };
 

@@ -10,6 +10,7 @@
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -91,6 +92,7 @@ Status Keyspace::discard_rows() {
   // Rows first: what is left of them after a crash is still counted, or counted too high.
   Status done = discard({}, kRowKeysEnd);
   if (done.ok()) done = discard(expiry_position(0), expiry_keys_end());
+  if (done.ok()) done = discard(kPartRecordsBegin, kPartRecordsEnd);
   if (done.ok()) done = discard(count_records_begin(), end_of(count_records_begin()));
   if (done.ok()) done = discard(flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = discard(purged_record_key(), purged_record_key() + '\0');

@@ -60,6 +60,9 @@ Status take_over_item(Tick& tick, const LogItem& item, LogApplier::Purged purged
              (purged == Purged::kDropped || purged == Purged::kReturned)) {
     return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
   }
+  if (item.kind == LogItem::Kind::kRow && purged == Purged::kMoved) {
+    return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
+  }
   return apply_item(tick, item);
 }
 
@@ -143,18 +146,20 @@ Status LogApplier::remove(std::span<const PurgedRow> rows) {
 }
 
 Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
-  const Status checked = check_stamp(floor, "flush of the node that gets the rows");
-  if (!checked.ok()) return checked;
-  return commit(std::nullopt, [&](Tick& tick) {
+  Status done = check_stamp(floor, "flush of the node that gets the rows");
+  const auto restamp_some = [&](Tick& tick) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;
     RowMerger(tick).observe(floor);  // what is written from now on is above it as well
-    for (const PurgedRow& row : rows) {
-      const Result<bool> anew = RowMerger(tick).restamp_row(row.row_key, floor);
-      if (!anew.ok()) return anew.status();
+    for (; !rows.empty(); rows = rows.subspan(1)) {
+      const Result<bool> whole = RowMerger(tick).restamp_row(rows.front().row_key, floor);
+      if (!whole.ok() || !*whole) return whole.status();
     }
     return Status();
-  });
+  };
+  if (done.ok()) done = commit(std::nullopt, restamp_some);
+  while (done.ok() && !rows.empty()) done = commit(std::nullopt, restamp_some);
+  return done;
 }
 
 Result<LogPoint> LogApplier::pause_writes() {

@@ -74,7 +74,7 @@ class LogApplier {
   /// that are another node's, who has them. Errors as purge().
   Status remove(std::span<const PurgedRow> rows);
   /// Writes those of the rows that are alive anew, with versions above `floor` (RowMerger::restamp_row()),
-  /// and has the clock follow that. Errors as purge().
+  /// and has the clock follow that. A large collection takes several commits. Errors as purge().
   Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where
   /// the log stands: the lineage is that of the last byte, which may be from before this node's

@@ -30,6 +30,8 @@ class Overlay {
     size_t saved_at = 0;  // how many undos there were once what it was last was saved
 
     bool removed() const { return removed_up_to != 0; }
+    /// The row stays as it is; only what it counts for may change.
+    bool unchanged() const { return current.get() == base.get(); }
   };
 
   bool empty() const { return live_ == 0; }

@@ -7,6 +7,7 @@
 #include "storage/base/coding.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -36,14 +37,18 @@ void PurgePolicy::Free::operator()(std::atomic<HlcStamp>* stamps) const { std::f
 PurgePolicy::PurgePolicy(Mode mode) : mode_(mode), flush_stamps_(make_stamps()) {}
 
 bool PurgePolicy::may_drop(std::string_view key, std::string_view value) const {
+  if (is_part_record(key)) {
+    const std::optional<PartRecord> record = decode_part_record(value);
+    return record && record->stamp <= flush_stamps_[record->db].load(std::memory_order_relaxed);
+  }
   if (!is_row_key(key) || key.size() < kDbOffset + sizeof(uint16_t)) return false;
   const Result<RowView> row = decode_row(value);
   if (!row.ok()) return false;
-  const auto db = load_be<uint16_t>(key.data() + kDbOffset);
+  const uint16_t db = database_of_row(key);
   const Life life = life_of(*row, flush_stamps_[db].load(std::memory_order_relaxed), [&] {
     return row->expired(drained_watermark_ms_.load(std::memory_order_relaxed));
   });
-  return life == Life::kFlushed || (life != Life::kCounted && mode() != Mode::kNever);
+  return !is_covered(life, mode() == Mode::kNever, key);
 }
 
 void PurgePolicy::set_drained_watermark(uint64_t expires_at_ms) {

@@ -11,7 +11,8 @@
 //   2. rows that expired at or before the drained watermark: the keyspace has already taken them
 //      out of its counts and indexes, so nobody needs to see them go;
 //   3. rows of a database that was flushed at or after their version.
-// Local records (storage/row/local_keys.h), and rows that cannot be decoded, are never dropped.
+// Parts and their records go only when they are flushed. Other local records, and rows that cannot be
+// decoded, are never dropped.
 //
 // Whoever raises the watermark or a flush stamp does so only once the record that says so is
 // durable: a compaction acts on it for good, and must not run ahead of what a restart remembers.

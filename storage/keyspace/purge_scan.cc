@@ -1,9 +1,11 @@
 #include "storage/keyspace/purge_scan.h"
 
+#include <algorithm>
 #include <cassert>
 
 #include "storage/base/hlc.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/tick_store.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
@@ -27,7 +29,26 @@ bool may_go(HlcStamp watermark, const RowCoverage& coverage, const RowKeyView& k
   });
   if (life == Life::kFlushed) return true;
   if (newest > watermark) return false;
-  return life != Life::kCounted;
+  return life != Life::kCounted || !coverage.has_elements(row, row_key, 0);
+}
+
+// Reads without the lock: RowMerger::purge_row() judges again.
+bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& store,
+                 const RowKeyView& key, const RowView& part, HlcStamp newest) {
+  if (part.version.stamp <= coverage.flush_stamp(key.db)) return true;
+  if (newest > watermark) return false;
+  const PartOwner owner = owner_of(key);
+  const RowPlace first = store.rows().find(key.db, owner.head_key());
+  const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};
+  if (!head.ok()) return false;
+  const Version floor =
+      std::max(part_floor(*head, owner.kind), store.part_summary(first.row_key, owner.kind).floor);
+  const auto expired = [&](const RowView& row) {
+    return row.expires_at_ms != 0 && row.expires_at_ms < hlc_ms(watermark);
+  };
+  if (life_of_part(part, floor, [&] { return expired(part); }) != Life::kCounted) return true;
+  const Result<HlcStamp> changed = newest_stamp_of(*head);
+  return expired(*head) && changed.ok() && *changed <= watermark;
 }
 
 /// `wanted` judges a row with its newest stamp.
@@ -65,8 +86,12 @@ Result<PurgeScan> scan(Keyspace& keyspace, uint16_t first_slot, uint16_t last_sl
 Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
                                  HlcStamp watermark, std::string_view from, uint64_t max_rows) {
   const FrozenRows frozen = keyspace.freeze({});
+  TickStore store(keyspace.shared());
+  store.rows().begin_command(ReadTier::kDisk);
   const auto purgeable = [&](const RowKeyView& key, std::string_view row_key, const RowView& row,
                              HlcStamp newest) {
+    if (!key.subkey.empty())
+      return part_may_go(watermark, frozen.coverage, store, key, row, newest);
     return may_go(watermark, frozen.coverage, key, row_key, row, newest);
   };
   return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, purgeable);

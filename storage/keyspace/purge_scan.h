@@ -2,7 +2,7 @@
 // store holds what died at or before a purge watermark (Keyspace::purged_up_to()).
 //
 // These are the rows of some slots of which nothing is newer than the watermark, and which are
-//   1. tombstones;
+//   1. tombstones, empty collections, and parts of values that were deleted or have expired;
 //   2. rows that expired before the watermark's millisecond and are drained (storage/keyspace/keyspace.h);
 // and, whatever the watermark,
 //   3. rows that a flush has killed: nobody takes them in where its stamp is known.

@@ -76,9 +76,11 @@ struct RowCoverage {
   /// Whether the row was drained before its time (storage/keyspace/keyspace.h).
   bool drained_early(const RowView& row, std::string_view row_key) const;
   bool covers(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
+  /// False of a spread collection of which no element is alive at that time; 0: or not drained yet.
+  bool has_elements(const RowView& row, std::string_view row_key, uint64_t now_ms) const;
   /// Whether a covered row is counted as a key.
   bool counts(const RowView& row, std::string_view row_key) const;
-  /// Whether clients see the row. `now_ms` is Unix time; what was drained is dead whatever it says,
+  /// Whether clients see the row as a key. `now_ms` is Unix time; what was drained is dead whatever it says,
   /// unless `overrun` says that it returns.
   bool is_live(const RowKeyView& key, const RowView& row, std::string_view row_key,
                uint64_t now_ms) const;

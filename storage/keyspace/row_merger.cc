@@ -10,38 +10,24 @@
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
+#include "storage/row/part.h"
 
 namespace syntropy {
-namespace {
-
-// Kinds have their place (docs/row-format.md), and a counter must be one.
-Status check_row(const RowKeyView& key, const RowView& row) {
-  const bool element = !key.subkey.empty();
-  switch (row.kind) {
-    case RowKind::kTombstone:
-    case RowKind::kCounter:
-      break;
-    case RowKind::kElement:
-      if (!element) return Status::corruption("row: an element without a subkey");
-      break;
-    default:
-      if (element) return Status::corruption("row: a first row with a subkey");
-      if (!is_collection(row.kind)) break;
-      if (const Status checked = check_collection(row); !checked.ok()) return checked;
-  }
-  const Result<HlcStamp> newest = newest_stamp_of(row);
-  return newest.ok() ? check_stamp(*newest, "row") : newest.status();
-}
-
-}  // namespace
 
 Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row_value,
                                   Deletions deletions) {
+  return merge_news(row_key, row_value, deletions, 0);
+}
+
+// Elements that are as old as `purged` don't become parts where there are none.
+Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view row_value,
+                                   Deletions deletions, HlcStamp purged) {
   Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
   Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return row.status();
-  const Status checked = check_row(*key, *row);
+  Status checked = check_row(*key, *row);
+  if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (!checked.ok()) return checked;
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
@@ -49,40 +35,48 @@ Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row
   if (row->version.stamp <= databases_.flush_stamp(key->db)) return false;
 
   RowPlace& at = **place;
-  std::string joined;
-  std::string_view merged = row_value;
-  // Its elements that a flush has killed go as well.
-  std::string standing;
-  const auto without_flushed = [&](std::string_view value) {
-    const RowView whole = *decode_row(value);
-    const HlcStamp flushed = databases_.flush_stamp(key->db);
-    if (!is_collection(whole.kind) || !has_older_elements(whole, flushed)) return value;
-    standing.clear();
-    clear_collection(whole, {flushed, UINT64_MAX}, &standing);
-    return std::string_view(standing);
-  };
-  if (at.row) {
-    Result<RowView> present = decode_row(at.row->value());
-    if (!present.ok()) return present.status();
+  const RowRef stored = at.row;
+  std::optional<RowView> present;
+  if (stored) {
+    const Result<RowView> decoded = decode_row(stored->value());
+    if (!decoded.ok()) return decoded.status();
     const Status sound =
-        is_collection(present->kind) ? check_payload(*at.row.get(), *present) : Status();
+        is_collection(decoded->kind) ? check_payload(*stored.get(), *decoded) : Status();
     if (!sound.ok()) return sound;
     const bool forgotten = deletions == Deletions::kForgotten &&
-                           present->kind == RowKind::kTombstone && row->kind != RowKind::kTombstone;
-    if (!forgotten) {
-      merge(*present, *row, &joined);
-      merged = joined;
-      if (without_flushed(merged) == at.row->value()) return false;
-    }
+                           decoded->kind == RowKind::kTombstone && row->kind != RowKind::kTombstone;
+    if (!forgotten) present = *decoded;
   }
-  follow_clocks_of(*row);
-  store_.write_encoded(at, without_flushed(merged));
-  return true;
+  std::string joined;
+  if (present) merge(*present, *row, &joined);
+  std::string standing;
+  const std::string_view merged = without_flushed(present ? joined : row_value, key->db, &standing);
+  bool changed = !stored || merged != stored->value();
+  if (changed) {
+    follow_clocks_of(*row);
+    store_anywhere(*key, at, merged);
+  }
+  if (present && present->kind == row->kind && is_spread(*present) != is_spread(*row)) {
+    changed |= is_spread(*row) ? merge_elements(*key, *present, *row, merged, 0)
+                               : merge_elements(*key, *row, *present, merged, purged);
+  }
+  if (!rows_.ok()) return rows_.outcome();
+  return changed;
+}
+
+// Elements of a collection that a flush has killed go as well. The result may point into `buffer`.
+std::string_view RowMerger::without_flushed(std::string_view row, uint16_t physical_db,
+                                            std::string* buffer) const {
+  const RowView whole = *decode_row(row);
+  const HlcStamp flushed = databases_.flush_stamp(physical_db);
+  if (!is_collection(whole.kind) || !has_older_elements(whole, flushed)) return row;
+  clear_collection(whole, all_up_to(flushed), buffer);
+  return *buffer;
 }
 
 void RowMerger::follow_clocks_of(const RowView& row) {
+  if (row.kind != RowKind::kCounter) return shared_.versions.follow(*newest_stamp_of(row));
   shared_.versions.follow(row.version.stamp);
-  if (row.kind != RowKind::kCounter) return;
   const Result<Counter> counter = parse_counter(row);
   assert(counter.ok());
   shared_.versions.follow(counter->expiry_version.stamp);
@@ -112,6 +106,7 @@ Result<bool> RowMerger::merge_flush(uint16_t physical_db, HlcStamp stamp) {
       return survivors.status();
     }
     databases_.set_survivors(physical_db, *survivors);
+    recount_flushed_parts(physical_db);
     const Status cleared = clear_survivors(physical_db);
     if (!cleared.ok()) return cleared;
   }
@@ -144,7 +139,7 @@ Status RowMerger::clear_survivors(uint16_t physical_db) {
     clear_collection(whole, {flushed, UINT64_MAX}, &rest);
     store_.write_encoded(at, rest);
   }
-  return {};
+  return rows_.outcome();
 }
 
 // The committed keys that the flush stamp of this tick leaves.

@@ -26,8 +26,8 @@ class RowMerger {
   enum class Deletions { kCount, kForgotten };
 
   /// Merges a row that another node wrote, of whatever version, into what is stored. False: that
-  /// changes nothing, or the row's database was flushed after it. Errors, after which nothing has
-  /// changed: kCorruption (not a row, or not where such a row belongs), kInvalidArgument (of a
+  /// changes nothing, or the row's database was flushed after it. Errors, after which the tick must not be
+  /// committed: kCorruption (not a row, or not where such a row belongs), kInvalidArgument (of a
   /// database above ours), kIncomplete (what is stored isn't in memory: see Tick::misses()), or what
   /// reading it met. A stamp too far ahead of our clock is counted for an alarm, and stored.
   Result<bool> merge_row(std::string_view row_key, std::string_view row_value,
@@ -42,6 +42,9 @@ class RowMerger {
   /// merge_row() for what somebody hands over who was away: but for what was purged here meanwhile. That is
   /// a row, or an element, that isn't here, and of which nothing is newer than Keyspace::purged_up_to().
   Result<bool> merge_unless_purged(std::string_view row_key, std::string_view row_value);
+  /// merge_row() for a row of a slot that its sender still owns, who therefore decides what has expired.
+  /// If a clock that was ahead has buried the row here, only that is removed, and the row must come again.
+  Result<bool> merge_from_owner(std::string_view row_key, std::string_view row_value);
   /// Merges what FLUSHDB does on another node: rows of the *physical* database with a stamp up to
   /// `stamp` are dead; the greatest stamp stays. False when that changes nothing. Constant time if
   /// `stamp` is above all rows here, else it counts those that survive, holding the lock. Not in a
@@ -56,18 +59,37 @@ class RowMerger {
   /// What is written in its place is stamped above `stamp`. Errors as merge_row().
   enum class LiveRow { kKeep, kRemoveForeign, kRemove };
   Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
+  /// The same for a first row, alive or not, and all parts of its key: the value has gone to another node.
+  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp);
   /// Writes what is alive there anew, with a version above `floor`: as it is, but that a counter
-  /// begins again from its sum. False when there is nothing alive. Errors as merge_row().
+  /// begins again from its sum. Parts go with their head, some at a time. False: more are left, for
+  /// the next tick. Errors as merge_row().
   Result<bool> restamp_row(std::string_view row_key, HlcStamp floor);
   /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
   /// that is written here is stamped above it.
   void raise_purge_watermark(HlcStamp stamp);
 
  private:
+  Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,
+                          HlcStamp purged);
+  std::string_view without_flushed(std::string_view row, uint16_t physical_db,
+                                   std::string* buffer) const;
   void follow_clocks_of(const RowView& row);
   bool is_ours(const RowView& row) const;
   Result<DatabaseCounts> count_survivors(uint16_t physical_db);
   Status clear_survivors(uint16_t physical_db);
+
+  // Values in parts: row_merger_parts.cc.
+  void store_anywhere(const RowKeyView& key, RowPlace& at, std::string_view row);
+  bool merge_elements(const RowKeyView& key, const RowView& small, const RowView& spread,
+                      std::string_view merged, HlcStamp purged);
+  void recount_flushed_parts(uint16_t physical_db);
+  std::optional<RowView> head_of(const PartOwner& owner);
+  bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
+  bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
+                  LiveRow alive);
+  bool has_stored_parts(const RowKeyView& key);
+  bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
 
   TickStore& store_;
   SharedState& shared_ = store_.shared();

@@ -35,6 +35,11 @@ bool RowMerger::is_ours(const RowView& row) const {
            std::any_of(view->head.seen.begin(), view->head.seen.end(),
                        [&](Version seen) { return seen.writer == shared_.versions.writer(); });
   }
+  if (row.kind == RowKind::kLongString || row.kind == RowKind::kPiece) {
+    Version changed;
+    ByteReader payload(row.payload);
+    return !read_version(&payload, &changed) || changed.writer == shared_.versions.writer();
+  }
   if (row.kind != RowKind::kCounter) return false;
   const Result<Counter> counter = parse_counter(row);
   return !counter.ok() || std::any_of(counter->entries.begin(), counter->entries.end(),
@@ -53,46 +58,44 @@ Result<bool> RowMerger::purge_row(std::string_view row_key, HlcStamp stamp, Live
   const Result<HlcStamp> newest = newest_stamp_of(*row);
   if (!newest.ok()) return newest.status();
   if (*newest > stamp) return false;
+  const RowKeyView key = *decode_row_key(row_key);
+  if (!key.subkey.empty()) {
+    const bool purged = purge_part(key, **at, *row, stamp, alive);
+    return rows_.ok() ? Result<bool>(purged) : rows_.outcome();
+  }
   const bool may_live =
       !rows_.follows_log() &&
       (alive == LiveRow::kKeep || (alive == LiveRow::kRemoveForeign && is_ours(*row)));
   if (may_live && store_.live(*row, (*at)->db, row_key)) return false;
+  // A node that copies dead parts knows only by the first row that they are dead.
+  if (may_live && has_stored_parts(key)) return false;
+  if (!rows_.ok()) return rows_.outcome();
   store_.remove_row(**at, stamp);
   return true;
 }
 
 Result<bool> RowMerger::restamp_row(std::string_view row_key, HlcStamp floor) {
-  const Result<RowPlace*> at = store_.locate_given(row_key);
-  if (!at.ok()) return at.status();
-  if (!(*at)->row) return false;
-  const Result<RowView> row = decode_row((*at)->row->value());
-  if (!row.ok()) return row.status();
-  if (!store_.live(*row, (*at)->db, row_key)) return false;
-  const HlcStamp above = std::max({floor, store_.write_floor(**at), expiry_version_of(*row).stamp});
+  const Result<RowPlace*> place = store_.locate_given(row_key);
+  if (!place.ok()) return place.status();
+  RowPlace& at = **place;
+  if (!at.row || has_subkey(row_key)) return true;
+  rows_.pin(at.row);
+  const Result<RowView> row = decode_row(at.row->value());
+  const Status sound = row.ok() ? check_payload(*at.row.get(), *row) : row.status();
+  if (!sound.ok()) return sound;
+  if (!store_.live(*row, at.db, row_key)) return true;
+  const HlcStamp above = std::max({floor, store_.write_floor(at), expiry_version_of(*row).stamp});
   const Version version{store_.stamp_above(above), shared_.versions.writer()};
-  if (!rows_.error().ok()) return rows_.error();
-  if (is_collection(row->kind)) {
-    const Status sound = check_payload(*(*at)->row.get(), *row);
-    if (!sound.ok()) return sound;
-    store_.write_encoded(**at,
-                         renew_collection(*row, version, {above, UINT64_MAX}, key_expiry(*row),
-                                          expiry_.now_ms(), shared_.has_copies()));
-    return true;
+  bool done = true;
+  if (has_parts(*row)) {
+    done = restamp_parts(at, *row, floor, version);
+  } else if (is_collection(row->kind)) {
+    store_.write_encoded(at, renew_collection(*row, version, all_up_to(above), key_expiry(*row),
+                                              expiry_.now_ms(), shared_.has_copies()));
+  } else {
+    store_.write_encoded(at, renew_element(*row, version));
   }
-  RowView anew = *row;
-  std::string sum;
-  if (row->kind == RowKind::kCounter) {
-    const Result<int64_t> value = counter_value_saturated(*row);
-    if (!value.ok()) return value.status();
-    sum = std::to_string(*value);
-    anew.kind = RowKind::kString;
-    anew.payload = sum;
-  }
-  anew.version = version;
-  std::string encoded;
-  encode_row(anew, &encoded);
-  store_.write_encoded(**at, encoded);
-  return true;
+  return rows_.ok() ? Result<bool>(done) : rows_.outcome();
 }
 
 void RowMerger::raise_purge_watermark(HlcStamp stamp) {
@@ -101,6 +104,20 @@ void RowMerger::raise_purge_watermark(HlcStamp stamp) {
   databases_.set_purged_up_to(stamp);
   rows_.note_uncommitted();
   shared_.versions.follow(stamp);
+}
+
+Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_view row_value) {
+  const Result<RowView> row = decode_row(row_value);
+  const Result<RowPlace*> at = store_.locate_given(row_key);
+  if (row.ok() && row->expires_at_ms != 0 && at.ok() && (*at)->row) {
+    const Result<RowView> stored = decode_row((*at)->row->value());
+    const Version burial{expiry_version_of(*row).stamp + 1, 0};  // keyspace_overrun.cc
+    if (stored.ok() && expiry_version_of(*stored) == burial &&
+        (stored->kind == RowKind::kTombstone || stored->expired(1))) {
+      return purge_row(row_key, *newest_stamp_of(*stored), LiveRow::kRemove);
+    }
+  }
+  return merge_row(row_key, row_value);
 }
 
 Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {
@@ -114,7 +131,9 @@ Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::strin
   if (!is_collection(row->kind)) return merge_row(row_key, row_value);
   const Status checked = check_collection(*row);
   if (!checked.ok()) return checked;
-  if ((*at)->row) return merge_row(row_key, row_value);  // which knows what was deleted
+  // What is stored knows what was deleted.
+  if ((*at)->row)
+    return merge_news(row_key, row_value, Deletions::kCount, databases_.purged_up_to());
   std::string news;
   drop_purged(*row, databases_.purged_up_to(), &news);
   return merge_row(row_key, news);

@@ -83,6 +83,23 @@ struct UnsettledPurge {
   uint64_t discards = 0;                      // what was unsettled before one is void
 };
 
+/// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
+struct PartLimits {
+  /// A collection with more elements, dead ones too, or with a longer row.
+  size_t elements = 128;
+  size_t collection_bytes = size_t{16} << 10;
+  /// A longer string, once some of its bytes are changed...
+  size_t changed_string_bytes = size_t{8} << 10;
+  /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
+  size_t string_bytes = size_t{256} << 10;
+};
+
+struct CommittedParts {
+  std::atomic<bool> any{false};        // the store has held a value in parts: it has kStoreFormat
+  std::atomic<bool> unswept{true};     // false: there is no sweep record
+  std::atomic<uint64_t> merged_ms{0};  // monotonic; when a part last came from another node
+};
+
 struct SharedState {
   /// Whether other nodes may hold the same rows, and so have to hear of dead ones.
   bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
@@ -95,6 +112,8 @@ struct SharedState {
   RowCache cache;
   VersionClock versions;
   CommittedDatabases databases;
+  PartLimits part_limits{};
+  CommittedParts parts{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{};
   KeyspaceLock lock{};

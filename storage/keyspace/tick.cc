@@ -21,12 +21,14 @@ void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   if (lock_ == Lock::kExclusive) expiry_.follow_clock_back();
   rows_.begin_command(tier);
   lookups_ = {};
+  parts_read_ = 0;
+  is_too_long_ = false;
   command_began_ = savepoint();
 }
 
 void Tick::begin_write() {
   if (lock_ == Lock::kExclusive) return;
-  assert(lock_ == Lock::kNone);
+  end_shared();
   shared_.lock.lock();
   lock_ = Lock::kExclusive;
   rows_.forget_located();  // what was read without the lock may be old by now
@@ -34,14 +36,30 @@ void Tick::begin_write() {
 }
 
 void Tick::begin_shared() {
-  if (lock_ != Lock::kNone) return;
+  if (lock_ != Lock::kNone || rows_.is_frozen()) return;
   shared_.lock.lock_shared();
   lock_ = Lock::kShared;
 }
 
 void Tick::end_shared() {
-  if (lock_ != Lock::kShared) return;
-  unlock();
+  if (lock_ == Lock::kShared) unlock();
+  if (!rows_.is_frozen()) return;
+  rows_.read_from(nullptr);
+  snapshot_.reset();
+}
+
+bool Tick::allow_long_read(uint64_t parts) {
+  constexpr uint64_t kManyParts = 8192;  // some milliseconds, if they are in memory
+  parts_read_ += parts;
+  if (parts_read_ <= kManyParts) return true;
+  if (rows_.tier() == ReadTier::kMemory) {
+    is_too_long_ = true;
+  } else if (lock_ == Lock::kShared) {
+    snapshot_ = shared_.engine.snapshot();
+    rows_.read_from(snapshot_.get());
+    unlock();
+  }
+  return !is_too_long_;
 }
 
 void Tick::unlock() {
@@ -53,17 +71,20 @@ void Tick::unlock() {
 Tick::Savepoint Tick::savepoint() {
   Savepoint now;
   now.rows = rows_.overlay().mark();
+  now.records = rows_.records().mark();
   if (databases_.changed()) now.databases = databases_.changes();
   return now;
 }
 
 void Tick::rollback_to(const Savepoint& savepoint) {
   rows_.overlay().undo_to(savepoint.rows);
+  rows_.records().undo_to(savepoint.records);
   rows_.forget_located();
   databases_.restore(savepoint.databases.value_or(TickDatabases::Changes{}));
 }
 
 Status Tick::commit() {
+  end_shared();
   if (lock_ != Lock::kExclusive) return {};
   const Result<bool> logged = has_writes() ? commit_.write() : false;
   command_began_ = savepoint();
@@ -94,7 +115,7 @@ void Tick::prefetch() {
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
-  if (lock_ != Lock::kNone) return get_once(db, key);
+  if (lock_ != Lock::kNone || rows_.is_frozen()) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
     const uint64_t epoch = shared_.databases.epoch.load();
@@ -102,12 +123,12 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
       begin_shared();  // nor are the row and its record in the expiry index
       rows_.forget_located();
       std::optional<RowView> row = get_once(db, key);
-      end_shared();
+      if (!row || !has_parts(*row)) end_shared();
       return row;
     }
     if (epoch % 2 == 0) {
       std::optional<RowView> row = get_once(db, key);
-      if (shared_.databases.epoch.load() == epoch) return row;
+      if (holds_lock() || shared_.databases.epoch.load() == epoch) return row;
       rows_.forget_located();
       rows_.forget_misses();
     }
@@ -125,12 +146,17 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   }
   Result<RowView> row = decode_row(at.row->value());
   if (!row.ok()) {
-    rows_.fail(row.status());
+    rows_.fail_at(key, row.status());
     return std::nullopt;
+  }
+  if (lock_ == Lock::kNone && has_parts(*row) && !rows_.is_frozen()) {
+    begin_shared();  // a head and its parts must be of one moment
+    rows_.forget_located();
+    return get_once(db, key);
   }
   // Handlers take the payload for well-formed.
   if (const Status checked = check_payload(*at.row.get(), *row); !checked.ok()) {
-    rows_.fail(checked);
+    rows_.fail_at(key, checked);
     return std::nullopt;
   }
   if (!store_.live(*row, at.db, at.row_key)) {
@@ -162,6 +188,7 @@ Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, u
                                                const Visitor& visit) {
   if (has_writes()) rows_.note_uncommitted();
   const uint16_t physical_db = databases_.physical(db);
+  const TickRows::UseDisk disk(rows_);
   // As in get().
   const bool shared = lock_ == Lock::kNone && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();

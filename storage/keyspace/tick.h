@@ -21,6 +21,7 @@
 //   TickExpiry      the time, and draining the expiry index
 //   TickStore       what is alive, and which version a write gets
 //   TickCommit      the batch and the log, with KeyCounts and ChangeReport
+// CollectionWriter and StringPieces write values that may have Parts.
 // RowMerger brings the rows of other nodes into a tick.
 //
 // Thread safety: one thread at a time. Several ticks of one keyspace run on several threads.
@@ -90,6 +91,7 @@ class Tick {
   /// What the tick had written at some moment. Valid until commit(), or a rollback to an earlier one.
   struct Savepoint {
     size_t rows = 0;
+    size_t records = 0;
     std::optional<TickDatabases::Changes> databases;  // nullopt: unchanged
   };
   Savepoint savepoint();
@@ -107,8 +109,21 @@ class Tick {
   // --- reading ---------------------------------------------------------------------------------
 
   /// The live first row of the key: nullopt when absent, deleted, expired or flushed.
-  /// The view stays valid until the next begin_command().
+  /// The view stays valid until the next begin_command(). If the value has parts, the lock is
+  /// taken shared, until end_shared(): storage/types/ reads such values.
   std::optional<RowView> get(uint16_t db, std::string_view key);
+
+  /// The command is about to read so many parts. If they are many, no writer must wait for it: a
+  /// command that only reads goes on with a snapshot, without the lock. False: it may not use the disk
+  /// here. It reads no further, and is_too_long() tells the caller to run it again where it may.
+  bool allow_long_read(uint64_t parts);
+  bool is_too_long() const { return is_too_long_; }
+  /// Begins a command that reads the snapshot, at exactly that time, until end_shared(). No lock is held.
+  void read_from(const EngineSnapshot& snapshot, uint64_t now_ms) {
+    begin_command(now_ms, ReadTier::kDisk);
+    expiry_.set_now(now_ms);
+    rows_.read_from(&snapshot);
+  }
 
   /// How many get()s found a live row and how many found none, since the last call of this or of
   /// begin_command().
@@ -161,24 +176,20 @@ class Tick {
   /// doesn't fit into 64 bits.
   Result<int64_t> increment(uint16_t db, std::string_view key, int64_t delta);
 
-  // --- collections (after begin_write): storage/keyspace/tick_elements.cc --------------------------
-
   /// Changes elements of the collection at the key, in their order, and says how many changes made a
   /// difference. Makes the collection if there is none; without elements the key is gone. The live row
-  /// at the key, if there is one, is of that kind. Errors as edit_collection()'s; nothing has changed then.
-  Result<size_t> change_elements(uint16_t db, std::string_view key, RowKind kind,
-                                 std::span<ElementChange> changes);
-  /// Writes a collection of these elements, whatever was at the key; none: deletes it. Errors as above.
-  Status put_elements(uint16_t db, std::string_view key, RowKind kind,
-                      std::span<ElementChange> elements, uint64_t expires_at_ms);
-  /// Writes what get() gave of a collection at another key, with its expiry.
-  void put_copy(uint16_t db, std::string_view key, const RowView& value);
+  /// at the key, if there is one, is of that kind.
+  size_t change_elements(uint16_t db, std::string_view key, RowKind kind,
+                         std::span<ElementChange> changes);
+  /// Writes a collection of these elements, whatever was at the key; none: deletes it.
+  void put_elements(uint16_t db, std::string_view key, RowKind kind,
+                    std::span<ElementChange> elements, uint64_t expires_at_ms);
 
   /// Deletes all keys of the database, in constant time.
   void flush_db(uint16_t db);
   /// Exchanges two databases, in constant time.
   void swap_dbs(uint16_t a, uint16_t b);
-  /// Takes at most `limit` due keys out of the counts; returns how many. 0: none is due.
+  /// Takes at most `limit` due keys and fields out of the counts; returns how many. 0: none is due.
   uint64_t drain_expired(uint64_t limit);
 
   // --- the end -----------------------------------------------------------------------------------
@@ -194,7 +205,7 @@ class Tick {
   Status commit();
   bool has_writes() const { return commit_.has_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
-  size_t pending_bytes() const { return rows_.overlay().bytes(); }
+  size_t pending_bytes() const { return rows_.overlay().bytes() + rows_.records().bytes(); }
 
   /// For the rest of storage/.
   TickStore& store() { return store_; }
@@ -212,9 +223,10 @@ class Tick {
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   void bury_unheard(RowPlace& at);
-  bool goes_on(const RowPlace& at, RowKind kind);
+
   void unlock();
 
+  std::unique_ptr<EngineSnapshot> snapshot_;  // of a long read
   TickStore store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
@@ -227,6 +239,8 @@ class Tick {
   Savepoint command_began_;
   std::vector<uint64_t> warm_;
   Lookups lookups_;
+  uint64_t parts_read_ = 0;
+  bool is_too_long_ = false;
   uint64_t key_changes_ = 0;
 };
 

@@ -17,8 +17,8 @@ void TickCommit::change_log(LogChange change) {
 }
 
 bool TickCommit::has_writes() const {
-  return !rows_.overlay().empty() || databases_.changed() || expiry_.changed() ||
-         log_change_.has_value();
+  return !rows_.overlay().empty() || !rows_.records().empty() || databases_.changed() ||
+         expiry_.changed() || log_change_.has_value();
 }
 
 DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
@@ -37,6 +37,14 @@ Result<bool> TickCommit::write() {
   forget_writes();
   if (!written.ok()) return written;
   return logged;
+}
+
+template <class Visit>
+void TickCommit::for_each_cached(const Visit& visit) {
+  rows_.overlay().for_each(visit);
+  rows_.records().for_each([&](Overlay::Entry& entry) {
+    if (entry.current->key().front() != kPartExpiryPrefix) visit(entry);  // those are only walked
+  });
 }
 
 Status TickCommit::write_batch() {
@@ -63,7 +71,7 @@ Status TickCommit::write_batch() {
   if (written.ok()) {
     publish();
   } else {
-    rows_.overlay().for_each([&](Overlay::Entry& entry) {
+    for_each_cached([&](Overlay::Entry& entry) {
       shared_.cache.abort_commit(entry.current->hash(), entry.current->key());
     });
   }
@@ -87,6 +95,7 @@ void TickCommit::fill_batch(EngineBatch& batch) {
     return a.second->current->key() < b.second->current->key();
   });
   for (const auto& [position, entry] : sorted_) fill_row(batch, *entry);
+  fill_part_records(batch);
   expiry_.save(batch);
   counts_.save(batch);
   if (!databases_.changes().physical.empty()) {
@@ -96,6 +105,22 @@ void TickCommit::fill_batch(EngineBatch& batch) {
     batch.put(purged_record_key(), encode_u64(databases_.changes().purged_up_to));
   }
   shared_.versions.save(batch);
+}
+
+void TickCommit::fill_part_records(EngineBatch& batch) {
+  rows_.records().for_each([&](const Overlay::Entry& entry) {
+    if (entry.removed()) return batch.erase(entry.current->key());
+    batch.put(entry.current->key(), entry.current->value());
+  });
+  const auto is_head = [](const auto& row) {
+    return kind_of_parts(row.second->current->value()).has_value();
+  };
+  raises_format_ = !shared_.parts.any && (!rows_.records().empty() ||
+                                          std::any_of(sorted_.begin(), sorted_.end(), is_head));
+  if (!raises_format_) return;
+  std::string format;
+  put_fixed32_le(&format, kStoreFormat);
+  batch.put(meta_key("format"), format);
 }
 
 void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
@@ -135,7 +160,7 @@ Status TickCommit::stage_log(ReplicationLog& log) {
     for (const auto& [position, entry] : sorted_) {
       if (entry->removed()) {
         record.add_purge(entry->removed_up_to, entry->current->key());
-      } else {
+      } else if (!entry->unchanged()) {
         record.add_row(entry->current->key(), entry->current->value());
       }
     }
@@ -149,9 +174,8 @@ Status TickCommit::stage_log(ReplicationLog& log) {
 // From those who read without the lock, until they are in the engine.
 void TickCommit::hide_rows() {
   RowCache& cache = shared_.cache;
-  rows_.overlay().for_each(
-      [&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash()); });
-  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+  for_each_cached([&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash()); });
+  for_each_cached([&](Overlay::Entry& entry) {
     cache.begin_commit(entry.current->hash(), entry.current->key(), entry.base);
   });
 }
@@ -159,11 +183,11 @@ void TickCommit::hide_rows() {
 void TickCommit::show_rows() {
   RowCache& cache = shared_.cache;
   // What is replaced is freed soon: its memory is asked for meanwhile.
-  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+  for_each_cached([&](Overlay::Entry& entry) {
     cache.prefetch_place(entry.current->hash());
     __builtin_prefetch(entry.base.get(), 1);
   });
-  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+  for_each_cached([&](Overlay::Entry& entry) {
     if (entry.removed()) {
       cache.end_removal(entry.current->hash(), entry.current->key());
     } else {
@@ -175,6 +199,7 @@ void TickCommit::show_rows() {
 // The engine has applied the batch: makes the shared state follow, even if the batch could not be
 // stored, because the counts in the batches to come build on this one.
 void TickCommit::publish() {
+  if (raises_format_) shared_.parts.any = true;
   counts_.publish();
   const TickDatabases::Changes& changes = databases_.changes();
   for (uint32_t db = 0; db < changes.physical.size(); ++db) {

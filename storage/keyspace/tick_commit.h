@@ -37,6 +37,9 @@ class TickCommit {
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
   Status stage_log(ReplicationLog& log);
   Status write_batch();
+  void fill_part_records(EngineBatch& batch);
+  template <class Visit>
+  void for_each_cached(const Visit& visit);
   void publish();
   void hide_rows();
   void show_rows();
@@ -53,6 +56,7 @@ class TickCommit {
   uint64_t generation_ = UINT64_MAX;
   std::optional<LogChange> log_change_;
   bool log_staged_ = false;
+  bool raises_format_ = false;
   std::unique_ptr<EngineBatch> batch_;
 };
 

@@ -35,6 +35,8 @@ class TickExpiry {
 
   /// Rows count as expired at `now_ms` (Unix time), or at the watermark if that is later.
   void begin_command(uint64_t now_ms);
+  /// The same, whatever was drained since: for a snapshot.
+  void set_now(uint64_t now_ms) { now_ms_ = now_ms; }
   uint64_t now_ms() const { return now_ms_; }
   /// If the clock is behind the watermark, moves that back: a key that is written now must live.
   void follow_clock_back();

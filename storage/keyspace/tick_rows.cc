@@ -2,6 +2,11 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
+
+#include "storage/base/last_stamp.h"
+#include "storage/row/local_keys.h"
+
 namespace syntropy {
 
 void TickRows::begin_command(ReadTier tier) {
@@ -14,6 +19,7 @@ void TickRows::begin_command(ReadTier tier) {
 }
 
 RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known) {
+  if (snapshot_ != nullptr) return load_frozen(hash, row_key, known);
   RowCache::Lookup cached = cache_.lookup(hash, row_key);
   *known = true;
   if (cached.row || cached.absent) return cached.row;
@@ -27,7 +33,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   // What this node follows says for itself which rows there are, so it goes on where a file is
   // damaged. The row that is replaced there stays in the trees and the counts until the file is mended
   // (RowTrees::mend_leaf()).
-  if (read.is(StatusCode::kCorruption) && follows_log_) return RowRef();
+  if (read.is(StatusCode::kCorruption) && follows_log_ && is_row_key(row_key)) return RowRef();
   *known = false;
   if (read.is(StatusCode::kIncomplete)) {
     misses_.emplace_back(row_key);
@@ -38,11 +44,23 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
 }
 
 RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key) {
-  RowPlace& at = located_;
-  if (at.known && at.row_key == row_key) return at;
-  at.row_key = row_key;
-  at.hash = XXH3_64bits(at.row_key.data(), at.row_key.size());
+  if (located_.known && located_.row_key == row_key) return located_;
+  located_.row_key = row_key;
+  located_.db = physical_db;
+  look_up(located_);
+  return located_;
+}
+
+RowPlace TickRows::find(uint16_t physical_db, std::string row_key) {
+  RowPlace at;
+  at.row_key = std::move(row_key);
   at.db = physical_db;
+  look_up(at);
+  return at;
+}
+
+void TickRows::look_up(RowPlace& at) {
+  at.hash = XXH3_64bits(at.row_key.data(), at.row_key.size());
   const Overlay::Entry* const entry = overlay_.find(at.hash, at.row_key);
   at.written = entry != nullptr;
   at.removed_up_to = at.written ? entry->removed_up_to : 0;
@@ -52,7 +70,66 @@ RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key) {
   } else {
     at.row = load(at.hash, at.row_key, tier_, &at.known);
   }
-  return at;
+}
+
+void TickRows::read_from(const EngineSnapshot* snapshot) {
+  snapshot_ = snapshot;
+  frozen_ = snapshot == nullptr ? nullptr : engine_.iterate({}, {}, snapshot);
+  located_.known = false;
+}
+
+RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
+  frozen_->seek(key);
+  *known = frozen_->status().ok();
+  if (!*known) error_ = frozen_->status();
+  if (!frozen_->valid() || frozen_->key() != key) return {};
+  return RowBlock::make(hash, key, frozen_->value());
+}
+
+RowRef TickRows::record(std::string_view key) {
+  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  if (const Overlay::Entry* const entry = records_.find(hash, key)) {
+    return entry->removed() ? RowRef() : entry->current;
+  }
+  bool known = false;
+  return load(hash, key, tier_, &known);
+}
+
+void TickRows::set_record(std::string_view key, std::string_view value) {
+  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  records_.set({}, RowBlock::make(hash, key, value), value.empty() ? kLastStamp : 0);
+  touched_uncommitted_ = true;
+}
+
+void TickRows::walk(const std::string& begin, const std::string& end, const Visitor& visit) {
+  std::vector<RowRef> written;  // what is removed has an empty value
+  (is_row_key(begin) ? overlay_ : records_).for_each([&](const Overlay::Entry& entry) {
+    const std::string_view key = entry.current->key();
+    if (key >= begin && key < end) written.push_back(entry.current);
+  });
+  std::sort(written.begin(), written.end(),
+            [](const RowRef& a, const RowRef& b) { return a->key() < b->key(); });
+  const std::unique_ptr<EngineIterator> stored = engine_.iterate(begin, end, snapshot_);
+  stored->seek(begin);
+  for (auto next = written.begin(); stored->valid() || next != written.end();) {
+    if (next == written.end() || (stored->valid() && stored->key() < (*next)->key())) {
+      if (!visit(stored->key(), stored->value())) break;
+      stored->next();
+      continue;
+    }
+    const RowRef& row = *next++;
+    if (stored->valid() && stored->key() == row->key()) stored->next();
+    if (!row->value().empty() && !visit(row->key(), row->value())) break;
+  }
+  if (!stored->status().ok()) error_ = stored->status();
+}
+
+void TickRows::fail_at(std::string_view key, const Status& error) {
+  constexpr size_t kShownBytes = 64;
+  std::string shown(key.substr(0, kShownBytes));
+  std::replace_if(
+      shown.begin(), shown.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
+  error_ = Status(error.code(), std::string(error.message()) + " (key '" + shown + "')");
 }
 
 void TickRows::set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
@@ -61,6 +138,7 @@ void TickRows::set(RowPlace& at, const Overlay::Entry& fresh, std::string_view v
   row->note_checked();
   at.row = removed_up_to == 0 ? row : RowRef();
   at.written = true;
+  if (&at != &located_ && at.hash == located_.hash) located_.known = false;
   at.removed_up_to = removed_up_to;
   overlay_.set(fresh, std::move(row), removed_up_to);
   touched_uncommitted_ = true;
@@ -68,6 +146,7 @@ void TickRows::set(RowPlace& at, const Overlay::Entry& fresh, std::string_view v
 
 void TickRows::clear() {
   overlay_.clear();
+  records_.clear();
   follows_log_ = false;
   located_.known = false;
   located_.row = RowRef();

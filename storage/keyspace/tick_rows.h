@@ -8,6 +8,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -47,6 +49,8 @@ class TickRows {
   RowPlace& locate(uint16_t physical_db, std::string_view row_key);
   RowPlace& located() { return located_; }
   void forget_located() { located_.known = false; }
+  /// The same, for who needs several places at a time.
+  RowPlace find(uint16_t physical_db, std::string row_key);
   /// The committed row, whatever the tick has written. `known` as in RowPlace.
   RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known);
 
@@ -56,6 +60,38 @@ class TickRows {
            HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
+
+  // Part records (storage/row/part_records.h) are cached, committed and rolled back as rows are.
+  /// Empty: there is none.
+  RowRef record(std::string_view key);
+  /// An empty value erases it. Doesn't read what it replaces.
+  void set_record(std::string_view key, std::string_view value);
+  Overlay& records() { return records_; }
+
+  /// Shows the rows or part records from `begin` on, before `end`, in their order, until `visit` returns
+  /// false. What `visit` writes isn't shown. Reads the disk whatever the tier.
+  using Visitor = std::function<bool(std::string_view key, std::string_view value)>;
+  void walk(const std::string& begin, const std::string& end, const Visitor& visit);
+
+  /// Reads the snapshot instead of the cache and the engine, until this is called with null.
+  void read_from(const EngineSnapshot* snapshot);
+  bool is_frozen() const { return snapshot_ != nullptr; }
+  ReadTier tier() const { return tier_; }
+
+  /// While it lives, the tick reads the disk whatever its tier.
+  class UseDisk {
+   public:
+    explicit UseDisk(TickRows& rows)
+        : rows_(rows), tier_(std::exchange(rows.tier_, ReadTier::kDisk)) {}
+    ~UseDisk() { rows_.tier_ = tier_; }
+    UseDisk(const UseDisk&) = delete;
+    UseDisk& operator=(const UseDisk&) = delete;
+
+   private:
+    TickRows& rows_;
+    const ReadTier tier_;
+  };
+
   /// Drops all that was written.
   void clear();
 
@@ -70,13 +106,22 @@ class TickRows {
   void fail(Status error) { error_ = std::move(error); }
   /// Ok if the command has had all that it asked for. Otherwise error(), or kIncomplete.
   Status outcome() const;
+  bool ok() const { return error_.ok() && misses_.empty(); }
+  /// Fails the command, and names the user's key.
+  void fail_at(std::string_view key, const Status& error);
   bool touched_uncommitted() const { return touched_uncommitted_; }
   void note_uncommitted() { touched_uncommitted_ = true; }
 
  private:
+  void look_up(RowPlace& at);
+  RowRef load_frozen(uint64_t hash, std::string_view key, bool* known);
+
   Engine& engine_;
   RowCache& cache_;
   Overlay overlay_;
+  Overlay records_;
+  const EngineSnapshot* snapshot_ = nullptr;
+  std::unique_ptr<EngineIterator> frozen_;  // over snapshot_
   bool follows_log_ = false;
   std::string scratch_;
 

@@ -19,7 +19,8 @@ std::string end_of_rows() {
 TickScan::TickScan(Engine& engine, Overlay& overlay, uint16_t physical_db, std::string lower)
     : db_(physical_db), stored_(engine.iterate(lower, end_of_rows(), nullptr)) {
   overlay.for_each([&](const Overlay::Entry& entry) {
-    if (entry.db == db_ && entry.current->key() >= lower) written_.push_back(&entry);
+    const std::string_view key = entry.current->key();
+    if (entry.db == db_ && key >= lower && !has_subkey(key)) written_.push_back(&entry);
   });
   std::sort(written_.begin(), written_.end(),
             [](const auto* a, const auto* b) { return a->current->key() < b->current->key(); });
@@ -46,8 +47,9 @@ void TickScan::skip_other_databases() {
       status_ = at.status();
       return;
     }
-    if (at->db == db_) return;
-    const uint16_t slot = static_cast<uint16_t>(at->db < db_ ? at->slot : at->slot + 1);
+    const uint16_t area = at->subkey.empty() ? at->db : kPartsArea;
+    if (area == db_) return;
+    const uint16_t slot = static_cast<uint16_t>(area < db_ ? at->slot : at->slot + 1);
     std::string target;
     encode_row_position(slot, db_, 0, &target);
     stored_->seek(target);

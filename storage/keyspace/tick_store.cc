@@ -1,8 +1,11 @@
 #include "storage/keyspace/tick_store.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/parts.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 
@@ -30,17 +33,54 @@ Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {
 
 bool TickStore::live(const RowView& row, uint16_t physical_db, std::string_view row_key) {
   return is_there(row, databases_.flush_stamp(physical_db)) && !row.expired(expiry_.now_ms()) &&
-         !expiry_.stays_dead(row, row_key);
+         !expiry_.stays_dead(row, row_key) &&
+         (!is_spread(row) || part_summary(row_key, row.kind).has_living(row, expiry_.now_ms()));
 }
 
-bool TickStore::counts(const RowView& row, uint16_t physical_db, std::string_view row_key) const {
+// By the row alone.
+bool TickStore::may_count(const RowView& row, uint16_t physical_db,
+                          std::string_view row_key) const {
   const auto is_drained = [&] { return expiry_.watermark().covers(row.expires_at_ms, row_key); };
   return life_of(row, databases_.flush_stamp(physical_db), is_drained) == Life::kCounted &&
          !has_subkey(row_key);
 }
 
+bool TickStore::counts(const RowView& row, uint16_t physical_db, std::string_view row_key) {
+  if (!may_count(row, physical_db, row_key)) return false;
+  if (!is_spread(row)) return true;
+  const TickRows::UseDisk disk(rows_);
+  return part_summary(row_key, row.kind).has_living(row, 0);
+}
+
 bool TickStore::is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key) {
-  return counts(row, physical_db, row_key) && !expiry_.drained_early(row, row_key);
+  if (!may_count(row, physical_db, row_key) || expiry_.drained_early(row, row_key)) return false;
+  if (!is_spread(row)) return true;
+  const std::string key = part_record_key(kPartSummaryPrefix, row_key, row.kind);
+  bool known = false;
+  const RowRef committed =
+      rows_.load(XXH3_64bits(key.data(), key.size()), key, rows_.tier(), &known);
+  return decode_summary(committed).has_living(row, 0);
+}
+
+PartSummary TickStore::part_summary(std::string_view head_row_key, RowKind kind) {
+  return decode_summary(rows_.record(part_record_key(kPartSummaryPrefix, head_row_key, kind)));
+}
+
+PartSummary TickStore::decode_summary(const RowRef& record) {
+  if (!record) return {};
+  const Result<PartSummary> summary = decode_part_summary(record->value());
+  if (summary.ok()) return *summary;
+  rows_.fail_at(owner_of_record(record->key())->key, summary.status());
+  return {};
+}
+
+void TickStore::count_anew(uint16_t physical_db, const std::string& head_row_key) {
+  const RowPlace at = rows_.find(physical_db, head_row_key);
+  if (at.written || !at.row) return;
+  const Result<RowView> head = decode_row(at.row->value());
+  if (!head.ok() || !is_spread(*head) || !may_count(*head, physical_db, head_row_key)) return;
+  rows_.overlay().set(entry_over(at), at.row);
+  rows_.forget_located();
 }
 
 HlcStamp TickStore::stamp_above(HlcStamp floor) {
@@ -105,6 +145,7 @@ Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
   fresh.db = replaced.db;
   if (!replaced.row) return fresh;
   Result<RowView> base = decode_row(replaced.row->value());
+  if (has_subkey(replaced.row_key)) return fresh;
   fresh.base_counted = base.ok() && is_counted(*base, replaced.db, replaced.row_key);
   fresh.base_expires_at_ms = base.ok() ? base->expires_at_ms : 0;
   fresh.base_expiring = fresh.base_counted && fresh.base_expires_at_ms != 0;
@@ -118,7 +159,11 @@ void TickStore::write_row(RowPlace& at, const RowView& row) {
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
+  const std::optional<RowKind> had = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
+  const std::optional<RowKind> has = kind_of_parts(row);
   rows_.set(at, entry_over(at), row);
+  if (had) follow_head(*this, at.row_key, *had);
+  if (has && has != had) follow_head(*this, at.row_key, *has);
 }
 
 void TickStore::remove_row(RowPlace& at, HlcStamp up_to) {

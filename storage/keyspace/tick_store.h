@@ -15,6 +15,7 @@
 #include "storage/keyspace/tick_databases.h"
 #include "storage/keyspace/tick_expiry.h"
 #include "storage/keyspace/tick_rows.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -39,12 +40,17 @@ class TickStore {
   /// database above ours. Otherwise errors as TickRows::outcome().
   Result<RowPlace*> locate_given(std::string_view row_key);
 
-  /// Whether clients see the row.
+  /// Whether clients see a first row.
   bool live(const RowView& row, uint16_t physical_db, std::string_view row_key);
   /// Whether the row counts as a key when it is written now...
-  bool counts(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  bool counts(const RowView& row, uint16_t physical_db, std::string_view row_key);
   /// ...and whether a committed one does.
   bool is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key);
+
+  /// As it is stored, flushed or not; all zero if there is none.
+  PartSummary part_summary(std::string_view head_row_key, RowKind kind);
+  /// Has the commit count the key anew: a spread collection there has its first element, or lost its last.
+  void count_anew(uint16_t physical_db, const std::string& head_row_key);
 
   /// A new stamp above `floor`. If there is none, the command fails.
   HlcStamp stamp_above(HlcStamp floor);
@@ -62,13 +68,16 @@ class TickStore {
   /// may hand it over yet: it was flushed or deleted, or has expired.
   Version death_at(const RowPlace& at) const;
 
-  // The place is known, and the row well-formed.
+  // The place is known, and the row well-formed. Parts are written through Parts.
   void write_row(RowPlace& at, const RowView& row);
   void write_encoded(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
  private:
+  bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  PartSummary decode_summary(const RowRef& record);
+
   Overlay::Entry entry_over(const RowPlace& replaced);
 
   SharedState& shared_;

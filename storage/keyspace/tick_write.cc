@@ -4,6 +4,9 @@
 
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/collection_writer.h"
+#include "storage/keyspace/part_expiry.h"
+#include "storage/keyspace/string_pieces.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -23,6 +26,10 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
   }
   RowPlace& at = store_.locate(db, key);
   if (!at.known) return;  // the command will be run again, or fail
+  if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes) {
+    ++key_changes_;
+    return StringPieces::create(store_to_write(), at, key, payload, expires_at_ms);
+  }
   write_key(at, RowView{kind, store_.next_version(at), expires_at_ms, payload});
 }
 
@@ -54,6 +61,12 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   if (expires_at_ms != 0 && expires_at_ms <= expiry_.now_ms()) return erase(db, key);
   std::optional<RowView> row = get(db, key);
   if (!row) return false;
+  if (row->kind == RowKind::kLongString) {
+    ++key_changes_;
+    StringPieces(store_to_write(), rows_.located().db, key, *row)
+        .set_expiry(rows_.located(), expires_at_ms);
+    return true;
+  }
   const Version version = store_.next_version(rows_.located());
   if (is_collection(row->kind)) {
     ++key_changes_;
@@ -109,6 +122,28 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   return *value + delta;
 }
 
+size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
+                             std::span<ElementChange> changes) {
+  RowPlace& at = store_.locate(db, key);
+  if (!at.known) return 0;  // the command will be run again, or fail
+  const size_t changed = CollectionWriter(store_to_write(), at, key, kind).change(changes);
+  key_changes_ += changed != 0;
+  return changed;
+}
+
+void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
+                        std::span<ElementChange> elements, uint64_t expires_at_ms) {
+  RowPlace& at = store_.locate(db, key);
+  if (!at.known) return;
+  const bool is_past = expires_at_ms != 0 && expires_at_ms <= now_ms();
+  if (!is_past &&
+      CollectionWriter(store_to_write(), at, key, kind).replace(elements, expires_at_ms)) {
+    ++key_changes_;
+  } else {
+    erase(db, key);
+  }
+}
+
 void Tick::flush_db(uint16_t db) {
   assert(lock_ == Lock::kExclusive);
   key_changes_ += key_count(db);
@@ -133,7 +168,16 @@ uint64_t Tick::drain_expired(uint64_t limit) {
   if (!collected.ok()) rows_.fail(collected);
   const uint64_t drained = expiry_.drained().size() - before;
   if (drained != 0) rows_.note_uncommitted();
-  return drained;
+  if (shared_.parts.any && !shared_.has_copies()) {
+    // Compaction may take these rows from now on, so their parts must learn that they are dead.
+    const TickRows::UseDisk disk(rows_);
+    for (const DueKey& due : std::span(expiry_.drained()).subspan(before)) {
+      const RowPlace at = rows_.find(due.db, due.row_key);
+      const std::optional<RowKind> kind = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
+      if (kind) follow_head(store_, due.row_key, *kind);
+    }
+  }
+  return drained + drain_parts(store_, limit - drained);
 }
 
 }  // namespace syntropy

@@ -4,6 +4,9 @@ syntropy_library(
           collection_edit.cc
           counter.cc
           local_records.cc
+          long_string.cc
           merge.cc
+          part.cc
+          part_records.cc
           row.cc
   LINK syntropy_storage_base)

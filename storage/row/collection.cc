@@ -16,20 +16,13 @@ enum Flag : uint8_t {
   kSeen = 8,
   kSeenItself = 16,
   kMayExpire = 32,
+  kSpread = 64,
 };
-constexpr uint8_t kAllFlags = 2 * kMayExpire - 1;
+constexpr uint8_t kAllFlags = 2 * kSpread - 1;
+constexpr size_t kFlagsAt = 2 * sizeof(uint32_t);
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("collection: ") + what);
-}
-
-void put_version(std::string* out, Version version) {
-  put_fixed64_le(out, version.stamp);
-  put_fixed64_le(out, version.writer);
-}
-
-bool read_version(ByteReader* reader, Version* version) {
-  return reader->read_fixed64_le(&version->stamp) && reader->read_fixed64_le(&version->writer);
 }
 
 bool by_writer(const Version& a, const Version& b) { return a.writer < b.writer; }
@@ -105,6 +98,12 @@ CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
 void join(const RowView& a, const CollectionView& left, const RowView& b,
           const CollectionView& right, std::string* out) {
   CollectionHead head = join_heads(left.head, right.head);
+  // A side that was cleared as a whole has no parts left.
+  head.spread = std::max(a.version > head.cleared ? left.head.spread : 0,
+                         b.version > head.cleared ? right.head.spread : 0);
+  if (head.spread != 0) {
+    return CollectionBuilder().finish(a.kind, std::max(a.version, b.version), std::move(head), out);
+  }
   CollectionBuilder builder(left.elements.size() + right.elements.size());
   const auto keep = [&](const ElementView& element, const RowView& row) {
     if (row.version > head.cleared) builder.add(element.name, element.value, row);
@@ -168,6 +167,7 @@ Result<CollectionView> parse_collection(const RowView& row) {
     reader.read_fixed64_le(&head.expires_at_ms);
   }
   if ((flags & kPurged) != 0) reader.read_fixed64_le(&head.purged);
+  if ((flags & kSpread) != 0) reader.read_fixed64_le(&head.spread);
   uint32_t seen = 0;
   if ((flags & kSeen) != 0) reader.read_varint32(&seen);
   for (uint32_t i = 0; i < seen && reader.ok(); ++i) {
@@ -183,12 +183,13 @@ Result<CollectionView> parse_collection(const RowView& row) {
   const HlcStamp newest = row.version.stamp;
   const auto is_newer = [&](const Version& version) { return version.stamp > newest; };
   if (is_newer(head.cleared) || is_newer(head.expiry_version) || head.purged > newest ||
-      std::any_of(head.seen.begin(), head.seen.end(), is_newer)) {
+      head.spread > newest || std::any_of(head.seen.begin(), head.seen.end(), is_newer)) {
     return ill_formed("its head is newer than its row");
   }
   if ((flags & kSeenItself) != 0) head.see(row.version);
   view.may_expire = (flags & kMayExpire) != 0;
   view.elements = reader.rest();
+  if (head.spread != 0 && !view.elements.empty()) return ill_formed("a head with elements");
   return view;
 }
 
@@ -210,8 +211,7 @@ Status check_collection(const RowView& row) {
     last = element.name;
     const Result<RowView> value = decode_row(element.value);
     if (!value.ok()) return value.status();
-    if (value->kind != RowKind::kTombstone && value->kind != RowKind::kString &&
-        value->kind != RowKind::kCounter) {
+    if (!is_element(value->kind)) {
       return ill_formed("an element is neither a string nor a counter");
     }
     const Result<HlcStamp> newest = newest_stamp_of(*value);
@@ -231,6 +231,7 @@ Status check_collection(const RowView& row) {
 }
 
 bool has_living_element(const RowView& row, HlcStamp flushed) {
+  if (is_spread(row)) return true;
   if (row.payload.size() < sizeof(uint32_t) || load_le<uint32_t>(row.payload.data()) == 0) {
     return false;
   }
@@ -247,16 +248,23 @@ bool has_living_element(const RowView& row, HlcStamp flushed) {
   return false;
 }
 
-bool has_older_elements(const RowView& row, HlcStamp flushed) {
-  if (flushed == 0) return false;
-  constexpr size_t kFlagsAt = 2 * sizeof(uint32_t);
-  if (row.payload.size() <= kFlagsAt) return false;
+bool is_spread(const RowView& row) {
+  return is_collection(row.kind) && row.payload.size() > kFlagsAt &&
+         (static_cast<uint8_t>(row.payload[kFlagsAt]) & kSpread) != 0;
+}
+
+Version cleared_of(const RowView& row) {
   Version cleared;
-  ByteReader reader(row.payload.substr(kFlagsAt + 1));
-  if ((static_cast<uint8_t>(row.payload[kFlagsAt]) & kCleared) != 0) {
+  if (row.payload.size() > kFlagsAt &&
+      (static_cast<uint8_t>(row.payload[kFlagsAt]) & kCleared) != 0) {
+    ByteReader reader(row.payload.substr(kFlagsAt + 1));
     read_version(&reader, &cleared);
   }
-  return cleared < Version{flushed, UINT64_MAX};
+  return cleared;
+}
+
+bool has_older_elements(const RowView& row, HlcStamp flushed) {
+  return flushed != 0 && cleared_of(row) < all_up_to(flushed);
 }
 
 uint64_t key_expiry(const RowView& row) {
@@ -266,8 +274,13 @@ uint64_t key_expiry(const RowView& row) {
 }
 
 void CollectionBuilder::add(std::string_view name, std::string_view value, const RowView& row) {
-  put_varint64(&elements_, name.size());
-  put_varint64(&elements_, value.size());
+  if (name.size() < 0x80 && value.size() < 0x80) {
+    elements_.push_back(static_cast<char>(name.size()));
+    elements_.push_back(static_cast<char>(value.size()));
+  } else {
+    put_varint64(&elements_, name.size());
+    put_varint64(&elements_, value.size());
+  }
   elements_.append(name);
   elements_.append(value);
   ++count_;
@@ -295,32 +308,32 @@ void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead hea
   if (head.cleared != Version{}) flags |= kCleared;
   if (head.expiry_version != Version{}) flags |= kExpiry;
   if (head.purged != 0) flags |= kPurged;
+  if (head.spread != 0) flags |= kSpread;
   if (!head.seen.empty()) flags |= kSeen;
   if (seen_itself) flags |= kSeenItself;
   if (may_expire_) flags |= kMayExpire;
 
-  std::string payload;
-  payload.reserve(64 + head.seen.size() * sizeof(Version) + elements_.size());
-  put_fixed32_le(&payload, living_);
-  put_fixed32_le(&payload, count_);
-  payload.push_back(static_cast<char>(flags));
-  if ((flags & kCleared) != 0) put_version(&payload, head.cleared);
-  if ((flags & kExpiry) != 0) {
-    put_version(&payload, head.expiry_version);
-    put_fixed64_le(&payload, head.expires_at_ms);
-  }
-  if ((flags & kPurged) != 0) put_fixed64_le(&payload, head.purged);
-  if ((flags & kSeen) != 0) {
-    put_varint64(&payload, head.seen.size());
-    for (const Version& seen : head.seen) put_version(&payload, seen);
-  }
-  payload.append(elements_);
-
-  uint64_t dies_at_ms = living_ == 0 ? 0 : head.expires_at_ms;
+  uint64_t dies_at_ms = living_ == 0 && head.spread == 0 ? 0 : head.expires_at_ms;
   if (living_ != 0 && expiring_ == living_) {
     dies_at_ms = dies_at_ms == 0 ? last_expiry_ms_ : std::min(dies_at_ms, last_expiry_ms_);
   }
-  encode_row({kind, version, dies_at_ms, payload}, out);
+  out->reserve(out->size() + 96 + head.seen.size() * sizeof(Version) + elements_.size());
+  encode_row({kind, version, dies_at_ms, {}}, out);
+  put_fixed32_le(out, living_);
+  put_fixed32_le(out, count_);
+  out->push_back(static_cast<char>(flags));
+  if ((flags & kCleared) != 0) put_version(out, head.cleared);
+  if ((flags & kExpiry) != 0) {
+    put_version(out, head.expiry_version);
+    put_fixed64_le(out, head.expires_at_ms);
+  }
+  if ((flags & kPurged) != 0) put_fixed64_le(out, head.purged);
+  if ((flags & kSpread) != 0) put_fixed64_le(out, head.spread);
+  if ((flags & kSeen) != 0) {
+    put_varint64(out, head.seen.size());
+    for (const Version& seen : head.seen) put_version(out, seen);
+  }
+  out->append(elements_);
 }
 
 void clear_collection(const RowView& row, Version cleared, std::string* out) {
@@ -346,7 +359,7 @@ void drop_purged(const RowView& row, HlcStamp purged, std::string* out) {
     if (*newest_stamp_of(value) > purged) builder.add(element.name, element.value, value);
   }
   CollectionHead head = view.head;
-  if (builder.living() + builder.tombstones() != view.count) {
+  if (builder.count() != view.count) {
     // Elsewhere they may be alive, and what is missing here is no sign that they aren't.
     head.seen.clear();
     head.purged = 0;

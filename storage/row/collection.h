@@ -1,12 +1,14 @@
-// Collection: the payload of a kHash or kSet row: all elements of the key, in one row.
+// Collection: the payload of a kHash or kSet row: all elements of a small collection, or the
+// head of a large one.
 //
 // Each element is a row in itself, with a version of its own. So of two replicas that changed
 // different elements both changes stay, and of one element the newer.
 //
-//   payload := living:u32 count:u32 flags:u8 cleared? expiry? purged? seen? element*count
+//   payload := living:u32 count:u32 flags:u8 cleared? expiry? purged? spread? seen? element*count
 //   cleared   := version                         flag 1
 //   expiry    := version expires_at_ms:u64       flag 2
 //   purged    := stamp:u64                       flag 4
+//   spread    := stamp:u64                       flag 64
 //   seen      := n:varint32 version*n            flag 8; one for each writer, ascending by it
 //   element   := name_bytes:varint32 value_bytes:varint32 name value      ascending by name
 //   version   := stamp:u64 writer:u64                                        (little-endian)
@@ -29,6 +31,10 @@
 // Shoker, Baquero: "Delta state replicated data types", 2018: a causal context.) `purged` says the same
 // of everybody: what is as old and missing is dead, for the whole key may have been purged before.
 //
+// Spread. When the elements outgrow the row, each becomes a row of its own, with the version that it has
+// (storage/row/part.h). What stays is a head without elements. The join of such a head with a row
+// that has elements is a head as well: whoever stores it merges those elements into the parts.
+//
 // Thread safety: pure functions and values.
 #pragma once
 
@@ -50,12 +56,24 @@ constexpr bool is_collection(RowKind kind) {
   return kind == RowKind::kHash || kind == RowKind::kSet;
 }
 
+/// Whether an element may be of that kind.
+constexpr bool is_element(RowKind kind) {
+  return kind == RowKind::kTombstone || kind == RowKind::kString || kind == RowKind::kCounter;
+}
+
+/// Whether the row is a collection whose elements are parts.
+bool is_spread(const RowView& row);
+
+/// CollectionHead::cleared of a row that is_collection().
+Version cleared_of(const RowView& row);
+
 /// What a collection says of itself beside its elements.
 struct CollectionHead {
   Version cleared;             // elements with a version up to it are dead; zero: none are
   Version expiry_version;      // when the key's own expiry was set; zero: never
   uint64_t expires_at_ms = 0;  // the key's own expiry; 0: it has none
   HlcStamp purged = 0;
+  HlcStamp spread = 0;        // when the elements became parts; 0: they are in the row
   std::vector<Version> seen;  // ascending by writer, one for each
 
   /// Notes that what the writer did up to then is in the row.
@@ -109,7 +127,7 @@ Result<CollectionView> parse_collection(const RowView& row);
 Status check_collection(const RowView& row);
 
 /// Whether the collection has an element that is no tombstone and newer than the flush of its
-/// database with that stamp. Expiry apart.
+/// database with that stamp. Expiry apart. True of a spread one: only its parts can tell.
 bool has_living_element(const RowView& row, HlcStamp flushed);
 
 /// Whether the collection may have elements that such a flush has killed.
@@ -126,10 +144,8 @@ class CollectionBuilder {
   /// `value` is an encoded row, `row` the same decoded. Names ascend.
   void add(std::string_view name, std::string_view value, const RowView& row);
 
+  uint32_t count() const { return count_; }
   uint32_t living() const { return living_; }
-  uint32_t tombstones() const { return count_ - living_; }
-  size_t bytes() const { return elements_.size(); }
-  std::string_view elements() const { return elements_; }
 
   /// Appends the row to `out`. What of the head is as old as its `cleared` is left out.
   void finish(RowKind kind, Version version, CollectionHead head, std::string* out) const;

@@ -63,6 +63,7 @@ class Element {
  private:
   void write(const RowView& row) {
     std::string encoded;
+    encoded.reserve(row.payload.size() + 32);
     encode_row(row, &encoded);
     owned_ = std::move(encoded);
     bytes_ = owned_;
@@ -106,6 +107,9 @@ class Element {
 
   // Two nodes that begin a counter apart from each other begin the same one.
   Version origin() const {
+    // A part may have been purged here. Should it come back, it must lose.
+    const bool may_be_purged = head_.spread != 0 && head_.spread <= terms_.settled;
+    if (!is_there_ && may_be_purged) return {std::max(head_.cleared.stamp, terms_.settled) + 1, 0};
     if (!is_there_) return {head_.cleared.stamp + 1, 0};
     if (row_.kind == RowKind::kTombstone) return row_.version;
     // The clock may have been set back since the element expired.
@@ -139,19 +143,45 @@ class Element {
   RowView row_;
 };
 
+// What every edit does to the head.
+void note_edit(const std::optional<RowView>& present, bool was_empty, const EditTerms& terms,
+               CollectionHead* head) {
+  // The key was gone, and its expiry with it.
+  if (was_empty && head->expires_at_ms != 0) {
+    head->expiry_version = terms.version;
+    head->expires_at_ms = 0;
+  }
+  // An expiry that was set elsewhere, and hasn't come here yet, would take what is written now with it.
+  if (terms.unheard != 0 && head->expiry_version.stamp <= terms.unheard) {
+    head->expiry_version = terms.version;
+  }
+  if (terms.has_copies) {
+    if (present) head->see(present->version);
+    head->see(terms.version);
+    // What is settled all have seen, of whomever.
+    if (!present) {
+      head->purged = terms.settled;
+    } else if (head->seen.size() > kManyWriters) {
+      head->purged = std::max(head->purged, std::min(terms.settled, present->version.stamp));
+    }
+  }
+}
+
 // One edit: the elements of the old row and the changed ones, in the order of their names.
 class Edit {
  public:
   Edit(const CollectionView& view, const EditTerms& terms, size_t expected_bytes)
       : terms_(terms), head_(view.head), builder_(expected_bytes), element_(terms, head_) {
+    all_alive_ = view.living == view.count && !view.may_expire && terms.cleared <= head_.cleared;
     head_.cleared = std::max(head_.cleared, terms.cleared);
   }
 
   void run(std::string_view elements, std::span<ElementChange> changes) {
     std::vector<uint32_t> order(changes.size());
     std::iota(order.begin(), order.end(), 0);
-    std::stable_sort(order.begin(), order.end(),
-                     [&](uint32_t a, uint32_t b) { return changes[a].name < changes[b].name; });
+    std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
+      return std::pair(changes[a].name, a) < std::pair(changes[b].name, b);
+    });
     ElementReader reader(elements);
     ElementView present;
     bool has_present = reader.next(&present);
@@ -171,7 +201,7 @@ class Edit {
       changed_ += element_.changed();
       if (element_.is_there()) {
         living_ += element_.is_alive();
-        add(name, element_.bytes(), element_.row());
+        builder_.add(name, element_.bytes(), element_.row());
       }
       if (is_present) has_present = reader.next(&present);
     }
@@ -179,29 +209,13 @@ class Edit {
   }
 
   size_t changed() const { return changed_; }
+  uint32_t count() const { return builder_.count(); }
   uint32_t living() const { return living_; }
 
   std::string finish(RowKind kind, const std::optional<RowView>& present) {
-    if (deaths_.size() > kMostDeadElements) drop_oldest_dead();
-    // The key was gone, and its expiry with it.
-    if (living_before_ == 0 && head_.expires_at_ms != 0) {
-      head_.expiry_version = terms_.version;
-      head_.expires_at_ms = 0;
-    }
-    // An expiry that was set elsewhere, and hasn't come here yet, would take what is written now with it.
-    if (terms_.unheard != 0 && head_.expiry_version.stamp <= terms_.unheard) {
-      head_.expiry_version = terms_.version;
-    }
-    if (terms_.has_copies) {
-      if (present) head_.see(present->version);
-      head_.see(terms_.version);
-      // Nobody else has what is older, but who was forgotten, or has lost his disk.
-      head_.purged = std::max(head_.purged, forgotten_);
-      // What is settled all have seen, of whomever.
-      if (!present || head_.seen.size() > kManyWriters) {
-        head_.purged = std::max(head_.purged, terms_.settled);
-      }
-    }
+    // Nobody else has what is older, except a node that was forgotten or has lost its disk.
+    if (terms_.has_copies) head_.purged = std::max(head_.purged, forgotten_);
+    note_edit(present, living_before_ == 0, terms_, &head_);
     std::string row;
     builder_.finish(kind, terms_.version, head_, &row);
     return row;
@@ -210,6 +224,11 @@ class Edit {
  private:
   // What no change is about.
   void keep(const ElementView& element) {
+    if (all_alive_) {
+      ++living_;
+      ++living_before_;
+      return builder_.add(element.name, element.value, RowView{RowKind::kString, {}, 0, {}});
+    }
     const RowView row = element.row();
     if (row.version <= head_.cleared) return;
     const bool is_alive = row.kind != RowKind::kTombstone && !row.expired(terms_.now_ms);
@@ -219,59 +238,26 @@ class Edit {
       forgotten_ = std::max(forgotten_, newest_stamp(row));
       return;
     }
-    add(element.name, element.value, row);
-  }
-
-  void add(std::string_view name, std::string_view value, const RowView& row) {
-    builder_.add(name, value, row);
-    if (const HlcStamp death = death_of(row); death != 0) deaths_.push_back(death);
-  }
-
-  /// When the element was deleted or has expired; 0: it lives.
-  HlcStamp death_of(const RowView& row) const {
-    if (row.kind == RowKind::kTombstone) return row.version.stamp;
-    return row.expired(terms_.now_ms) ? hlc_stamp(row.expires_at_ms, 0) : 0;
-  }
-
-  void drop_oldest_dead() {
-    const auto kept = deaths_.end() - kMostDeadElements / 2;
-    std::nth_element(deaths_.begin(), kept, deaths_.end());
-    const HlcStamp oldest_kept = *kept;
-    CollectionBuilder fewer(builder_.bytes());
-    ElementReader reader(builder_.elements());
-    for (ElementView element; reader.next(&element);) {
-      const RowView row = element.row();
-      if (const HlcStamp death = death_of(row); death != 0 && death <= oldest_kept) continue;
-      fewer.add(element.name, element.value, row);
-    }
-    builder_ = std::move(fewer);
+    builder_.add(element.name, element.value, row);
   }
 
   const EditTerms& terms_;
   CollectionHead head_;
   CollectionBuilder builder_;
   Element element_;
-  std::vector<HlcStamp> deaths_;
+  bool all_alive_ = false;  // in the old row, and for ever: they needn't be decoded
+
   HlcStamp forgotten_ = 0;  // of the settled deaths the last
   uint32_t living_before_ = 0;
   uint32_t living_ = 0;
   size_t changed_ = 0;
 };
 
-bool makes_larger(const ElementChange& change) {
-  return change.what != What::kRemove && change.what != What::kExpire;
-}
-
 }  // namespace
 
-Result<EditedCollection> edit_collection(RowKind kind, const std::optional<RowView>& present,
-                                         std::span<ElementChange> changes, const EditTerms& terms) {
-  CollectionView view;
-  if (present) {
-    Result<CollectionView> parsed = parse_collection(*present);
-    if (!parsed.ok()) return parsed.status();
-    view = *std::move(parsed);
-  }
+EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
+                                 std::span<ElementChange> changes, const EditTerms& terms) {
+  const CollectionView view = present ? *parse_collection(*present) : CollectionView();
   size_t more_bytes = 0;
   for (const ElementChange& change : changes)
     more_bytes += change.name.size() + change.value.size();
@@ -284,11 +270,26 @@ Result<EditedCollection> edit_collection(RowKind kind, const std::optional<RowVi
   edited.changed = edit.changed();
   if (edited.changed == 0) return edited;
   edited.row = edit.finish(kind, present);
-  if (edited.row.size() > kMostCollectionBytes &&
-      std::any_of(changes.begin(), changes.end(), makes_larger)) {
-    return too_large_collection();
-  }
+  edited.count = edit.count();
   return edited;
+}
+
+std::optional<std::string> edit_element(std::optional<std::string_view> present,
+                                        ElementChange* change, const CollectionHead& head,
+                                        const EditTerms& terms) {
+  Element element(terms, head);
+  element.begin(present);
+  element.apply(change);
+  if (!element.changed()) return std::nullopt;
+  return element.is_there() ? std::string(element.bytes()) : std::string();
+}
+
+std::string edit_head(const RowView& present, CollectionHead head, bool was_empty,
+                      const EditTerms& terms) {
+  note_edit(present, was_empty, terms, &head);
+  std::string row;
+  CollectionBuilder().finish(present.kind, terms.version, std::move(head), &row);
+  return row;
 }
 
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
@@ -310,6 +311,15 @@ std::string expire_collection(const RowView& row, Version version, uint64_t expi
   return expiring;
 }
 
+std::string renew_element(const RowView& element, Version version) {
+  const bool is_counter = element.kind == RowKind::kCounter;
+  const std::string sum = is_counter ? std::to_string(*counter_value_saturated(element)) : "";
+  std::string row;
+  encode_row({RowKind::kString, version, element.expires_at_ms, is_counter ? sum : element.payload},
+             &row);
+  return row;
+}
+
 std::string renew_collection(const RowView& row, Version version, Version cleared,
                              uint64_t expires_at_ms, uint64_t now_ms, bool has_copies) {
   const CollectionView view = *parse_collection(row);
@@ -322,19 +332,11 @@ std::string renew_collection(const RowView& row, Version version, Version cleare
   if (has_copies) head.see(version);
   CollectionBuilder builder(view.elements.size());
   ElementReader reader(view.elements);
-  std::string value;
-  std::string sum;
+
   for (ElementView element; reader.next(&element);) {
-    RowView anew = element.row();
-    if (anew.kind == RowKind::kTombstone || anew.expired(now_ms)) continue;
-    if (anew.kind == RowKind::kCounter) {
-      sum = std::to_string(*counter_value_saturated(anew));
-      anew.kind = RowKind::kString;
-      anew.payload = sum;
-    }
-    anew.version = version;
-    value.clear();
-    encode_row(anew, &value);
+    const RowView old = element.row();
+    if (old.kind == RowKind::kTombstone || old.expired(now_ms)) continue;
+    const std::string value = renew_element(old, version);
     builder.add(element.name, value, *decode_row(value));
   }
   std::string renewed;

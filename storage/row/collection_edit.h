@@ -9,17 +9,11 @@
 #include <string>
 #include <string_view>
 
-#include "storage/base/limits.h"
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
-
-/// Of how many elements that were deleted or have expired a collection keeps the time, until that has come
-/// to all nodes. When there are more, the oldest go: what is dead stays so, but an element that was
-/// written elsewhere before that, and hasn't come here yet, counts as written later.
-inline constexpr size_t kMostDeadElements = 64;
 
 struct ElementChange {
   enum class What : uint8_t {
@@ -51,20 +45,34 @@ struct EditTerms {
 struct EditedCollection {
   std::string row;      // encoded; its version is that of the terms
   uint32_t living = 0;  // elements; 0: the key is gone
+  uint32_t count = 0;   // with the dead ones that the row keeps
   size_t changed = 0;   // changes that made a difference; 0: all is as it was, and `row` is empty
 };
 
 /// Applies the changes in their order. `present`: a checked row of that kind; nullopt: there is none,
 /// or what is there says nothing of the new one.
-///   kInvalidArgument  the collection would take more than kMostCollectionBytes
-Result<EditedCollection> edit_collection(RowKind kind, const std::optional<RowView>& present,
-                                         std::span<ElementChange> changes, const EditTerms& terms);
+EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
+                                 std::span<ElementChange> changes, const EditTerms& terms);
+
+/// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
+/// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to
+/// stay; nullopt: nothing changes.
+std::optional<std::string> edit_element(std::optional<std::string_view> present,
+                                        ElementChange* change, const CollectionHead& head,
+                                        const EditTerms& terms);
+
+/// The head of a spread collection after such changes. `was_empty`: no element was alive before.
+std::string edit_head(const RowView& present, CollectionHead head, bool was_empty,
+                      const EditTerms& terms);
 
 /// The row with another expiry of its key; 0: none.
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
                               bool has_copies);
 
-/// The same elements, written anew: as a copy at another key, or for a node that would take them for
+/// A checked string or counter, written anew and encoded: a counter begins again from its sum.
+std::string renew_element(const RowView& element, Version version);
+
+/// The same elements, written anew: for a node that would take them for
 /// flushed. Counters begin again from their sums; those that are dead are left out.
 std::string renew_collection(const RowView& row, Version version, Version cleared,
                              uint64_t expires_at_ms, uint64_t now_ms, bool has_copies);

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "storage/base/coding.h"
+#include "storage/row/long_string.h"
 
 namespace syntropy {
 namespace {
@@ -200,6 +201,14 @@ Version expiry_version_of(const RowView& row) {
 }
 
 Result<HlcStamp> newest_stamp_of(const RowView& row) {
+  if (row.kind == RowKind::kLongString) {
+    const Result<LongString> head = parse_long_string(row);
+    return head.ok() ? Result<HlcStamp>(head->changed.stamp) : head.status();
+  }
+  if (row.kind == RowKind::kPiece) {
+    const Result<Piece> piece = parse_piece(row);
+    return piece.ok() ? Result<HlcStamp>(piece->changed.stamp) : piece.status();
+  }
   HlcStamp newest = row.version.stamp;
   if (row.kind != RowKind::kCounter) return newest;
   Counter head;

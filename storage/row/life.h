@@ -11,6 +11,10 @@
 //   [1] where other nodes may have to hear of it
 //   [2] once all of them have
 //
+// The parts of a large value (storage/row/part.h) have the same lives, and are also deleted with their
+// key. Those that are kCounted are listed in its directory; a spread collection without any is no key.
+// No compaction may take a part unless it is flushed, so the trees cover it until then.
+//
 // Thread safety: pure functions.
 #pragma once
 
@@ -39,9 +43,15 @@ inline bool is_there(const RowView& row, HlcStamp flushed) {
   return life_of(row, flushed, [] { return false; }) == Life::kCounted;
 }
 
-/// `dead_rows`: other nodes may have to hear of what is dead.
-constexpr bool is_covered(Life life, bool dead_rows) {
-  return life == Life::kCounted || (dead_rows && life != Life::kFlushed);
+/// Of a part that isn't flushed. `floor`: part_floor() of its key.
+template <class IsDrained>
+Life life_of_part(const RowView& part, Version floor, IsDrained&& is_drained) {
+  return part.version <= floor ? Life::kDeleted : life_of(part, 0, is_drained);
+}
+
+/// `dead_rows`: other nodes may have to hear of what is dead. What isn't covered, compaction may take.
+inline bool is_covered(Life life, bool dead_rows, std::string_view row_key) {
+  return life == Life::kCounted || (life != Life::kFlushed && (dead_rows || has_subkey(row_key)));
 }
 
 }  // namespace syntropy

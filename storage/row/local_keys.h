@@ -5,6 +5,8 @@
 //   them expiry record  := 0x81 expires_at_ms:u64 row_key          (big-endian, so they ascend by
 //   time)
 //
+// Behind them lie the records of large values (storage/row/part_records.h).
+//
 // Thread safety: pure functions.
 #pragma once
 
@@ -21,6 +23,11 @@ inline constexpr char kRowKeysEnd[] = "\x40";      // no row key is at or above 
 inline constexpr char kLocalKeysBegin[] = "\x80";  // all local keys are at or above this
 inline constexpr char kMetaPrefix = '\x80';
 inline constexpr char kExpiryPrefix = '\x81';
+
+/// The meta record `format` says which version can read a store. It begins with the first format, and
+/// has the second once it holds a value in parts.
+inline constexpr uint32_t kFirstStoreFormat = 1;
+inline constexpr uint32_t kStoreFormat = 2;
 
 /// True for keys of rows, by their first byte.
 inline bool is_row_key(std::string_view key) {

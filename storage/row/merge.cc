@@ -5,6 +5,7 @@
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/long_string.h"
 
 namespace syntropy {
 namespace {
@@ -90,6 +91,7 @@ void merge(const RowView& a, const RowView& b, std::string* out) {
     encode_row(a.version > b.version ? a : b, out);
     return;
   }
+  if (merge_long_strings(a, b, out)) return;
   const Contender left(a);
   const Contender right(b);
   const int order = compare_classes(left, right);

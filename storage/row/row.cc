@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include <algorithm>
 #include <cassert>
 
 #include "storage/base/coding.h"
@@ -16,8 +17,24 @@ constexpr size_t kRowHeaderBytes = 2 + 2 * sizeof(uint64_t);
 constexpr size_t kPositionBytes = 2 + 2 + 4;
 
 bool known_kind(uint8_t kind) {
-  return kind <= static_cast<uint8_t>(RowKind::kStream) ||
-         kind == static_cast<uint8_t>(RowKind::kElement);
+  return kind <= static_cast<uint8_t>(RowKind::kLongString) ||
+         kind == static_cast<uint8_t>(RowKind::kPiece);
+}
+
+uint32_t position_hash(std::string_view key, std::string_view subkey) {
+  if (subkey.empty()) return row_hash(key);
+  // Pieces that differ in their last byte are neighbours, and lie side by side for who reads on.
+  if (subkey.front() == static_cast<char>(RowKind::kLongString)) subkey.remove_suffix(1);
+  return static_cast<uint32_t>(XXH3_64bits_withSeed(subkey.data(), subkey.size(), row_hash(key)));
+}
+
+// What follows the user's key in a row key.
+std::string_view behind_key(std::string_view row_key) {
+  ByteReader reader(row_key.substr(std::min(kPositionBytes, row_key.size())));
+  uint32_t key_bytes = 0;
+  std::string_view key;
+  const bool whole = reader.read_varint32(&key_bytes) && reader.read_bytes(key_bytes, &key);
+  return whole ? reader.rest() : std::string_view();
 }
 
 Status bad_row(const char* what) { return Status::corruption(std::string("row value: ") + what); }
@@ -79,25 +96,36 @@ Result<RowKeyView> decode_row_key(std::string_view bytes) {
   reader.read_fixed32_be(&view.hash);
   reader.read_varint32(&key_bytes);
   if (!reader.read_bytes(key_bytes, &view.key)) return bad_row_key("too short");
-  view.subkey = reader.rest();
+  if (!reader.at_end()) {
+    const bool is_part =
+        view.db == kPartsArea && reader.read_fixed16_be(&view.db) && !reader.at_end();
+    if (!is_part) return bad_row_key("bytes behind the key");
+    view.subkey = reader.rest();
+  }
   if (view.slot != slot_of(view.key)) return bad_row_key("slot is not that of the key");
-  if (view.hash != row_hash(view.key)) return bad_row_key("hash is not that of the key");
+  if (view.hash != position_hash(view.key, view.subkey)) {
+    return bad_row_key("hash is not that of the key");
+  }
   return view;
 }
 
 bool has_subkey(std::string_view row_key) {
-  ByteReader reader(row_key.substr(kPositionBytes));
-  uint32_t key_bytes = 0;
-  reader.read_varint32(&key_bytes);
-  return reader.rest().size() > key_bytes;
+  return load_be<uint16_t>(row_key.data() + 2) == kPartsArea && behind_key(row_key).size() > 2;
+}
+
+uint16_t database_of_row(std::string_view row_key) {
+  return load_be<uint16_t>(has_subkey(row_key) ? behind_key(row_key).data() : row_key.data() + 2);
 }
 
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out) {
   assert(key.size() <= UINT32_MAX);
   out->reserve(out->size() + kPositionBytes + kMaxVarint32Bytes + key.size() + subkey.size());
-  encode_row_position(slot_of(key), db, row_hash(key), out);
+  encode_row_position(slot_of(key), subkey.empty() ? db : kPartsArea, position_hash(key, subkey),
+                      out);
   put_varint32(out, static_cast<uint32_t>(key.size()));
   out->append(key);
+  if (subkey.empty()) return;
+  put_fixed16_be(out, db);
   out->append(subkey);
 }
 

@@ -1,17 +1,19 @@
 // Rows: the unit in which Syntropy stores, compares, merges and replicates data.
 //
-// A user key is one row; a collection has all its elements in it (storage/row/collection.h).
+// A user key has a first row. A large value has further ones, its parts (storage/row/part.h).
 // This header is the only place that knows the bytes of a row; docs/row-format.md draws them.
 //
-//   row key   := slot:u16 db:u16 hash:u32 keylen:varint32 key subkey        (integers big-endian)
+//   row key   := slot:u16 db:u16 hash:u32 keylen:varint32 key               (integers big-endian)
+//              | slot:u16 FFFF hash:u32 keylen:varint32 key db:u16 subkey   (of a part)
 //   row value := format:u8 kind:u8 stamp:u64 writer:u64 expires_at_ms:u64? payload
 //                (integers little-endian; expires_at_ms is there when kind has bit 7 set)
 //
 // `hash` is the lower 32 bits of XXH3-64 of the key. It spreads the keys of a slot evenly over a
 // range that can be cut anywhere, so that a SCAN cursor needs no state on the server, and a leaf of
-// a Merkle tree is one contiguous range of the store. A subkey leaves room for keys of several rows:
-// those lie next to each other, the one with the empty subkey first. First bytes >= 0x40 (no slot is that large) belong to node-local
-// records that are not rows (storage/row/local_keys.h).
+// a Merkle tree is one contiguous range of the store. In the key of a part, the hash is
+// also of the subkey, so a large value is spread over all leaves of its slot. Parts lie behind the
+// databases of their slot, where no SCAN meets them. First bytes >= 0x40 (no slot is that large)
+// belong to node-local records that are not rows (storage/row/local_keys.h).
 //
 // Thread safety: free functions and values.
 #pragma once
@@ -26,9 +28,10 @@
 namespace syntropy {
 
 inline constexpr uint8_t kRowFormat = 1;
+/// Stands in the key of a part where other row keys have their database.
+inline constexpr uint16_t kPartsArea = UINT16_MAX;
 
-/// What a row is. Numbers are part of the disk format. The first kinds stand in a key's first row
-/// (empty subkey); kElement stands in the rows of a collection's elements.
+/// What a row is. Numbers are part of the disk format.
 enum class RowKind : uint8_t {
   kTombstone = 0,  // deleted at its version; no payload
   kString = 1,     // payload: the bytes
@@ -38,7 +41,8 @@ enum class RowKind : uint8_t {
   kSortedSet = 5,
   kList = 6,
   kStream = 7,
-  kElement = 32,
+  kLongString = 8,  // payload: storage/row/long_string.h
+  kPiece = 32,      // of a long string
 };
 
 /// A decoded row; `payload` points into the bytes it was decoded from.
@@ -70,7 +74,7 @@ struct RowKeyView {
 /// kCorruption when the bytes are not a row key, or slot or hash are not those of the key.
 Result<RowKeyView> decode_row_key(std::string_view bytes);
 
-/// True for the row of an element: its key, which must be a row key, has a subkey.
+/// True for the row of a part: its key, which must be a row key, has a subkey.
 bool has_subkey(std::string_view row_key);
 
 /// Appends the row key of (db, key, subkey) to `out`; computes slot and hash.
@@ -79,7 +83,10 @@ void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, 
 /// Appends the bytes at which (slot, db, hash) begins: not above any row key of that position.
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out);
 
-/// The hash in a row key.
+/// The physical database of a row key, without a check of the rest.
+uint16_t database_of_row(std::string_view row_key);
+
+/// The hash in the key of a first row.
 uint32_t row_hash(std::string_view key);
 
 }  // namespace syntropy

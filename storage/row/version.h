@@ -9,7 +9,9 @@
 
 #include <compare>
 #include <cstdint>
+#include <string>
 
+#include "storage/base/coding.h"
 #include "storage/base/hlc.h"
 
 namespace syntropy {
@@ -26,5 +28,19 @@ struct Version {
   /// The milliseconds since the Unix epoch at which the write was stamped.
   uint64_t wall_ms() const { return stamp >> 16; }
 };
+
+/// Above all versions with that stamp.
+constexpr Version all_up_to(HlcStamp stamp) { return {stamp, UINT64_MAX}; }
+
+// version := stamp:u64 writer:u64, little-endian.
+
+inline void put_version(std::string* out, Version version) {
+  put_fixed64_le(out, version.stamp);
+  put_fixed64_le(out, version.writer);
+}
+
+inline bool read_version(ByteReader* reader, Version* version) {
+  return reader->read_fixed64_le(&version->stamp) && reader->read_fixed64_le(&version->writer);
+}
 
 }  // namespace syntropy

@@ -1,36 +1,54 @@
 #include "storage/types/collection_reader.h"
 
 #include <algorithm>
+#include <unordered_set>
+
+#include "storage/types/spread_collection.h"
 
 namespace syntropy {
 namespace {
 
 constexpr uint32_t kLooksWithoutIndex = 4;
+// If more than one in so many are wanted, reading all is quicker than drawing them one by one.
+constexpr uint64_t kSparseSample = 4;
 
 }  // namespace
 
 CollectionReader::CollectionReader(Tick& tick, uint16_t db, std::string_view key, RowKind kind)
-    : now_ms_(tick.now_ms()) {
-  const std::optional<RowView> row = tick.get(db, key);
-  if (!row) return;
-  is_other_type_ = row->kind != kind;
-  if (!is_other_type_) read(*row);
+    : tick_(&tick) {
+  const std::optional<StoredValue> value = find_value(tick, db, key);
+  if (!value) return;
+  is_other_type_ = value->row.kind != kind;
+  if (!is_other_type_) read(*value);
 }
 
-CollectionReader::CollectionReader(const RowView& row, uint64_t now_ms) : now_ms_(now_ms) {
-  read(row);
+CollectionReader::CollectionReader(Tick& tick, const StoredValue& value) : tick_(&tick) {
+  read(value);
 }
 
-void CollectionReader::read(const RowView& row) {
-  view_ = *parse_collection(row);
+void CollectionReader::read(const StoredValue& value) {
+  owner_ = {value.physical_db, value.key, value.row.kind};
+  view_ = *parse_collection(value.row);
   exists_ = true;
-  size_ = view_.living;
-  if (!view_.may_expire) return;
-  size_ = 0;
-  for_each([this](std::string_view, const RowView&) { ++size_; });
+}
+
+// Null: the elements are in the row.
+const SpreadCollection* CollectionReader::spread() const {
+  if (view_.head.spread != 0 && !spread_)
+    spread_ = std::make_shared<SpreadCollection>(*tick_, owner_);
+  return spread_.get();
+}
+
+size_t CollectionReader::size() const {
+  if (spread() != nullptr) return spread_->size();
+  if (!view_.may_expire) return view_.living;
+  size_t living = 0;
+  for_each([&](std::string_view, const RowView&) { ++living; });
+  return living;
 }
 
 std::optional<RowView> CollectionReader::find(std::string_view name) const {
+  if (spread() != nullptr) return spread_->find(name);
   std::optional<RowView> found;
   const auto take = [&](const ElementView& element) {
     const RowView row = element.row();
@@ -53,6 +71,66 @@ std::optional<RowView> CollectionReader::find(std::string_view name) const {
       [](const ElementView& element, std::string_view wanted) { return element.name < wanted; });
   if (at != index_.end() && at->name == name) take(*at);
   return found;
+}
+
+bool CollectionReader::contains(std::string_view name) const {
+  return spread() != nullptr ? spread_->contains(name) : find(name).has_value();
+}
+
+void CollectionReader::for_each(const Visitor& visit) const {
+  if (spread() != nullptr) return spread_->for_each(visit);
+  ElementReader reader(view_.elements);
+  for (ElementView element; reader.next(&element);) {
+    const RowView row = element.row();
+    if (is_alive(row)) visit(element.name, row);
+  }
+}
+
+uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
+  if (spread() != nullptr) return spread_->scan(cursor, count, visit);
+  for_each(visit);
+  return 0;
+}
+
+std::vector<NamedValue> CollectionReader::all() const {
+  std::vector<NamedValue> elements;
+  DigitsBuffer digits;
+  for_each([&](std::string_view name, const RowView& row) {
+    elements.push_back({std::string(name), std::string(string_value(row, &digits))});
+  });
+  return elements;
+}
+
+std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random) const {
+  std::vector<NamedValue> chosen;
+  if (spread() != nullptr && count < size() / kSparseSample) {
+    std::unordered_set<std::string> names;
+    while (chosen.size() < count) {
+      std::optional<NamedValue> one = spread_->any(random);
+      if (!one) break;
+      if (names.insert(one->name).second) chosen.push_back(*std::move(one));
+    }
+    return chosen;
+  }
+  chosen = all();
+  count = std::min<uint64_t>(count, chosen.size());
+  for (size_t i = 0; i < count; ++i)
+    std::swap(chosen[i], chosen[i + random.below(chosen.size() - i)]);
+  chosen.resize(count);
+  return chosen;
+}
+
+void CollectionReader::draw(uint64_t count, Random& random,
+                            const std::function<bool(const NamedValue&)>& take) const {
+  if (spread() != nullptr && count < size() / kSparseSample) {
+    for (; count > 0; --count) {
+      const std::optional<NamedValue> one = spread_->any(random);
+      if (!one || !take(*one)) return;
+    }
+    return;
+  }
+  const std::vector<NamedValue> elements = all();
+  while (count > 0 && !elements.empty() && take(elements[random.below(elements.size())])) --count;
 }
 
 }  // namespace syntropy

@@ -1,63 +1,84 @@
 // CollectionReader: the hash or set at a key, as a command reads it: without what was deleted or has
-// expired.
+// expired, and whether it lies in one row or in parts.
 //
-// Thread safety: one thread.
+// If a read fails, or needs the disk and may not use it, elements are left out and the tick says so. The
+// command's result is then discarded.
+//
+// Thread safety: as the tick.
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
+#include "storage/base/random.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
-#include "storage/row/row.h"
+#include "storage/types/stored_value.h"
 #include "storage/types/string_value.h"
 
 namespace syntropy {
 
+class SpreadCollection;
+
+/// An element, copied. A set's member has no value.
+struct NamedValue {
+  std::string name;
+  std::string value;
+};
+
 class CollectionReader {
  public:
-  /// Reads the key. Valid until the tick's next begin_command(), and of that moment: what is written
-  /// later doesn't show.
+  /// Both arguments are valid during the call only.
+  using Visitor = std::function<void(std::string_view name, const RowView& row)>;
+
+  /// Reads the key, which must outlive this. Valid until the key is written or the command ends.
   CollectionReader(Tick& tick, uint16_t db, std::string_view key, RowKind kind);
-  /// Those of a row that a tick has given out, or of one that was checked.
-  CollectionReader(const RowView& row, uint64_t now_ms);
+  /// The same, of a checked first row that the caller has read.
+  CollectionReader(Tick& tick, const StoredValue& value);
 
   /// The key holds something that isn't of that kind. Then there are no elements.
   bool is_other_type() const { return is_other_type_; }
   bool exists() const { return exists_; }
-  size_t size() const { return size_; }
-  /// The key's own expiry; 0: none.
-  uint64_t expires_at_ms() const { return view_.head.expires_at_ms; }
+  /// Constant time, unless elements expire.
+  size_t size() const;
 
-  /// The row of one of them. Many of these are as quick as few.
+  /// The row of an element, valid until the command ends.
   std::optional<RowView> find(std::string_view name) const;
-  bool contains(std::string_view name) const { return find(name).has_value(); }
+  bool contains(std::string_view name) const;
 
-  /// Calls `visit(name, row)` for each, ascending by name.
-  template <class Visit>
-  void for_each(Visit&& visit) const {
-    ElementReader reader(view_.elements);
-    for (ElementView element; reader.next(&element);) {
-      const RowView row = element.row();
-      if (is_alive(row)) visit(element.name, row);
-    }
-  }
+  /// Visits all, as many as size() says. Those in one row ascend by name.
+  void for_each(const Visitor& visit) const;
+  /// Visits about `count` from `cursor` on, which is 0 at first; all, if they are in one row. Returns
+  /// where to go on, or 0 at the end. An element that is there throughout is visited at least once.
+  uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;
+
+  /// So many different elements, or all; each as likely as any other.
+  std::vector<NamedValue> sample(uint64_t count, Random& random) const;
+  /// Calls `take` with so many, of which any may come several times, while it returns true.
+  void draw(uint64_t count, Random& random,
+            const std::function<bool(const NamedValue&)>& take) const;
 
  private:
-  void read(const RowView& row);
+  void read(const StoredValue& value);
+  const SpreadCollection* spread() const;
+  std::vector<NamedValue> all() const;
   bool is_alive(const RowView& row) const {
-    return row.kind != RowKind::kTombstone && !row.expired(now_ms_);
+    return row.kind != RowKind::kTombstone && !row.expired(tick_->now_ms());
   }
 
-  uint64_t now_ms_;
+  Tick* tick_;
+  PartOwner owner_;
   bool is_other_type_ = false;
   bool exists_ = false;
-  size_t size_ = 0;
   CollectionView view_;
+  mutable std::shared_ptr<const SpreadCollection> spread_;  // made when it is first needed
   mutable uint32_t looks_ = 0;
-  mutable std::vector<ElementView> index_;  // all of them, after some looks
+  mutable std::vector<ElementView> index_;  // all in the row, after some looks
 };
 
 }  // namespace syntropy

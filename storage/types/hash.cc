@@ -9,28 +9,26 @@
 
 namespace syntropy {
 
-Result<size_t> set_fields(Tick& tick, uint16_t db, std::string_view key,
-                          std::span<const std::string_view> pairs) {
+size_t set_fields(Tick& tick, uint16_t db, std::string_view key,
+                  std::span<const std::string_view> pairs) {
   assert(pairs.size() % 2 == 0);
   std::vector<ElementChange> changes(pairs.size() / 2);
   for (size_t i = 0; i < changes.size(); ++i) {
     changes[i].name = pairs[2 * i];
     changes[i].value = pairs[2 * i + 1];
   }
-  const Result<size_t> changed = tick.change_elements(db, key, RowKind::kHash, changes);
-  if (!changed.ok()) return changed;
+  tick.change_elements(db, key, RowKind::kHash, changes);
   const auto is_new = [](const ElementChange& change) { return !change.was_there; };
   return static_cast<size_t>(std::count_if(changes.begin(), changes.end(), is_new));
 }
 
-Result<bool> add_field(Tick& tick, uint16_t db, std::string_view key, std::string_view field,
-                       std::string_view value) {
+bool add_field(Tick& tick, uint16_t db, std::string_view key, std::string_view field,
+               std::string_view value) {
   ElementChange change;
   change.name = field;
   change.what = ElementChange::What::kAdd;
   change.value = value;
-  const Result<size_t> changed = tick.change_elements(db, key, RowKind::kHash, {&change, 1});
-  if (!changed.ok()) return changed.status();
+  tick.change_elements(db, key, RowKind::kHash, {&change, 1});
   return !change.was_there;
 }
 
@@ -51,8 +49,7 @@ Result<int64_t> increment_field(Tick& tick, uint16_t db, std::string_view key,
   change.name = field;
   change.what = ElementChange::What::kCount;
   change.delta = delta;
-  const Result<size_t> changed = tick.change_elements(db, key, RowKind::kHash, {&change, 1});
-  if (!changed.ok()) return changed.status();
+  tick.change_elements(db, key, RowKind::kHash, {&change, 1});
   return sum;
 }
 

@@ -14,18 +14,17 @@
 namespace syntropy {
 
 /// Sets fields, given as names and values in turn, and says how many are new. They don't expire any
-/// more. kInvalidArgument: the hash would be too large (storage/base/limits.h).
-Result<size_t> set_fields(Tick& tick, uint16_t db, std::string_view key,
-                          std::span<const std::string_view> pairs);
+/// more.
+size_t set_fields(Tick& tick, uint16_t db, std::string_view key,
+                  std::span<const std::string_view> pairs);
 
-/// Sets a field that isn't there; false if it is. Errors as above.
-Result<bool> add_field(Tick& tick, uint16_t db, std::string_view key, std::string_view field,
-                       std::string_view value);
+/// Sets a field that isn't there; false if it is.
+bool add_field(Tick& tick, uint16_t db, std::string_view key, std::string_view field,
+               std::string_view value);
 
 /// Adds to the integer in a field, as a counter that merges; absent: 0. It still expires when it did.
 ///   kNotFound         the field holds no integer
 ///   kUnavailable      the sum needs more than 64 bits
-///   kInvalidArgument  as above
 Result<int64_t> increment_field(Tick& tick, uint16_t db, std::string_view key,
                                 std::string_view field, int64_t delta);
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -14,27 +15,25 @@
 
 namespace syntropy {
 
-/// Adds members, and says how many are new. kInvalidArgument: the set would be too large
-/// (storage/base/limits.h).
-Result<size_t> add_members(Tick& tick, uint16_t db, std::string_view key,
-                           std::span<const std::string_view> members);
+/// Adds members, and says how many are new.
+size_t add_members(Tick& tick, uint16_t db, std::string_view key,
+                   std::span<const std::string_view> members);
 
 /// Removes elements of a hash or set, and says how many there were.
 size_t remove_elements(Tick& tick, uint16_t db, std::string_view key, RowKind kind,
                        std::span<const std::string_view> names);
 
-/// Writes a set of these members, whatever was at the key; without any the key is deleted. Errors as
-/// above.
-Status put_members(Tick& tick, uint16_t db, std::string_view key,
-                   std::span<const std::string_view> members);
+/// Writes a set of these members, whatever was at the key; without any the key is deleted.
+void put_members(Tick& tick, uint16_t db, std::string_view key,
+                 std::span<const std::string> members);
 
-// Members of several sets, each once, ascending. They point into the sets. An absent set is empty.
+// Members of several sets, each once. An absent set is empty.
 
 /// `most`: no more are looked for.
-std::vector<std::string_view> intersection(std::span<const CollectionReader> sets,
-                                           size_t most = SIZE_MAX);
-std::vector<std::string_view> set_union(std::span<const CollectionReader> sets);
+std::vector<std::string> intersection(std::span<const CollectionReader> sets,
+                                      size_t most = SIZE_MAX);
+std::vector<std::string> set_union(std::span<const CollectionReader> sets);
 /// Those of the first one that no other has.
-std::vector<std::string_view> difference(std::span<const CollectionReader> sets);
+std::vector<std::string> difference(std::span<const CollectionReader> sets);
 
 }  // namespace syntropy

@@ -36,7 +36,7 @@ def tree(directory):
 class Help(E2ETest):
     def test_version(self):
         self.assertRegex(run("--version")[1], r"^syntropy \d+\.\d+\.\d+")
-        self.assertRegex(run("version")[1], r"^syntropy \d+\.\d+\.\d+ .*format 1.*Redis 7\.0")
+        self.assertRegex(run("version")[1], r"^syntropy \d+\.\d+\.\d+ .*format 2.*Redis 7\.0")
 
     def test_help_teaches(self):
         code, text, _ = run("--help")

@@ -187,11 +187,11 @@ TEST_F(StoreCheckTest, DamagedRowsAreNamed) {
 TEST_F(StoreCheckTest, ElementInThePlaceOfAFirstRowIsFound) {
   fill();
   RowView row = row_of(row_key(0, "plain1"));
-  row.kind = RowKind::kElement;
+  row.kind = RowKind::kPiece;
   std::string element;
   encode_row(row, &element);
   set(row_key(0, "plain1"), element);
-  EXPECT_THAT(check().problems, ElementsAre(HasSubstr("an element stands where")));
+  EXPECT_THAT(check().problems, ElementsAre(HasSubstr("a part stands where")));
 }
 
 TEST_F(StoreCheckTest, DamagedCounterIsFound) {

@@ -74,11 +74,11 @@ TEST_F(HashesTest, CopiesStandForThemselves) {
   EXPECT_EQ(run("EXISTS copy"), integer(0));
 }
 
-TEST_F(HashesTest, AHashThatWouldBeTooLargeStaysAsItIs) {
+TEST_F(HashesTest, AFieldMayBeAsLongAsAString) {
   run("HSET h a 1");
-  const std::string reply = run_args({"HSET", "h", "b", std::string(kMostCollectionBytes, 'x')});
-  EXPECT_THAT(reply, HasSubstr("-ERR a hash or set takes at most 1 MiB"));
-  EXPECT_EQ(run("HGETALL h"), array({bulk("a"), bulk("1")}));
+  EXPECT_EQ(run_args({"HSET", "h", "b", std::string(2'000'000, 'x')}), integer(1));
+  EXPECT_EQ(run("HSTRLEN h b"), integer(2'000'000));
+  EXPECT_EQ(run("HGET h a"), bulk("1"));
 }
 
 TEST_F(HashesTest, RandomFieldsAreThoseThatThereAre) {

@@ -96,7 +96,10 @@ class KeySpace {
  public:
   KeySpace(int round, int client)
       : prefix_("r" + std::to_string(round) + ":c" + std::to_string(client) + ":") {}
-  std::string unique(uint64_t sequence) const { return prefix_ + "u" + std::to_string(sequence); }
+  std::string unique(uint64_t sequence) const {
+    // Long names let collections outgrow their row soon.
+    return prefix_ + std::string(sequence % 2 == 0 ? 2000 : 1, 'u') + std::to_string(sequence);
+  }
   std::string part(uint64_t sequence, int part) const {
     return prefix_ + "g" + std::to_string(sequence) + ":" + std::to_string(part);
   }
@@ -105,6 +108,8 @@ class KeySpace {
   }
   std::string counter() const { return prefix_ + "counter"; }
   std::string collection(int kind, uint64_t sequence) const {
+    // Every other element goes to a collection that grows on, and is spread.
+    if (sequence % 2 == 0) return prefix_ + (kind == kField ? "f" : "m");
     return prefix_ + (kind == kField ? "f" : "m") +
            std::to_string(sequence / kSequencesOfACollection);
   }

@@ -9,20 +9,32 @@
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/long_string.h"
 #include "storage/row/merge.h"
+#include "storage/row/part_records.h"
 #include "storage/row/row.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {
 namespace {
 
-void check_row(std::string_view bytes) {
+void check_value(std::string_view bytes) {
   const Result<RowView> row = decode_row(bytes);
   if (!row.ok()) return;
   std::string again;
   encode_row(*row, &again);
   SYNTROPY_CHECK(again == bytes);
 
+  if (const Result<LongString> head = parse_long_string(*row); head.ok()) {
+    SYNTROPY_CHECK(encode_long_string(*head).ends_with(row->payload));
+  }
+  if (const Result<Piece> piece = parse_piece(*row); piece.ok()) {
+    encode_piece(row->version, *piece, &again);
+    SYNTROPY_CHECK(again.ends_with(row->payload));
+  }
+  if (const Result<PartSummary> summary = decode_part_summary(row->payload); summary.ok()) {
+    SYNTROPY_CHECK(*decode_part_summary(encode_part_summary(0, *summary)) == *summary);
+  }
   const Result<Counter> counter = parse_counter(*row);
   if (counter.ok() && row->kind == RowKind::kCounter) {
     std::string payload;
@@ -49,9 +61,10 @@ void check_made_row_key(uint8_t cut, std::string_view bytes) {
   const Result<RowKeyView> decoded = decode_row_key(encoded);
   SYNTROPY_CHECK(decoded.ok());
   SYNTROPY_CHECK(decoded->db == cut && decoded->key == key && decoded->subkey == subkey);
-  SYNTROPY_CHECK(decoded->hash == row_hash(key));
+  SYNTROPY_CHECK(!subkey.empty() || decoded->hash == row_hash(key));
   std::string position;
-  encode_row_position(decoded->slot, decoded->db, decoded->hash, &position);
+  encode_row_position(decoded->slot, subkey.empty() ? decoded->db : kPartsArea, decoded->hash,
+                      &position);
   SYNTROPY_CHECK(encoded.starts_with(position));
 
   for (size_t i = 0; i < encoded.size() && i < 16; ++i) {
@@ -76,13 +89,14 @@ void check_merge(std::string_view a, std::string_view b, std::string_view c) {
     if (!row.ok()) return;
     // Nobody takes in a collection that wasn't checked.
     if (is_collection(row->kind) && !check_collection(*row).ok()) return;
+    if (row->kind != RowKind::kCounter && !newest_stamp_of(*row).ok()) return;
   }
   const std::string ab = merged(a, b);
   SYNTROPY_CHECK(ab == merged(b, a));
   SYNTROPY_CHECK(merged(a, a) == a);
   SYNTROPY_CHECK(merged(ab, a) == ab && merged(ab, b) == ab);
   SYNTROPY_CHECK(merged(ab, c) == merged(a, merged(b, c)));
-  check_row(ab);
+  check_value(ab);
 }
 
 // Takes a row with its length in front; all that is left when the length says more.
@@ -111,7 +125,7 @@ std::string at_version_of(std::string_view row, std::string_view model) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   std::string_view input(reinterpret_cast<const char*>(data) + 1, size - 1);
-  syntropy::check_row(input);
+  syntropy::check_value(input);
   syntropy::check_row_key(input);
   syntropy::check_made_row_key(data[0], input);
   const std::string_view a = syntropy::take_row(&input);

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "storage/base/limits.h"
 #include "storage/types/collection_reader.h"
 #include "tests/support/test_services.h"
 
@@ -178,24 +177,22 @@ TEST_F(UpstreamStoreTest, OrIsLeftOut) {
 }
 
 TEST_F(UpstreamStoreTest, WhatFailsHereEndsItAndTakesNothingWithIt) {
-  const std::string large(kMostCollectionBytes * 2 / 3, 'x');
-  expect_applied({"HSET", "h", "a", large});
-  expect_applied({"SADD", "s", large});
-  expect_applied({"SADD", "t", large + "y"});
-  const Status failed = apply({"HSET", "h", "b", large});
+  expect_applied({"SET", "h", "text"});
+  expect_applied({"SADD", "s", "a"});
+  expect_applied({"SET", "t", "text"});
+  const Status failed = apply({"HSET", "h", "b", "1"});
   EXPECT_TRUE(failed.is(StatusCode::kInvalidArgument));
   EXPECT_THAT(std::string(failed.message()),
-              HasSubstr("'hset' for the key \"h\", which failed here: ERR a hash"));
+              HasSubstr("'hset' for the key \"h\", which failed here: WRONGTYPE"));
   EXPECT_FALSE(apply({"SUNIONSTORE", "u", "s", "t"}).ok());
   commit();
   for (const char* key : {"h", "s", "t"}) EXPECT_TRUE(get(key).has_value()) << key;
 }
 
-TEST_F(UpstreamStoreTest, WhatIsTooLargeIsLeftOutUntilItIsReplaced) {
+TEST_F(UpstreamStoreTest, WhatFailsHereIsLeftOutUntilItIsReplaced) {
   leave_out();
-  const std::string large(kMostCollectionBytes * 2 / 3, 'x');
-  expect_applied({"SADD", "s", large});
-  expect_applied({"SADD", "t", large + "y"});
+  expect_applied({"SADD", "s", "a"});
+  expect_applied({"SET", "t", "text"});
   expect_applied({"SUNIONSTORE", "u", "s", "t"});
   expect_applied({"SADD", "u", "later"});
   expect_applied({"SUNIONSTORE", "v", "u", "s"});

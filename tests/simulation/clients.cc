@@ -140,15 +140,17 @@ void Simulation::execute(SimNode& node, uint64_t generation, const std::string& 
   });
 }
 
-// HSET, HDEL or HINCRBY; the first elements are only ever incremented.
+// HSET, HDEL or HINCRBY; of every third key SADD or SREM. The first fields are only ever incremented.
 void Simulation::change_element(Tick& tick, const std::string& key, Write* write) {
   const size_t border = key.find(kElementBorder);
   const std::string name = key.substr(border + 1);
   const std::string value(1 + random_.below(60), 'v');
   ElementChange change;
   change.name = name;
-  change.value = value;
-  if (name == "a") {
+  const bool is_set = (key[border - 2] - '0') % 3 == 2;
+  change.what = is_set ? ElementChange::What::kAdd : ElementChange::What::kPut;
+  if (!is_set) change.value = value;
+  if (!is_set && name == "a") {
     write->kind = Write::Kind::kIncrement;
     change.what = ElementChange::What::kCount;
     change.delta = random_.one_in(3) ? -5 : 2;
@@ -156,7 +158,8 @@ void Simulation::change_element(Tick& tick, const std::string& key, Write* write
     write->kind = Write::Kind::kErase;
     change.what = ElementChange::What::kRemove;
   }
-  (void)tick.change_elements(0, key.substr(0, border), RowKind::kHash, {&change, 1});
+  tick.change_elements(0, key.substr(0, border), is_set ? RowKind::kSet : RowKind::kHash,
+                       {&change, 1});
 }
 
 void Simulation::acknowledge(Ledger::Number number) {

@@ -7,6 +7,7 @@
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_records.h"
+#include "storage/row/part.h"
 #include "storage/row/row.h"
 
 namespace syntropy::testing {
@@ -23,7 +24,7 @@ std::string describe(const Write& write) {
 
 using ReadRow = std::function<Status(const std::string& row_key, std::string* value)>;
 
-/// The row of a key, or of an element of a hash.
+/// The row of a key, or of an element of a hash or set.
 std::optional<std::string> read_row(const std::string& row_key, const ReadRow& read) {
   std::string value;
   const Result<RowKeyView> at = decode_row_key(row_key);
@@ -35,7 +36,13 @@ std::optional<std::string> read_row(const std::string& row_key, const ReadRow& r
   encode_row_key(at->db, at->key.substr(0, border), {}, &hash_key);
   if (!read(hash_key, &value).ok()) return std::nullopt;
   const Result<RowView> hash = decode_row(value);
-  if (!hash.ok() || hash->kind != RowKind::kHash) return std::nullopt;
+  if (!hash.ok() || !is_collection(hash->kind)) return std::nullopt;
+  if (is_spread(*hash)) {
+    const PartOwner owner{at->db, at->key.substr(0, border), hash->kind};
+    std::string part;
+    if (!read(owner.part_key(at->key.substr(border + 1)), &part).ok()) return std::nullopt;
+    return decode_row(part)->version > cleared_of(*hash) ? std::optional(part) : std::nullopt;
+  }
   ElementReader reader(parse_collection(*hash)->elements);
   for (ElementView element; reader.next(&element);) {
     if (element.name == at->key.substr(border + 1)) return std::string(element.value);
@@ -191,12 +198,14 @@ void Ledger::find_again(Engine& engine) {
 
 void Ledger::note_purges(size_t node, Engine& engine,
                          const std::function<bool(const std::string&)>& owns) {
-  if (!row_of(engine, purged_record_key())) return;
+  const std::optional<std::string> record = row_of(engine, purged_record_key());
+  if (!record) return;
+  const HlcStamp watermark = watermark_in(*record);
   for (auto& [row_key, erased] : erased_) {
     const Write* newest = nullptr;
     for (const Number number : erased) {
       const Write& write = writes_[number];
-      if (write.lost || !knows_purge(engine, write)) continue;
+      if (write.lost || write.version.stamp > watermark) continue;
       if (newest == nullptr || newest->version < write.version) newest = &write;
     }
     if (newest == nullptr || !owns(newest->key)) continue;
@@ -204,6 +213,8 @@ void Ledger::note_purges(size_t node, Engine& engine,
       return writes_[number].gone && newest->version < writes_[number].version;
     });
     if (known) continue;  // of a later one
+    if (newest->gone && keepers_[row_key].contains(node)) continue;
+    if (row_of(engine, row_key)) continue;
     if (!newest->gone) keepers_[row_key].clear();
     keepers_[row_key].insert(node);
     if (newest->gone) continue;

@@ -78,6 +78,7 @@ void SimNode::start() {
   options.row_cache_bytes = 64 * 1024;
   options.new_writer_id = random_.next() | 1;
   options.replicated = true;
+  options.part_limits = settings_.part_limits;
   options.log.backlog_bytes = settings_.backlog_bytes;
   options.log.reader_bytes = 4 * settings_.backlog_bytes;
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(*engine_, clock_, purge_, options);
@@ -103,8 +104,7 @@ void SimNode::start() {
         watch_.violation(name() + " doesn't understand: " + std::string(why.message()));
       },
       [this] { watch_.violation(name() + " wants to be woken again and again, at one moment"); }};
-  transport_ =
-      std::make_unique<FaultyTransport>(
+  transport_ = std::make_unique<FaultyTransport>(
       *process_, host_, bus, [this] { return now(); }, settings_.messages, random_, watch);
   work_ = std::make_unique<VirtualWork>(*process_, *engine_, settings_.sync, settings_.syncs_lie,
                                         random_);

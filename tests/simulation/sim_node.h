@@ -27,6 +27,7 @@ struct SimSettings {
   TimeMs node_timeout = 1000;
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
+  PartLimits part_limits;
   ClusterFault cluster_fault = ClusterFault::kNone;
   ReplicationDriver::Fault driver_fault = ReplicationDriver::Fault::kNone;
   ReplicationFault replication_fault = ReplicationFault::kNone;

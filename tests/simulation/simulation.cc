@@ -9,6 +9,7 @@
 
 #include "server/trees/reconcile_conversation.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/part_check.h"
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -56,6 +57,8 @@ Simulation::Simulation(const SimulationOptions& options)
   settings_.node_timeout = 500 + 250 * random_.below(5);
   settings_.sync = random_.one_in(2) ? SyncPolicy::kAlways : SyncPolicy::kEverySecond;
   settings_.backlog_bytes = random_.one_in(2) ? 32 * 1024 : 4 * 1024;
+  // In two runs of three, collections are spread: at once, or when they have some elements.
+  if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
   settings_.cluster_fault = options.cluster_fault;
   settings_.driver_fault = options.driver_fault;
   settings_.replication_fault = options.replication_fault;
@@ -392,6 +395,13 @@ std::string Simulation::unrest() {
 // Each node's trees are the sums over its rows, and a session finds replicas equal to their
 // primary.
 std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
+  std::string miscounted;
+  const Status checked = check_parts(node.keyspace().coverage(), 0, kSlotCount - 1,
+                                     [&](const PartOwner& owner, const std::string& what) {
+                                       miscounted = std::string(owner.key) + ": " + what;
+                                     });
+  if (!checked.ok()) miscounted = checked.message();
+  if (!miscounted.empty()) return "on " + node.name() + ", " + miscounted;
   for (SimNode* of : {&node, &primary}) {
     if (!of->trees().make_ready().ok()) return of->name() + " can't read its rows";
     const auto verdict = of->trees().verify(SlotRange{0, kSlotCount - 1});

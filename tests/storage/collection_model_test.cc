@@ -56,7 +56,10 @@ class ModelRun {
  public:
   explicit ModelRun(uint64_t seed) : random_(seed) {
     for (const WriterId writer : {1000, 2000, 3000}) {
-      nodes_.push_back(std::make_unique<MergingNode>(writer));
+      // In half of the runs collections are spread, on each node at another size.
+      PartLimits limits;
+      if (seed % 2 == 0) limits.elements = random_.below(5);
+      nodes_.push_back(std::make_unique<MergingNode>(writer, limits));
       nodes_.back()->clock().advance_ms(random_.one_in(4) ? 3'600'000 : random_.below(3000));
     }
   }
@@ -65,7 +68,10 @@ class ModelRun {
     MergingNode& node = *nodes_[random_.below(nodes_.size())];
     node.clock().advance_ms(random_.below(20));
     if (random_.one_in(3) && !changes_.empty()) {
-      node.merge(changes_[random_.below(changes_.size())]);
+      // Heads and parts may come without each other.
+      Change some = changes_[random_.below(changes_.size())];
+      std::erase_if(some.rows, [&](const auto&) { return random_.one_in(5); });
+      node.merge(some);
     } else {
       write(node);
     }
@@ -77,6 +83,13 @@ class ModelRun {
       for (size_t i = changes_.size(); i-- > 0;) node->merge(changes_[i]);
     }
     for (const auto& node : nodes_) check(*node);
+    // Which of them have spread a collection may depend on the order. Comparing settles it.
+    for (const auto& node : nodes_) nodes_[0]->merge({node->rows(), {}});
+    for (const auto& node : nodes_) node->merge({nodes_[0]->rows(), {}});
+    for (const auto& node : nodes_) {
+      check(*node);
+      EXPECT_TRUE(node->rows() == nodes_[0]->rows());
+    }
   }
 
   /// What died until now may be forgotten: all have it.
@@ -115,7 +128,7 @@ class ModelRun {
       element.what = !deed.is_there                ? What::kRemove
                      : deed.kind == RowKind::kHash ? What::kPut
                                                    : What::kAdd;
-      EXPECT_TRUE(tick.change_elements(kDb, key, deed.kind, {&element, 1}).ok());
+      tick.change_elements(kDb, key, deed.kind, {&element, 1});
     });
     const auto row = change.rows.find(testing::row_key(kDb, key));
     if (row == change.rows.end()) return;
@@ -126,13 +139,14 @@ class ModelRun {
   void add(const Change& change) { changes_.push_back(change); }
 
   void check(MergingNode& node) {
+    node.check_derived();
     Tick tick(node.keyspace());
     tick.begin_command(node.clock().wall_ms(), ReadTier::kDisk);
     for (const auto& [key, deeds] : deeds_) {
       Contents contents;
       DigitsBuffer digits;
       if (const std::optional<RowView> row = tick.get(kDb, key)) {
-        CollectionReader(*row, tick.now_ms())
+        CollectionReader(tick, kDb, key, row->kind)
             .for_each([&](std::string_view name, const RowView& element) {
               contents.emplace(name, string_value(element, &digits));
             });
@@ -154,7 +168,7 @@ class ModelRun {
 };
 
 TEST(CollectionModel, TheNewestChangeOfEachElementCounts) {
-  const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 5000 : 150;
+  const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 5000 : 300;
   for (uint64_t seed = 1; seed <= seeds && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     ModelRun run(seed);

@@ -52,9 +52,8 @@ std::string edit(const std::string& row, std::vector<ElementChange> changes,
                  const EditTerms& terms) {
   const std::optional<RowView> present =
       row.empty() ? std::nullopt : std::optional(*decode_row(row));
-  const Result<EditedCollection> edited = edit_collection(RowKind::kHash, present, changes, terms);
-  EXPECT_TRUE(edited.ok());
-  const std::string result = edited->changed == 0 ? row : edited->row;
+  const EditedCollection edited = edit_collection(RowKind::kHash, present, changes, terms);
+  const std::string result = edited.changed == 0 ? row : edited.row;
   if (!result.empty()) {
     const Status checked = check_collection(*decode_row(result));
     EXPECT_TRUE(checked.ok()) << checked.message();
@@ -152,29 +151,6 @@ TEST(Collection, WhatNobodyHasHeardOfAndIsOlderThanASettledDeletionStaysAway) {
   EXPECT_EQ(shown(merged(forgot, unheard)), "b=1 c=1");
 }
 
-TEST(Collection, ManyDeletionsDoNotPileUp) {
-  std::string row = edit({}, {put("stays", "1")}, terms(1));
-  for (HlcStamp stamp = 2; stamp < 1000; ++stamp) {
-    const std::string name = std::to_string(stamp);
-    const std::string grown = edit(row, {put(name, "x")}, terms(2 * stamp));
-    row = edit(grown, {removal(name)}, terms(2 * stamp + 1));
-    ASSERT_LE(parse_collection(*decode_row(row))->count, kMostDeadElements + 2);
-    ASSERT_EQ(shown(merged(row, grown)), "stays=1");
-  }
-}
-
-TEST(Collection, NorDoFieldsThatExpire) {
-  std::string row = edit({}, {put("stays", "1")}, terms(1));
-  for (uint64_t i = 1; i < 1000; ++i) {
-    EditTerms later = terms(2 * i);
-    later.now_ms = kNowMs + i;
-    const std::string grown = edit(row, {put(std::to_string(i), "x", later.now_ms + 1)}, later);
-    row = grown;
-    ASSERT_LE(parse_collection(*decode_row(row))->count, kMostDeadElements + 3);
-    ASSERT_EQ(merged(row, grown), row);
-  }
-}
-
 TEST(Collection, ACounterThatBeginsAnewForgetsOldIncrements) {
   ElementChange add = put("n", {});
   add.what = What::kCount;
@@ -214,17 +190,6 @@ TEST(Collection, AnotherTypeClearsWhatIsOlder) {
   EXPECT_EQ(shown(merged(newer, string)), "b=1");
   EXPECT_EQ(merged(hash, string), string);
   EXPECT_EQ(merged(merged(hash, string), newer), merged(merged(newer, string), hash));
-}
-
-TEST(Collection, RefusesWhatIsTooLargeAndNoDeletions) {
-  const std::string large(kMostCollectionBytes / 2, 'x');
-  std::vector<ElementChange> changes = {put("a", large)};
-  const std::string row = edit({}, changes, terms(10));
-  std::vector<ElementChange> more = {put("b", large)};
-  EXPECT_TRUE(edit_collection(RowKind::kHash, *decode_row(row), more, terms(20))
-                  .status()
-                  .is(StatusCode::kInvalidArgument));
-  EXPECT_EQ(shown(edit(row, {removal("a")}, terms(20))), "");
 }
 
 TEST(Collection, ADamagedOneIsFound) {

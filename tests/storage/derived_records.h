@@ -7,7 +7,9 @@
 #include <map>
 #include <string>
 
+#include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/part_check.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
@@ -27,6 +29,16 @@ inline std::map<uint16_t, HlcStamp> flush_stamps(Engine& engine) {
   return stamps;
 }
 
+inline bool has_living_part(Engine& engine, const RowKeyView& key, const RowView& head,
+                            uint64_t now_ms) {
+  for (auto& [row_key, value] : scan(engine, parts_begin(key.slot), parts_end(key.slot))) {
+    const RowView part = *decode_row(value);
+    if (owner_of(*decode_row_key(row_key)) != PartOwner{key.db, key.key, head.kind}) continue;
+    if (part.version > cleared_of(head) && is_there(part, 0) && !part.expired(now_ms)) return true;
+  }
+  return false;
+}
+
 /// Drains what is due at `now_ms`, commits that, and compares.
 inline void check_derived(Keyspace& keyspace, uint64_t now_ms) {
   Engine& engine = keyspace.engine();
@@ -37,6 +49,7 @@ inline void check_derived(Keyspace& keyspace, uint64_t now_ms) {
     const RowKeyView key = *decode_row_key(row_key);
     const RowView row = *decode_row(value);
     if (!key.subkey.empty() || !is_there(row, flushed[key.db]) || row.expired(now_ms)) continue;
+    if (is_spread(row) && !has_living_part(engine, key, row, now_ms)) continue;
     ++counts[key.db].keys;
     if (row.expires_at_ms == 0) continue;
     ++counts[key.db].expiring;
@@ -65,6 +78,10 @@ inline void check_derived(Keyspace& keyspace, uint64_t now_ms) {
     EXPECT_EQ(index.erase(key), 1u) << "a record too many";
   }
   EXPECT_TRUE(index.empty()) << "a record is missing";
+  const auto wrong = [](const PartOwner& owner, const std::string& what) {
+    ADD_FAILURE() << owner.key << ": " << what;
+  };
+  EXPECT_TRUE(check_parts(keyspace.coverage(), 0, kSlotCount - 1, wrong).ok());
 }
 
 }  // namespace syntropy::testing

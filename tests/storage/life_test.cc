@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/row/part.h"
+
 namespace syntropy {
 namespace {
 
@@ -28,10 +30,13 @@ TEST(Life, OnlyARowWithAnExpiryIsAskedWhetherItWasDrained) {
 
 TEST(Life, DeadRowsAreCoveredWhereOthersMayHaveToHearOfThem) {
   for (const bool dead_rows : {false, true}) {
-    EXPECT_TRUE(is_covered(Life::kCounted, dead_rows));
-    EXPECT_EQ(is_covered(Life::kDeleted, dead_rows), dead_rows);
-    EXPECT_EQ(is_covered(Life::kDrained, dead_rows), dead_rows);
-    EXPECT_FALSE(is_covered(Life::kFlushed, dead_rows));
+    const PartOwner owner{0, "k", RowKind::kHash};
+    const std::string first = owner.head_key();
+    EXPECT_TRUE(is_covered(Life::kDeleted, dead_rows, owner.part_key("f")));
+    EXPECT_TRUE(is_covered(Life::kCounted, dead_rows, first));
+    EXPECT_EQ(is_covered(Life::kDeleted, dead_rows, first), dead_rows);
+    EXPECT_EQ(is_covered(Life::kDrained, dead_rows, first), dead_rows);
+    EXPECT_FALSE(is_covered(Life::kFlushed, dead_rows, first));
   }
 }
 

@@ -155,7 +155,7 @@ class MergeRun {
     if (kind == RowKind::kHash) change.value = value;
     if (kind == RowKind::kHash && random_.one_in(4)) change.expires_at_ms = soon;
     change.delta = static_cast<int64_t>(random_.below(7)) - 3;
-    ASSERT_TRUE(tick.change_elements(db, key, kind, {&change, 1}).ok());
+    tick.change_elements(db, key, kind, {&change, 1});
   }
 
   Rows folded() {
@@ -257,7 +257,7 @@ TEST_F(MergeRow, RefusesWhatIsNoRowOrStandsInAWrongPlace) {
   EXPECT_EQ(refusal(row_key(0, "k"), good.substr(0, 5)), StatusCode::kCorruption);
   EXPECT_EQ(refusal(row_key(0, "k"), row(RowKind::kCounter, at, "no counter")),
             StatusCode::kCorruption);
-  EXPECT_EQ(refusal(row_key(0, "k"), row(RowKind::kElement, at, "")), StatusCode::kCorruption);
+  EXPECT_EQ(refusal(row_key(0, "k"), row(RowKind::kPiece, at, "")), StatusCode::kCorruption);
   EXPECT_EQ(refusal(row_key(0, "k", "sub"), good), StatusCode::kCorruption);
   EXPECT_EQ(refusal(row_key(kDatabases, "k"), good), StatusCode::kInvalidArgument);
   EXPECT_TRUE(node_.rows().empty());
@@ -300,7 +300,7 @@ TEST_F(MergeRow, WhatIsWrittenHereHasNoStampThatOthersRefuse) {
 
 TEST_F(MergeRow, RowsOfElementsAreStoredAndNotCounted) {
   const Version at{stamp_at(0), 7};
-  EXPECT_TRUE(*merge_row(row_key(0, "k", "hfield"), row(RowKind::kElement, at, "v")));
+  EXPECT_TRUE(*merge_row(row_key(0, "k", "\3field"), row(RowKind::kString, at, "v")));
   EXPECT_EQ(node_.rows().size(), 1u);
   EXPECT_EQ(node_.keyspace().key_count(0), 0u);
 }
@@ -328,6 +328,20 @@ TEST_F(MergeRow, ClockFollowsRemoteStampsAlsoOverARestart) {
   node_.run([](Tick& tick) { tick.flush_db(0); });
   EXPECT_EQ(get("k"), std::nullopt);
   EXPECT_EQ(node_.keyspace().key_count(0), 0u);
+}
+
+TEST(MergeFromOwner, ReplacesWhatAFastClockHasBuriedHereAndNoDeletion) {
+  testing::MergingNode node(1000);
+  const HlcStamp now = hlc_stamp(node.clock().wall_ms(), 0);
+  const std::string key = row_key(0, "k");
+  const std::string alive = row(RowKind::kString, {now, 7}, "v", hlc_ms(now) + 60'000);
+  for (const WriterId writer : {0, 7}) {
+    node.merge({{{key, row(RowKind::kTombstone, {now + 1, writer}, "")}}, {}});
+    for (int round = 0; round < 2; ++round) {
+      node.run([&](Tick& tick) { ASSERT_TRUE(RowMerger(tick).merge_from_owner(key, alive).ok()); });
+    }
+    EXPECT_EQ(node.rows()[key] == alive, writer == 0);
+  }
 }
 
 TEST_F(MergeRow, StampFarAheadRaisesTheAlarmAndCostsNoWrite) {

@@ -49,7 +49,10 @@ inline std::string row(RowKind kind, Version version, std::string_view payload,
 
 class MergingNode {
  public:
-  explicit MergingNode(WriterId writer) : next_writer_(writer) { open(); }
+  explicit MergingNode(WriterId writer, PartLimits limits = {}, bool replicated = true)
+      : next_writer_(writer), limits_(limits), replicated_(replicated) {
+    open();
+  }
 
   Keyspace& keyspace() { return *keyspace_; }
   MemoryEngine& engine() { return engine_; }
@@ -59,11 +62,24 @@ class MergingNode {
     KeyspaceOptions options;
     options.databases = kDatabases;
     options.new_writer_id = next_writer_++;
-    options.replicated = true;
-    purge_ = std::make_unique<PurgePolicy>(PurgePolicy::Mode::kNever);
+    options.replicated = replicated_;
+    options.part_limits = limits_;
+    purge_ = std::make_unique<PurgePolicy>(replicated_ ? PurgePolicy::Mode::kNever
+                                                       : PurgePolicy::Mode::kImmediate);
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, *purge_, options));
+    if (!replicated_) return;
     SeededRandom random(next_writer_);
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());
+  }
+
+  /// Drops what a compaction may drop.
+  void compact() {
+    ASSERT_TRUE(keyspace_->settle_purge().ok());
+    const auto batch = engine_.new_batch();
+    for (auto& [key, value] : scan(engine_, {}, {})) {
+      if (purge_->may_drop(key, value)) batch->erase(key);
+    }
+    ASSERT_TRUE(engine_.write(*batch).ok());
   }
 
   void lose_power() {
@@ -99,7 +115,7 @@ class MergingNode {
     tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
     tick.begin_write();
     body(tick);
-    EXPECT_TRUE(tick.error().ok());
+    EXPECT_TRUE(tick.error().ok()) << tick.error().message();
     EXPECT_TRUE(tick.commit().ok());
     Change change;
     for (auto& [key, value] : rows()) {
@@ -133,6 +149,8 @@ class MergingNode {
 
  private:
   WriterId next_writer_;
+  PartLimits limits_;
+  bool replicated_;
   ManualClock clock_;
   MemoryEngine engine_;
   std::unique_ptr<PurgePolicy> purge_;

@@ -36,7 +36,9 @@ TEST(Row, HasTheBytesOfItsCheckVectors) {
 
 TEST(Row, KeyHasTheBytesOfItsCheckVector) {
   // slot 12182 = 0x2F96, database 3, hash 0x077E7D8A (low half of XXH3-64 of "foo"), 3 bytes of key
-  EXPECT_EQ(encoded_key(3, "foo", "f1"), "\x2F\x96\0\x03\x07\x7E\x7D\x8A\x03"s + "foof1");
+  EXPECT_EQ(encoded_key(3, "foo", ""), "\x2F\x96\0\x03\x07\x7E\x7D\x8A\x03"s + "foo");
+  EXPECT_EQ(encoded_key(3, "foo", "f1"),
+            "\x2F\x96\xFF\xFF\xAD\x0E\x31\xA6\x03"s + "foo\0\x03"s + "f1");
 }
 
 TEST(Row, ComesBackAsItWas) {
@@ -48,7 +50,7 @@ TEST(Row, ComesBackAsItWas) {
                 random.one_in(2) ? 0 : random.next() | 1,
                 payload};
     if (random.one_in(10)) row = {RowKind::kTombstone, row.version, 0, ""};
-    if (random.one_in(10)) row.kind = RowKind::kElement;
+    if (random.one_in(10)) row.kind = RowKind::kPiece;
     if (row.kind == RowKind::kTombstone) row.expires_at_ms = 0;
     const std::string bytes = encoded(row);
     const Result<RowView> back = decode_row(bytes);
@@ -73,7 +75,7 @@ TEST(Row, IllFormedBytesAreCorruption) {
   };
   EXPECT_TRUE(with(0, 0).is(StatusCode::kCorruption));
   EXPECT_TRUE(with(0, 2).is(StatusCode::kCorruption));  // a later format
-  EXPECT_TRUE(with(1, 8).is(StatusCode::kCorruption));  // no such kind
+  EXPECT_TRUE(with(1, 9).is(StatusCode::kCorruption));  // no such kind
   EXPECT_TRUE(with(1, 0x40).is(StatusCode::kCorruption));
   EXPECT_TRUE(with(1, '\x80').is(StatusCode::kCorruption));  // tombstone with content
   EXPECT_TRUE(with(18, 0).is(StatusCode::kCorruption));      // expiry of zero
@@ -114,7 +116,8 @@ TEST(Row, KeyComesBackAsItWas) {
     ASSERT_TRUE(back.ok());
     EXPECT_EQ(back->slot, slot_of(key));
     EXPECT_EQ(back->db, db);
-    EXPECT_EQ(back->hash, row_hash(key));
+    EXPECT_EQ(database_of_row(bytes), db);
+    EXPECT_EQ(has_subkey(bytes), !subkey.empty());
     EXPECT_EQ(back->key, key);
     EXPECT_EQ(back->subkey, subkey);
     EXPECT_TRUE(is_row_key(bytes));
@@ -124,7 +127,6 @@ TEST(Row, KeyComesBackAsItWas) {
 TEST(Row, DamagedKeyIsNotAKey) {
   const std::string good = encoded_key(1, "some key", "sub");
   for (size_t at = 0; at < 9 + 8; ++at) {
-    if (at == 2 || at == 3) continue;  // the database: any number is one
     std::string bytes = good;
     bytes[at] = static_cast<char>(bytes[at] ^ 1);
     EXPECT_FALSE(decode_row_key(bytes).ok()) << "byte " << at;
@@ -133,10 +135,10 @@ TEST(Row, DamagedKeyIsNotAKey) {
   EXPECT_FALSE(decode_row_key(good.substr(0, 12)).ok());
 }
 
-TEST(Row, RowsOfAKeyAreAdjacentAndTheFirstOneLeads) {
+TEST(Row, PartsLieBehindTheFirstRowsOfTheirSlot) {
   const std::string first = encoded_key(0, "k", "");
   EXPECT_LT(first, encoded_key(0, "k", std::string(1, '\0')));
-  EXPECT_LT(encoded_key(0, "k", "a"), encoded_key(0, "k", "b"));
+  EXPECT_LT(encoded_key(15, "k", ""), encoded_key(0, "k", "b"));
   std::string position;
   encode_row_position(slot_of("k"), 0, row_hash("k"), &position);
   EXPECT_LT(position, first);

@@ -7,11 +7,14 @@
 
 #include "server/resp/quoting.h"
 #include "storage/base/coding.h"
+#include "storage/base/slot.h"
+#include "storage/keyspace/part_check.h"
 #include "storage/keyspace/row_changes.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 
 namespace syntropy {
 namespace {
@@ -53,6 +56,7 @@ StoreReport StoreCheck::run() {
   load_meta();
   walk({}, {}, [this](std::string_view key, std::string_view value) { check_record(key, value); });
   if (report_.complete) {
+    compare_parts();
     compare_counts();
     if (by_rows_ != by_index_) explain_index();
   }
@@ -137,7 +141,7 @@ void StoreCheck::check_record(std::string_view key, std::string_view value) {
     check_row(key, value);
   } else if (!key.empty() && key.front() == kExpiryPrefix) {
     check_expiry(key, value);
-  } else if (key.empty() || key.front() != kMetaPrefix) {
+  } else if (!key.starts_with(kMetaPrefix) && !is_part_record(key)) {
     problem("a record is neither a row nor local: key " + shown_bytes(key));
   }
 }
@@ -155,23 +159,9 @@ void StoreCheck::check_row(std::string_view key, std::string_view value) {
   }
   check_version(*at, *row);
   const bool is_first = at->subkey.empty();
-  if (is_first == (row->kind == RowKind::kElement) && row->kind != RowKind::kTombstone) {
-    problem(fmt::format("{}: {}", shown(*at),
-                        is_first ? "an element stands where a key's first row belongs"
-                                 : "a first row stands among a collection's elements"));
-  }
-  if (row->kind == RowKind::kCounter) {
-    const Result<Counter> counter = parse_counter(*row);
-    if (!counter.ok()) {
-      problem(
-          fmt::format("the counter of {} is damaged: {}", shown(*at), counter.status().message()));
-    }
-  }
-  if (is_collection(row->kind)) {
-    const Status checked = check_collection(*row);
-    if (!checked.ok()) {
-      problem(fmt::format("the value of {} is damaged: {}", shown(*at), checked.message()));
-    }
+  if (const Status checked = syntropy::check_row(*at, *row); !checked.ok()) {
+    const char* const what = row->kind == RowKind::kCounter ? "counter" : "value";
+    problem(fmt::format("the {} of {} is damaged: {}", what, shown(*at), checked.message()));
   }
   if (row->kind == RowKind::kTombstone) {
     ++report_.tombstones;
@@ -228,6 +218,19 @@ void StoreCheck::check_expiry(std::string_view key, std::string_view value) {
 }
 
 // --- all records together --------------------------------------------------------------------
+
+void StoreCheck::compare_parts() {
+  RowCoverage coverage{false, {}, watermark_, overrun_, &engine_, snapshot_.get()};
+  for (const auto& [db, stamp] : flush_stamps_) {
+    coverage.flush_stamps.resize(db + 1);  // they ascend
+    coverage.flush_stamps[db] = stamp;
+  }
+  const Status read = check_parts(
+      coverage, 0, kSlotCount - 1, [this](const PartOwner& owner, const std::string& what) {
+        problem(fmt::format("db{} key {}: {}", owner.db, shown(owner.key), what));
+      });
+  if (!read.ok()) problem("large values cannot be checked: " + std::string(read.message()));
+}
 
 void StoreCheck::compare_counts() {
   for (const auto& [db, database] : report_.databases) {

@@ -83,6 +83,7 @@ class StoreCheck {
   void count_row(const RowKeyView& at, const RowView& row, std::string_view key);
   bool counts(const RowView& row, uint16_t db, std::string_view row_key) const;
   void compare_counts();
+  void compare_parts();
   void explain_index();
   void explain_record(std::string_view key, std::string_view value);
   void explain_row(std::string_view key, std::string_view value);

@@ -4,6 +4,7 @@
 
 #include "server/resp/quoting.h"
 #include "storage/base/slot.h"
+#include "storage/row/part.h"
 #include "storage/row/row.h"
 #include "tools/cli/progress.h"
 
@@ -17,7 +18,7 @@ std::string row_text(const std::string& row_key) {
   const Result<RowKeyView> at = decode_row_key(row_key);
   if (!at.ok()) return "a row with a key that isn't one";
   std::string text = fmt::format("db{} key {}", at->db, quote_arg(at->key));
-  return at->subkey.empty() ? text : text + " element " + quote_arg(at->subkey);
+  return at->subkey.empty() ? text : text + " element " + quote_arg(name_of(*at));
 }
 
 }  // namespace

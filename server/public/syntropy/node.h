@@ -94,7 +94,7 @@ class Node {
   /// True when the key was there.
   Result<bool> erase(std::string_view key);
   /// All changes of the batch in their order, atomically. kInvalidArgument when one is of a field or
-  /// member and its key holds another type, or a hash or set would take more than a mebibyte.
+  /// member and its key holds another type.
   Status write(const WriteBatch& batch);
 
   /// The value of a field; nullopt when there is none. kInvalidArgument: the key holds no hash.

@@ -1,0 +1,150 @@
+#include "storage/keyspace/collection_writer.h"
+
+#include <algorithm>
+#include <string>
+
+#include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/part_expiry.h"
+#include "storage/keyspace/parts.h"
+
+namespace syntropy {
+
+CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_view key,
+                                   RowKind kind)
+    : store_(store), at_(at), owner_{at.db, key, kind} {
+  terms_.version = store.next_version(at);
+  terms_.now_ms = store.expiry().now_ms();
+  terms_.has_copies = store.shared().has_copies();
+}
+
+// A collection whose elements have gone one by one is still the same: what another node has added to
+// it meanwhile counts.
+std::optional<RowView> CollectionWriter::continued_row() {
+  if (!at_.row) return std::nullopt;
+  const Result<RowView> row = decode_row(at_.row->value());
+  if (!row.ok() || row->kind != owner_.kind) return std::nullopt;
+  if (row->version.stamp <= store_.databases().flush_stamp(at_.db)) return std::nullopt;
+  const uint64_t expires_at_ms = key_expiry(*row);
+  if (expires_at_ms != 0 && expires_at_ms <= terms_.now_ms) return std::nullopt;
+  if (store_.expiry().stays_dead(*row, at_.row_key)) return std::nullopt;
+  return *row;
+}
+
+size_t CollectionWriter::change(std::span<ElementChange> changes) {
+  terms_.settled = store_.purge_floor(at_);
+  terms_.unheard = store_.shared().versions.unheard_up_to();
+  const std::optional<RowView> present = continued_row();
+  if (present) {
+    if (const Status checked = check_payload(*at_.row.get(), *present); !checked.ok()) {
+      store_.rows().fail_at(owner_.key, checked);
+      return 0;
+    }
+    if (is_spread(*present)) return change_parts(*present, changes);
+    const HlcStamp flushed = store_.databases().flush_stamp(at_.db);
+    if (flushed != 0) terms_.cleared = all_up_to(flushed);
+  } else {
+    terms_.cleared = store_.death_at(at_);
+  }
+  // What expires in this very millisecond, or when the clock has just been set back, dies above its time.
+  if (terms_.version.stamp <= terms_.cleared.stamp) {
+    terms_.version.stamp = store_.stamp_above(terms_.cleared.stamp);
+  }
+  const EditedCollection edited = edit_collection(owner_.kind, present, changes, terms_);
+  if (edited.changed == 0) return 0;
+  if (edited.living != 0 || terms_.has_copies) {
+    store_row(edited.row, edited.count);
+  } else if (at_.row) {
+    store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
+  }
+  return edited.changed;
+}
+
+size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementChange> changes) {
+  const auto expires = [](const ElementChange& change) { return change.expires_at_ms != 0; };
+  if (std::any_of(changes.begin(), changes.end(), expires)) rewind_part_expiry(store_);
+  CollectionHead head = parse_collection(present)->head;
+  Parts parts(store_, owner_);
+  parts.follow_head();
+  const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
+  size_t changed = 0;
+  for (ElementChange& change : changes) {
+    RowPlace at = parts.find(change.name);
+    if (!at.known) continue;  // the command will be run again, or fail
+    std::optional<std::string_view> before;
+    if (const std::optional<RowView> part = parts.row_at(at);
+        part && part->version > head.cleared) {
+      before = at.row->value();
+      // It may have come ahead of its head, from a clock that ours doesn't follow.
+      const HlcStamp newest = *newest_stamp_of(*part);
+      if (newest >= terms_.version.stamp) terms_.version.stamp = store_.stamp_above(newest);
+    }
+    const std::optional<std::string> after = edit_element(before, &change, head, terms_);
+    if (!after) continue;
+    ++changed;
+    if (after->empty()) {
+      parts.remove(at, change.name, terms_.version.stamp);
+    } else if (const RowView row = *decode_row(*after);
+               row.kind == RowKind::kCounter &&
+               row.version.stamp <= parts.summary().restamp_floor) {
+      parts.write(at, change.name, renew_element(row, terms_.version));  // or restamping never ends
+    } else {
+      parts.write(at, change.name, *after);
+    }
+  }
+  parts.save();
+  if (changed == 0) return 0;
+  if (parts.summary().listed == 0 && !terms_.has_copies) {
+    store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
+  } else {
+    store_.write_encoded(at_, edit_head(present, std::move(head), was_empty, terms_));
+  }
+  return changed;
+}
+
+bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expires_at_ms) {
+  terms_.cleared = all_up_to(terms_.version.stamp - 1);
+  EditedCollection made = edit_collection(owner_.kind, std::nullopt, elements, terms_);
+  if (made.living == 0) return false;
+  if (expires_at_ms != 0) {
+    made.row =
+        expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
+  }
+  store_row(made.row, made.count);
+  return true;
+}
+
+void CollectionWriter::store_row(std::string_view row, uint32_t elements) {
+  const PartLimits& limits = store_.shared().part_limits;
+  if (elements > limits.elements || row.size() > limits.collection_bytes)
+    return spread(*decode_row(row));
+  store_.write_encoded(at_, row);
+}
+
+void CollectionWriter::spread(RowView row) {
+  std::string renewed;
+  const Version dead = Parts(store_, owner_).summary().floor;
+  if (dead > cleared_of(row)) {
+    // Parts of a deleted value are left, and its tombstone was gone when this one began.
+    const Version version{store_.stamp_above(std::max(dead.stamp, row.version.stamp)),
+                          terms_.version.writer};
+    renewed =
+        renew_collection(row, version, dead, key_expiry(row), terms_.now_ms, terms_.has_copies);
+    row = *decode_row(renewed);
+  }
+  CollectionView view = *parse_collection(row);
+  if (view.may_expire) rewind_part_expiry(store_);
+  view.head.spread = row.version.stamp;
+  std::string head;
+  CollectionBuilder().finish(row.kind, row.version, view.head, &head);
+  store_.write_encoded(at_, head);
+  Parts parts(store_, owner_);
+  parts.follow_head();
+  ElementReader reader(view.elements);
+  for (ElementView element; reader.next(&element);) {
+    RowPlace at = parts.find(element.name);
+    if (at.known) parts.merge(at, element.name, element.value);
+  }
+  parts.save();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,39 @@
+// CollectionWriter: changes the collection at a key. storage/row/collection_edit.h says what becomes of
+// the elements; this says under which terms, and whether they lie in the row or in parts.
+//
+// Thread safety: as the tick, which holds the keyspace's lock exclusively.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "storage/keyspace/tick_store.h"
+#include "storage/row/collection_edit.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+
+class CollectionWriter {
+ public:
+  /// `at`: the known place of the key's first row. All arguments must outlive this.
+  CollectionWriter(TickStore& store, RowPlace& at, std::string_view key, RowKind kind);
+
+  /// Tick::change_elements().
+  size_t change(std::span<ElementChange> changes);
+  /// Tick::put_elements(). False, and nothing is written, if no element is alive.
+  bool replace(std::span<ElementChange> elements, uint64_t expires_at_ms);
+
+ private:
+  std::optional<RowView> continued_row();
+  size_t change_parts(const RowView& present, std::span<ElementChange> changes);
+  void store_row(std::string_view row, uint32_t elements);
+  void spread(RowView row);
+
+  TickStore& store_;
+  RowPlace& at_;
+  const PartOwner owner_;
+  EditTerms terms_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,60 @@
+#include "storage/row/part.h"
+
+#include "storage/row/counter.h"
+#include "storage/row/long_string.h"
+
+namespace syntropy {
+namespace {
+
+bool has_its_place(const RowKeyView& key, RowKind kind) {
+  if (key.subkey.empty()) return kind != RowKind::kPiece;
+  const RowKind head = owner_of(key).kind;
+  if (is_collection(head)) return is_element(kind);
+  return head == RowKind::kLongString && kind == RowKind::kPiece &&
+         name_of(key).size() == kPieceNameBytes;
+}
+
+}  // namespace
+
+std::string PartOwner::head_key() const {
+  std::string row_key;
+  encode_row_key(db, key, {}, &row_key);
+  return row_key;
+}
+
+std::string PartOwner::part_key(std::string_view name) const {
+  std::string subkey(1, static_cast<char>(kind));
+  subkey.append(name);
+  std::string row_key;
+  encode_row_key(db, key, subkey, &row_key);
+  return row_key;
+}
+
+std::string parts_begin(uint16_t slot) {
+  std::string position;
+  encode_row_position(slot, kPartsArea, 0, &position);
+  return position;
+}
+
+std::string parts_end(uint16_t slot) {
+  std::string position;
+  encode_row_position(static_cast<uint16_t>(slot + 1), 0, 0, &position);
+  return position;
+}
+
+Version part_floor(const RowView& first_row, RowKind kind) {
+  if (first_row.kind != kind) return first_row.version;
+  // Pieces have the very version of their head.
+  if (kind == RowKind::kLongString) return {first_row.version.stamp, first_row.version.writer - 1};
+  return cleared_of(first_row);
+}
+
+Status check_row(const RowKeyView& key, const RowView& row) {
+  if (!has_its_place(key, row.kind)) {
+    return Status::corruption(key.subkey.empty() ? "a part stands where a key's first row belongs"
+                                                 : "a row stands among parts of another kind");
+  }
+  return is_collection(row.kind) ? check_collection(row) : newest_stamp_of(row).status();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,82 @@
+#include "storage/row/part_records.h"
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint64_t PartSummary::*kNumbers[] = {
+    &PartSummary::rows,          &PartSummary::listed,         &PartSummary::expiring,
+    &PartSummary::name_bytes,    &PartSummary::last_expiry_ms, &PartSummary::pages,
+    &PartSummary::stored_pages,  &PartSummary::seed,           &PartSummary::first,
+    &PartSummary::restamp_floor, &PartSummary::restamped_to};
+constexpr Version PartSummary::*kVersions[] = {&PartSummary::newest, &PartSummary::oldest_listed,
+                                               &PartSummary::floor};
+
+}  // namespace
+
+std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind) {
+  std::string key(1, prefix);
+  key.append(head_row_key);
+  key.push_back(static_cast<char>(kind));
+  return key;
+}
+
+std::string part_records_of_slot(char prefix, uint32_t slot) {
+  std::string key(1, prefix);
+  put_fixed16_be(&key, static_cast<uint16_t>(slot));
+  return key;
+}
+
+Result<PartOwner> owner_of_record(std::string_view key) {
+  if (key.size() < 2) return Status::corruption("the key of a part record is too short");
+  const Result<RowKeyView> head = decode_row_key(key.substr(1, key.size() - 2));
+  if (!head.ok()) return head.status();
+  return PartOwner{head->db, head->key, static_cast<RowKind>(key.back())};
+}
+
+std::string part_expiry_key(uint64_t expires_at_ms, std::string_view row_key) {
+  std::string key(1, kPartExpiryPrefix);
+  put_fixed64_be(&key, expires_at_ms);
+  key.append(row_key);
+  return key;
+}
+
+std::string encode_part_record(const PartRecord& record) {
+  std::string value;
+  put_fixed16_le(&value, record.db);
+  put_fixed64_le(&value, record.stamp);
+  value.append(record.body);
+  return value;
+}
+
+std::optional<PartRecord> decode_part_record(std::string_view value) {
+  PartRecord record;
+  ByteReader reader(value);
+  reader.read_fixed16_le(&record.db);
+  if (!reader.read_fixed64_le(&record.stamp)) return std::nullopt;
+  record.body = reader.rest();
+  return record;
+}
+
+std::string encode_part_summary(uint16_t db, const PartSummary& summary) {
+  std::string value = encode_part_record({db, summary.newest.stamp, {}});
+  value.reserve(sizeof(PartSummary));
+  for (const auto number : kNumbers) put_varint64(&value, summary.*number);
+  for (const auto version : kVersions) put_version(&value, summary.*version);
+  return value;
+}
+
+Result<PartSummary> decode_part_summary(std::string_view value) {
+  PartSummary summary;
+  ByteReader reader(decode_part_record(value).value_or(PartRecord{}).body);
+  for (const auto number : kNumbers) reader.read_varint64(&(summary.*number));
+  for (const auto version : kVersions) read_version(&reader, &(summary.*version));
+  if (!reader.at_end() || summary.pages > UINT32_MAX ||
+      (summary.pages == 0) != (summary.listed == 0)) {
+    return Status::corruption("the summary of a large value is ill-formed");
+  }
+  return summary;
+}
+
+}  // namespace syntropy

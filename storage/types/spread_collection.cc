@@ -1,0 +1,130 @@
+#include "storage/types/spread_collection.h"
+
+#include <algorithm>
+
+#include "storage/base/slot.h"
+#include "storage/keyspace/part_expiry.h"
+
+namespace syntropy {
+
+uint64_t SpreadCollection::size() const {
+  const PartSummary& summary = parts_.summary();
+  if (!size_)
+    size_ = summary.listed - (summary.expiring == 0 ? 0 : count_due_parts(tick_.store(), owner_));
+  return *size_;
+}
+
+bool SpreadCollection::is_alive(const RowView& part, std::string_view row_key) const {
+  return !part.expired(tick_.now_ms()) && parts_.life(part, row_key) == Life::kCounted;
+}
+
+std::optional<RowView> SpreadCollection::living(const RowPlace& at) const {
+  const std::optional<RowView> part = parts_.row_at(at);
+  return part && is_alive(*part, at.row_key) ? part : std::nullopt;
+}
+
+std::optional<RowView> SpreadCollection::find(std::string_view name) const {
+  const RowPlace at = parts_.find(name);
+  rows_.pin(at.row);
+  return living(at);
+}
+
+void SpreadCollection::fail() const {
+  if (!rows_.ok()) return;
+  rows_.fail_at(owner_.key,
+                Status::corruption("the elements are not those that the directory lists"));
+}
+
+void SpreadCollection::visit_listed(std::string_view name, const Visitor& visit) const {
+  // Of a member there is nothing to know but its name.
+  if (owner_.kind == RowKind::kSet) return visit(name, RowView{RowKind::kString, {}, 0, {}});
+  const RowPlace at = parts_.find(name);
+  const std::optional<RowView> part = parts_.row_at(at);
+  if (!part || parts_.life(*part, at.row_key) != Life::kCounted) return fail();
+  if (!part->expired(tick_.now_ms())) visit(name, *part);
+}
+
+// Goes on after a miss, so that one fetch brings all that is missing.
+uint64_t SpreadCollection::walk_directory(uint64_t position, uint64_t count,
+                                          const Visitor& visit) const {
+  for (uint64_t seen = 0; seen < count && position < PartDirectory::kEnd && rows_.error().ok();) {
+    const PartDirectory::Page page = parts_.directory().read_on(&position);
+    for (const std::string_view name : page.names) visit_listed(name, visit);
+    seen += std::max<size_t>(page.names.size(), 1);
+  }
+  return position;
+}
+
+uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
+  if (!tick_.allow_long_read(std::min(count, parts_.summary().listed))) return 0;
+  // Positions are this node's own. A cursor names the seed that they come from, and one of another
+  // node begins anew. It fits into the 53 bits that every client can hold.
+  const uint64_t tag = parts_.summary().seed % (uint64_t{1} << 20);
+  const uint64_t from = cursor / PartDirectory::kEnd == tag ? cursor % PartDirectory::kEnd : 0;
+  const uint64_t next = walk_directory(from, count, visit);
+  return next == PartDirectory::kEnd ? 0 : tag * PartDirectory::kEnd + next;
+}
+
+// Whether reading all parts of the slot in their order is quicker than seeking ours one by one.
+bool SpreadCollection::fills_its_slot() const {
+  constexpr uint64_t kStepsPerSeek = 16;
+  const uint64_t most = kStepsPerSeek * parts_.summary().listed;
+  const uint16_t slot = slot_of(owner_.key);
+  uint64_t rows = 0;
+  rows_.walk(part_records_of_slot(kPartSummaryPrefix, slot),
+             part_records_of_slot(kPartSummaryPrefix, slot + 1),
+             [&](std::string_view, std::string_view value) {
+               const Result<PartSummary> summary = decode_part_summary(value);
+               rows += summary.ok() ? summary->rows : 0;
+               return rows <= most;
+             });
+  return rows <= most;
+}
+
+void SpreadCollection::walk_slot(const Visitor& visit) const {
+  const uint16_t slot = slot_of(owner_.key);
+  rows_.walk(parts_begin(slot), parts_end(slot),
+             [&](std::string_view row_key, std::string_view value) {
+               const Result<RowKeyView> key = decode_row_key(row_key);
+               if (!key.ok() || key->subkey.empty() || owner_of(*key) != owner_) return true;
+               const Result<RowView> part = decode_row(value);
+               if (part.ok() && check_row(*key, *part).ok() && is_alive(*part, row_key))
+                 visit(name_of(*key), *part);
+               return true;
+             });
+}
+
+void SpreadCollection::for_each(const Visitor& visit) const {
+  if (!tick_.allow_long_read(parts_.summary().listed)) return;
+  uint64_t visited = 0;
+  const Visitor counting = [&](std::string_view name, const RowView& row) {
+    ++visited;
+    visit(name, row);
+  };
+  // A snapshot is read without the row cache.
+  if (rows_.is_frozen() && owner_.kind != RowKind::kSet && fills_its_slot()) {
+    walk_slot(counting);
+  } else {
+    walk_directory(0, UINT64_MAX, counting);
+  }
+  if (visited != size()) fail();
+}
+
+// Draws a page and a place on it until a name stands there, so that full pages count for more.
+std::optional<NamedValue> SpreadCollection::any(Random& random) const {
+  const PartSummary& summary = parts_.summary();
+  const uint64_t places = 3 * summary.listed / summary.pages + 4;  // hardly any page has more
+  std::optional<NamedValue> chosen;
+  DigitsBuffer digits;
+  while (!chosen && rows_.ok() && tick_.allow_long_read(1)) {
+    const PartDirectory::Page page = parts_.directory().read(random.below(summary.pages));
+    const uint64_t place = random.below(std::max<uint64_t>(places, page.names.size()));
+    if (place >= page.names.size()) continue;
+    visit_listed(page.names[place], [&](std::string_view name, const RowView& row) {
+      chosen = {std::string(name), std::string(string_value(row, &digits))};
+    });
+  }
+  return chosen;
+}
+
+}  // namespace syntropy

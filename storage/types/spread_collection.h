@@ -1,0 +1,48 @@
+// SpreadCollection: CollectionReader's way to elements that are parts (storage/keyspace/parts.h). The
+// functions mean what they do there.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "storage/keyspace/parts.h"
+#include "storage/types/collection_reader.h"
+
+namespace syntropy {
+
+class SpreadCollection {
+ public:
+  using Visitor = CollectionReader::Visitor;
+
+  /// The tick has read the owner's head, which is alive. It and the key must outlive this.
+  SpreadCollection(Tick& tick, const PartOwner& owner)
+      : tick_(tick), owner_(owner), parts_(tick.store(), owner) {}
+
+  uint64_t size() const;
+  std::optional<RowView> find(std::string_view name) const;
+  bool contains(std::string_view name) const { return living(parts_.find(name)).has_value(); }
+  void for_each(const Visitor& visit) const;
+  uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;
+  /// One at random; size() isn't 0. nullopt: the command can't go on.
+  std::optional<NamedValue> any(Random& random) const;
+
+ private:
+  std::optional<RowView> living(const RowPlace& at) const;
+  bool is_alive(const RowView& part, std::string_view row_key) const;
+  void visit_listed(std::string_view name, const Visitor& visit) const;
+  uint64_t walk_directory(uint64_t position, uint64_t count, const Visitor& visit) const;
+  bool fills_its_slot() const;
+  void walk_slot(const Visitor& visit) const;
+  void fail() const;
+
+  Tick& tick_;
+  TickRows& rows_ = tick_.store().rows();
+  const PartOwner owner_;
+  const Parts parts_;
+  mutable std::optional<uint64_t> size_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,52 @@
+#include "storage/types/stored_value.h"
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "storage/base/limits.h"
+#include "storage/keyspace/parts.h"
+#include "storage/types/collection_reader.h"
+#include "storage/types/string_reader.h"
+
+namespace syntropy {
+
+Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key) {
+  if (is_string(value.row)) {
+    tick.put(db, key, RowKind::kString, StringReader(tick, value).all(), value.row.expires_at_ms);
+    return {};
+  }
+  const CollectionReader source(tick, value);
+  if (source.size() > kMostElementsAtOnce) return too_large_collection();
+  std::deque<std::string> texts;
+  std::vector<ElementChange> elements;
+  DigitsBuffer digits;
+  source.for_each([&](std::string_view name, const RowView& row) {
+    ElementChange& element = elements.emplace_back();
+    element.name = texts.emplace_back(name);
+    element.value = texts.emplace_back(string_value(row, &digits));
+    element.expires_at_ms = row.expires_at_ms;
+  });
+  tick.put_elements(db, key, value.row.kind, elements, key_expiry(value.row));
+  return {};
+}
+
+uint64_t part_bytes(Tick& tick, const StoredValue& value) {
+  constexpr uint64_t kSamples = 16;
+  if (!has_parts(value.row)) return 0;
+  const Parts parts(tick.store(), {value.physical_db, value.key, value.row.kind});
+  uint64_t bytes = 0;
+  uint64_t sampled = 0;
+  for (uint64_t position = 0;
+       sampled < kSamples && position < PartDirectory::kEnd && tick.store().rows().ok();) {
+    const PartDirectory::Page page = parts.directory().read_on(&position);
+    for (const std::string_view name : page.names) {
+      const RowPlace at = parts.find(name);
+      bytes += at.row_key.size() + (at.row ? at.row->value().size() : 0);
+      ++sampled;
+    }
+  }
+  return sampled == 0 ? 0 : bytes * parts.summary().listed / sampled;
+}
+
+}  // namespace syntropy

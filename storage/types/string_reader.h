@@ -1,0 +1,60 @@
+// StringReader: the string at a key, as a command reads it, whether it is a row, a counter or pieces; and
+// write_range(), which changes some of its bytes.
+//
+// If a read fails, or needs the disk and may not use it, there are zero bytes or none instead, and the
+// tick says so. The command's result is then discarded.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "storage/keyspace/tick.h"
+#include "storage/types/stored_value.h"
+#include "storage/types/string_value.h"
+
+namespace syntropy {
+
+class StringReader {
+ public:
+  /// Reads the key, which must outlive this. Valid until the key is written or the command ends.
+  StringReader(Tick& tick, uint16_t db, std::string_view key);
+  /// The same, of a checked first row that the caller has read.
+  StringReader(Tick& tick, const StoredValue& value) : tick_(tick) { open(value); }
+  StringReader(const StringReader&) = delete;
+  StringReader& operator=(const StringReader&) = delete;
+
+  /// The key holds something else. Then, and if it is absent, the string is empty.
+  bool is_other_type() const { return value_.row.kind != RowKind::kTombstone && !exists(); }
+  bool exists() const { return is_string(value_.row); }
+  uint64_t size() const { return size_; }
+  /// Unix time; 0: never.
+  uint64_t expires_at_ms() const { return value_.row.expires_at_ms; }
+
+  /// At most `count` bytes from `offset` on. Valid until the next read.
+  std::string_view read(uint64_t offset, uint64_t count);
+  std::string_view all() { return read(0, size_); }
+  /// The same in chunks of bounded size, while `visit(offset, bytes)` returns true.
+  void read_chunks(uint64_t offset, uint64_t count,
+                   const std::function<bool(uint64_t, std::string_view)>& visit);
+
+ private:
+  void open(const StoredValue& value);
+
+  Tick& tick_;
+  StoredValue value_;
+  uint64_t size_ = 0;
+  std::string_view whole_;  // unless it is in pieces
+  DigitsBuffer digits_{};
+  std::string buffer_;
+};
+
+/// Writes `bytes` at `offset` of the string, which grows by zero bytes as needed and keeps its expiry.
+/// The key holds a string or nothing, and the end is within kMostStringBytes.
+void write_range(Tick& tick, uint16_t db, std::string_view key, uint64_t offset,
+                 std::string_view bytes);
+
+}  // namespace syntropy
