@@ -223,8 +223,9 @@ struct RequestWriter {
   }
   std::string operator()(const FetchRequest& fetch) const {
     Writer writer = begin(Tag::kFetch);
-    writer.u8(fetch.values ? 1 : 0);
+    writer.u8((fetch.values ? 1 : 0) | (fetch.tags.empty() ? 0 : 2));
     writer.ascending(fetch.positions);
+    for (const uint8_t tag : fetch.tags) writer.u8(tag);
     return writer.out;
   }
   std::string operator()(const WalkRequest& walk) const {
@@ -384,6 +385,17 @@ std::string encode_request(const ReconcileRequest& request) {
 
 std::string encode_reply(const ReconcileReply& reply) { return std::visit(ReplyWriter{}, reply); }
 
+static FetchRequest read_fetch(Reader& reader) {
+  FetchRequest fetch;
+  const uint8_t flags = reader.u8();
+  fetch.values = (flags & 1) != 0;
+  fetch.positions = reader.ascending(kPositions);
+  reader.require(flags < (fetch.positions.empty() ? 2 : 4));
+  if ((flags & 2) != 0) fetch.tags.resize(fetch.positions.size());
+  for (uint8_t& tag : fetch.tags) tag = reader.u8();
+  return fetch;
+}
+
 Result<ReconcileRequest> decode_request(std::string_view bytes) {
   Reader reader(bytes);
   const auto tag = static_cast<Tag>(reader.u8());
@@ -413,10 +425,7 @@ Result<ReconcileRequest> decode_request(std::string_view bytes) {
       break;
     }
     case Tag::kFetch: {
-      FetchRequest fetch;
-      fetch.values = reader.flag();
-      fetch.positions = reader.ascending(kPositions);
-      request.what = std::move(fetch);
+      request.what = read_fetch(reader);
       break;
     }
     case Tag::kWalk: {

@@ -15,7 +15,7 @@
 //             | 2:u8 session
 //             | 3:u8 session level:u8 first:u8 words:u8 counted:u8 nodes
 //             | 4:u8 session level:u8 checks:u8 nodes
-//             | 5:u8 session values:u8 positions
+//             | 5:u8 session flags:u8 positions tag:u8*        flag 1: values; 2: a tag a position
 //             | 6:u8 session from:varint
 //             | 7:u8 session rows
 //   reply    := 1:u8 equal:u8 (rows:varint check:fixed64 sum:fixed64*4 census)?
@@ -96,9 +96,13 @@ struct ListRequest {
   bool checks = false;
   NodeList nodes;
 };
+/// Tells most rows at a position apart; never 0.
+constexpr uint8_t fetch_tag(uint64_t element) { return static_cast<uint8_t>(element % 255 + 1); }
 struct FetchRequest {
   bool values = false;
   std::vector<uint64_t> positions;  // ascending
+  /// Empty, or one for each position: only rows with that fetch_tag() are wanted; 0: all.
+  std::vector<uint8_t> tags = {};
 };
 struct WalkRequest {
   uint64_t from = 0;  // position

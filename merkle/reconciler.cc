@@ -450,17 +450,20 @@ Status Reconciler::found(DifferenceKind kind, const OwnRow* mine, const TheirRow
     ++summary_.rows_pulled;
   }
   if (mine == nullptr || !options_.push) return {};
-  return push_row(*mine);
+  return push_row(*mine, theirs);
 }
 
 // Sends what the row is by now: it may just have been merged with the peer's.
-Status Reconciler::push_row(const OwnRow& row) {
+Status Reconciler::push_row(const OwnRow& row, const TheirRow* theirs) {
   push_round_ = round_ + 1;
   const uint64_t position = position_of(row.mark.element);
   return store_.visit(position, position + 1,
-                      [&](const RowMark&, std::string_view key, std::string_view value) {
+                      [&](const RowMark& mark, std::string_view key, std::string_view value) {
                         ++summary_.rows_read;
                         if (key != row.key) return true;
+                        if (theirs != nullptr && mark == theirs->mark)
+                          return false;  // the peer's has won
+
                         push_bytes_ += key.size() + value.size();
                         push_.push_back({std::string(key), std::string(value)});
                         return false;

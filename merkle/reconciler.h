@@ -67,6 +67,9 @@ struct ReconcileOptions {
   SlotRanges slots = SlotRanges::all();
   bool pull = false;  // take in rows that the peer has
   bool push = false;  // send it rows that are here
+  /// Ask for single rows of a position: for stores in which many rows share one. Versions that read
+  /// only store format 1 refuse such a request.
+  bool tagged_fetches = false;
   /// Most nodes asked for in one request; 1 to kMostItems.
   size_t window_nodes = 8192;
   /// Most rows asked for, and bytes of rows sent, in one request.
@@ -203,7 +206,7 @@ class Reconciler {
   };
   Status judge(const Suspect& suspect, const std::vector<TheirRow>& theirs);
   Status found(DifferenceKind kind, const OwnRow* mine, const TheirRow* theirs);
-  Status push_row(const OwnRow& row);
+  Status push_row(const OwnRow& row, const TheirRow* theirs);
   Status walk_own_rows();
   void fail(Status status);
   Status finish_if_idle();

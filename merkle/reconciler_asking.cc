@@ -86,7 +86,15 @@ bool Reconciler::ask_fetch(std::vector<std::string>* requests) {
   asked.positions.assign(fetch_.items.begin(), fetch_.items.begin() + count);
   fetch_.items.erase(fetch_.items.begin(), fetch_.items.begin() + count);
   std::sort(asked.positions.begin(), asked.positions.end());
-  send({0, FetchRequest{options_.pull, asked.positions}}, asked, requests);
+  FetchRequest fetch{options_.pull, asked.positions};
+  if (options_.tagged_fetches) {
+    for (const uint64_t position : asked.positions) {
+      const auto suspect = suspects_.find(position);
+      const bool one = suspect != suspects_.end() && suspect->second.theirs.size() == 1;
+      fetch.tags.push_back(one ? fetch_tag(suspect->second.theirs.front()) : 0);
+    }
+  }
+  send({0, std::move(fetch)}, asked, requests);
   return true;
 }
 

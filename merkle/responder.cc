@@ -89,9 +89,11 @@ struct Answer {
     reply.values = request.values;
     size_t bytes = 0;
     for (const uint64_t position : request.positions) {
+      const uint8_t tag = request.tags.empty() ? 0 : request.tags[reply.covered];
       const Status status = responder.store_.visit(
           position, position + 1,
           [&](const RowMark& mark, std::string_view key, std::string_view value) {
+            if (tag != 0 && tag != fetch_tag(mark.element)) return true;
             bytes += key.size() + (request.values ? value.size() : 0);
             if (request.values) {
               reply.rows.push_back({std::string(key), std::string(value)});

@@ -108,6 +108,7 @@ void reconcile_begin_command(Call& call) {
   ReconcileConversation* const conversation = conversation_of(call);
   if (conversation == nullptr) return;
   ReconcileOptions options;
+  options.tagged_fetches = call.server.keyspace.shared().parts.any;
   const std::string_view direction = call.args[2];
   options.pull = equals_ignoring_case(direction, "pull") || equals_ignoring_case(direction, "both");
   options.push = equals_ignoring_case(direction, "push") || equals_ignoring_case(direction, "both");

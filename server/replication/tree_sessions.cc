@@ -113,6 +113,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
  public:
   Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots) : sessions_(sessions) {
     options_.slots = slots;
+    options_.tagged_fetches = sessions.keyspace_.shared().parts.any;
     options_.pull = flow != RowFlow::kPush;
     options_.push = flow != RowFlow::kPull;
     if (flow == RowFlow::kPush) {

@@ -23,6 +23,7 @@ Result<std::unique_ptr<DirectorySide>> DirectorySide::open(const std::string& di
 
 Result<ReconcileSide::Step> DirectorySide::begin(const ReconcilePlan& plan) {
   ReconcileOptions options;
+  options.tagged_fetches = store_->keyspace().shared().parts.any;
   options.slots = plan.slots;
   options.pull = plan.pull;
   options.push = plan.push;
