@@ -229,6 +229,7 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
   change.offset = offset;
   change.records = records;
   return commit(std::move(change), [&](Tick& tick) {
+    keyspace_.shared().versions.note_handed_over();
     return for_each_item(records, [&](const LogItem& item) { return apply_item(tick, item); });
   });
 }

@@ -43,6 +43,11 @@ bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& sto
   if (!head.ok()) return false;
   const Version floor =
       std::max(part_floor(*head, owner.kind), store.part_summary(first.row_key, owner.kind).floor);
+  // A node that still has the elements in one row would make a part of this one again.
+  if (part.version > floor && is_spread(*head)) {
+    const Result<CollectionView> view = parse_collection(*head);
+    if (!view.ok() || view->head.spread > watermark) return false;
+  }
   const auto expired = [&](const RowView& row) {
     return row.expires_at_ms != 0 && row.expires_at_ms < hlc_ms(watermark);
   };

@@ -27,7 +27,9 @@
 namespace syntropy {
 
 // Whether something in the row was written by this writer: since the last start that was not clean.
+// What it has handed over to another primary since then counts as that one's.
 bool RowMerger::is_ours(const RowView& row) const {
+  if (*newest_stamp_of(row) <= shared_.versions.handed_over()) return false;
   if (row.version.writer == shared_.versions.writer()) return true;
   if (is_collection(row.kind)) {
     const Result<CollectionView> view = parse_collection(row);

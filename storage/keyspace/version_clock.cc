@@ -33,8 +33,13 @@ HlcStamp VersionClock::stamp_above(HlcStamp floor) {
 
 void VersionClock::follow(HlcStamp remote) {
   if (remote > newest_remote_) {
+    // An earlier stamp that came quickly says more about the other clock than one that was held up. A
+    // greater gap means that it was set back, or stands still.
+    constexpr uint64_t kLongestDelayUs = 1'000'000;
+    const uint64_t now_us = clock_.boottime_us();
+    const uint64_t due_us = newest_remote_at_us_ + 1000 * (hlc_ms(remote) - hlc_ms(newest_remote_));
+    newest_remote_at_us_ = due_us < now_us && now_us - due_us <= kLongestDelayUs ? due_us : now_us;
     newest_remote_ = remote;
-    newest_remote_at_us_ = clock_.boottime_us();
     newest_remote_wall_ms_ = clock_.wall_ms();
   }
   if (remote <= hlc_.last()) return;

@@ -54,6 +54,11 @@ class VersionClock {
   /// highest() when the last commit ended. Any thread.
   HlcStamp committed() const { return committed_.load(); }
 
+  /// This node follows a primary, and so has handed over all that it has stamped until now.
+  void note_handed_over() { handed_over_ = hlc_.last(); }
+  /// last() at that time; 0: not since the start.
+  HlcStamp handed_over() const { return handed_over_; }
+
   /// Adds what must be stored with the rows that were stamped; saved() follows if it was written.
   void save(EngineBatch& batch) const;
   void saved();
@@ -80,6 +85,7 @@ class VersionClock {
   uint64_t newest_remote_at_us_ = 0;    // and when: boot time...
   uint64_t newest_remote_wall_ms_ = 0;  // ...and the date
   HlcStamp reign_floor_ = 0;
+  HlcStamp handed_over_ = 0;
   std::atomic<HlcStamp> committed_;
   std::atomic<HlcStamp> unheard_up_to_{0};
   std::atomic<HlcStamp> unheard_since_{0};  // the clock when that was so last

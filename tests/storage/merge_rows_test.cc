@@ -330,6 +330,37 @@ TEST_F(MergeRow, ClockFollowsRemoteStampsAlsoOverARestart) {
   EXPECT_EQ(node_.keyspace().key_count(0), 0u);
 }
 
+TEST(ANewWriter, GoesByTheStampThatCameMostQuickly) {
+  testing::ManualClock clock;
+  VersionClock versions(clock, {.writer = 1}, 60'000);
+  const uint64_t theirs_ms = clock.wall_ms() + 30'000;
+  versions.follow(hlc_stamp(theirs_ms, 0));
+  clock.advance_ms(500);
+  versions.follow(hlc_stamp(theirs_ms + 100, 0));  // 400 ms late
+  versions.advance_past_last_writer();
+  EXPECT_GT(hlc_ms(versions.stamp_above(0)), theirs_ms + 500);
+}
+
+TEST(ANewWriter, PurgesAsToldWhatItHasHandedOverBefore) {
+  testing::MergingNode node(1000);
+  node.run([](Tick& tick) { tick.put(0, "old", RowKind::kString, "v", 0); });
+  LogApplier applier(node.keyspace());
+  LogRecordBuilder record;
+  record.add_flush(1, 1);
+  ASSERT_TRUE(applier.stop_writing().ok());
+  ASSERT_TRUE(applier.append(node.keyspace().replication_log()->offset(), *record.take()).ok());
+  SeededRandom random(1);
+  ASSERT_TRUE(applier.begin_lineage(LineageId::random(random)).ok());
+  node.run([](Tick& tick) {
+    tick.put(0, "new", RowKind::kString, "v", 0);
+    for (const std::string_view key : {"old", "new"}) {
+      EXPECT_EQ(*RowMerger(tick).purge_row(row_key(0, key), tick.latest_stamp(),
+                                           RowMerger::LiveRow::kRemoveForeign),
+                key == "old");
+    }
+  });
+}
+
 TEST(MergeFromOwner, ReplacesWhatAFastClockHasBuriedHereAndNoDeletion) {
   testing::MergingNode node(1000);
   const HlcStamp now = hlc_stamp(node.clock().wall_ms(), 0);

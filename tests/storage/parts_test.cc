@@ -307,6 +307,16 @@ TEST_F(PartsOfTwo, ANodeThatHasNotHeardOfTheSpreadingPurgesNoPart) {
   });
 }
 
+TEST_F(PartsOfTwo, ADeletedElementStaysUntilAllHaveHeardOfTheSpreading) {
+  fill(a_, 0, 3);
+  b_.merge(later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); }));
+  const HlcStamp proved = a_.keyspace().latest_stamp();
+  fill(a_, 3, 10);
+  EXPECT_TRUE(scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, proved, {}, 100)->rows.empty());
+  b_.merge({a_.rows(), {}});
+  EXPECT_TRUE(a_.rows() == b_.rows());
+}
+
 TEST_F(PartsOfTwo, ATombstoneStaysUntilThePartsThatItKillsAreGone) {
   fill(a_, 0, 10);
   a_.run([](Tick& tick) { tick.erase(0, "k"); });
