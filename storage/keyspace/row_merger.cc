@@ -57,6 +57,11 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
     store_anywhere(*key, at, merged);
   }
   if (present && present->kind == row->kind && is_spread(*present) != is_spread(*row)) {
+    if (is_spread(*present)) {
+      // What is settled here and has no part was deleted, however late an old row comes.
+      const HlcStamp forgotten = parse_collection(*present)->head.purged;
+      purged = std::max(purged, std::min(forgotten, databases_.purged_up_to()));
+    }
     changed |= is_spread(*row) ? merge_elements(*key, *present, *row, merged, 0)
                                : merge_elements(*key, *row, *present, merged, purged);
   }

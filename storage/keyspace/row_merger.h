@@ -88,6 +88,7 @@ class RowMerger {
   bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
   bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
                   LiveRow alive);
+  void note_spreading_settled(const PartOwner& owner, const RowView& row);
   bool has_stored_parts(const RowKeyView& key);
   bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
 

@@ -29,8 +29,9 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
   const RowView head = *decode_row(merged);
   if (!is_spread(head)) return false;
   // Deaths up to then have come to all nodes, and left no parts. A row that is older has missed some.
-  const HlcStamp forgotten = parse_collection(spread)->head.purged;
-  const bool is_stale = small.version.stamp < forgotten;
+  const CollectionHead theirs = parse_collection(spread)->head;
+  const HlcStamp forgotten = theirs.purged;
+  const bool is_stale = small.version.stamp < forgotten || theirs.spread <= forgotten;
   const uint64_t now_ms = shared_.clock.wall_ms();
   Parts parts(store_, {key.db, key.key, head.kind});
   parts.follow_head();
@@ -87,6 +88,19 @@ bool RowMerger::is_live_part(const RowKeyView& key, const RowPlace& at, const Ro
   return !head || !head->expired(expiry_.now_ms());
 }
 
+// A node that returns with an older disk has the elements in one row, and must not make parts of those
+// that were purged. So the head says that all nodes once knew of the spreading.
+void RowMerger::note_spreading_settled(const PartOwner& owner, const RowView& row) {
+  CollectionHead head = parse_collection(row)->head;
+  if (head.spread > databases_.purged_up_to()) return;
+  if (head.spread <= std::max(head.purged, head.cleared.stamp)) return;
+  head.purged = head.spread;
+  std::string settled;
+  CollectionBuilder().finish(row.kind, row.version, std::move(head), &settled);
+  RowPlace at = rows_.find(owner.db, owner.head_key());
+  store_.write_encoded(at, settled);
+}
+
 bool RowMerger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
                            LiveRow alive) {
   if (!rows_.follows_log() && alive != LiveRow::kRemove) {
@@ -97,6 +111,9 @@ bool RowMerger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
         head && is_spread(*head) && parse_collection(*head)->head.spread > stamp;
     const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread_since;
     if (may_live && is_live_part(key, at, part)) return false;
+    if (alive == LiveRow::kKeep && head && is_spread(*head)) {
+      note_spreading_settled(owner_of(key), *head);
+    }
   }
   Parts parts(store_, owner_of(key));
   parts.remove(at, name_of(key), stamp);

@@ -87,7 +87,9 @@ void tidy_up(MergingNode& node) {
 // One key, which is a hash, a string or nothing.
 class OneKey {
  public:
-  explicit OneKey(uint64_t seed) : random_(seed), node_(1000, kTiny, seed % 2 == 0) {}
+  explicit OneKey(uint64_t seed) : random_(seed), node_(1000, kTiny, seed % 2 == 0) {
+    node_.engine().set_cold(true);
+  }
 
   void step() {
     node_.clock().advance_ms(random_.below(30));
@@ -96,21 +98,32 @@ class OneKey {
                   [&](const auto& field) { return field.second != 0 && field.second <= now; });
     if (is_.expires_at_ms != 0 && is_.expires_at_ms <= now) is_ = {};
     node_.check_derived();
+    if (random_.one_in(3)) {
+      node_.keyspace().set_row_cache_bytes(0);
+      node_.keyspace().set_row_cache_bytes(size_t{64} << 20);
+      const std::string head = testing::row_key(0, "k");
+      const std::string summary = part_record_key(kPartSummaryPrefix, head, RowKind::kHash);
+      ASSERT_TRUE(node_.keyspace().fetch({head, random_.one_in(2) ? summary : head}).ok());
+    }
     node_.run([&](Tick& tick) {
       for (uint64_t i = random_.below(4); i > 0; --i) {
         if (is_.fields.empty() && is_.text.empty()) is_ = {};
         const Model before = is_;
-        tick.begin_command(now, ReadTier::kDisk);
+        // Every other command finds only what is cached, as on an I/O thread.
+        tick.begin_command(now, i % 2 == 0 ? ReadTier::kMemory : ReadTier::kDisk);
         command(tick);
-        if (random_.one_in(6)) {
+        if (!tick.misses().empty() || random_.one_in(6)) {
           tick.rollback_command();
           is_ = before;
         }
+        tick.begin_command(now, ReadTier::kDisk);
         compare(tick);
       }
     });
     upkeep();
     node_.run([&](Tick& tick) { compare(tick); });
+    node_.check_derived();
+    EXPECT_EQ(node_.keyspace().key_count(0), is_.fields.empty() && is_.text.empty() ? 0u : 1u);
   }
 
   /// Nothing stays of a deleted value.
@@ -163,7 +176,7 @@ class OneKey {
     for (const auto& [name, expiry] : is_.fields) expected[name] = "v";
     EXPECT_EQ(fields_in(tick), expected);
     EXPECT_TRUE(StringReader(tick, 0, "k").all() == is_.text);
-    EXPECT_EQ(tick.key_count(0), expected.empty() && is_.text.empty() ? 0u : 1u);
+
     EXPECT_TRUE(tick.error().ok()) << tick.error().message();
   }
 
@@ -315,6 +328,28 @@ TEST_F(PartsOfTwo, ADeletedElementStaysUntilAllHaveHeardOfTheSpreading) {
   EXPECT_TRUE(scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, proved, {}, 100)->rows.empty());
   b_.merge({a_.rows(), {}});
   EXPECT_TRUE(a_.rows() == b_.rows());
+}
+
+TEST_F(PartsOfTwo, ARowFromAnOlderDiskBringsNoPurgedElementBack) {
+  b_.merge(fill(a_, 0, 2));
+  fill(a_, 2, 10);
+  later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); });
+  tidy_up(a_);
+  fill(b_, 20, 21);
+  exchange(b_, a_);
+  EXPECT_FALSE(fields_of(b_).contains("0"));
+  EXPECT_EQ(fields_of(b_).size(), 10u);
+}
+
+TEST_F(PartsOfTwo, ARowThatComesLateBringsNoForgottenElementBack) {
+  b_.merge(fill(a_, 0, 2));
+  later(a_, [](Tick& tick) { drop_fields(tick, 0, 1); });
+  const Change late = fill(b_, 1, 2);
+  a_.merge(late);
+  tidy_up(a_);
+  fill(a_, 2, 10);
+  a_.merge(late);
+  EXPECT_FALSE(fields_of(a_).contains("0"));
 }
 
 TEST_F(PartsOfTwo, ATombstoneStaysUntilThePartsThatItKillsAreGone) {
