@@ -14,6 +14,8 @@
 
 #include "storage/base/random.h"
 #include "tests/rpc/nets.h"
+#include <chrono>
+#include <thread>
 
 namespace syntropy::testing {
 
@@ -67,6 +69,8 @@ class TransportTest : public ::testing::Test {
     EXPECT_TRUE(node->transport->start(*node->recorder).ok());
     if (address.port == 0) address.port = node->transport->port();
     node->peer = {node_id(number), address};
+    // Processes of one node are ordered by the millisecond of their start. Real ones never share it.
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
     return node;
   }
 
