@@ -58,6 +58,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .others_of_shard = [this] { return others_of_shard(); },
+                    .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
                     .pumped = [this] { obey_membership(); }}),
       mover_(
@@ -247,7 +248,8 @@ void ClusterNode::rearm() {
 void ClusterNode::refresh(TimeMs now) {
   if (const uint64_t lost_ms = clock_watch_.lost_ms(clock_); lost_ms != 0) {
     spdlog::warn(
-        "cluster: the date has jumped ahead by {} ms: in case this machine stood still meanwhile, its "
+        "cluster: the date has jumped ahead by {} ms: in case this machine stood still meanwhile, "
+        "its "
         "leases end that much earlier",
         lost_ms);
     membership_->lose_time(lost_ms, now);

@@ -42,6 +42,8 @@ class Purger {
     /// Any thread. Slots of other shards: their rows stay, dead ones too. What the owner has wasn't
     /// proved, and may be what they have deleted; they go once he has been offered them.
     std::function<SlotRanges()> foreign;
+    /// Any thread. Slots that are being moved away. A purge may rewrite a head, which the target would miss.
+    std::function<SlotRanges()> leaving;
     /// Something was done: next_deadline() may be another.
     std::function<void()> done;
   };

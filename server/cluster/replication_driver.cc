@@ -30,6 +30,7 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
       purger_(keyspace, trees, applier_, work,
               {.post = [this](std::function<void()> job) { transport_.post(std::move(job)); },
                .foreign = [this] { return rows_.foreign(); },
+               .leaving = events_.leaving,
                .done = [this] { events_.pumped(); }}) {
   purger_.set_options(options.purger);
   log().set_listener([this] {

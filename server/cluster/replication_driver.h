@@ -67,6 +67,8 @@ class ReplicationDriver {
     /// The other nodes of this primary's shard, whether they can be reached or not; nullopt: that
     /// can't be told now.
     std::function<std::optional<std::vector<NodeId>>()> others_of_shard;
+    /// Any thread. Slots that are being moved to another shard.
+    std::function<SlotRanges()> leaving = [] { return SlotRanges(); };
     /// The log is what lead() or follow() asked for.
     std::function<void()> settled;
     /// Something was done: next_deadline() may be another.
