@@ -33,7 +33,7 @@ class PurgerTest : public ::testing::Test {
             *store_.keyspace, *store_.trees, *store_.applier, work_,
             Purger::Events{
                 .post = [this](std::function<void()> job) { jobs_.push_back(std::move(job)); },
-                .foreign = [this] { return foreign_; },
+                .foreign = [this] { return foreign_; }, .leaving = [this] { return leaving_; },
                 .done = [] {}})) {
     spdlog::set_level(spdlog::level::off);
     purger_->set_options({.interval_ms = kInterval, .rows_per_step = 100, .pause_ms = kPause});
@@ -75,7 +75,7 @@ class PurgerTest : public ::testing::Test {
 
   Store store_{100};
   std::deque<TestWork::Job> jobs_;
-  SlotRanges foreign_;
+  SlotRanges foreign_; SlotRanges leaving_;
   TestWork work_;
   std::unique_ptr<Purger> purger_;
   TimeMs now_ = kStart;
@@ -138,6 +138,16 @@ TEST_F(PurgerTest, RowsOfSlotsOfAnotherShardStay) {
   purger_->prove(clock(), now_);
   pass(now_ + 100);
   EXPECT_TRUE(has("foreign")) << "their owner may have the row that was deleted";
+  EXPECT_FALSE(has("own"));
+}
+
+TEST_F(PurgerTest, RowsOfSlotsThatAreBeingMovedStay) {
+  die("leaving");
+  die("own");
+  leaving_ = {{slot_of("leaving"), slot_of("leaving")}};
+  purger_->prove(clock(), now_);
+  pass(now_ + 100);
+  EXPECT_TRUE(has("leaving"));
   EXPECT_FALSE(has("own"));
 }
 
