@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/keyspace/libraries.h"
 #include "storage/keyspace/purge_scan.h"
+#include "storage/row/library_row.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -57,12 +59,14 @@ void Purger::begin_step() {
   });
 }
 
-// A row that is covered and is neither a key nor a listed part is a dead one.
+// A row that is covered and is not a key, a library or a listed part is a dead one.
 bool Purger::has_dead_rows() const {
   uint64_t keys = 0;
   for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   }
+  TickRows rows(keyspace_.engine(), keyspace_.shared().cache);
+  keys += read_libraries(rows).size();
   const Result<uint64_t> parts = keyspace_.listed_parts();
   return !parts.ok() || trees_.stats().rows > keys + *parts;
 }
@@ -85,7 +89,8 @@ Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& 
   spared.add(events_.foreign());
   for (PurgedRow& row : scan->rows) {
     const Result<RowKeyView> key = decode_row_key(row.row_key);
-    if (key.ok() && !spared.contains(key->slot)) step.rows.push_back(std::move(row));
+    if (!key.ok() || (spared.contains(key->slot) && !is_library_row(row.row_key))) continue;
+    step.rows.push_back(std::move(row));
   }
   step.next = std::move(scan->next);
   return step;

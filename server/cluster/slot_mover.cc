@@ -51,7 +51,7 @@ SlotMover::SlotMover(Keyspace& keyspace, RowTrees& trees, Transport& transport, 
       options_(options),
       events_(std::move(events)),
       applier_(keyspace),
-      rows_(keyspace, trees, applier_) {}
+      rows_(keyspace, trees, applier_, TreeSessions::Peers::kOtherShards) {}
 
 // --- what is told of moves -----------------------------------------------------------------------
 

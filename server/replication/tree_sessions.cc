@@ -1,5 +1,6 @@
 #include "server/replication/tree_sessions.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "merkle/responder.h"
 #include "server/trees/frozen_tree_rows.h"
 #include "storage/log/log_record.h"
+#include "storage/row/library_row.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -52,7 +54,7 @@ class TreeSessions::Answers final : public RowAnswers {
     if (sessions_.keyspace_.replication_log()->writer()) sessions_.keyspace_.refresh_clock();
     // What becomes this shard's own meanwhile is foreign no longer, and nothing of it has gone.
     const SlotRanges foreign = sessions_.foreign();
-    Result<RowTrees::Frozen> frozen = sessions_.trees_.freeze(SlotRanges::all(), [this] {
+    Result<RowTrees::Frozen> frozen = sessions_.freeze(SlotRanges::all(), [this] {
       position_ = sessions_.keyspace_.replication_log()->position();
       marks_.purged = sessions_.keyspace_.purged_up_to();
     });
@@ -129,7 +131,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     } else {
       told_ = sessions_.purged_for_sure();
     }
-    Result<RowTrees::Frozen> frozen = sessions_.trees_.freeze(options_.slots, {});
+    Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
     if (!frozen.ok()) return frozen.status();
     Result<std::string> flushes = flushes_of(frozen->rows.coverage);
     if (!flushes.ok()) return flushes.status();
@@ -236,6 +238,37 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
 std::shared_ptr<RowQuestions> TreeSessions::questions(RowFlow flow, const SlotRanges& slots) {
   return std::make_shared<Questions>(*this, flow, slots);
+}
+
+Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,
+                                              const std::function<void()>& at_that_moment) const {
+  Result<RowTrees::Frozen> frozen = trees_.freeze(slots, at_that_moment);
+  const uint16_t slot = library_slot();
+  if (!frozen.ok() || peers_ == Peers::kOwnShard || !slots.contains(slot)) return frozen;
+  if (std::erase(frozen->databases, kLibraryDb) == 0) return frozen;
+  auto tree = std::make_unique<Tree>(*frozen->tree);
+  const CoveredRows libraries(keyspace_.engine(), frozen->rows.snapshot.get(),
+                              frozen->rows.coverage, {kLibraryDb});
+  const auto hide = [&](const RowMark& mark, std::string_view, std::string_view) {
+    tree->remove(mark);
+    return true;
+  };
+  const Status read =
+      libraries.visit(first_position(kSlotLevel, slot), first_position(kSlotLevel, slot + 1), hide);
+  if (!read.ok()) return read;
+  tree->sum_up();
+  frozen->tree = std::move(tree);
+  return frozen;
+}
+
+Result<SlotRanges> TreeSessions::occupied_slots() const {
+  Result<SlotRanges> occupied = trees_.occupied_slots();
+  if (!occupied.ok() || std::ranges::count(trees_.databases(), kLibraryDb) == 0) return occupied;
+  const SlotRange slot{library_slot(), library_slot()};
+  const Result<RowTrees::Frozen> frozen = freeze(SlotRanges{slot}, {});
+  if (!frozen.ok()) return frozen.status();
+  if (frozen->tree->slot(slot.first).rows == 0) occupied->remove(slot);
+  return occupied;
 }
 
 void TreeSessions::set_foreign(SlotRanges slots) {

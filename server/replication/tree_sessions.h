@@ -18,9 +18,13 @@ namespace syntropy {
 
 class TreeSessions final : public RowSessions {
  public:
+  /// Sessions with other shards don't see libraries of functions: each shard has its own.
+  enum class Peers : uint8_t { kOwnShard, kOtherShards };
+
   /// All outlive this.
-  TreeSessions(Keyspace& keyspace, RowTrees& trees, LogApplier& applier)
-      : keyspace_(keyspace), trees_(trees), applier_(applier) {}
+  TreeSessions(Keyspace& keyspace, RowTrees& trees, LogApplier& applier,
+               Peers peers = Peers::kOwnShard)
+      : keyspace_(keyspace), trees_(trees), applier_(applier), peers_(peers) {}
 
   /// Any thread. StoreMarks::foreign, from now on.
   void set_foreign(SlotRanges slots);
@@ -29,16 +33,20 @@ class TreeSessions final : public RowSessions {
   std::shared_ptr<RowAnswers> answers(LogApplier::Purged purged) override;
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override;
   HlcStamp purged_for_sure() const override;
-  /// RowTrees::occupied_slots(). Any thread.
-  Result<SlotRanges> occupied_slots() const { return trees_.occupied_slots(); }
+  /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.
+  Result<SlotRanges> occupied_slots() const;
 
  private:
   class Answers;
   class Questions;
 
+  Result<RowTrees::Frozen> freeze(const SlotRanges& slots,
+                                  const std::function<void()>& at_that_moment) const;
+
   Keyspace& keyspace_;
   RowTrees& trees_;
   LogApplier& applier_;
+  const Peers peers_;
 
   mutable std::mutex mutex_;  // guards foreign_
   SlotRanges foreign_;

@@ -10,6 +10,7 @@
 
 #include "server/trees/tree_file.h"
 #include "storage/base/coding.h"
+#include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -87,6 +88,9 @@ std::vector<uint16_t> RowTrees::databases() const {
     if ((databases_ & database_bit(static_cast<uint16_t>(db))) != 0) {
       found.push_back(static_cast<uint16_t>(db));
     }
+  }
+  if (keyspace_.databases() <= kLibraryDb && (databases_ & database_bit(kLibraryDb)) != 0) {
+    found.push_back(kLibraryDb);
   }
   if ((databases_ & database_bit(kPartsArea)) != 0) found.push_back(kPartsArea);
   return found;

@@ -9,7 +9,8 @@ syntropy_library(
           keyspace_mending.cc
           keyspace_overrun.cc
           keyspace_parts.cc
-          log_applier.cc
+          libraries.cc
+    log_applier.cc
           overlay.cc
           part_check.cc
           part_directory.cc

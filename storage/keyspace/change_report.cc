@@ -1,8 +1,12 @@
 #include "storage/keyspace/change_report.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 
 #include "storage/base/coding.h"
+#include "storage/keyspace/libraries.h"
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 
 namespace syntropy {
@@ -58,8 +62,31 @@ void ChangeReport::tell(RowChangeListener& listener, uint64_t commit) {
       unnamed == RowChangeListener::Killed::kNone) {
     unnamed = RowChangeListener::Killed::kSome;
   }
+  if (unnamed == RowChangeListener::Killed::kAll && !add_libraries()) {
+    unnamed = RowChangeListener::Killed::kSome;
+  }
   collect_slot_keys();
   listener.changing(commit, unnamed, row_changes_, slot_keys_);
+}
+
+// No flush kills libraries, so a listener that forgets all rows is told of them anew. False: they
+// could not be read.
+bool ChangeReport::add_libraries() {
+  std::vector<RowRef> libraries;
+  walk_library_rows(rows_, [&](std::string_view key, std::string_view value) {
+    const Result<RowView> row = decode_row(value);
+    if (row.ok() && covers(*row, kLibraryDb, key, expiry_.watermark())) {
+      libraries.push_back(RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value));
+    }
+    return true;
+  });
+  if (!rows_.error().ok()) return false;
+  std::erase_if(row_changes_, [](const RowChange& row) { return is_library_row(row.row_key()); });
+  for (RowRef& row : libraries) {
+    row_changes_.push_back({nullptr, row.get()});
+    drained_rows_.push_back(std::move(row));  // keeps it alive
+  }
+  return true;
 }
 
 void ChangeReport::collect_slot_keys() {

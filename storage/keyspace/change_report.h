@@ -30,6 +30,7 @@ class ChangeReport {
               const ExpiryWatermark& watermark) const;
   bool was_covered(const Overlay::Entry& entry);
   bool add_drained_changes();
+  bool add_libraries();
   void collect_slot_keys();
 
   TickStore& store_;

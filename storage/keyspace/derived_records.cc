@@ -9,6 +9,7 @@
 #include "storage/keyspace/parts.h"
 #include "storage/keyspace/tick_commit.h"
 #include "storage/row/counter.h"
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
@@ -148,7 +149,7 @@ class Making {
         return Status();
       }
       note_stamp(*newest);
-      if (at->subkey.empty()) count(*at, *row, key);
+      if (at->subkey.empty() && !is_library_row(key)) count(*at, *row, key);
       return write_when_full();
     });
   }

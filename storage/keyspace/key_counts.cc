@@ -23,8 +23,9 @@ void KeyCounts::measure() {
     if (databases_.changes().flush_stamp[db] != 0) delta_of(static_cast<uint16_t>(db));
   }
   rows_.overlay().for_each([&](Overlay::Entry& entry) {
-    CountDelta& delta = delta_of(entry.db);
     entry.keys_delta = 0;
+    if (entry.db >= shared_.databases.count) return;  // a library
+    CountDelta& delta = delta_of(entry.db);
     if (base_survives(entry)) {
       entry.keys_delta = entry.base_counted ? -1 : 0;
       delta.expiring -= entry.base_expiring;

@@ -104,6 +104,7 @@ Status Keyspace::discard_rows() {
     shared_.databases.at[db].flush_stamp = 0;
   }
   shared_.databases.purged_up_to = 0;
+  shared_.databases.library_epoch += 2;
   {
     // Rows below these stamps may come from now on, and compaction must leave them alone.
     const std::lock_guard purge_lock(shared_.unsettled.mutex);

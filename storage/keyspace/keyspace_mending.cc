@@ -66,6 +66,7 @@ Status Keyspace::mend_row(const std::string& row_key, const std::optional<std::s
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
   shared_.cache.begin_commit(hash, row_key, RowRef());
   const Status written = shared_.engine.write(*batch);
+  shared_.databases.library_epoch += 2;  // it may be a library's row
   if (!written.ok()) {
     shared_.cache.abort_commit(hash, row_key);
   } else if (value) {

@@ -8,6 +8,7 @@
 #include "storage/keyspace/tick_store.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/row.h"
 
@@ -104,7 +105,8 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
 
 Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
                             HlcStamp newest_version, std::string_view from, uint64_t max_rows) {
-  const auto wanted = [&](const RowKeyView&, std::string_view, const RowView& row, HlcStamp) {
+  const auto wanted = [&](const RowKeyView&, std::string_view key, const RowView& row, HlcStamp) {
+    if (is_library_row(key)) return false;
     // Elements are told from flushed ones by versions of their own.
     return row.version.stamp <= newest_version ||
            (is_collection(row.kind) && has_older_elements(row, newest_version));

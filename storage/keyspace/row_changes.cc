@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -56,7 +57,7 @@ bool RowCoverage::covers(const RowKeyView& key, const RowView& row,
 bool RowCoverage::counts(const RowView& row, std::string_view row_key) const {
   const auto is_drained = [&] { return was_drained(row, row_key); };
   return !has_subkey(row_key) && life_of(row, 0, is_drained) == Life::kCounted &&
-         has_elements(row, row_key, 0);
+         has_elements(row, row_key, 0) && !is_library_row(row_key);
 }
 
 bool RowCoverage::is_live(const RowKeyView& key, const RowView& row, std::string_view row_key,

@@ -9,6 +9,7 @@
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/library_row.h"
 #include "storage/row/merge.h"
 #include "storage/row/part.h"
 
@@ -29,6 +30,10 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   Status checked = check_row(*key, *row);
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (!checked.ok()) return checked;
+  const bool is_code = row->kind == RowKind::kString && row->expires_at_ms == 0;
+  if (is_library_row(row_key) && !is_code && row->kind != RowKind::kTombstone) {
+    return Status::corruption("the row of a library holds no code");
+  }
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
   // Rows that a flush has killed are gone for good wherever its stamp is known.

@@ -56,6 +56,8 @@ struct CommittedDatabases {
   /// Odd while a commit that changes flush stamps or the mapping is on its way (Tick::get).
   std::atomic<uint64_t> epoch{0};
   std::atomic<HlcStamp> purged_up_to{0};
+  /// Grows when a library changes (storage/keyspace/libraries.h). Odd while that is uncommitted.
+  std::atomic<uint64_t> library_epoch{0};
 };
 
 /// Whether this node decides what has expired. Not known between the start and the first lineage.

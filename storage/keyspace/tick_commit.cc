@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
@@ -216,6 +217,11 @@ void TickCommit::publish() {
 }
 
 void TickCommit::forget_writes() {
+  std::atomic<uint64_t>& epoch = shared_.databases.library_epoch;
+  const auto is_library = [](const auto& row) { return row.second->db == kLibraryDb; };
+  if (epoch % 2 != 0 || std::any_of(sorted_.begin(), sorted_.end(), is_library)) {
+    epoch = (epoch | 1) + 1;
+  }
   rows_.clear();
   databases_.restore({});
   expiry_.clear();

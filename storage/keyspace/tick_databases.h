@@ -37,11 +37,12 @@ class TickDatabases {
   }
   /// Rows with a stamp up to it are flushed; 0: none are.
   HlcStamp flush_stamp(uint16_t db) const {
+    if (db >= committed_.count) return 0;  // storage/row/library_row.h
     if (flushed_here(db)) return changes_.flush_stamp[db];
     return committed_.at[db].flush_stamp.load(std::memory_order_relaxed);
   }
   bool flushed_here(uint16_t db) const {
-    return !changes_.flush_stamp.empty() && changes_.flush_stamp[db] != 0;
+    return db < changes_.flush_stamp.size() && changes_.flush_stamp[db] != 0;
   }
   /// What a flush of this tick leaves of the committed keys.
   DatabaseCounts survivors(uint16_t db) const {

@@ -7,6 +7,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/parts.h"
 #include "storage/row/counter.h"
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 
 namespace syntropy {
@@ -21,7 +22,7 @@ RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
 Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
-  if (key->db >= shared_.databases.count) {
+  if (key->db >= shared_.databases.count && !is_library_row(row_key)) {
     return Status::invalid_argument("a row of database " + std::to_string(key->db) +
                                     ", of which this node has " +
                                     std::to_string(shared_.databases.count));
@@ -42,7 +43,7 @@ bool TickStore::may_count(const RowView& row, uint16_t physical_db,
                           std::string_view row_key) const {
   const auto is_drained = [&] { return expiry_.watermark().covers(row.expires_at_ms, row_key); };
   return life_of(row, databases_.flush_stamp(physical_db), is_drained) == Life::kCounted &&
-         !has_subkey(row_key);
+         !has_subkey(row_key) && !is_library_row(row_key);
 }
 
 bool TickStore::counts(const RowView& row, uint16_t physical_db, std::string_view row_key) {

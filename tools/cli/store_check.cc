@@ -12,6 +12,7 @@
 #include "storage/keyspace/row_changes.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -169,7 +170,7 @@ void StoreCheck::check_row(std::string_view key, std::string_view value) {
     ++report_.flushed;
   } else if (!is_first) {
     ++report_.elements;
-  } else {
+  } else if (!is_library_row(key)) {
     count_row(*at, *row, key);
   }
 }

@@ -1,0 +1,53 @@
+#include "storage/keyspace/libraries.h"
+
+#include <algorithm>
+
+#include "storage/row/library_row.h"
+
+namespace syntropy {
+
+void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit) {
+  std::string begin;
+  std::string end;
+  encode_row_position(library_slot(), kLibraryDb, 0, &begin);
+  encode_row_position(library_slot(), kLibraryDb + 1, 0, &end);
+  rows.walk(begin, end, [&](std::string_view key, std::string_view value) {
+    return !is_library_row(key) || visit(key, value);
+  });
+}
+
+std::vector<StoredLibrary> read_libraries(TickRows& rows) {
+  std::vector<StoredLibrary> libraries;
+  walk_library_rows(rows, [&](std::string_view key, std::string_view value) {
+    const std::string_view name = decode_row_key(key)->key.substr(kLibraryPrefix.size());
+    const Result<RowView> row = decode_row(value);
+    if (!row.ok()) {
+      rows.fail_at(name, row.status());
+    } else if (row->kind == RowKind::kString) {
+      libraries.push_back({std::string(name), std::string(row->payload), row->version});
+    }
+    return row.ok();
+  });
+  std::sort(libraries.begin(), libraries.end(),
+            [](const StoredLibrary& a, const StoredLibrary& b) { return a.version < b.version; });
+  return libraries;
+}
+
+Status write_library(TickStore& store, std::string_view name,
+                     std::optional<std::string_view> code) {
+  if (store.shared().databases.count > kLibraryDb) {
+    return Status::invalid_argument("functions need 'databases' to be at most " +
+                                    std::to_string(kLibraryDb));
+  }
+  const TickRows::UseDisk disk(store.rows());
+  std::string row_key;
+  encode_row_key(kLibraryDb, std::string(kLibraryPrefix).append(name), {}, &row_key);
+  RowPlace& at = store.rows().locate(kLibraryDb, row_key);
+  if (!at.known) return store.rows().outcome();
+  store.shared().databases.library_epoch |= 1;
+  const RowKind kind = code ? RowKind::kString : RowKind::kTombstone;
+  store.write_row(at, RowView{kind, store.next_version(at), 0, code.value_or("")});
+  return {};
+}
+
+}  // namespace syntropy

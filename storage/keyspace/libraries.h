@@ -1,0 +1,31 @@
+// The code of libraries of functions, as a tick reads and writes it (storage/row/library_row.h).
+// All of this reads the disk whatever the tier. If a read fails, the tick's error() says so.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/keyspace/tick_store.h"
+
+namespace syntropy {
+
+struct StoredLibrary {
+  std::string name;
+  std::string code;
+  Version version;
+};
+
+/// Those that aren't deleted, the oldest first. Needs no lock.
+std::vector<StoredLibrary> read_libraries(TickRows& rows);
+/// Shows their rows, with the tombstones.
+void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit);
+
+/// Stores the code; nullopt deletes it. Needs the lock exclusively. kInvalidArgument if clients
+/// have so many databases that none is left for libraries.
+Status write_library(TickStore& store, std::string_view name, std::optional<std::string_view> code);
+
+}  // namespace syntropy
