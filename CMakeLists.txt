@@ -37,6 +37,7 @@ foreach(
   rpc
   server/system
   server/resp
+  server/lua
   server/config
   server/trees
   server/replication

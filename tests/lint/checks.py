@@ -12,7 +12,7 @@ MAX_README_LINES = 30
 
 # From the lowest to the highest: a layer includes itself and those before it.
 STORAGE_LAYERS = ("base", "row", "engine", "log", "keyspace", "types")
-SERVER_LAYERS = ("system", "resp", "config", "trees", "replication", "cluster", "services",
+SERVER_LAYERS = ("system", "resp", "lua", "config", "trees", "replication", "cluster", "services",
                  "execution", "commands", "proxy", "migration", "dispatch", "network", "node")
 BELOW_SERVER = ("storage/", "merkle/", "membership/", "rpc/")
 
@@ -33,6 +33,7 @@ MAY_INCLUDE = {
     **layers("server/", SERVER_LAYERS, BELOW_SERVER),
     "server/system/": ("storage/base/", "server/system/"),
     "server/resp/": ("storage/base/", "server/resp/"),
+    "server/lua/": ("storage/base/", "server/resp/", "server/lua/"),
     "server/node/": (*BELOW_SERVER, "server/", "syntropy/"),
     "server/public/": ("syntropy/", "storage/base/status.h"),
     "tools/": (*BELOW_SERVER, "server/", "syntropy/", "tools/"),

@@ -43,6 +43,13 @@ if(NOT TARGET syntropy::protobuf)
   target_link_libraries(syntropy::protobuf INTERFACE PkgConfig::SYNTROPY_PROTOBUF)
 endif()
 
+pkg_check_modules(SYNTROPY_LUA REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} lua5.1-cjson
+                  lua5.1-bitop lua5.1)
+if(NOT TARGET syntropy::lua)
+  add_library(syntropy::lua INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
+  target_link_libraries(syntropy::lua INTERFACE PkgConfig::SYNTROPY_LUA)
+endif()
+
 # LibLZF has a pkg-config file on some systems only, and its header is not always in a folder.
 find_path(SYNTROPY_LZF_INCLUDE_DIR lzf.h PATH_SUFFIXES liblzf REQUIRED)
 find_library(SYNTROPY_LZF_LIBRARY lzf REQUIRED)

@@ -1,0 +1,17 @@
+# Lua 5.1 as Redis gives it to scripts. It knows no store and no command.
+syntropy_library(
+  syntropy_lua
+  SOURCES
+    interpreter.cc
+    json.cc
+    lua_context.cc
+    msgpack.cc
+    read_only.cc
+    redis_table.cc
+    registration.cc
+    replies.cc
+    sandbox.cc
+    script.cc
+    struct_pack.cc
+  LINK syntropy_resp syntropy::lua OpenSSL::Crypto)
+syntropy_lump(syntropy_lua 6)
