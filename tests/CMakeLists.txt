@@ -88,6 +88,7 @@ foreach(
   upkeep
   trees
   server
+  scripts
   cli
   e2e
   fuzz

@@ -47,6 +47,10 @@ syntropy_library(
     replication.cc
     scan.cc
     scan_arguments.cc
+    script_loading.cc
+    script_rules.cc
+    script_run.cc
+    scripts.cc
     sentinel.cc
     server.cc
     set_algebra.cc

@@ -203,7 +203,9 @@ void get_keys(Call& call, bool with_flags) {
   const CommandSpec* const spec = requested_command(call, args);
   if (spec == nullptr) return;
   const std::vector<RequestedKey> keys = requested_keys(*spec, args);
-  if (keys.empty()) return call.reply.error("ERR Invalid arguments specified for command");
+  if (keys.empty() && (spec->flags & kNoMandatoryKeys) == 0) {
+    return call.reply.error("ERR Invalid arguments specified for command");
+  }
   call.reply.array(keys.size());
   for (const RequestedKey& key : keys) {
     if (with_flags) call.reply.array(2);

@@ -26,6 +26,7 @@ constexpr std::pair<uint32_t, std::string_view> kFlagNames[] = {
     {kNoAuth, "no_auth"},
     {kMayReplicate, "may_replicate"},
     {kSentinelOnly, "only_sentinel"},
+    {kNoMandatoryKeys, "no_mandatory_keys"},
     {kNoAsyncLoading, "no_async_loading"},
     {kNoMulti, "no_multi"},
     {kMovableKeys, "movablekeys"},

@@ -11,6 +11,7 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
+#include "server/services/scripting.h"
 #include "server/services/snapshots.h"
 #include "server/services/stats.h"
 #include "storage/engine/durability.h"
@@ -145,6 +146,9 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("client_query_buffer_limit_disconnections", totals[kQueryLimitClosed]);
   out.field("client_output_buffer_limit_disconnections", totals[kOutputLimitClosed]);
   out.field("total_disk_fetches", totals[kFetches]);
+  out.field("total_script_retries", totals[kScriptRetries]);
+  out.field("total_long_scripts", totals[kLongScripts]);
+  out.field("evicted_scripts", call.server.scripting->cache.figures().evicted);
 }
 
 void info_commandstats(const Call& call, InfoSection& out) {

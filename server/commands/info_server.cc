@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/commands/info.h"
+#include "server/commands/script_loading.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
 #include "server/services/memory_report.h"
@@ -39,6 +40,24 @@ std::string_view supervision_name(Supervision supervised) {
       break;
   }
   return "no";
+}
+
+// Scripts and functions share their interpreters.
+void info_script_memory(const Call& call, InfoSection& out) {
+  Tick tick(call.server.keyspace);  // of its own: INFO must not fail with the disk
+  const std::shared_ptr<const LibrarySet> libraries = current_libraries(call.server, tick);
+  const ScriptCache::Figures cache = call.server.scripting->cache.figures();
+  const size_t interpreters = call.server.scripting->interpreters.used_bytes();
+  out.bytes("used_memory_lua", interpreters);
+  out.field("used_memory_vm_eval", interpreters);
+  out.field("used_memory_scripts_eval", cache.bytes);
+  out.field("number_of_cached_scripts", cache.scripts);
+  out.field("number_of_functions", libraries->function_count());
+  out.field("number_of_libraries", libraries->libraries().size());
+  out.field("used_memory_vm_functions", 0);
+  out.bytes("used_memory_vm_total", interpreters);
+  out.field("used_memory_functions", libraries->code_bytes());
+  out.bytes("used_memory_scripts", cache.bytes + libraries->code_bytes());
 }
 
 }  // namespace
@@ -112,9 +131,7 @@ void info_memory(const Call& call, InfoSection& out) {
     out.field("allocator_resident", figures.resident);
   }
   out.bytes("total_system_memory", machine_memory());
-  out.bytes("used_memory_lua", 0);
-  out.bytes("used_memory_scripts", 0);
-  out.field("number_of_cached_scripts", 0);
+  info_script_memory(call, out);
   const StorageConfig storage = call.server.config.current()->storage;
   out.bytes("maxmemory", storage.max_memory.resolve(storage.memory_bytes));
   out.field("maxmemory_policy", "noeviction");

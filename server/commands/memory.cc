@@ -15,6 +15,7 @@
 #include "server/commands/info.h"
 #include "server/services/context.h"
 #include "server/services/memory_report.h"
+#include "server/services/scripting.h"
 #include "server/system/process_stats.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
@@ -101,8 +102,8 @@ void memory_stats_command(Call& call) {
   out.bytes("clients.normal", report.clients);
   out.bytes("cluster.links", 0);
   out.bytes("aof.buffer", 0);
-  out.bytes("lua.caches", 0);
-  out.bytes("functions.caches", 0);
+  out.bytes("lua.caches", call.server.scripting->cache.figures().bytes);
+  out.bytes("functions.caches", call.server.scripting->last_libraries()->code_bytes());
   out.bytes("block-cache.bytes", report.engine.block_cache_bytes);
   out.bytes("memtables.bytes", report.engine.memtable_bytes);
   out.bytes("table-readers.bytes", report.engine.table_reader_bytes);

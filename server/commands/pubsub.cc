@@ -1,4 +1,6 @@
 // SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their ends, PUBLISH, SPUBLISH, PUBSUB.
+#include "rpc/publication.h"
+#include "rpc/transport.h"
 #include "server/services/pubsub.h"
 
 #include <optional>
@@ -10,6 +12,7 @@
 #include "server/commands/pubsub.h"
 #include "server/config/glob.h"
 #include "server/services/context.h"
+#include "server/services/script_attempt.h"
 
 namespace syntropy {
 namespace {
@@ -67,6 +70,9 @@ void unsubscribe_command(Call& call) {
   if (all.empty()) reply_change(call, kind, /*ends=*/true, std::nullopt);
 }
 
+constexpr std::string_view kTooLargeForBus =
+    "ERR channel and message are too large for the cluster's bus (1 MiB)";
+
 /// The others of the cluster hear of it too; false after replying why not.
 bool spread(Call& call, bool to_shard) {
   if (call.server.cluster == nullptr) return true;
@@ -74,16 +80,39 @@ bool spread(Call& call, bool to_shard) {
                                    to_shard)) {
     return true;
   }
-  call.reply.error("ERR channel and message are too large for the cluster's bus (1 MiB)");
+  call.reply.error(kTooLargeForBus);
   return false;
 }
 
+// A script may be rolled back and run again, so its messages leave when it has ended.
+void publish_later(Call& call, bool to_shard) {
+  ServerContext& server = call.server;
+  Publication what{std::string(call.args[1]), std::string(call.args[2]), to_shard};
+  if (server.cluster != nullptr && encode_publication(what).size() > TransportLimits().message_bytes) {
+    return call.reply.error(kTooLargeForBus);
+  }
+  const size_t receivers = to_shard ? server.pubsub.listeners(Listening::kShardChannel, what.channel)
+                                    : server.pubsub.receivers(what.channel);
+  call.reply.integer(static_cast<int64_t>(receivers));
+  auto send = [&server, what = std::move(what)] {
+    if (server.cluster != nullptr) server.cluster->publish(what.channel, what.message, what.to_shard);
+    if (what.to_shard) {
+      server.pubsub.publish_to_shard(what.channel, what.message);
+    } else {
+      server.pubsub.publish(what.channel, what.message);
+    }
+  };
+  call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
+}
+
 void publish_command(Call& call) {
+  if (call.client.attempt != nullptr) return publish_later(call, /*to_shard=*/false);
   if (!spread(call, /*to_shard=*/false)) return;
   call.reply.integer(static_cast<int64_t>(call.server.pubsub.publish(call.args[1], call.args[2])));
 }
 
 void spublish_command(Call& call) {
+  if (call.client.attempt != nullptr) return publish_later(call, /*to_shard=*/true);
   if (!spread(call, /*to_shard=*/true)) return;
   call.reply.integer(
       static_cast<int64_t>(call.server.pubsub.publish_to_shard(call.args[1], call.args[2])));

@@ -28,6 +28,7 @@
 #include "server/services/context.h"
 #include "storage/base/random.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/libraries.h"
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
@@ -134,7 +135,12 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
       call.server.engine.iterate({}, std::string(kRowKeysEnd), source.rows.snapshot.get());
   Tick tick(call.server.keyspace);
   tick.read_from(*source.rows.snapshot, call.now_ms);
-  for (row->seek({}); row->valid(); row->next()) {
+  for (const auto& library : read_libraries(tick.store().rows())) dump.put_library(library.code);
+  if (!tick.error().ok()) {
+    spdlog::error("SYNC: the functions can't be read: {}", tick.error().message());
+    return false;
+  }
+  for (row->seek({}); row->valid() && !call.client.dump_options.without_keys; row->next()) {
     const Result<RowKeyView> key = decode_row_key(row->key());
     const Result<RowView> value = decode_row(row->value());
     if (!key.ok() || !value.ok()) {
@@ -233,6 +239,11 @@ void replconf_command(Call& call) {
       const std::optional<int64_t> only = int64_argument(call, i + 1);
       if (!only) return;
       call.client.dump_options.dump_only = *only == 1;
+    } else if (equals_ignoring_case(name, "rdb-filter-only")) {
+      if (!equals_ignoring_case(value, "functions")) {
+        return call.reply.error("ERR Unsupported rdb-filter-only option: " + std::string(value));
+      }
+      call.client.dump_options.without_keys = true;
     } else if (equals_ignoring_case(name, "listening-port") ||
                equals_ignoring_case(name, "ip-address")) {
       call.client.dump_options.follows = true;

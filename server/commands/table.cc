@@ -118,7 +118,7 @@ std::vector<CommandSpec> collect_specs() {
                           config_commands(),      diagnosis_commands(),   transaction_commands(),
                           cluster_commands(),     replication_commands(), reconcile_commands(),
                           pubsub_commands(),      sentinel_commands(),    sync_commands(),
-                          function_commands(),    migrate_commands()}) {
+                          function_commands(),    migrate_commands(),     script_commands()}) {
     specs.insert(specs.end(), list.begin(), list.end());
   }
   const size_t top_level = specs.size();

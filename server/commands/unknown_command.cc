@@ -31,10 +31,6 @@ constexpr std::array kLacks = {
          " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup "
          "xrevrange xsetid xtrim "},
     Lack{"no HyperLogLogs yet", " pfadd pfcount pfdebug pfmerge pfselftest "},
-    Lack{"no scripts yet", " eval eval_ro evalsha evalsha_ro script "},
-    Lack{"no functions yet",
-         " fcall fcall_ro function|delete function|flush function|kill function|load "
-         "function|stats "},
     Lack{"no SORT yet", " sort sort_ro "},
     Lack{"no ACL yet", " acl "},
     Lack{"no client-side caching yet",

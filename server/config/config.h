@@ -115,6 +115,13 @@ struct ClientConfig {
   bool operator==(const ClientConfig&) const = default;
 };
 
+struct ScriptConfig {
+  std::int64_t busy_reply_threshold_ms = 5000;  // 0 = others wait, and never get BUSY
+  std::uint64_t memory_limit = 1 * kGiB;        // of one running script
+  std::uint64_t cache_size = 64 * kMiB;         // of all cached scripts
+  bool operator==(const ScriptConfig&) const = default;
+};
+
 struct GeneralConfig {
   int databases = 16;           // 1..65536
   int io_threads = 0;           // 0 = auto: as needed, up to one per core
@@ -257,6 +264,7 @@ struct Config {
   SecurityConfig security;
   ClientConfig clients;
   GeneralConfig general;
+  ScriptConfig scripts;
   LogConfig log;
   StorageConfig storage;
   MonitorConfig monitor;

@@ -161,6 +161,22 @@ void add_general(TableBuilder& table) {
                          {"upstart", number(Supervision::kUpstart)}}));
 }
 
+void add_scripts(TableBuilder& table) {
+  table.begin(OptionGroup::kScripts);
+  Option threshold = integer_option(SYNTROPY_FIELD(std::int64_t, scripts.busy_reply_threshold_ms),
+                                    "milliseconds", 0, INT64_MAX);
+  threshold.alias = "lua-time-limit";
+  table.add("busy-reply-threshold", kChangeable,
+            "When a script has run this long, other clients get BUSY; with 0 they wait.",
+            std::move(threshold));
+  table.add("script-memory-limit", kChangeable,
+            "A script is rolled back if its interpreter, or what it writes, takes more memory.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.memory_limit), 8 * kMiB, kMaxBytes));
+  table.add("script-cache-size", kChangeable,
+            "Source text of the scripts that EVALSHA finds. Those of SCRIPT LOAD are never evicted.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
+}
+
 void add_logging(TableBuilder& table) {
   table.begin(OptionGroup::kLogging);
   table.add("loglevel", kChangeable, "The least important messages that are logged.",
@@ -337,6 +353,7 @@ std::vector<Option> build_option_table() {
   add_security(table);
   add_clients(table);
   add_general(table);
+  add_scripts(table);
   add_logging(table);
   add_durability(table);
   add_memory(table);

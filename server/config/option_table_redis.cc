@@ -272,7 +272,6 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"max-new-tls-connections-per-cycle", "", as_integer, "1"},
     {"hide-user-data-from-log", "", as_bool, "yes"},
     // What goes with scripts, modules, access control lists and TLS.
-    {"busy-reply-threshold", "lua-time-limit", as_integer, "0"},
     {"lua-replicate-commands", "", as_bool, "yes", "", kAtStart},
     {"enable-module-command", "", as_name, "no", "no yes local", kAtStart},
     {"enable-protected-configs", "", as_name, "no", "no yes local", kAtStart},

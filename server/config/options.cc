@@ -14,7 +14,8 @@ namespace syntropy {
 std::span<const OptionGroup> option_groups() {
   static constexpr OptionGroup kGroups[] = {
       OptionGroup::kNetwork, OptionGroup::kSecurity,   OptionGroup::kClients,
-      OptionGroup::kGeneral, OptionGroup::kLogging,    OptionGroup::kDurability,
+      OptionGroup::kGeneral, OptionGroup::kScripts,    OptionGroup::kLogging,
+      OptionGroup::kDurability,
       OptionGroup::kStorage, OptionGroup::kMonitoring, OptionGroup::kReplication,
       OptionGroup::kCluster, OptionGroup::kFixed,      OptionGroup::kWithoutEffect};
   return kGroups;
@@ -30,6 +31,8 @@ std::string_view group_title(OptionGroup group) {
       return "Clients";
     case OptionGroup::kGeneral:
       return "General";
+    case OptionGroup::kScripts:
+      return "Scripts";
     case OptionGroup::kLogging:
       return "Logging";
     case OptionGroup::kDurability:

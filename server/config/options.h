@@ -24,6 +24,7 @@ enum class OptionGroup : unsigned char {
   kSecurity,
   kClients,
   kGeneral,
+  kScripts,
   kLogging,
   kDurability,
   kStorage,

@@ -5,6 +5,8 @@ syntropy_library(
     dispatcher.cc
     dispatcher_cluster.cc
     dispatcher_proxy.cc
+    dispatcher_scripts.cc
+    rehearsal.cc
     session.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)

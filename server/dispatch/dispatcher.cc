@@ -9,12 +9,13 @@
 #include "server/commands/arguments.h"
 #include "server/commands/connection.h"
 #include "server/commands/pubsub.h"
+#include "server/commands/script_run.h"
 #include "server/commands/table.h"
 #include "server/commands/transactions.h"
 #include "server/commands/unknown_command.h"
+#include "server/dispatch/tally.h"
 #include "server/services/latency.h"
 #include "server/services/monitor.h"
-#include "server/services/redaction.h"
 #include "server/services/slowlog.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -50,13 +51,6 @@ void use_up_asking(Client& client) {
 
 }  // namespace
 
-std::string disk_error(const Status& why) {
-  // Not the disk: another node has taken this one's place meanwhile, or the node is ending.
-  if (why.is(StatusCode::kUnavailable)) return "CLUSTERDOWN " + std::string(why.message());
-  return "MISCONF Errors writing to disk: " + std::string(why.message()) +
-         ". Writes are refused until the disk is well again; reads go on.";
-}
-
 std::string Dispatcher::refusal(const Client& client, Request& request, Turn& turn) const {
   const CommandSpec* spec = find_command(request.args[0]);
   if (spec == nullptr) return unknown_command(request.args);
@@ -73,7 +67,7 @@ std::string Dispatcher::refusal(const Client& client, Request& request, Turn& tu
   }
   if (!client.authenticated && (spec->flags & kNoAuth) == 0)
     return "NOAUTH Authentication required.";
-  if (client.is_extra && (spec->flags & (kReadOnly | kWrite | kPubSub)) != 0 &&
+  if (client.is_extra && (spec->flags & (kReadOnly | kWrite | kPubSub | kRunsScript)) != 0 &&
       server_.clients.size() > turn.config.clients.max_clients) {
     return std::string(kTooManyClients);
   }
@@ -85,6 +79,12 @@ std::string Dispatcher::refusal(const Client& client, Request& request, Turn& tu
   if (client.in_multi && !may_join_transaction(client, *spec)) {
     return "ERR Command not allowed inside a transaction";
   }
+  if (const auto busy = turn.shut_out ? busy_refusal(request, turn) : std::nullopt) {
+    request.shut_out = busy->empty();
+    return std::string(*busy);
+  }
+  request.may_write = request.writes = writes(client, *spec);
+  note_scripts(client, request);
   // What a client that knows no cluster queues is looked at with EXEC.
   const bool queues = client.proxied && client.in_multi && !is_exec(*spec);
   if (server_.cluster != nullptr && !queues) {
@@ -92,12 +92,11 @@ std::string Dispatcher::refusal(const Client& client, Request& request, Turn& tu
     request.redirected = !elsewhere.empty();
     if (request.redirected || request.undecided) return elsewhere;
   }
-  request.writes = writes(client, *spec);
   const std::string_view follows =
-      follower_refusal(server_, (spec->flags & kReadOnly) != 0, request.writes);
+      follower_refusal(server_, (spec->flags & (kReadOnly | kRunsScript)) != 0, request.writes);
   if (!follows.empty()) return std::string(follows);
   if (client.shared.monitor.load(std::memory_order_relaxed) &&
-      (spec->flags & (kReadOnly | kWrite)) != 0) {
+      (spec->flags & (kReadOnly | kWrite | kRunsScript)) != 0) {
     return "ERR Replica can't interact with the keyspace";
   }
   if (!request.writes) return {};
@@ -176,6 +175,7 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   }
   Session::Wait wait = Session::Wait::kNone;
   const std::string error = refusal(client, request, turn);
+  if (request.shut_out) return Session::Wait::kPause;
   if (request.redirected && is_on_its_way(error)) {
     if (session.unserved_since_ms_ == 0) session.unserved_since_ms_ = turn.now_ms;
     if (turn.now_ms < session.unserved_since_ms_ + kMostHoldMs) return Session::Wait::kPause;
@@ -195,7 +195,7 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   } else if (must_queue(client, *request.spec)) {
     queue(client, request);
     reply.simple_string("QUEUED");
-  } else if (server_.pause.holds(turn.now_ms, request.writes)) {
+  } else if (server_.pause.holds(turn.now_ms, request.may_write)) {
     wait = Session::Wait::kPause;
   } else if (login_must_wait(client, request)) {
     wait = Session::Wait::kLogin;
@@ -238,6 +238,7 @@ void Dispatcher::reject(Client& client, const Request& request, std::string_view
 
 RunLock Dispatcher::lock_of_transaction(const Client& client, const Request& exec) {
   if (asks_loop(client)) return RunLock::kNone;
+  if (exec.runs_scripts) return RunLock::kExclusive;
   return exec.writes || drains(client) ? RunLock::kExclusive : RunLock::kShared;
 }
 
@@ -264,7 +265,10 @@ bool Dispatcher::answer(Client& client, const Request& request, std::string* out
 Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& turn) {
   Client& client = session.client();
   const size_t mark = session.output_.size();
-  if (!answer(client, request, &session.output_, turn)) {
+  if (request.runs_scripts) {
+    const Session::Wait wait = try_scripts(session, request, turn);
+    if (wait != Session::Wait::kNone) return wait;
+  } else if (!answer(client, request, &session.output_, turn)) {
     if (!turn.tick.is_too_long()) return wait_for_rows(session, turn);
     // A long write holds the lock on any thread, and a worker's reply can't wait for forwarded ones.
     if (writes(client, *request.spec) || !session.forwards_.empty()) {
@@ -344,8 +348,8 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
     discard_transaction(client);
     return reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
-  // What was loaded may have been evicted again; from here on nothing is tried twice.
-  turn.tick.begin_command(turn.now_ms, ReadTier::kDisk);
+  // What was loaded may have been evicted again; from here on only scripts are tried twice.
+  turn.tick.begin_command(turn.now_ms, exec.runs_scripts ? exec.tier : ReadTier::kDisk);
   if (watched_keys_changed(client, turn.tick)) {
     discard_transaction(client);
     return reply.null_array();
@@ -357,6 +361,7 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
   reply.array(queue.size());
   std::vector<std::string_view> args;
   for (const QueuedCommand& queued : queue) {
+    if (exec.runs_scripts && is_given_up(turn.tick)) break;
     args.assign(queued.args.begin(), queued.args.end());
     Request request{args, queued.spec, ReadTier::kDisk};
     request.slot = exec.slot;
@@ -378,30 +383,25 @@ void Dispatcher::account(Client& client, const Request& request, std::string_vie
   const auto elapsed = now - turn.last;
   turn.last = now;
   const bool failed = !reply.empty() && reply.front() == '-';
-  if (failed) {
-    server_.stats.record_error(turn.stats, reply.substr(1, reply.find('\r') - 1));
-  }
-  server_.stats.record_command(turn.stats, command_index(spec), elapsed,
-                               failed ? Outcome::kFailed : Outcome::kOk);
+  const Tally tally(server_, turn.stats, client);
+  tally.command(spec, elapsed, failed ? reply.substr(0, reply.find('\r')) : std::string_view());
   if (request.slot && turn.config.cluster.slot_stats && !is_exec(spec)) {
     account_slot(request, reply.size(), elapsed, turn);
   }
   client.shared.last_command.store(&spec, std::memory_order_relaxed);
   if ((spec.flags & kReadOnly) != 0) {
     const Tick::Lookups lookups = turn.tick.take_lookups();
-    if (lookups.found != 0) turn.stats.add(kKeyspaceHits, lookups.found);
-    if (lookups.absent != 0) turn.stats.add(kKeyspaceMisses, lookups.absent);
+    if (lookups.found != 0) tally.add(kKeyspaceHits, lookups.found);
+    if (lookups.absent != 0) tally.add(kKeyspaceMisses, lookups.absent);
   } else if ((spec.flags & kWrite) != 0) {
-    if (const uint64_t changes = turn.tick.take_changes()) turn.stats.add(kChanges, changes);
+    if (const uint64_t changes = turn.tick.take_changes()) tally.add(kChanges, changes);
   }
   const auto micros =
       static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
   server_.latency.record((spec.flags & kFast) != 0 ? kLatencyFastCommand : kLatencyCommand, micros,
                          turn.now_ms / 1000);
   if (server_.slowlog.wants(micros) && (spec.flags & kSkipSlowlog) == 0) {
-    std::vector<std::string_view> storage;
-    server_.slowlog.add(redact_arguments(full_name(spec), request.args, &storage), micros,
-                        turn.now_ms / 1000, client.address, client.shared.copy_name());
+    tally.slow(spec, request.args, micros, turn.now_ms / 1000);
   }
   if (server_.clients.has_monitors() && (spec.flags & (kSkipMonitor | kAdmin)) == 0) {
     feed_monitors(server_.clients, server_.clock.wall_us(), client, full_name(spec), request.args);
@@ -434,11 +434,16 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
   if (!error.empty()) {
     reject(client, request, error, reply, turn);
   } else {
-    const WriteAcks acks = request.writes
+    const WriteAcks acks = request.may_write
                                ? client.write_acks.value_or(turn.config.cluster.write_acks)
                                : WriteAcks::kOne;
-    answer(client, request, &output, turn);  // it reads the disk, so it misses no row
+    if (!request.runs_scripts) {
+      answer(client, request, &output, turn);  // it reads the disk, so it misses no row
+    } else if (!finish_scripts(client, request, &output, turn)) {
+      return std::nullopt;
+    }
     const Commit commit = commit_tick(turn.tick, server_.durability);
+    attempt_.finish(server_.stats);
     const Status durable = wait_until_durable(commit, server_, acks);
     if (!durable.ok()) {
       const bool lacks_copies = durable.message().starts_with("NOREPLICAS ");

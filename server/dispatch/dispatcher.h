@@ -21,6 +21,7 @@
 #include "server/execution/execution.h"
 #include "server/services/command.h"
 #include "server/services/context.h"
+#include "server/services/script_attempt.h"
 #include "server/services/stats.h"
 
 namespace syntropy {
@@ -54,6 +55,9 @@ struct Turn {
 
   /// Commands of all clients so far.
   uint32_t executed = 0;
+
+  /// A long script has the keyspace (ScriptGate), so this turn must not touch rows.
+  bool shut_out = false;
 
   /// Time to commit, whoever is next.
   bool full() const { return tick.pending_bytes() > kMaxPendingBytes; }
@@ -101,6 +105,9 @@ class Dispatcher {
     bool redirected = false;                      // refused by the cluster's rules
     bool undecided = false;                       // they need rows that are the tick's misses()
     std::optional<uint16_t> slot = std::nullopt;  // of its keys, in a cluster
+    bool runs_scripts = false;
+    bool may_write = false;  // `writes`, or a script that doesn't say whether it does
+    bool shut_out = false;   // it waits for the end of a long script
   };
 
   /// The error reply that refuses the request; empty: it may run, unless it is undecided.
@@ -134,11 +141,22 @@ class Dispatcher {
   void reject(Client& client, const Request& request, std::string_view error, ReplyWriter& reply,
               Turn& turn);
 
-  ServerContext& server_;
-};
+  // Requests that run scripts (dispatcher_scripts.cc).
+  void note_scripts(const Client& client, Request& request) const;
+  /// In a turn that is shut out. Nullopt: the request may run. Empty: it waits.
+  std::optional<std::string_view> busy_refusal(const Request& request, const Turn& turn) const;
+  /// On the I/O thread. kNone: it is answered.
+  Session::Wait try_scripts(Session& session, const Request& request, Turn& turn);
+  /// On a worker. False, with nothing done, if the request would no longer be admitted.
+  bool finish_scripts(Client& client, const Request& request, std::string* output, Turn& turn);
+  bool is_still_admitted(const Client& client, const Request& request, Turn& turn) const;
+  void begin_attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, Turn& turn);
+  /// As answer(). If true, ScriptAttempt::finish() is next.
+  bool attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, Request request,
+               std::string* output, Turn& turn);
 
-/// The text in which a failed commit or sync is reported; kUnavailable is a commit that was
-/// refused.
-std::string disk_error(const Status& why);
+  ServerContext& server_;
+  ScriptAttempt attempt_;
+};
 
 }  // namespace syntropy

@@ -29,18 +29,20 @@ std::string Dispatcher::redirection(const Client& client, Request& request, Turn
   const bool exec = is_exec(spec);
   if (exec && !client.in_multi) return {};
   RequestTerms terms;
-  terms.writes = writes(client, spec);
+  terms.writes = request.writes;
   terms.stays = (spec.flags & kStaysWhereItMoves) != 0;
   if (!exec && !terms.writes && !takes_keys(spec)) return {};
   RequestKeys keys;
   for_each_key_of(client, spec, request.args, [&keys](std::string_view key) { keys.add(key); });
-  if (keys.empty() && !terms.writes) return {};
+  if (keys.empty() && !request.may_write) return {};
   if (!keys.empty() && !keys.crosses_slots()) request.slot = keys.slot();
 
   const ClusterGate& gate = server_.cluster->gate();
   if (turn.routing == nullptr) turn.routing = gate.routing();
   if (turn.routing == nullptr) return std::string(kClusterDown);
   turn.tick.set_routing_generation(turn.routing->generation);
+  // Where writes wait for a slot to move, so does a script that may write.
+  if (!turn.routing->held.empty()) terms.writes = request.may_write;
   // Where shard channels belong no key is looked up, and any node of the shard will do.
   const bool of_channels = (spec.flags & kPubSub) != 0;
   if (!of_channels && moves_here(*turn.routing, keys)) {

@@ -26,6 +26,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 
 #include "server/config/config.h"
@@ -46,6 +47,10 @@ std::string_view follower_refusal(const ServerContext& server, bool reads, bool 
 /// Ok if the node takes writes. kUnavailable, with the message kNoReplicas, if it has too few
 /// replicas. Any other error is that of the failed disk.
 Status write_refusal(const ServerContext& server, const Config& config);
+
+/// The text in which a failed commit or sync is reported; kUnavailable is a commit that was
+/// refused.
+std::string disk_error(const Status& why);
 
 // --- run -----------------------------------------------------------------------------------------
 

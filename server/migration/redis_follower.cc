@@ -321,6 +321,7 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
     case RedisUpstream::Event::kKey:
       return store_->put(upstream.entry());
     case RedisUpstream::Event::kOther:
+      if (upstream.entry().library) return store_->put(upstream.entry());
       store_->pass_over(upstream.entry());
       return Status();
     case RedisUpstream::Event::kCopyEnds: {

@@ -14,6 +14,7 @@
 #include "server/execution/execution.h"
 #include "server/resp/quoting.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/libraries.h"
 
 namespace syntropy {
 namespace {
@@ -87,12 +88,16 @@ Status UpstreamStore::begin_copy() {
     for (uint32_t db = 0; db < server_.keyspace.databases(); ++db) {
       tick_->flush_db(static_cast<uint16_t>(db));
     }
+    for (const StoredLibrary& library : read_libraries(tick_->store().rows())) {
+      (void)write_library(tick_->store_to_write(), library.name, std::nullopt);  // the tick fails
+    }
   });
   return flushed.ok() ? commit() : flushed;
 }
 
 Status UpstreamStore::put(const RdbReader::Entry& entry) {
   if (!leave_out_ && !counts_.left_out.empty()) return Status();  // end_copy() ends it
+  if (entry.library) return execute({{"function", "load", "replace", *entry.library}});
   const Status selected = set_database(entry.database);
   if (!selected.ok()) return selected;
   const uint64_t expiry =

@@ -13,6 +13,7 @@
 #include "server/proxy/proxy_pool.h"
 #include "server/services/latency.h"
 #include "server/services/pubsub.h"
+#include "server/services/scripting.h"
 #include "storage/base/clock.h"
 #include "storage/base/thread_role.h"
 #include "storage/keyspace/keyspace.h"
@@ -127,6 +128,9 @@ void IoThread::run_tick() {
   ready_.begin_tick(&current_);
   tick_.set_routing_generation(UINT64_MAX);
   Turn turn{tick_, stats_, *config_, server_.clock.wall_ms(), Turn::Clock::now(), 0, {}};
+  const ScriptGate::Pass pass(server_.scripting->gate);
+  turn.shut_out = !pass.is_valid();
+  was_shut_out_ = was_shut_out_ || turn.shut_out;
   TickBudget budget(current_.size(), turn.last);
   size_t served = 0;
   while (served < current_.size() && !budget.spent(turn.last) && !turn.full()) {
@@ -386,6 +390,7 @@ void IoThread::start_worker(const ConnectionPtr& connection) {
     auto reply = std::make_shared<std::optional<std::string>>(
         Dispatcher(server_).execute_on_worker(session.client(), session.worker_args(), turn));
     loop_.post([this, connection, reply] {
+      resume_shut_out();  // before this client can start another long script
       if (*reply) {
         connection->session.output().append(**reply);
       } else {
@@ -471,6 +476,7 @@ void IoThread::watch_pauses() {
 // Resumes those that wait when a pause has ended or slots have gone; the timer looks after the rest.
 void IoThread::look_at_pauses() {
   watches_pauses_ = false;
+  resume_shut_out();
   const bool paused = server_.pause.holds(server_.clock.wall_ms(), true);
   const auto routing = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
   const bool changed = paused != paused_ || routing != routing_;
@@ -485,6 +491,14 @@ void IoThread::look_at_pauses() {
     watch_pauses();
   } else {
     routing_.reset();
+  }
+}
+
+void IoThread::resume_shut_out() {
+  if (!was_shut_out_ || server_.scripting->gate.is_closed()) return;
+  was_shut_out_ = false;
+  for (const auto& [id, connection] : connections_) {
+    if (connection->session.wait() == Session::Wait::kPause && !connection->held) resume(connection);
   }
 }
 

@@ -96,6 +96,7 @@ class IoThread {
                                    uint64_t now_ms) const;
   void watch_pauses();
   void look_at_pauses();
+  void resume_shut_out();
   void refresh_config();
 
   IoPool& pool_;
@@ -123,6 +124,7 @@ class IoThread {
   // While sessions wait for the end of a pause: what they wait for, as it was.
   bool watches_pauses_ = false;
   bool paused_ = false;
+  bool was_shut_out_ = false;  // by a long script
   std::shared_ptr<const Routing> routing_;
   bool stopping_ = false;
   std::chrono::steady_clock::time_point stop_deadline_;

@@ -11,6 +11,7 @@
 #include "server/config/options.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
+#include "server/services/scripting.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks_engine.h"
@@ -373,6 +374,7 @@ void Server::stop() {
     threads_->stop(std::chrono::steady_clock::now() +
                    std::chrono::seconds(config_.current()->general.shutdown_timeout_s));
   }
+  if (context_) context_->scripting->gate.shut_down();
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
   if (context_) context_->proxy = nullptr;

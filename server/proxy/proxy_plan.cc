@@ -3,6 +3,7 @@
 #include <fmt/compile.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
 #include <iterator>
 #include <map>
@@ -63,6 +64,11 @@ ProxyPlan local() {
 bool is_here(const Routing& routing, uint16_t slot) {
   const Routing::Node* const owner = routing.owner_of(slot);
   return owner != nullptr && owner->id == routing.self;
+}
+
+bool owns_slots(const Routing& routing) {
+  const auto self = std::ranges::find(routing.nodes, routing.self, &Routing::Node::id);
+  return std::ranges::find(routing.owner, self - routing.nodes.begin()) != routing.owner.end();
 }
 
 bool is_read(const CommandSpec& spec) { return (spec.flags & kReadOnly) != 0; }
@@ -190,6 +196,16 @@ std::string first_that_isnt_ok(const std::vector<std::string>& replies) {
   return "+OK\r\n";
 }
 
+// The arrays differ only in their digits.
+std::string true_in_all(const std::vector<std::string>& replies) {
+  std::string joined = replies.front();
+  for (const std::string& reply : replies) {
+    if (reply.size() != joined.size()) return reply;
+    for (size_t i = 0; i < reply.size(); ++i) joined[i] = std::min(joined[i], reply[i]);
+  }
+  return joined;
+}
+
 std::string in_their_places(const ProxyPlan& plan, const std::vector<std::string>& replies) {
   std::vector<std::string_view> elements(plan.elements);
   for (size_t i = 0; i < replies.size(); ++i) {
@@ -258,6 +274,11 @@ ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
   if ((spec.flags & kPubSub) != 0 && (spec.flags & kNoScript) != 0) return local();
   RequestKeys keys;
   for_each_key(spec, args, [&keys](std::string_view key) { keys.add(key); });
+  // Only the owners of slots have got SCRIPT LOAD.
+  if (keys.empty() && (spec.flags & kRunsScript) != 0 && routing.owner_of(0) != nullptr &&
+      !owns_slots(routing)) {
+    return to_slot(routing, 0, request_of(args), is_read(spec));
+  }
   if (keys.empty()) return local();
   if (spec.name == "watch") return watch(routing, keys, args);
   if (!keys.crosses_slots()) {
@@ -360,6 +381,8 @@ std::string join_replies(const ProxyPlan& plan, std::vector<std::string> replies
       return concatenated(replies);
     case Join::kAny:
       return any_of(replies);
+    case Join::kAllTrue:
+      return true_in_all(replies);
     case Join::kScan:
       return scanned(plan, replies.front());
   }

@@ -274,6 +274,8 @@ bool RdbReader::take_opcode() {
     if (hint.opcode != opcode) continue;
     consume(1);
     pass_over(hint.shape, hint.name);
+    type_ = opcode;
+    if (opcode == kFunctions) kept_.emplace();
     return true;
   }
   // Of fixed size, or nearly: taken whole.
@@ -436,6 +438,15 @@ void RdbReader::end_pass() {
   state_ = State::kOpcode;
   if (!entry_.type.empty()) event_ = Event::kOther;
   if (!kept_) return;
+  if (type_ == kFunctions) {
+    Result<std::string> code = decode_rdb_string(*std::exchange(kept_, std::nullopt), most_bytes_);
+    if (code.ok()) {
+      entry_.library = *std::move(code);
+    } else {
+      failure_ = damaged(std::string(code.status().message()));
+    }
+    return;
+  }
   Result<RdbValue> value =
       read_rdb_value(type_, *std::exchange(kept_, std::nullopt), most_bytes_, valkey_);
   if (value.status().is(StatusCode::kInvalidArgument)) {

@@ -52,6 +52,7 @@ class RdbReader {
     std::optional<int64_t> expires_at_ms;  // Unix time
     std::string type;                      // "string", "list", "functions"
     bool is_too_large = false;             // kOther: of a type that is yielded, but for its size
+    std::optional<std::string> library;    // kOther of the type "functions": its code
   };
 
   /// Keys and strings above `most_bytes` are refused; hashes and sets above it are passed over, and their

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/resp/rdb_functions.h"
 #include "server/resp/rdb_string.h"
 #include "storage/base/coding.h"
 
@@ -43,6 +44,8 @@ void RdbWriter::put(uint32_t database, std::string_view key, const RdbValue& val
   begin(database, expires_at_ms, rdb_type_of(value), key);
   append_rdb_value(&bytes_, value);
 }
+
+void RdbWriter::put_library(std::string_view code) { append_rdb_library(&bytes_, code); }
 
 void RdbWriter::begin(uint32_t database, std::optional<uint64_t> expires_at_ms, uint8_t type,
                       std::string_view key) {

@@ -23,6 +23,7 @@ class RdbWriter {
            std::optional<uint64_t> expires_at_ms);
   void put(uint32_t database, std::string_view key, const RdbValue& value,
            std::optional<uint64_t> expires_at_ms);
+  void put_library(std::string_view code);
   /// Ends the file.
   void finish();
 

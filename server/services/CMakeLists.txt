@@ -5,18 +5,24 @@ syntropy_library(
     client.cc
     context.cc
     descriptors.cc
+    interpreter_pool.cc
     latency.cc
     latency_report.cc
+    library_set.cc
     memory_keeper.cc
     memory_report.cc
     monitor.cc
     pubsub.cc
     redaction.cc
+    script_attempt.cc
+    script_cache.cc
+    script_gate.cc
     slowlog.cc
     snapshots.cc
     stats.cc
     version.cc
-  LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_config fmt::fmt spdlog::spdlog
+  LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_config fmt::fmt
+       spdlog::spdlog
   PRECOMPILED precompiled_logging)
 set_property(
   SOURCE version.cc

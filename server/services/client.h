@@ -67,6 +67,7 @@ struct WatchedKey {
 };
 
 class ReconcileConversation;
+class ScriptAttempt;
 
 struct QueuedCommand {
   const CommandSpec* spec;
@@ -94,11 +95,13 @@ struct Client {
 
   // Transactions.
   bool in_multi = false;
-  bool in_transaction = false;  // EXEC is executing the queued commands
+  bool in_transaction = false;  // EXEC or a script is executing commands
   bool exec_aborted = false;    // a queued command was refused: EXEC answers EXECABORT
   size_t held_bytes = 0;        // by the queue and the watched keys, about
   std::vector<QueuedCommand> queue;
   std::vector<WatchedKey> watched;
+  /// Not null while a script runs, or a transaction that has one.
+  ScriptAttempt* attempt = nullptr;
 
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
@@ -120,6 +123,7 @@ struct Client {
     bool follows = false;    // it is a server that would follow this one
     bool dump_only = false;  // no commands are wanted behind the dump
     bool marked = false;     // its end is told by a mark, else its length is told first
+    bool without_keys = false;  // only functions are wanted
   };
   DumpOptions dump_options;
 

@@ -58,7 +58,9 @@ enum CommandFlag : uint32_t {
   kSentinelOnly = 1u << 16,
   kPubSub = 1u << 17,
   kAsking = 1u << 18,
+  kNoMandatoryKeys = 1u << 23,
   // Ours, not reported.
+  kRunsScript = 1u << 31,  // calls other commands (server/services/script_attempt.h)
   kManyRows = 1u << 24,  // a read that must see several rows as of one moment
   kWorker = 1u << 25,    // may take long or touch the disk: runs on a worker thread
   kNoRows = 1u << 26,    // touches no rows: may have effects outside the tick
@@ -85,6 +87,7 @@ enum class ReplyJoin : uint8_t {
   kPlaces,  // an element for each key
   kConcat,  // of arrays
   kAny,     // one that isn't nil
+  kAllTrue,  // arrays of 0 and 1: 1 where all have it
   kScan,    // the cursor leads from one node to the next
 };
 
@@ -179,5 +182,6 @@ std::span<const CommandSpec> sentinel_commands();
 std::span<const CommandSpec> sync_commands();
 std::span<const CommandSpec> migrate_commands();
 std::span<const CommandSpec> function_commands();
+std::span<const CommandSpec> script_commands();
 
 }  // namespace syntropy

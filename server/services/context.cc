@@ -2,7 +2,11 @@
 
 #include <algorithm>
 
+#include "server/services/scripting.h"
+
 namespace syntropy {
+
+std::shared_ptr<Scripting> make_scripting() { return std::make_shared<Scripting>(); }
 
 void PauseState::pause(uint64_t now_ms, uint64_t until_ms, Mode mode) {
   std::lock_guard lock(mutex_);

@@ -28,6 +28,7 @@ class Engine;
 class Follower;
 class Keyspace;
 class LatencyMonitor;
+struct Scripting;
 class SlowLog;
 class Snapshots;
 class ServerStats;
@@ -60,6 +61,9 @@ struct ShutdownRequest {
   bool force = false;
 };
 
+/// Without scripts (server/services/scripting.h).
+std::shared_ptr<Scripting> make_scripting();
+
 struct ServerContext {
   ConfigStore& config;
   Keyspace& keyspace;
@@ -90,6 +94,8 @@ struct ServerContext {
   std::function<void(uint64_t micros)> stall;
   /// Holds up who guesses passwords.
   std::unique_ptr<LoginThrottle> logins = std::make_unique<LoginThrottle>();
+  /// Never null.
+  std::shared_ptr<Scripting> scripting = make_scripting();
   /// Null unless the node is part of a cluster (cluster-enabled).
   Cluster* cluster = nullptr;
   /// Null unless in a cluster: what clients that know none have for others goes by it.

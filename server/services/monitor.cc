@@ -7,6 +7,7 @@
 #include "server/resp/quoting.h"
 #include "server/services/client.h"
 #include "server/services/redaction.h"
+#include "server/services/script_attempt.h"
 
 namespace syntropy {
 
@@ -32,11 +33,16 @@ void feed_monitors(const ClientRegistry& clients, uint64_t wall_us, const Client
   if (source.shared.unix_socket.load(std::memory_order_relaxed)) {
     address = "unix:" + source.address.substr(0, source.address.rfind(':'));
   }
+  if (source.attempt != nullptr && source.attempt->in_script) address = "lua";
   const std::string line =
       monitor_line(wall_us, source.db, address, redact_arguments(command, args, &storage));
-  for (const auto& monitor : monitors) {
-    if (monitor->push) monitor->push(line);
-  }
+  const auto show = [monitors, line] {
+    for (const auto& monitor : monitors) {
+      if (monitor->push) monitor->push(line);
+    }
+  };
+  if (source.attempt == nullptr) return show();
+  source.attempt->once(show, line.size());
 }
 
 }  // namespace syntropy

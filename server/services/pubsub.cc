@@ -123,6 +123,15 @@ size_t PubSub::publish(std::string_view channel, std::string_view message) {
   return receivers;
 }
 
+size_t PubSub::receivers(std::string_view channel) const {
+  size_t found = listeners(Listening::kChannel, channel);
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pattern, listeners] : names(Listening::kPattern)) {
+    if (glob_match(pattern, channel)) found += listeners.size();
+  }
+  return found;
+}
+
 size_t PubSub::publish_to_shard(std::string_view channel, std::string_view message) {
   const std::lock_guard lock(mutex_);
   return deliver(Listening::kShardChannel, channel, message);

@@ -47,6 +47,8 @@ class PubSub {
   /// once for each pattern.
   size_t publish(std::string_view channel, std::string_view message);
   size_t publish_to_shard(std::string_view channel, std::string_view message);
+  /// What publish() would return.
+  size_t receivers(std::string_view channel) const;
   /// Ends all listening to shard channels that `served` doesn't hold for, and tells those who did.
   void end_shard_channels(const std::function<bool(std::string_view channel)>& served);
 

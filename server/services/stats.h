@@ -65,6 +65,8 @@ enum Stat : size_t {
   kKeyspaceMisses,
   kChanges,            // of the data, as Redis counts them (Tick::take_changes())
   kFetches,            // commands that waited for a row to be read from disk
+  kScriptRetries,      // tries of scripts that were rolled back, to be made again
+  kLongScripts,        // scripts that ran behind the closed ScriptGate
   kOutputLimitClosed,  // clients closed at their client-output-buffer-limit
   kQueryLimitClosed,   // clients closed at client-query-buffer-limit
   kClientsEvicted,     // clients closed by maxmemory-clients

@@ -143,13 +143,13 @@ TEST_F(ServerCommandTest, SyncIsNoReplicationForRedis) {
   EXPECT_THAT(run("SYNC"), StartsWith("-ERR a redis-server can't follow this node"));
   EXPECT_EQ(run("REPLCONF capa eof capa psync2"), kOk);
   EXPECT_EQ(run("REPLCONF rdb-only x"), error("ERR value is not an integer or out of range"));
-  EXPECT_EQ(run("REPLCONF rdb-filter-only functions"),
-            error("ERR Unrecognized REPLCONF option: rdb-filter-only"));
+  EXPECT_EQ(run("REPLCONF rdb-filter-only functions"), kOk);
+  EXPECT_EQ(run("REPLCONF nosuch 1"), error("ERR Unrecognized REPLCONF option: nosuch"));
   EXPECT_EQ(run("REPLCONF rdb-only"), error("ERR syntax error"));
   EXPECT_THAT(run("PSYNC ? -1"), StartsWith("-ERR a redis-server can't follow this node"));
 }
 
-TEST_F(ServerCommandTest, ThereAreNoFunctions) {
+TEST_F(ServerCommandTest, ThereAreNoFunctionsAtFirst) {
   EXPECT_EQ(run("FUNCTION LIST"), array({}));
   EXPECT_EQ(run("FUNCTION LIST LIBRARYNAME x* WITHCODE"), array({}));
   EXPECT_EQ(run("FUNCTION LIST LIBRARYNAME"), error("ERR library name argument was not given"));
@@ -170,7 +170,7 @@ TEST_F(ServerCommandTest, ThereAreNoFunctions) {
                   "HELP."));
   EXPECT_EQ(run_args({"FUNCTION", "RESTORE", "x"}),
             error("ERR DUMP payload version or checksum are wrong"));
-  EXPECT_EQ(run("FUNCTION LOAD code"), error("ERR unknown subcommand"));
+  EXPECT_EQ(run("FUNCTION LOAD code"), error("ERR Missing library metadata"));
 }
 
 }  // namespace

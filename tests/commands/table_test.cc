@@ -180,7 +180,7 @@ TEST(KeyPositions, AreNoneWhenTheArityIsWrong) {
 
 const std::set<std::string_view> kGroups = {"generic", "string", "bitmap",     "server",
                                             "hash",    "set",    "connection", "transactions",
-                                            "cluster", "pubsub"};
+                                            "cluster", "pubsub", "scripting"};
 
 TEST(CommandTable, EveryCommandIsDescribedInFull) {
   for_each_spec([](const CommandSpec& spec) {
@@ -228,7 +228,7 @@ TEST(CommandTable, CategoriesAgreeWithFlags) {
     EXPECT_NE(categories.contains("@fast"), categories.contains("@slow"));
     EXPECT_EQ(categories.contains("@fast"), (spec.flags & kFast) != 0);
     EXPECT_EQ(categories.contains("@write"), (spec.flags & kWrite) != 0);
-    EXPECT_EQ(categories.contains("@read"), (spec.flags & kReadOnly) != 0);
+    EXPECT_EQ(categories.contains("@read"), (spec.flags & (kReadOnly | kRunsScript)) == kReadOnly);
     if ((spec.flags & kAdmin) != 0) {
       EXPECT_TRUE(categories.contains("@admin"));
     }
@@ -297,9 +297,7 @@ const std::set<std::string> kLater = {"cluster|cancelmigration",
 // Subcommands of 7.0 that need what there isn't here: blocking commands, client-side
 // caching.
 const std::set<std::string> kNotHere = {"client|unblock",  "client|caching",      "client|tracking",
-                                        "client|getredir", "client|trackinginfo", "function|delete",
-                                        "function|flush",  "function|kill",       "function|load",
-                                        "function|stats"};
+                                        "client|getredir", "client|trackinginfo"};
 
 std::string or_dash(const std::string& text) { return text.empty() ? "-" : text; }
 
@@ -324,6 +322,7 @@ std::string flag_names(uint32_t flags) {
                                                     {kFast, "fast"},
                                                     {kNoAuth, "no_auth"},
                                                     {kMayReplicate, "may_replicate"},
+                                                    {kNoMandatoryKeys, "no_mandatory_keys"},
                                                     {kNoAsyncLoading, "no_async_loading"},
                                                     {kNoMulti, "no_multi"},
                                                     {kMovableKeys, "movablekeys"},

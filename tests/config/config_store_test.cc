@@ -25,9 +25,9 @@ TEST(ConfigGet, NamesPatternsAliasesAndCase) {
   EXPECT_THAT(store.get({"port"}), ElementsAre(Pair("port", "7379")));
   EXPECT_THAT(store.get({"PORT", "po*"}), ElementsAre(Pair("PORT", "7379")));
   EXPECT_THAT(store.get({"TIME[a-z]ut"}), ElementsAre(Pair("timeout", "0")));
-  EXPECT_THAT(store.get({"lua-time-limit"}), ElementsAre(Pair("lua-time-limit", "0")));
+  EXPECT_THAT(store.get({"lua-time-limit"}), ElementsAre(Pair("lua-time-limit", "5000")));
   EXPECT_THAT(store.get({"busy*", "*time-limit"}),
-              ElementsAre(Pair("busy-reply-threshold", "0"), Pair("lua-time-limit", "0")));
+              ElementsAre(Pair("busy-reply-threshold", "5000"), Pair("lua-time-limit", "5000")));
   EXPECT_THAT(store.get({"save", "appendonly"}),
               ElementsAre(Pair("save", ""), Pair("appendonly", "yes")));
   EXPECT_THAT(store.get({"nope", "maxmemory-sampl?"}), IsEmpty());

@@ -100,7 +100,7 @@ class ImportTest(CompareCase):
         dump = self.dump()
         code, _, error = self.run_import(server, dump)
         self.assertEqual(code, 2)
-        self.assertIn("functions (1), list (1), sorted set (2), stream (1)", error)
+        self.assertIn("list (1), sorted set (2), stream (1)", error)
         self.assertIn("--skip-types", error)
         self.assertEqual(self.connect(server).call("DBSIZE"), (":", b"0"))
         code, text, _ = self.run_import(server, dump, "--dry-run")
@@ -109,7 +109,7 @@ class ImportTest(CompareCase):
         self.assertEqual(self.connect(server).call("DBSIZE"), (":", b"0"))
         code, text, _ = self.run_import(server, dump, "--skip-types")
         self.assertEqual(code, 0)
-        self.assertIn("5 left out", text)
+        self.assertIn("4 left out", text)
         self.assertEqual(self.connect(server).call("DBSIZE"), (":", b"20008"))
 
     def test_a_damaged_dump_writes_nothing(self):

@@ -10,6 +10,7 @@
 #include <optional>
 #include <thread>
 
+#include "server/resp/rdb_string.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/cluster_plan.h"
 #include "tools/cli/commands.h"
@@ -311,7 +312,14 @@ Status add_node(ClusterClient& cluster, const std::vector<ClusterMember>& member
     const Status follows = ClusterClient::tell(added, {"CLUSTER", "REPLICATE", primary->id});
     if (!follows.ok()) return follows;
   }
-  return wait_until("it serves", [&] { return agreed({added}, members.size() + 1, true); });
+  const Status serves =
+      wait_until("it serves", [&] { return agreed({added}, members.size() + 1, true); });
+  if (!serves.ok() || primary != nullptr) return serves;
+  // Each shard has its own functions.
+  const Result<std::string> functions = ClusterClient::ask(cluster.at(*entry), {"FUNCTION", "DUMP"});
+  if (!functions.ok()) return functions.status();
+  if (*functions == seal_dump_payload({})) return {};
+  return ClusterClient::tell(added, {"FUNCTION", "RESTORE", *functions, "REPLACE"});
 }
 
 int add_to_cluster(const ClusterOptions& options) {

@@ -91,6 +91,30 @@ Status how_to_go_on(const Status& why, uint64_t done, uint64_t keys) {
   return {why.code(), text};
 }
 
+// Each shard has its own functions, so they go to all primaries.
+Status load_libraries(const ImportOptions& options, const std::vector<std::string>& libraries) {
+  if (libraries.empty()) return {};
+  Result<RespRouter> router = RespRouter::open(options.address, 0);
+  if (!router.ok()) return router.status();
+  size_t loaded = 0;
+  for (const std::string& code : libraries) {
+    RespCommand command = {"FUNCTION", "LOAD", code};
+    if (options.replace) command.insert(command.end() - 1, "REPLACE");
+    bool is_new = false;
+    for (size_t node = 0; node < router->node_count(); ++node) {
+      const Result<RespReply> reply = router->ask_node(node, command);
+      if (!reply.ok()) return reply.status();
+      if (reply->is_error("ERR Library '")) continue;  // it exists
+      if (reply->is_error()) return Status::invalid_argument("FUNCTION LOAD: " + reply->text);
+      is_new = true;
+    }
+    loaded += is_new;
+  }
+  std::printf("libraries of functions: %zu loaded, %zu were there already\n", loaded,
+              libraries.size() - loaded);
+  return {};
+}
+
 int import_dump(const ImportOptions& options) {
   using Clock = std::chrono::steady_clock;
   std::error_code error;
@@ -111,6 +135,9 @@ int import_dump(const ImportOptions& options) {
       std::printf("  database %s: %s\n", std::to_string(database).c_str(),
                   with_separators(keys).c_str());
     }
+    if (!survey->libraries.empty()) {
+      std::printf("libraries of functions: %zu\n", survey->libraries.size());
+    }
     if (!others.empty()) std::printf("not to be imported: %s\n", others.c_str());
     return others.empty() ? kExitOk : kExitUnhealthy;
   }
@@ -129,6 +156,8 @@ int import_dump(const ImportOptions& options) {
     const auto opened = databases.open(database);
     if (!opened.ok()) return report_failure(opened.status());
   }
+  const Status loaded = load_libraries(options, survey->libraries);
+  if (!loaded.ok()) return report_failure(loaded);
   end_after_batch_on_signals();
   RdbImport import({options.replace, now_ms, options.done, [] { return interrupted.load(); }},
                    [&](uint32_t database) { return databases.open(database); });

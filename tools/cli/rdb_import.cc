@@ -49,6 +49,10 @@ Status read_dump(std::istream& dump, const RdbImport::Progress& progress, Visit&
 Result<RdbSurvey> RdbImport::survey(std::istream& dump, int64_t now_ms, const Progress& progress) {
   RdbSurvey survey;
   const Status read = read_dump(dump, progress, [&](Event event, const RdbReader::Entry& entry) {
+    if (entry.library) {
+      survey.libraries.push_back(*entry.library);
+      return Status();
+    }
     if (event == Event::kOther) {
       ++survey.others[entry.type];
       return Status();
@@ -64,6 +68,7 @@ Result<RdbSurvey> RdbImport::survey(std::istream& dump, int64_t now_ms, const Pr
 
 Status RdbImport::run(std::istream& dump, const Progress& progress) {
   const Status read = read_dump(dump, progress, [&](Event event, const RdbReader::Entry& entry) {
+    if (entry.library) return Status();
     if (met_ < options_.done) {
       counts_.done = ++met_;
       return Status();

@@ -25,6 +25,7 @@ struct RdbSurvey {
   uint64_t expired = 0;                    // of these
   std::map<std::string, uint64_t> others;  // by type: what can't be imported
   std::map<uint32_t, uint64_t> databases;  // of the importable ones
+  std::vector<std::string> libraries;      // their code; RdbImport::run() doesn't write them
 
   uint64_t keys() const {
     uint64_t keys = importable;
