@@ -14,6 +14,24 @@
 #include "storage/row/part.h"
 
 namespace syntropy {
+namespace {
+
+// Whether all nodes had `old` when the collection was written, and may have purged it.
+bool has_outlived(const RowView& collection, const RowView& old) {
+  if (!is_collection(collection.kind) || collection.version <= old.version) return false;
+  const Result<HlcStamp> newest = newest_stamp_of(old);
+  return newest.ok() && *newest <= parse_collection(collection)->head.purged;
+}
+
+// A node that has missed a purge still has the dead row. Neither its deletion nor its expiry may pass
+// to the collection that was begun in its place.
+void merge_unless_settled(const RowView& a, const RowView& b, std::string* out) {
+  if (has_outlived(a, b)) return encode_row(a, out);
+  if (has_outlived(b, a)) return encode_row(b, out);
+  merge(a, b, out);
+}
+
+}  // namespace
 
 Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row_value,
                                   Deletions deletions) {
@@ -53,7 +71,7 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
     if (!forgotten) present = *decoded;
   }
   std::string joined;
-  if (present) merge(*present, *row, &joined);
+  if (present) merge_unless_settled(*present, *row, &joined);
   std::string standing;
   const std::string_view merged = without_flushed(present ? joined : row_value, key->db, &standing);
   bool changed = !stored || merged != stored->value();
