@@ -2,6 +2,7 @@ syntropy_library(
   syntropy_keyspace
   SOURCES change_report.cc
           collection_writer.cc
+          derived_events.cc
           derived_records.cc
           key_counts.cc
           keyspace.cc
@@ -10,7 +11,9 @@ syntropy_library(
           keyspace_overrun.cc
           keyspace_parts.cc
           libraries.cc
-    log_applier.cc
+          log_applier.cc
+          order_index.cc
+          order_node.cc
           overlay.cc
           part_check.cc
           part_directory.cc

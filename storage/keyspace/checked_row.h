@@ -9,6 +9,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"
 #include "storage/row/row.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 
@@ -16,8 +17,9 @@ namespace syntropy {
 inline Status check_payload(const RowBlock& block, const RowView& row) {
   if (row.kind == RowKind::kCounter) return counter_value_saturated(row).status();
   if (row.kind == RowKind::kLongString) return parse_long_string(row).status();
-  if (!is_collection(row.kind) || block.was_checked()) return {};
-  Status checked = check_collection(row);
+  const bool is_sketch = row.kind == RowKind::kSketch;
+  if ((!is_collection(row.kind) && !is_sketch) || block.was_checked()) return {};
+  Status checked = is_sketch ? check_sketch(row) : check_collection(row);
   if (checked.ok()) block.note_checked();
   return checked;
 }

@@ -68,7 +68,8 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
   size_t changed = 0;
   for (ElementChange& change : changes) {
-    RowPlace at = parts.find(change.name);
+    RowPlace at = change.is_unique ? TickRows::unused(owner_.db, owner_.part_key(change.name))
+                                   : parts.find(change.name);
     if (!at.known) continue;  // the command will be run again, or fail
     std::optional<std::string_view> before;
     if (const std::optional<RowView> part = parts.row_at(at);
@@ -96,7 +97,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   if (parts.summary().listed == 0 && !terms_.has_copies) {
     store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
   } else {
-    store_.write_encoded(at_, edit_head(present, std::move(head), was_empty, terms_));
+    store_.write_head(at_, edit_head(present, std::move(head), was_empty, terms_));
   }
   return changed;
 }
@@ -115,7 +116,9 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
 
 void CollectionWriter::store_row(std::string_view row, uint32_t elements) {
   const PartLimits& limits = store_.shared().part_limits;
-  if (elements > limits.elements || row.size() > limits.collection_bytes)
+  const bool needs_index = is_ordered(owner_.kind) && (elements > limits.ordered_elements ||
+                                                       row.size() > limits.ordered_bytes);
+  if (needs_index || elements > limits.elements || row.size() > limits.collection_bytes)
     return spread(*decode_row(row));
   store_.write_encoded(at_, row);
 }

@@ -7,6 +7,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -23,6 +24,12 @@ void bury(TickStore& store, RowPlace& at, const RowView& row) {
   RowView dead{RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
   std::string payload;
   const Version expiry_version{expiry_version_of(row).stamp + 1, 0};
+  if (const Result<Sketch> sketch = parse_sketch(row);
+      row.kind == RowKind::kSketch && sketch.ok()) {
+    return store.write_encoded(
+        at, encode_sketch({row.version, 1, std::max(sketch->changed, expiry_version),
+                           expiry_version, sketch->bytes}));
+  }
   // Increments made elsewhere have its version: its expiry alone changes, to one long past.
   if (row.kind == RowKind::kCounter && counter_set_expiry(row, expiry_version, &payload).ok()) {
     dead = RowView{RowKind::kCounter, row.version, 1, payload};

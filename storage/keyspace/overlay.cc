@@ -84,6 +84,14 @@ void Overlay::undo_to(size_t mark) {
   }
 }
 
+void Overlay::forget_marks() {
+  for (const Undo& undo : undo_) {
+    if (undo.previous) bytes_ -= std::min(bytes_, undo.previous->footprint());
+  }
+  undo_.clear();
+  marked_ = 0;
+}
+
 void Overlay::clear() {
   if (entries_.empty()) return;
   entries_.clear();

@@ -49,6 +49,8 @@ class Overlay {
   /// between two of them nothing is kept.
   size_t mark() { return marked_ = undo_.size(); }
   void undo_to(size_t mark);
+  /// Frees what only undo_to() needs. No mark is valid any more.
+  void forget_marks();
 
   void clear();
 

@@ -13,9 +13,31 @@ struct Tally {
   uint64_t rows = 0;
   uint64_t listed = 0;
   uint64_t expiring = 0;
-  uint64_t names = 0;  // the sum of the listed ones' hashes
+  uint64_t names = 0;    // the sum of the listed ones' hashes
+  uint64_t entries = 0;  // the same of their OrderEntry
   bool lacks_expiry_record = false;
 };
+
+uint64_t hash_of_entry(std::string_view key, std::string_view value) {
+  return uint64_t{row_hash(key)} * (row_hash(value) | 1);
+}
+
+bool has_right_order(TickRows& rows, const PartOwner& owner, Tally& tally) {
+  const OrderIndex order(rows, owner, tally.stored);
+  uint64_t entries = 0;
+  uint64_t rank = 0;
+  std::string last;
+  order.walk(0, tally.listed, false, [&](const OrderNode& leaf, size_t, size_t to) {
+    if (to != leaf.size() || order.rank(leaf.key(0)) != rank) return false;
+    for (size_t i = 0; i < to; ++i, ++rank) {
+      if (rank != 0 && leaf.key(i) <= last) return false;
+      last = leaf.key(i);
+      entries += hash_of_entry(last, leaf.value(i));
+    }
+    return true;
+  });
+  return rows.ok() && entries == tally.entries;
+}
 
 // Empty if all is right.
 std::string judge(TickRows& rows, const PartOwner& owner, Tally& tally) {
@@ -31,6 +53,9 @@ std::string judge(TickRows& rows, const PartOwner& owner, Tally& tally) {
   const bool has_head = head.row && kind_of_parts(head.row->value()) == owner.kind;
   if (has_head && part_floor(*decode_row(head.row->value()), owner.kind) > stored.floor)
     return "deleted elements are counted";
+  if (is_ordered(owner.kind) && !has_right_order(rows, owner, tally))
+    return "its order index doesn't have the elements that are there";
+  if (owner.kind == RowKind::kList) return {};
   const PartDirectory directory(rows, owner, tally.stored);
   uint64_t names = 0;
   for (uint64_t number = 0; number < stored.pages && rows.ok(); ++number) {
@@ -79,6 +104,9 @@ Status check_parts(const RowCoverage& coverage, uint16_t first_slot, uint16_t la
     ++tally.listed;
     tally.expiring += expires_at_ms != 0;
     tally.names += row_hash(name_of(*key));
+    if (!is_ordered(owner.kind)) return true;
+    const OrderEntry entry(owner.kind, name_of(*key), *part);
+    tally.entries += hash_of_entry(entry.key, entry.value);
     return true;
   };
   for (const uint16_t slot : slots_with_parts(rows, first_slot, last_slot)) {

@@ -109,7 +109,7 @@ void Parts::raise_floor(Version floor) {
   summary_.floor = floor;
   if (summary_.listed == 0 || floor < summary_.oldest_listed) return;
   if (floor >= summary_.newest) {
-    directory_.clear();
+    unlist_all();
     summary_.expiring = 0;
     return;
   }
@@ -117,17 +117,71 @@ void Parts::raise_floor(Version floor) {
   const TickRows::UseDisk disk(rows_);
   summary_.oldest_listed = summary_.newest;
   for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.ok();) {
-    const PartDirectory::Page page = directory_.read_on(&position);
-    for (const std::string_view name : page.names) {
+    for (const std::string& name : names_from(&position)) {
       const RowPlace at = find(name);
       const RowView part = row_at(at).value_or(RowView{});
       if (part.version > floor) {
         summary_.oldest_listed = std::min(summary_.oldest_listed, part.version);
-      } else if (directory_.remove(name)) {
+      } else if (unlist(name, part)) {
+        if (owner_.kind == RowKind::kList && position < PartDirectory::kEnd) --position;
         summary_.expiring -= part.expires_at_ms != 0;
       }
     }
   }
+}
+
+// A position in a list is a rank.
+std::vector<std::string> Parts::names_from(uint64_t* position) const {
+  if (owner_.kind != RowKind::kList) {
+    const PartDirectory::Page page = directory_.read_on(position);
+    return {page.names.begin(), page.names.end()};
+  }
+  constexpr uint64_t kNamesAtOnce = 16;
+  const uint64_t end = std::min(*position + kNamesAtOnce, summary_.listed);
+  std::vector<std::string> names;
+  order_.walk(*position, end, false, [&](const OrderNode& leaf, size_t from, size_t to) {
+    while (from < to) names.emplace_back(leaf.key(from++));
+    return true;
+  });
+  *position = end == summary_.listed ? PartDirectory::kEnd : end;
+  return names;
+}
+
+void Parts::list(std::string_view name, const RowView& part) {
+  const bool is_list = owner_.kind == RowKind::kList;
+  if (!is_list) directory_.add(name);
+  if (!is_ordered(owner_.kind)) return;
+  const OrderEntry entry(owner_.kind, name, part);
+  if (!order_.put(entry.key, entry.value) || !is_list) return;
+  ++summary_.listed;
+  if (is_restamped(name)) ++summary_.restamped_to;
+}
+
+bool Parts::unlist(std::string_view name, const RowView& part) {
+  if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, part).key);
+  if (owner_.kind != RowKind::kList) return directory_.remove(name);
+  if (!order_.remove(name)) return false;
+  --summary_.listed;
+  if (is_restamped(name)) --summary_.restamped_to;
+  return true;
+}
+
+// Whether restamp_some() is on its way through the list, and has passed the place.
+bool Parts::is_restamped(std::string_view place) const {
+  return summary_.restamped_to % PartDirectory::kEnd != 0 &&
+         order_.rank(place) < summary_.restamped_to;
+}
+
+void Parts::reorder(std::string_view name, const RowView& before, const RowView& after) {
+  if (!is_ordered(owner_.kind) || before.payload == after.payload) return;
+  if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, before).key);
+  const OrderEntry entry(owner_.kind, name, after);
+  order_.put(entry.key, entry.value);
+}
+
+void Parts::unlist_all() {
+  directory_.clear();
+  order_.clear();
 }
 
 void Parts::note_listed(const RowView& part) {
@@ -157,8 +211,9 @@ void Parts::account(std::string_view name, std::string_view row_key,
     }
   }
   if (before && summary_.rows != 0) --summary_.rows;
-  if (was_listed && !is_listed) directory_.remove(name);
-  if (is_listed && !was_listed) directory_.add(name);
+  if (was_listed && !is_listed) unlist(name, *before);
+  if (is_listed && !was_listed) list(name, *after);
+  if (is_listed && was_listed) reorder(name, *before, *after);
   if (is_listed) note_listed(*after);
 }
 
@@ -185,7 +240,7 @@ void Parts::remove(RowPlace& at, std::string_view name, HlcStamp up_to) {
 
 void Parts::relist(const RowPlace& at, std::string_view name) {
   const std::optional<RowView> part = row_at(at);
-  if (!part) return;
+  if (!part || is_ordered(owner_.kind)) return;
   if (life(*part, at.row_key) != Life::kCounted) {
     summary_.expiring -= directory_.remove(name);
   } else if (directory_.add(name)) {
@@ -198,8 +253,7 @@ bool Parts::restamp_some(HlcStamp floor, Version version) {
   if (summary_.oldest_listed.stamp > floor) return true;
   if (std::exchange(summary_.restamp_floor, floor) != floor) summary_.restamped_to = 0;
   for (int i = 0; i < kPagesPerStep; ++i) {
-    const PartDirectory::Page page = directory_.read_on(&summary_.restamped_to);
-    for (const std::string_view name : page.names) {
+    for (const std::string& name : names_from(&summary_.restamped_to)) {
       RowPlace at = find(name);
       const std::optional<RowView> part = row_at(at);
       if (part && part->version.stamp <= floor) write(at, name, renew_element(*part, version));
@@ -213,6 +267,7 @@ bool Parts::restamp_some(HlcStamp floor, Version version) {
 void Parts::save() {
   // Unused pages go with the rows, so no single commit has to erase many.
   directory_.trim(summary_.rows);
+  order_.trim(summary_.rows);
   if (summary_ == saved_ || (summary_.rows == 0 && saved_.rows == 0)) return;
   rows_.set_record(part_record_key(kPartSummaryPrefix, head_key_, owner_.kind),
                    summary_.rows == 0 ? std::string() : encode_part_summary(owner_.db, summary_));
@@ -241,7 +296,7 @@ void Parts::rebuild(TickStore& store, uint16_t slot, const PartOwner* only) {
               if (!owner.ok() || !is_wanted(*owner)) return true;
               Parts parts(store, *owner);
               floors.emplace(key, parts.summary_.floor);
-              parts.directory_.clear();
+              parts.unlist_all();
               parts.summary_.rows = 0;
               parts.save();
               return true;
@@ -252,6 +307,7 @@ void Parts::rebuild(TickStore& store, uint16_t slot, const PartOwner* only) {
               const Result<RowView> row = decode_row(value);
               if (!key.ok() || !row.ok() || key->subkey.empty() || !is_wanted(owner_of(*key)))
                 return true;
+              if (is_ordered(owner_of(*key).kind) && !check_row(*key, *row).ok()) return true;
               if (row->version.stamp <= store.databases().flush_stamp(key->db)) return true;
               Parts parts(store, owner_of(*key));
               if (parts.summary_.rows == 0) {

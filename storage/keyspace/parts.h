@@ -2,7 +2,8 @@
 // whoever has made it, and keeps the part records (storage/row/part_records.h) in step.
 //
 // Invariants, after any commit
-//   1. The summary counts the stored parts that aren't flushed. The directory names the listed ones.
+//   1. The summary counts the stored parts that aren't flushed. The directory names the listed ones,
+//      except those of a list. The order index has those of lists and sorted sets.
 //   2. If the key's first row is a head of this kind, the summary's floor is that head's.
 //   3. Each part that has an expiry has an expiry record.
 //
@@ -19,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/keyspace/order_index.h"
 #include "storage/keyspace/part_directory.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/row/life.h"
@@ -35,6 +37,9 @@ class Parts {
 
   const PartSummary& summary() const { return summary_; }
   const PartDirectory& directory() const { return directory_; }
+  const OrderIndex& order() const { return order_; }
+  /// The names of some listed parts from `*position` on, which is 0 at first and PartDirectory::kEnd at last.
+  std::vector<std::string> names_from(uint64_t* position) const;
 
   RowPlace find(std::string_view name) const {
     return rows_.find(owner_.db, owner_.part_key(name));
@@ -69,6 +74,11 @@ class Parts {
   void account(std::string_view name, std::string_view row_key,
                const std::optional<RowView>& before, const std::optional<RowView>& after);
   void note_listed(const RowView& part);
+  void list(std::string_view name, const RowView& part);
+  bool unlist(std::string_view name, const RowView& part);
+  void reorder(std::string_view name, const RowView& before, const RowView& after);
+  void unlist_all();
+  bool is_restamped(std::string_view place) const;
   void load();
 
   TickStore& store_;
@@ -78,6 +88,7 @@ class Parts {
   PartSummary summary_;
   PartSummary saved_;
   PartDirectory directory_{rows_, owner_, summary_};
+  OrderIndex order_{rows_, owner_, summary_};
 };
 
 /// Those from `first` to `last` that may have parts. Reads the disk.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <cstring>
 #include <new>
 
@@ -15,6 +16,13 @@ RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view valu
   std::memcpy(block->bytes(), key.data(), key.size());
   if (!value.empty()) std::memcpy(block->bytes() + key.size(), value.data(), value.size());
   return RowRef(block);
+}
+
+RowRef RowBlock::patched(size_t offset, std::string_view patch) const {
+  assert(offset + patch.size() <= value_bytes_);
+  RowBlock* const copy = make(hash_, key(), value()).detach();
+  patch.copy(copy->bytes() + key_bytes_ + offset, patch.size());
+  return RowRef::adopt(copy);
 }
 
 RowDigest RowBlock::digest() const {
@@ -77,9 +85,10 @@ class Way {
 };
 
 constexpr size_t kLine = 64;  // of the processor's caches
-constexpr size_t kWays = 16;      // of which the second half, in a line of its own, is seldom used
+constexpr size_t kWays = 16;  // of which the second half, in a line of its own, is seldom used
 constexpr size_t kFirstSets = 4;
-constexpr size_t kRowsPerSet = 7;  // on average, before a shard grows: one in a thousand finds no room
+constexpr size_t kRowsPerSet =
+    7;  // on average, before a shard grows: one in a thousand finds no room
 constexpr uint32_t kMostAdmissions = 1 << 16;
 
 struct alignas(64) Set {
@@ -99,7 +108,7 @@ struct alignas(64) RowCache::Shard {
   mutable std::mutex mutex;
   std::vector<Set> sets = std::vector<Set>(kFirstSets);
   std::vector<bool> lacks = std::vector<bool>(kFirstSets, true);  // by set: rows that the store has
-  size_t hand = 0;  // a way of the shard
+  size_t hand = 0;                                                // a way of the shard
   size_t capacity = 0;
   size_t bytes = 0;
   size_t rows = 0;

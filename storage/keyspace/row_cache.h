@@ -54,6 +54,14 @@ class RowBlock {
  public:
   static RowRef make(uint64_t hash, std::string_view key, std::string_view value);
 
+  /// A copy in which `patch` replaces the bytes of the value from `offset` on.
+  RowRef patched(size_t offset, std::string_view patch) const;
+  /// Asks the processor for the first bytes, all at once: for who will jump around in them.
+  void prefetch() const {
+    const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
+    for (size_t at = 64; at < end; at += 64) __builtin_prefetch(bytes() + at);
+  }
+
   uint64_t hash() const { return hash_; }
   std::string_view key() const { return {bytes(), key_bytes_}; }
   std::string_view value() const { return {bytes() + key_bytes_, value_bytes_}; }
@@ -135,7 +143,8 @@ struct RowCacheStats {
   uint64_t hits = 0;
   uint64_t misses = 0;
   uint64_t evictions = 0;
-  uint64_t near_misses = 0;  // of rows evicted a short while ago: see storage/engine/recent_evictions.h
+  uint64_t near_misses =
+      0;  // of rows evicted a short while ago: see storage/engine/recent_evictions.h
 };
 
 class RowCache {

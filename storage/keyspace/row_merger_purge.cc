@@ -37,7 +37,8 @@ bool RowMerger::is_ours(const RowView& row) const {
            std::any_of(view->head.seen.begin(), view->head.seen.end(),
                        [&](Version seen) { return seen.writer == shared_.versions.writer(); });
   }
-  if (row.kind == RowKind::kLongString || row.kind == RowKind::kPiece) {
+  if (row.kind == RowKind::kLongString || row.kind == RowKind::kPiece ||
+      row.kind == RowKind::kSketch) {
     Version changed;
     ByteReader payload(row.payload);
     return !read_version(&payload, &changed) || changed.writer == shared_.versions.writer();

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "storage/engine/engine.h"
+#include "storage/keyspace/key_changes.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/row_cache.h"
 #include "storage/keyspace/row_changes.h"
@@ -90,6 +91,9 @@ struct PartLimits {
   /// A collection with more elements, dead ones too, or with a longer row.
   size_t elements = 128;
   size_t collection_bytes = size_t{16} << 10;
+  /// A sorted set or list sooner: one row is sorted for each read, and a queue's is written often.
+  size_t ordered_elements = 32;
+  size_t ordered_bytes = size_t{2} << 10;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
@@ -120,6 +124,7 @@ struct SharedState {
   UnsettledPurge unsettled{};
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
+  KeyInterest interest{};
   RowChangeListener* row_listener = nullptr;
   uint64_t commits = 0;  // that row_listener was told of; over restarts
 };

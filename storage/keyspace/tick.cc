@@ -72,6 +72,7 @@ Tick::Savepoint Tick::savepoint() {
   Savepoint now;
   now.rows = rows_.overlay().mark();
   now.records = rows_.records().mark();
+  now.events = key_changes().events.size();
   if (databases_.changed()) now.databases = databases_.changes();
   return now;
 }
@@ -79,14 +80,24 @@ Tick::Savepoint Tick::savepoint() {
 void Tick::rollback_to(const Savepoint& savepoint) {
   rows_.overlay().undo_to(savepoint.rows);
   rows_.records().undo_to(savepoint.records);
+  key_changes().events.resize(std::min(key_changes().events.size(), savepoint.events));
   rows_.forget_located();
   databases_.restore(savepoint.databases.value_or(TickDatabases::Changes{}));
 }
 
+void Tick::release_savepoints() {
+  rows_.overlay().forget_marks();
+  rows_.records().forget_marks();
+  command_began_ = savepoint();
+}
+
 Status Tick::commit() {
   end_shared();
-  if (lock_ != Lock::kExclusive) return {};
-  const Result<bool> logged = has_writes() ? commit_.write() : false;
+  const Result<bool> logged = lock_ == Lock::kExclusive && has_writes() ? commit_.write() : false;
+  if (!key_changes().empty()) {
+    if (logged.ok()) shared_.interest.listener->committed(key_changes());
+    key_changes() = {};
+  }
   command_began_ = savepoint();
   unlock();
   if (logged.ok() && *logged) shared_.log.load()->notify();
@@ -149,6 +160,7 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
     rows_.fail_at(key, row.status());
     return std::nullopt;
   }
+  if (is_collection(row->kind)) at.row->prefetch();
   if (lock_ == Lock::kNone && has_parts(*row) && !rows_.is_frozen()) {
     begin_shared();  // a head and its parts must be of one moment
     rows_.forget_located();

@@ -92,11 +92,14 @@ class Tick {
   struct Savepoint {
     size_t rows = 0;
     size_t records = 0;
+    size_t events = 0;
     std::optional<TickDatabases::Changes> databases;  // nullopt: unchanged
   };
   Savepoint savepoint();
   /// Undoes what was written since then.
   void rollback_to(const Savepoint& savepoint);
+  /// Between two commands: no savepoint will be used again, so what only they need is freed.
+  void release_savepoints();
   /// Undoes what the current command wrote.
   void rollback_command() { rollback_to(command_began_); }
   /// Encoded row keys that the current command needed and that weren't in memory.
@@ -206,6 +209,10 @@ class Tick {
   bool has_writes() const { return commit_.has_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
   size_t pending_bytes() const { return rows_.overlay().bytes() + rows_.records().bytes(); }
+
+  /// What commit() tells the KeyListener. Commands add their events if wants_events(); a rollback takes them back.
+  KeyChanges& key_changes() { return store_.changes(); }
+  bool wants_events() const { return shared_.interest.in_events != 0; }
 
   /// For the rest of storage/.
   TickStore& store() { return store_; }

@@ -7,6 +7,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/row/library_row.h"
+#include "storage/keyspace/derived_events.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
@@ -34,6 +35,7 @@ Result<bool> TickCommit::write() {
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? stage_log(*log) : Status();
   if (written.ok()) written = write_batch();
+  if (written.ok() && shared_.interest.in_events != 0) derive_key_changes(store_);
   const bool logged = log_staged_;
   forget_writes();
   if (!written.ok()) return written;

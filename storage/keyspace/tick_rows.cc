@@ -59,6 +59,15 @@ RowPlace TickRows::find(uint16_t physical_db, std::string row_key) {
   return at;
 }
 
+RowPlace TickRows::unused(uint16_t physical_db, std::string row_key) {
+  RowPlace at;
+  at.hash = XXH3_64bits(row_key.data(), row_key.size());
+  at.row_key = std::move(row_key);
+  at.db = physical_db;
+  at.known = true;
+  return at;
+}
+
 void TickRows::look_up(RowPlace& at) {
   at.hash = XXH3_64bits(at.row_key.data(), at.row_key.size());
   const Overlay::Entry* const entry = overlay_.find(at.hash, at.row_key);
@@ -97,7 +106,16 @@ RowRef TickRows::record(std::string_view key) {
 
 void TickRows::set_record(std::string_view key, std::string_view value) {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
-  records_.set({}, RowBlock::make(hash, key, value), value.empty() ? kLastStamp : 0);
+  RowRef record = RowBlock::make(hash, key, value);
+  record->note_checked();
+  records_.set({}, std::move(record), value.empty() ? kLastStamp : 0);
+  touched_uncommitted_ = true;
+}
+
+void TickRows::patch_record(const RowBlock& record, size_t offset, std::string_view patch) {
+  RowRef patched = record.patched(offset, patch);
+  patched->note_checked();
+  records_.set({}, std::move(patched));
   touched_uncommitted_ = true;
 }
 

@@ -51,6 +51,8 @@ class TickRows {
   void forget_located() { located_.known = false; }
   /// The same, for who needs several places at a time.
   RowPlace find(uint16_t physical_db, std::string row_key);
+  /// The place of a row that has never existed. Reads nothing.
+  static RowPlace unused(uint16_t physical_db, std::string row_key);
   /// The committed row, whatever the tick has written. `known` as in RowPlace.
   RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known);
 
@@ -66,6 +68,8 @@ class TickRows {
   RowRef record(std::string_view key);
   /// An empty value erases it. Doesn't read what it replaces.
   void set_record(std::string_view key, std::string_view value);
+  /// The same with RowBlock::patched().
+  void patch_record(const RowBlock& record, size_t offset, std::string_view patch);
   Overlay& records() { return records_; }
 
   /// Shows the rows or part records from `begin` on, before `end`, in their order, until `visit` returns

@@ -80,6 +80,7 @@ void TickStore::count_anew(uint16_t physical_db, const std::string& head_row_key
   if (at.written || !at.row) return;
   const Result<RowView> head = decode_row(at.row->value());
   if (!head.ok() || !is_spread(*head) || !may_count(*head, physical_db, head_row_key)) return;
+  note_filled(head_row_key, at.row->value());
   rows_.overlay().set(entry_over(at), at.row);
   rows_.forget_located();
 }
@@ -162,9 +163,20 @@ void TickStore::write_row(RowPlace& at, const RowView& row) {
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
   const std::optional<RowKind> had = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
   const std::optional<RowKind> has = kind_of_parts(row);
-  rows_.set(at, entry_over(at), row);
+  write_head(at, row);
   if (had) follow_head(*this, at.row_key, *had);
   if (has && has != had) follow_head(*this, at.row_key, *has);
+}
+
+void TickStore::write_head(RowPlace& at, std::string_view row) {
+  note_filled(at.row_key, row);
+  rows_.set(at, entry_over(at), row);
+}
+
+void TickStore::note_filled(std::string_view row_key, std::string_view row) {
+  if (shared_.interest.in_fills == 0 || !is_ordered(decode_row(row)->kind)) return;
+  const std::string_view key = decode_row_key(row_key)->key;
+  if (changes_.filled.empty() || changes_.filled.back() != key) changes_.filled.emplace_back(key);
 }
 
 void TickStore::remove_row(RowPlace& at, HlcStamp up_to) {

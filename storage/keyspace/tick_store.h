@@ -33,6 +33,7 @@ class TickStore {
   TickRows& rows() { return rows_; }
   TickDatabases& databases() { return databases_; }
   TickExpiry& expiry() { return expiry_; }
+  KeyChanges& changes() { return changes_; }
 
   /// The first row of a key in a client's database. Valid as TickRows::locate() says.
   RowPlace& locate(uint16_t db, std::string_view key);
@@ -71,12 +72,15 @@ class TickStore {
   // The place is known, and the row well-formed. Parts are written through Parts.
   void write_row(RowPlace& at, const RowView& row);
   void write_encoded(RowPlace& at, std::string_view row);
+  /// The same, where no part lives or dies by the change.
+  void write_head(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
   PartSummary decode_summary(const RowRef& record);
+  void note_filled(std::string_view row_key, std::string_view row);
 
   Overlay::Entry entry_over(const RowPlace& replaced);
 
@@ -84,6 +88,7 @@ class TickStore {
   TickRows rows_;
   TickDatabases databases_;
   TickExpiry expiry_;
+  KeyChanges changes_;
   std::string row_key_;  // buffers
   std::string encoded_;
 };

@@ -10,6 +10,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 
@@ -72,6 +73,14 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
     ++key_changes_;
     store_.write_encoded(rows_.located(),
                          expire_collection(*row, version, expires_at_ms, shared_.has_copies()));
+    return true;
+  }
+  if (row->kind == RowKind::kSketch) {
+    const Sketch old = *parse_sketch(*row);
+    ++key_changes_;
+    store_.write_encoded(rows_.located(),
+                         encode_sketch({old.version, expires_at_ms, std::max(version, old.changed),
+                                        version, old.bytes}));
     return true;
   }
   row->expires_at_ms = expires_at_ms;

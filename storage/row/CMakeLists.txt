@@ -3,10 +3,13 @@ syntropy_library(
   SOURCES collection.cc
           collection_edit.cc
           counter.cc
+          hyperloglog.cc
+          list_place.cc
           local_records.cc
           long_string.cc
           merge.cc
           part.cc
           part_records.cc
           row.cc
+          sketch.cc
   LINK syntropy_storage_base)

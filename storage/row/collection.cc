@@ -5,6 +5,7 @@
 
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -214,6 +215,9 @@ Status check_collection(const RowView& row) {
     if (!is_element(value->kind)) {
       return ill_formed("an element is neither a string nor a counter");
     }
+    if (!is_element_of(row.kind, *value)) {
+      return ill_formed("an element is not of its type");
+    }
     const Result<HlcStamp> newest = newest_stamp_of(*value);
     if (!newest.ok()) return newest.status();
     if (*newest > row.version.stamp) return ill_formed("an element is newer than its row");
@@ -246,6 +250,13 @@ bool has_living_element(const RowView& row, HlcStamp flushed) {
     }
   }
   return false;
+}
+
+bool is_element_of(RowKind collection, const RowView& element) {
+  if (!is_ordered(collection) || element.kind == RowKind::kTombstone)
+    return is_element(element.kind);
+  return element.kind == RowKind::kString && element.expires_at_ms == 0 &&
+         (collection == RowKind::kList || is_score(element.payload));
 }
 
 bool is_spread(const RowView& row) {

@@ -1,4 +1,4 @@
-// Collection: the payload of a kHash or kSet row: all elements of a small collection, or the
+// Collection: the payload of a hash, set, sorted set or list: all elements of a small collection, or the
 // head of a large one.
 //
 // Each element is a row in itself, with a version of its own. So of two replicas that changed
@@ -14,7 +14,8 @@
 //   version   := stamp:u64 writer:u64                                        (little-endian)
 //
 // An element's value is an encoded row (storage/row/row.h): of a hash a string or a counter, of a
-// set an empty string, or a tombstone. Flag 16 says that the row's own version counts as seen, 32
+// set an empty string, of a sorted set a score (score.h), of a list a string; or a tombstone.
+// Flag 16 says that the row's own version counts as seen, 32
 // that some element expires.
 //
 // The row. Its version is that of the newest change to anything in it. Its expiry is the moment at
@@ -51,15 +52,23 @@
 
 namespace syntropy {
 
+/// Whether it is a collection whose elements have an order.
+constexpr bool is_ordered(RowKind kind) {
+  return kind == RowKind::kSortedSet || kind == RowKind::kList;
+}
+
 /// Whether rows of that kind have a collection as their payload.
 constexpr bool is_collection(RowKind kind) {
-  return kind == RowKind::kHash || kind == RowKind::kSet;
+  return kind == RowKind::kHash || kind == RowKind::kSet || is_ordered(kind);
 }
 
 /// Whether an element may be of that kind.
 constexpr bool is_element(RowKind kind) {
   return kind == RowKind::kTombstone || kind == RowKind::kString || kind == RowKind::kCounter;
 }
+
+/// Whether the row may be an element of a collection of that kind.
+bool is_element_of(RowKind collection, const RowView& element);
 
 /// Whether the row is a collection whose elements are parts.
 bool is_spread(const RowView& row);
@@ -143,6 +152,13 @@ class CollectionBuilder {
 
   /// `value` is an encoded row, `row` the same decoded. Names ascend.
   void add(std::string_view name, std::string_view value, const RowView& row);
+
+  /// So many encoded elements, which are alive and don't expire.
+  void add_living(std::string_view elements, uint32_t count) {
+    elements_.append(elements);
+    count_ += count;
+    living_ += count;
+  }
 
   uint32_t count() const { return count_; }
   uint32_t living() const { return living_; }

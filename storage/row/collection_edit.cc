@@ -1,10 +1,12 @@
 #include "storage/row/collection_edit.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <numeric>
-#include <vector>
+#include <utility>
 
 #include "storage/row/counter.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -37,6 +39,8 @@ class Element {
   bool changed() const { return changed_; }
   std::string_view bytes() const { return bytes_; }
   const RowView& row() const { return row_; }
+  /// The bytes of one that has changed.
+  std::string release() { return std::move(owned_); }
 
   void apply(ElementChange* change) {
     change->was_there = is_alive();
@@ -177,11 +181,12 @@ class Edit {
   }
 
   void run(std::string_view elements, std::span<ElementChange> changes) {
-    std::vector<uint32_t> order(changes.size());
+    boost::container::small_vector<uint32_t, 8> order(changes.size());
     std::iota(order.begin(), order.end(), 0);
     std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
       return std::pair(changes[a].name, a) < std::pair(changes[b].name, b);
     });
+    passed_ = elements.substr(0, 0);
     ElementReader reader(elements);
     ElementView present;
     bool has_present = reader.next(&present);
@@ -192,6 +197,8 @@ class Edit {
         has_present = reader.next(&present);
       }
       const bool is_present = has_present && present.name == name;
+      copy_passed();
+      if (is_present) passed_ = present.value.substr(present.value.size());
       const bool counts = is_present && present.row().version > head_.cleared;
       element_.begin(counts ? std::optional(present.value) : std::nullopt);
       living_before_ += element_.is_alive();
@@ -206,6 +213,7 @@ class Edit {
       if (is_present) has_present = reader.next(&present);
     }
     for (; has_present; has_present = reader.next(&present)) keep(present);
+    copy_passed();
   }
 
   size_t changed() const { return changed_; }
@@ -222,12 +230,19 @@ class Edit {
   }
 
  private:
+  void copy_passed() {
+    builder_.add_living(passed_, passed_count_);
+    living_ += passed_count_;
+    living_before_ += std::exchange(passed_count_, 0);
+    passed_.remove_prefix(passed_.size());
+  }
+
   // What no change is about.
   void keep(const ElementView& element) {
     if (all_alive_) {
-      ++living_;
-      ++living_before_;
-      return builder_.add(element.name, element.value, RowView{RowKind::kString, {}, 0, {}});
+      passed_ = {passed_.begin(), element.value.end()};
+      ++passed_count_;
+      return;
     }
     const RowView row = element.row();
     if (row.version <= head_.cleared) return;
@@ -245,7 +260,9 @@ class Edit {
   CollectionHead head_;
   CollectionBuilder builder_;
   Element element_;
-  bool all_alive_ = false;  // in the old row, and for ever: they needn't be decoded
+  bool all_alive_ = false;   // in the old row, and for ever: they needn't be decoded
+  std::string_view passed_;  // such elements, which are yet to be copied
+  uint32_t passed_count_ = 0;
 
   HlcStamp forgotten_ = 0;  // of the settled deaths the last
   uint32_t living_before_ = 0;
@@ -281,7 +298,7 @@ std::optional<std::string> edit_element(std::optional<std::string_view> present,
   element.begin(present);
   element.apply(change);
   if (!element.changed()) return std::nullopt;
-  return element.is_there() ? std::string(element.bytes()) : std::string();
+  return element.is_there() ? element.release() : std::string();
 }
 
 std::string edit_head(const RowView& present, CollectionHead head, bool was_empty,
@@ -312,6 +329,10 @@ std::string expire_collection(const RowView& row, Version version, uint64_t expi
 }
 
 std::string renew_element(const RowView& element, Version version) {
+  if (element.kind == RowKind::kSketch) {
+    return encode_sketch(
+        {version, element.expires_at_ms, version, version, parse_sketch(element)->bytes});
+  }
   const bool is_counter = element.kind == RowKind::kCounter;
   const std::string sum = is_counter ? std::to_string(*counter_value_saturated(element)) : "";
   std::string row;

@@ -6,6 +6,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/row/long_string.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -193,6 +194,10 @@ Status counter_set_expiry(const RowView& row, Version version, std::string* payl
 }
 
 Version expiry_version_of(const RowView& row) {
+  if (row.kind == RowKind::kSketch) {
+    const Result<Sketch> sketch = parse_sketch(row);
+    if (sketch.ok()) return std::max(row.version, sketch->expiry_version);
+  }
   if (row.kind != RowKind::kCounter) return row.version;
   Counter head;
   const Status walked = walk_payload(row, &head, [](const CounterEntry&) {});
@@ -208,6 +213,10 @@ Result<HlcStamp> newest_stamp_of(const RowView& row) {
   if (row.kind == RowKind::kPiece) {
     const Result<Piece> piece = parse_piece(row);
     return piece.ok() ? Result<HlcStamp>(piece->changed.stamp) : piece.status();
+  }
+  if (row.kind == RowKind::kSketch) {
+    const Result<Sketch> sketch = parse_sketch(row);
+    return sketch.ok() ? Result<HlcStamp>(sketch->changed.stamp) : sketch.status();
   }
   HlcStamp newest = row.version.stamp;
   if (row.kind != RowKind::kCounter) return newest;

@@ -2,14 +2,16 @@
 
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
 
-bool has_its_place(const RowKeyView& key, RowKind kind) {
+bool has_its_place(const RowKeyView& key, const RowView& row) {
+  const RowKind kind = row.kind;
   if (key.subkey.empty()) return kind != RowKind::kPiece;
   const RowKind head = owner_of(key).kind;
-  if (is_collection(head)) return is_element(kind);
+  if (is_collection(head)) return is_element_of(head, row);
   return head == RowKind::kLongString && kind == RowKind::kPiece &&
          name_of(key).size() == kPieceNameBytes;
 }
@@ -50,10 +52,11 @@ Version part_floor(const RowView& first_row, RowKind kind) {
 }
 
 Status check_row(const RowKeyView& key, const RowView& row) {
-  if (!has_its_place(key, row.kind)) {
+  if (!has_its_place(key, row)) {
     return Status::corruption(key.subkey.empty() ? "a part stands where a key's first row belongs"
                                                  : "a row stands among parts of another kind");
   }
+  if (row.kind == RowKind::kSketch) return check_sketch(row);
   return is_collection(row.kind) ? check_collection(row) : newest_stamp_of(row).status();
 }
 

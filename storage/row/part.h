@@ -22,7 +22,8 @@
 namespace syntropy {
 
 /// The kinds of values that may have parts.
-inline constexpr RowKind kKindsWithParts[] = {RowKind::kHash, RowKind::kSet, RowKind::kLongString};
+inline constexpr RowKind kKindsWithParts[] = {RowKind::kHash, RowKind::kSet, RowKind::kSortedSet,
+                                              RowKind::kList, RowKind::kLongString};
 
 /// Whose the parts are. `key` is not owned.
 struct PartOwner {

@@ -1,22 +1,31 @@
 #include "storage/row/part_records.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "storage/base/coding.h"
 
 namespace syntropy {
 namespace {
 
 constexpr uint64_t PartSummary::*kNumbers[] = {
-    &PartSummary::rows,          &PartSummary::listed,         &PartSummary::expiring,
-    &PartSummary::name_bytes,    &PartSummary::last_expiry_ms, &PartSummary::pages,
-    &PartSummary::stored_pages,  &PartSummary::seed,           &PartSummary::first,
-    &PartSummary::restamp_floor, &PartSummary::restamped_to};
+    &PartSummary::rows,         &PartSummary::listed,         &PartSummary::expiring,
+    &PartSummary::name_bytes,   &PartSummary::last_expiry_ms, &PartSummary::pages,
+    &PartSummary::stored_pages, &PartSummary::nodes,          &PartSummary::stored_nodes,
+    &PartSummary::seed,         &PartSummary::first,          &PartSummary::restamp_floor,
+    &PartSummary::restamped_to};
 constexpr Version PartSummary::*kVersions[] = {&PartSummary::newest, &PartSummary::oldest_listed,
                                                &PartSummary::floor};
+
+constexpr size_t kSummaryBytes =
+    (std::size(kNumbers) + 2 * std::size(kVersions)) * sizeof(uint64_t);
 
 }  // namespace
 
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind) {
-  std::string key(1, prefix);
+  std::string key;
+  key.reserve(head_row_key.size() + 8);  // with room for the number of a page
+  key.push_back(prefix);
   key.append(head_row_key);
   key.push_back(static_cast<char>(kind));
   return key;
@@ -61,19 +70,33 @@ std::optional<PartRecord> decode_part_record(std::string_view value) {
 
 std::string encode_part_summary(uint16_t db, const PartSummary& summary) {
   std::string value = encode_part_record({db, summary.newest.stamp, {}});
-  value.reserve(sizeof(PartSummary));
-  for (const auto number : kNumbers) put_varint64(&value, summary.*number);
-  for (const auto version : kVersions) put_version(&value, summary.*version);
+  value.resize(value.size() + kSummaryBytes);
+  char* to = value.data() + value.size() - kSummaryBytes;
+  const auto put = [&to](uint64_t number) {
+    store_le<uint64_t>(std::exchange(to, to + sizeof(number)), number);
+  };
+  for (const auto number : kNumbers) put(summary.*number);
+  for (const auto version : kVersions) {
+    put((summary.*version).stamp);
+    put((summary.*version).writer);
+  }
   return value;
 }
 
 Result<PartSummary> decode_part_summary(std::string_view value) {
   PartSummary summary;
-  ByteReader reader(decode_part_record(value).value_or(PartRecord{}).body);
-  for (const auto number : kNumbers) reader.read_varint64(&(summary.*number));
-  for (const auto version : kVersions) read_version(&reader, &(summary.*version));
-  if (!reader.at_end() || summary.pages > UINT32_MAX ||
-      (summary.pages == 0) != (summary.listed == 0)) {
+  const std::string_view body = decode_part_record(value).value_or(PartRecord{}).body;
+  if (body.size() == kSummaryBytes) {
+    const char* from = body.data();
+    const auto take = [&from] {
+      return load_le<uint64_t>(std::exchange(from, from + sizeof(uint64_t)));
+    };
+    for (const auto number : kNumbers) summary.*number = take();
+    for (const auto version : kVersions) summary.*version = {take(), take()};
+  }
+  const uint64_t records = std::max(summary.pages, summary.nodes);
+  if (body.size() != kSummaryBytes || records > UINT32_MAX ||
+      (records == 0 && summary.listed != 0)) {
     return Status::corruption("the summary of a large value is ill-formed");
   }
   return summary;

@@ -4,6 +4,7 @@
 //   key                              body
 //   82 owner                         a PartSummary
 //   83 owner page:u32                (name_bytes:varint32 name)*: a page of the directory
+//   83 owner FF node:u32             a node of the order index (storage/keyspace/order_node.h)
 //   84 owner                         none: dead parts wait to be swept (stores without peers)
 //   85 expires_at_ms:u64 row_key     none: a part that expires
 //   86                               how far those are drained, as the watermark of keys
@@ -64,6 +65,8 @@ struct PartSummary {
   uint64_t last_expiry_ms = 0;  // no listed one expires later
   uint64_t pages = 0;           // in use
   uint64_t stored_pages = 0;    // with those that are left of a deleted value
+  uint64_t nodes = 0;           // of the order index, in use
+  uint64_t stored_nodes = 0;    // as stored_pages
   uint64_t seed = 0;            // of the hash by which names are put on pages
   HlcStamp first = 0;           // no row's version is older
   HlcStamp restamp_floor =
@@ -81,7 +84,7 @@ struct PartSummary {
   }
   bool operator==(const PartSummary&) const = default;
 };
-/// The value of the record: the numbers as varint64, then the versions, in the order above.
+/// The value of the record: the numbers as u64, then the versions, in the order above.
 std::string encode_part_summary(uint16_t db, const PartSummary& summary);
 Result<PartSummary> decode_part_summary(std::string_view value);
 

@@ -17,7 +17,7 @@ constexpr size_t kRowHeaderBytes = 2 + 2 * sizeof(uint64_t);
 constexpr size_t kPositionBytes = 2 + 2 + 4;
 
 bool known_kind(uint8_t kind) {
-  return kind <= static_cast<uint8_t>(RowKind::kLongString) ||
+  return kind <= static_cast<uint8_t>(RowKind::kSketch) ||
          kind == static_cast<uint8_t>(RowKind::kPiece);
 }
 
@@ -119,7 +119,8 @@ uint16_t database_of_row(std::string_view row_key) {
 
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out) {
   assert(key.size() <= UINT32_MAX);
-  out->reserve(out->size() + kPositionBytes + kMaxVarint32Bytes + key.size() + subkey.size());
+  out->reserve(out->size() + kPositionBytes + kMaxVarint32Bytes + key.size() + sizeof(db) +
+               subkey.size());
   encode_row_position(slot_of(key), subkey.empty() ? db : kPartsArea, position_hash(key, subkey),
                       out);
   put_varint32(out, static_cast<uint32_t>(key.size()));

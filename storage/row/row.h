@@ -42,6 +42,7 @@ enum class RowKind : uint8_t {
   kList = 6,
   kStream = 7,
   kLongString = 8,  // payload: storage/row/long_string.h
+  kSketch = 9,      // a HyperLogLog; payload: storage/row/sketch.h
   kPiece = 32,      // of a long string
 };
 

@@ -1,8 +1,14 @@
 syntropy_library(
   syntropy_types
-  SOURCES collection_reader.cc
+  SOURCES cardinality.cc
+          collection_reader.cc
+          geo.cc
           hash.cc
+          list.cc
+          ordered_reader.cc
+          ordered_value.cc
           set.cc
+          sorted_set.cc
           spread_collection.cc
           stored_value.cc
           string_reader.cc

@@ -1,4 +1,4 @@
-// CollectionReader: the hash or set at a key, as a command reads it: without what was deleted or has
+// CollectionReader: the hash, set or sorted set at a key, as a command reads it: without what was deleted or has
 // expired, and whether it lies in one row or in parts.
 //
 // If a read fails, or needs the disk and may not use it, elements are left out and the tick says so. The

@@ -7,6 +7,7 @@
 #include "storage/base/limits.h"
 #include "storage/keyspace/parts.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/list.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -18,6 +19,14 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
   }
   const CollectionReader source(tick, value);
   if (source.size() > kMostElementsAtOnce) return too_large_collection();
+  if (value.row.kind == RowKind::kList) {
+    const std::vector<NamedValue> copied = OrderedReader(tick, value).copy({0, source.size()});
+    std::vector<std::string_view> values;
+    values.reserve(copied.size());
+    for (const NamedValue& element : copied) values.push_back(element.value);
+    put_list(tick, db, key, values, key_expiry(value.row));
+    return {};
+  }
   std::deque<std::string> texts;
   std::vector<ElementChange> elements;
   DigitsBuffer digits;
@@ -39,8 +48,7 @@ uint64_t part_bytes(Tick& tick, const StoredValue& value) {
   uint64_t sampled = 0;
   for (uint64_t position = 0;
        sampled < kSamples && position < PartDirectory::kEnd && tick.store().rows().ok();) {
-    const PartDirectory::Page page = parts.directory().read_on(&position);
-    for (const std::string_view name : page.names) {
+    for (const std::string& name : parts.names_from(&position)) {
       const RowPlace at = parts.find(name);
       bytes += at.row_key.size() + (at.row ? at.row->value().size() : 0);
       ++sampled;

@@ -4,11 +4,13 @@
 #include <charconv>
 
 #include "storage/row/counter.h"
+#include "storage/row/sketch.h"
 
 namespace syntropy {
 
 std::string_view string_value(const RowView& row, DigitsBuffer* buffer) {
   if (row.kind == RowKind::kString) return row.payload;
+  if (row.kind == RowKind::kSketch) return parse_sketch(row)->bytes;
   assert(row.kind == RowKind::kCounter);
   const Result<int64_t> value = counter_value_saturated(row);
   char* begin = buffer->data();

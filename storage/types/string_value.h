@@ -16,11 +16,11 @@ using DigitsBuffer = std::array<char, 24>;
 /// True for the kinds that clients know as a string.
 inline bool is_string(const RowView& row) {
   return row.kind == RowKind::kString || row.kind == RowKind::kCounter ||
-         row.kind == RowKind::kLongString;
+         row.kind == RowKind::kLongString || row.kind == RowKind::kSketch;
 }
 
-/// The bytes of a string or counter row, which point into the row or into `buffer`. The row is one of
-/// the two, and well-formed, as those are that a tick gives out. A key's string may be in pieces: use
+/// The bytes of a string, counter or sketch, which point into the row or into `buffer`. The row is one of
+/// these, and well-formed, as those are that a tick gives out. A key's string may be in pieces: use
 /// StringReader.
 std::string_view string_value(const RowView& row, DigitsBuffer* buffer);
 

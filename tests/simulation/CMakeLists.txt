@@ -15,7 +15,7 @@ syntropy_library(
           slot_trouble.cc
           trouble.cc
           virtual_work.cc
-  LINK syntropy_cluster syntropy_trees syntropy::xxhash)
+  LINK syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 5)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/row/score.h"
+#include "storage/types/list.h"
 #include "tests/simulation/simulation.h"
 
 namespace syntropy::testing {
@@ -16,7 +18,9 @@ constexpr TimeMs kAcksTimeoutMs = 800;
 constexpr TimeMs kTurnMs = 5;
 constexpr TimeMs kLongTurnMs = 400;
 constexpr const char* kKinds[] = {"k", "m", "n"};
-constexpr uint64_t kHashes = 6;
+constexpr RowKind kCollections[] = {RowKind::kHash,      RowKind::kHash, RowKind::kSet,
+                                    RowKind::kSortedSet, RowKind::kList, RowKind::kSet};
+constexpr uint64_t kCollectionKeys = std::size(kCollections);
 constexpr uint64_t kElements = 7;  // of each hash
 
 uint64_t keys_of(uint64_t kind) { return kind == 2 ? kCounters : kKeys; }
@@ -25,6 +29,30 @@ uint64_t keys_of(uint64_t kind) { return kind == 2 ? kCounters : kKeys; }
 std::string element_key(uint64_t hash, uint64_t element) {
   return "{h" + std::to_string(hash) + "}" + kElementBorder +
          std::string(1, static_cast<char>('a' + element));
+}
+
+// A push, a pop, LSET or LINSERT. Returns the place of the element.
+std::string change_list(Tick& tick, const std::string& key, std::string_view value, Random& random,
+                        Write* write) {
+  List list(tick, 0, key);
+  if (random.below(kElements) < list.size()) {
+    write->kind = Write::Kind::kErase;
+    return list.pop(1, random.one_in(4)).at(0).name;
+  }
+  const uint64_t rank = random.below(list.size() + 1);
+  if (rank < list.size() && random.one_in(4)) {
+    list.set(rank, value);
+  } else {
+    list.insert(rank, value);
+  }
+  // Elements that came ahead of their head may have shifted the ranks.
+  const List after(tick, 0, key);
+  std::string place;
+  after.walk(after.all(), false, [&](std::string_view name, std::string_view element) {
+    if (element == value) place = name;
+    return true;
+  });
+  return place;
 }
 
 }  // namespace
@@ -37,7 +65,7 @@ const std::vector<std::string>& Simulation::keys_of_clients() {
         keys.push_back(kKinds[kind] + std::to_string(i));
       }
     }
-    for (uint64_t hash = 0; hash < kHashes; ++hash) {
+    for (uint64_t hash = 0; hash < kCollectionKeys; ++hash) {
       for (uint64_t i = 0; i < kElements; ++i) keys.push_back(element_key(hash, i));
     }
     return keys;
@@ -59,8 +87,9 @@ void Simulation::client() {
   if (!troubled_ || over()) return;
   in(1 + random_.below(20), [this] { client(); });
   const uint64_t kind = random_.below(4);
-  const std::string key = kind == 3 ? element_key(random_.below(kHashes), random_.below(kElements))
-                                    : kKinds[kind] + std::to_string(random_.below(keys_of(kind)));
+  const std::string key =
+      kind == 3 ? element_key(random_.below(kCollectionKeys), random_.below(kElements))
+                : kKinds[kind] + std::to_string(random_.below(keys_of(kind)));
   // In some runs most shards have no writes.
   if (options_.seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
   SimNode* server = choose_server(slot_of(key));
@@ -140,17 +169,26 @@ void Simulation::execute(SimNode& node, uint64_t generation, const std::string& 
   });
 }
 
-// HSET, HDEL or HINCRBY; of every third key SADD or SREM. The first fields are only ever incremented.
+// Writes or removes an element. The first field of a hash is only ever incremented.
 void Simulation::change_element(Tick& tick, const std::string& key, Write* write) {
   const size_t border = key.find(kElementBorder);
   const std::string name = key.substr(border + 1);
-  const std::string value(1 + random_.below(60), 'v');
+  const RowKind kind = kCollections[key[border - 2] - '0'];
+  if (kind == RowKind::kList) {
+    const std::string list = key.substr(0, border);
+    write->key = list + kElementBorder +
+                 change_list(tick, list, std::to_string(random_.next()), random_, write);
+    return;
+  }
+  const uint64_t number = 1 + random_.below(60);
+  const std::string value =
+      kind == RowKind::kHash ? std::string(number, 'v') : encode_score(static_cast<double>(number));
   ElementChange change;
   change.name = name;
-  const bool is_set = (key[border - 2] - '0') % 3 == 2;
+  const bool is_set = kind == RowKind::kSet;
   change.what = is_set ? ElementChange::What::kAdd : ElementChange::What::kPut;
   if (!is_set) change.value = value;
-  if (!is_set && name == "a") {
+  if (kind == RowKind::kHash && name == "a") {
     write->kind = Write::Kind::kIncrement;
     change.what = ElementChange::What::kCount;
     change.delta = random_.one_in(3) ? -5 : 2;
@@ -158,8 +196,7 @@ void Simulation::change_element(Tick& tick, const std::string& key, Write* write
     write->kind = Write::Kind::kErase;
     change.what = ElementChange::What::kRemove;
   }
-  tick.change_elements(0, key.substr(0, border), is_set ? RowKind::kSet : RowKind::kHash,
-                       {&change, 1});
+  tick.change_elements(0, key.substr(0, border), kind, {&change, 1});
 }
 
 void Simulation::acknowledge(Ledger::Number number) {

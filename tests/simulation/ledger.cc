@@ -24,7 +24,7 @@ std::string describe(const Write& write) {
 
 using ReadRow = std::function<Status(const std::string& row_key, std::string* value)>;
 
-/// The row of a key, or of an element of a hash or set.
+/// The row of a key, or of an element of a collection.
 std::optional<std::string> read_row(const std::string& row_key, const ReadRow& read) {
   std::string value;
   const Result<RowKeyView> at = decode_row_key(row_key);
@@ -78,6 +78,11 @@ bool shows(const std::string& value, const Write& write) {
   if (!row.ok() || row->version < write.version) return false;
   if (row->version > write.version || write.kind != Write::Kind::kIncrement) return true;
   return entry_of(*row, write.entry.writer).stamp >= write.entry.stamp;
+}
+
+// Without the name of an element.
+std::string_view whole_key(const Write& write) {
+  return std::string_view(write.key).substr(0, write.key.find(kElementBorder));
 }
 
 bool required(const Write& write) {
@@ -141,7 +146,7 @@ std::string Ledger::add(Write write, WriterId writer, Engine& engine, Number* nu
   if (write.kind == Write::Kind::kIncrement) write.entry = entry_of(*row, writer);
   *number = writes_.size();
   if (write.kind == Write::Kind::kErase) erased_[write.row_key].push_back(*number);
-  write.flushed = write.version.stamp <= flushed_[write.row_key];
+  write.flushed = write.version.stamp <= flushed_[std::string(whole_key(write))];
   writes_.push_back(std::move(write));
   note(*number);
   return {};
@@ -151,10 +156,10 @@ Ledger::Number Ledger::add_rowless(Write write, Version version) {
   encode_row_key(0, write.key, {}, &write.row_key);
   write.version = version;
   write.rowless = true;
-  HlcStamp& flushed = flushed_[write.row_key];
+  HlcStamp& flushed = flushed_[std::string(whole_key(write))];
   flushed = std::max(flushed, version.stamp);
   for (Write& earlier : writes_) {
-    const bool killed = version.stamp != 0 && earlier.row_key == write.row_key &&
+    const bool killed = version.stamp != 0 && whole_key(earlier) == whole_key(write) &&
                         earlier.version.stamp <= version.stamp;
     earlier.flushed = earlier.flushed || killed;
   }

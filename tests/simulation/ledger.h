@@ -11,7 +11,7 @@
 // know by how much the clock of the earlier one is ahead: it has begun its life, or that clock was
 // set, in between, or what it had of that one's log was long on its way, or nothing.)
 //
-// An element of a hash is judged as a key: one named "hash\nelement".
+// An element of a collection is judged as a key: one named "hash\nelement".
 //
 // A deletion of a key that isn't there is one all the same: what was acknowledged before it is gone
 // from then on, whoever still has it. It is required only if it has left a row.
@@ -45,8 +45,8 @@ struct Write {
   Kind kind = Kind::kPut;
   std::string key;
   std::string row_key;
-  Version version;      // of the row after it
-  CounterEntry entry;   // of an increment: its writer's in the counter after it
+  Version version;               // of the row after it
+  CounterEntry entry;            // of an increment: its writer's in the counter after it
   size_t node = 0;               // that executed it
   TimeMs began = 0;              // when that node's life began
   TimeMs clock_set = 0;          // when its clock was set last; 0: not in this run
@@ -120,7 +120,7 @@ class Ledger {
   std::map<std::string, std::vector<Number>> erased_;              // by row key
   std::map<std::string, std::set<size_t>> keepers_;                // of what was purged, the same
   std::set<std::pair<std::string, Version>> brought_back_;         // rows that may return
-  std::map<std::string, HlcStamp> flushed_;                        // up to where, the same
+  std::map<std::string, HlcStamp> flushed_;                        // up to where, by key
   std::map<std::pair<std::string, Version>, Number> put_;          // by row key and version
   std::map<std::pair<size_t, std::string>, Number> last_deleted_;  // by node and row key
 };

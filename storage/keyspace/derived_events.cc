@@ -1,0 +1,164 @@
+#include "storage/keyspace/derived_events.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+
+#include "storage/row/counter.h"
+#include "storage/row/list_place.h"
+#include "storage/row/long_string.h"
+#include "storage/row/sketch.h"
+
+namespace syntropy {
+namespace {
+
+// A row that isn't there is a tombstone.
+RowView row_of(const RowRef& block) {
+  if (!block) return {};
+  const Result<RowView> row = decode_row(block->value());
+  return row.ok() ? *row : RowView{};
+}
+
+bool is_dead(const RowView& row) { return row.kind == RowKind::kTombstone; }
+
+std::map<std::string_view, RowView> elements_of(const RowView& row) {
+  std::map<std::string_view, RowView> elements;
+  const Result<CollectionView> view = parse_collection(row);
+  ElementReader reader(view.ok() ? view->elements : std::string_view());
+  for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
+  return elements;
+}
+
+class Deriver {
+ public:
+  explicit Deriver(TickStore& store) : store_(store), named_(std::exchange(changes_.events, {})) {}
+
+  void run() {
+    changes_.rearranged = store_.databases().rearranged();
+    for (const DueKey& due : store_.expiry().drained()) {
+      if (!due.leaves_count || !turn_to(due.row_key)) continue;
+      changed_.insert(key_.key);
+      add(kExpiredEvent, "expired");
+    }
+    // A key is new before its elements come, and deleted after they have gone.
+    for (const auto look :
+         {&Deriver::look_at_birth, &Deriver::look_at_part, &Deriver::look_at_key}) {
+      store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+        if (turn_to(entry.current->key())) (this->*look)(entry);
+      });
+    }
+    std::ranges::move(named_, std::back_inserter(changes_.events));
+    changes_.changed.assign(changed_.begin(), changed_.end());
+  }
+
+ private:
+  // False: clients don't see the row's database.
+  bool turn_to(std::string_view row_key) {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    if (!key.ok()) return false;
+    key_ = *key;
+    const uint32_t databases = store_.shared().databases.count;
+    for (uint32_t i = 0; i < databases; ++i) {
+      db_ = static_cast<uint16_t>((key_.db + i) % databases);
+      if (store_.databases().physical(db_) == key_.db) return true;
+    }
+    return false;
+  }
+
+  void add(EventClass type, std::string_view name) {
+    if (told_.emplace(db_, key_.key, name).second)
+      changes_.events.push_back({type, name, db_, std::string(key_.key)});
+  }
+
+  bool has_expired(const Overlay::Entry& entry) const {
+    return entry.base_expiring && entry.base_expires_at_ms <= store_.expiry().now_ms();
+  }
+  bool existed(const Overlay::Entry& entry) const {
+    return entry.base_counted && !has_expired(entry);
+  }
+  bool exists(const Overlay::Entry& entry) const {
+    return !entry.removed() && store_.counts(row_of(entry.current), entry.db, entry.current->key());
+  }
+
+  void look_at_birth(const Overlay::Entry& entry) {
+    if (has_expired(entry)) add(kExpiredEvent, "expired");
+    if (named_.empty() && !existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
+  }
+
+  void look_at_part(const Overlay::Entry& entry) {
+    if (key_.subkey.empty()) return;
+    const RowView before = row_of(entry.base);
+    if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
+    changed_.insert(key_.key);
+    if (named_.empty() && !entry.removed())
+      compare_elements(owner_of(key_).kind, name_of(key_), before, row_of(entry.current));
+  }
+
+  void look_at_key(const Overlay::Entry& entry) {
+    const bool is_there = exists(entry);
+    if (!entry.base_counted && !is_there) return;
+    changed_.insert(key_.key);
+    // A live row is removed only when its slot has moved away.
+    if (!named_.empty() || entry.removed()) return;
+    const RowView before = existed(entry) ? row_of(entry.base) : RowView{};
+    const RowView after = row_of(entry.current);
+    const bool same_expiry = key_expiry(before) == key_expiry(after);
+    if (is_collection(after.kind)) {
+      compare_collections(before, after);
+    } else if (is_there) {
+      compare_strings(before, after);
+    }
+    if (!is_there && existed(entry)) add(kGenericEvent, "del");
+    if (is_there && !same_expiry) add(kGenericEvent, key_expiry(after) == 0 ? "persist" : "expire");
+  }
+
+  void compare_strings(const RowView& before, const RowView& after) {
+    if (after.kind == RowKind::kCounter) {
+      const Result<int64_t> was = counter_value_saturated(before);
+      if (!was.ok() || *was != *counter_value_saturated(after)) add(kStringEvent, "incrby");
+    } else if (after.kind == RowKind::kSketch) {
+      if (!before.payload.ends_with(parse_sketch(after)->bytes)) add(kStringEvent, "pfadd");
+    } else if (after.kind == RowKind::kString) {
+      const bool is_same = before.kind == after.kind && before.payload == after.payload;
+      if (!is_same || before.expires_at_ms == after.expires_at_ms) add(kStringEvent, "set");
+    }
+  }
+
+  void compare_collections(const RowView& before, const RowView& after) {
+    if (is_spread(after)) return;
+    std::map<std::string_view, RowView> old;
+    if (before.kind == after.kind) old = elements_of(before);
+    for (const auto& [name, row] : elements_of(after))
+      compare_elements(after.kind, name, std::exchange(old[name], {}), row);
+    for (const auto& [name, row] : old) compare_elements(after.kind, name, row, {});
+  }
+
+  void compare_elements(RowKind kind, std::string_view name, const RowView& before,
+                        const RowView& after) {
+    const bool goes = is_dead(after);
+    if (goes ? is_dead(before) : before.version == after.version && before.payload == after.payload)
+      return;
+    if (kind == RowKind::kHash) return add(kHashEvent, goes ? "hdel" : "hset");
+    if (kind == RowKind::kSet) return add(kSetEvent, goes ? "srem" : "sadd");
+    if (kind == RowKind::kSortedSet) return add(kSortedSetEvent, goes ? "zrem" : "zadd");
+    if (kind == RowKind::kLongString) return add(kStringEvent, "set");
+    if (!is_dead(before)) return add(kListEvent, goes ? "lrem" : "lset");
+    if (name.size() != kStepBytes) return add(kListEvent, "linsert");
+    add(kListEvent, static_cast<ListEnd>(name.front()) == ListEnd::kLeft ? "lpush" : "rpush");
+  }
+
+  TickStore& store_;
+  KeyChanges& changes_ = store_.changes();
+  std::vector<KeyEvent> named_;
+  std::set<std::string_view> changed_;
+  std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
+  RowKeyView key_;  // of the row at hand
+  uint16_t db_ = 0;
+};
+
+}  // namespace
+
+void derive_key_changes(TickStore& store) { Deriver(store).run(); }
+
+}  // namespace syntropy

@@ -1,0 +1,259 @@
+#include "storage/keyspace/order_index.h"
+
+#include <algorithm>
+
+namespace syntropy {
+namespace {
+
+// A node is written whole for each change below it.
+constexpr size_t kMostEntries = 40;
+constexpr size_t kMostEntryBytes = 2048;
+constexpr size_t kLeastToSplit = 4;  // however long the keys are
+
+// The shortest key above `left` that isn't above `right`.
+std::string_view separator(std::string_view left, std::string_view right) {
+  const auto common = std::ranges::mismatch(left, right).in2 - right.begin();
+  return right.substr(0, static_cast<size_t>(common) + 1);
+}
+
+}  // namespace
+
+OrderEntry::OrderEntry(RowKind kind, std::string_view name, const RowView& row) {
+  if (kind == RowKind::kSortedSet) {
+    key = row.payload;
+  } else if (row.payload.size() < OrderNode::kMostValueBytes) {
+    value.append("=").append(row.payload);
+  }
+  key.append(name);
+}
+
+struct OrderIndex::Insertion {
+  OrderNode::Entry entry;
+  bool is_first = true;  // of all keys, as far as the descent has shown
+  bool is_last = true;
+  bool is_new = false;
+  std::optional<OrderNode::Child> sibling = {};  // the node below has been split
+  std::string sibling_key = {};
+};
+
+std::string_view OrderIndex::key_of(uint64_t number) const {
+  if (key_.empty()) {
+    key_ = part_record_key(kPartPagePrefix, owner_.head_key(), owner_.kind);
+    key_.append(1 + sizeof(uint32_t), '\xFF');
+  }
+  store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+  return key_;
+}
+
+void OrderIndex::fail() const {
+  if (rows_.ok())
+    rows_.fail_at(owner_.key, Status::corruption("the order index of a large value is damaged"));
+}
+
+OrderIndex::Stored OrderIndex::read(uint32_t number) const {
+  RowRef record = rows_.record(key_of(number));
+  if (record) {
+    record->prefetch();
+    const std::string_view bytes = decode_part_record(record->value()).value_or(PartRecord{}).body;
+    if (!record->was_checked() && OrderNode::is_well_formed(bytes)) record->note_checked();
+    if (record->was_checked()) return {number, std::move(record), OrderNode(bytes)};
+  }
+  fail();
+  return Stored();
+}
+
+OrderIndex::Stored OrderIndex::read_child(const Stored& parent, size_t i) const {
+  Stored child = read(parent.node.child(i).number);
+  if (child.node.level() + 1 == parent.node.level()) return child;
+  fail();
+  return Stored();
+}
+
+uint64_t OrderIndex::rank(std::string_view key) const {
+  if (summary_.nodes == 0) return 0;
+  uint64_t rank = 0;
+  for (Stored at = read(0);;) {
+    const size_t i = at.node.search(key);
+    rank += at.node.count_before(i);
+    if (at.node.level() == 0) return rank;
+    at = read_child(at, i);
+  }
+}
+
+void OrderIndex::walk(uint64_t from, uint64_t to, bool backwards, const Visitor& visit) const {
+  if (from < to) walk(read(0), from, to, backwards, visit);
+}
+
+// The ranks count from the first key below `at`.
+bool OrderIndex::walk(const Stored& at, uint64_t from, uint64_t to, bool backwards,
+                      const Visitor& visit) const {
+  // Goes on after a miss, so that one fetch brings the siblings too.
+  if (!at.record) return rows_.error().ok() && rows_.misses().size() < kMostEntries;
+  const OrderNode& node = at.node;
+  if (node.level() == 0 && to <= node.size()) return visit(node, from, to);
+  uint64_t edge = backwards ? node.count_before(node.size()) : 0;
+  const bool is_sound = node.level() != 0 && (!backwards || to <= edge);
+  for (size_t step = 0; is_sound && step < node.size(); ++step) {
+    const size_t i = backwards ? node.size() - 1 - step : step;
+    const uint64_t count = node.child(i).count;
+    const uint64_t begin = backwards ? edge - count : edge;
+    const uint64_t end = begin + count;
+    edge = backwards ? begin : end;
+    if (end <= from || begin >= to) continue;
+    if (!walk(read_child(at, i), std::max(from, begin) - begin, std::min(to, end) - begin,
+              backwards, visit))
+      return false;
+    if (backwards ? begin <= from : end >= to) return true;
+  }
+  fail();
+  return false;
+}
+
+// Valid until the next call on this thread.
+std::string& OrderIndex::begin_record() const {
+  thread_local std::string record;
+  if (record.capacity() > 4 * kMostEntryBytes) std::string().swap(record);
+  record.clear();
+  return record.append(encode_part_record({owner_.db, summary_.newest.stamp, {}}));
+}
+
+void OrderIndex::write(uint32_t number, const OrderNode& node, size_t from, size_t to,
+                       std::initializer_list<OrderNode::Entry> added) {
+  std::string& record = begin_record();
+  node.splice(from, to, added, &record);
+  rows_.set_record(key_of(number), record);
+}
+
+void OrderIndex::write_child(const Stored& parent, size_t i, OrderNode::Child child) {
+  const auto at = static_cast<size_t>(parent.node.child_bytes(i) - parent.record->value().data());
+  rows_.patch_record(*parent.record.get(), at, OrderNode::child_value(child));
+}
+
+uint32_t OrderIndex::allocate() {
+  summary_.stored_nodes = std::max(summary_.stored_nodes, summary_.nodes + 1);
+  return static_cast<uint32_t>(summary_.nodes++);
+}
+
+bool OrderIndex::put(std::string_view key, std::string_view value) {
+  if (!rows_.ok()) return false;
+  if (summary_.nodes == 0) {
+    write(allocate(), OrderNode(), 0, 0, {{key, value}});
+    return true;
+  }
+  Insertion insertion{{key, value}};
+  insert(read(0), &insertion);
+  return insertion.is_new;
+}
+
+void OrderIndex::insert(const Stored& at, Insertion* insertion) {
+  if (!at.record) return;
+  const OrderNode& node = at.node;
+  const size_t i = node.search(insertion->entry.key);
+  insertion->is_first &= i == 0;
+  insertion->is_last &= i == (node.level() == 0 ? node.size() : node.size() - 1);
+  if (node.level() == 0) {
+    insertion->is_new = i == node.size() || node.key(i) != insertion->entry.key;
+    if (insertion->is_new) return grow(at, i, i, {insertion->entry}, insertion);
+    return write(at.number, node, i, i + 1, {insertion->entry});
+  }
+  insert(read_child(at, i), insertion);
+  if (!insertion->is_new) return;
+  OrderNode::Child child = node.child(i);
+  ++child.count;
+  const std::optional<OrderNode::Child> sibling = std::exchange(insertion->sibling, std::nullopt);
+  if (!sibling) return write_child(at, i, child);
+  child.count -= sibling->count;
+  grow(at, i, i + 1,
+       {{node.key(i), OrderNode::child_value(child)},
+        {insertion->sibling_key, OrderNode::child_value(*sibling)}},
+       insertion);
+}
+
+// Writes a node that gets one more entry, as two if it is full.
+void OrderIndex::grow(const Stored& at, size_t from, size_t to,
+                      std::initializer_list<OrderNode::Entry> added, Insertion* insertion) {
+  const size_t size = at.node.size() + 1;
+  if (size <= kMostEntries && (size < kLeastToSplit || at.node.entry_bytes() < kMostEntryBytes)) {
+    return write(at.number, at.node, from, to, added);
+  }
+  std::string bytes;
+  at.node.splice(from, to, added, &bytes);
+  const OrderNode full(bytes);
+  // A queue grows at its end, and leaves full nodes behind.
+  size_t middle = size / 2;
+  if (insertion->is_first) middle = 1;
+  if (insertion->is_last) middle = size - 1;
+  const OrderNode::Child left{at.number == 0 ? allocate() : at.number, full.count_before(middle)};
+  const OrderNode::Child right{allocate(), full.count_before(size) - left.count};
+  write(left.number, full, middle, size);
+  write(right.number, full, 0, middle);
+  insertion->sibling = right;
+  insertion->sibling_key =
+      full.level() == 0 ? separator(full.key(middle - 1), full.key(middle)) : full.key(middle);
+  if (at.number != 0) return;
+  write(0, OrderNode(static_cast<uint8_t>(full.level() + 1)), 0, 0,
+        {{{}, OrderNode::child_value(left)},
+         {insertion->sibling_key, OrderNode::child_value(right)}});
+}
+
+bool OrderIndex::remove(std::string_view key) {
+  std::vector<uint32_t> emptied;
+  if (summary_.nodes == 0 || !rows_.ok() || !erase(read(0), key, &emptied)) return false;
+  if (emptied.empty()) return true;
+  if (emptied.back() == 0) {
+    clear();
+    return true;
+  }
+  for (Stored root = read(0); root.node.level() != 0 && root.node.size() == 1;) {
+    root = read_child(root, 0);
+    if (!root.record) return true;
+    rows_.set_record(key_of(0), root.record->value());
+    emptied.push_back(root.number);
+  }
+  std::ranges::sort(emptied, std::greater());
+  for (const uint32_t number : emptied) release(number);
+  return true;
+}
+
+bool OrderIndex::erase(const Stored& at, std::string_view key, std::vector<uint32_t>* emptied) {
+  const OrderNode& node = at.node;
+  const size_t i = node.search(key);
+  const bool is_leaf = node.level() == 0;
+  const bool found =
+      is_leaf ? i < node.size() && node.key(i) == key : erase(read_child(at, i), key, emptied);
+  if (!found) return false;
+  if (!is_leaf && node.child(i).count > 1) {
+    write_child(at, i, {node.child(i).number, node.child(i).count - 1});
+  } else if (node.size() > 1) {
+    write(at.number, node, i, i + 1);
+  } else {
+    emptied->push_back(at.number);
+  }
+  return true;
+}
+
+// The last node takes the number. Any key below it leads to its parent.
+void OrderIndex::release(uint32_t number) {
+  if (!rows_.ok()) return;
+  const auto last = static_cast<uint32_t>(--summary_.nodes);
+  if (number == last) return;
+  const Stored moved = read(last);
+  Stored leaf = moved;
+  while (leaf.node.level() != 0) leaf = read_child(leaf, 0);
+  for (Stored at = read(0); leaf.record && at.node.level() != 0;) {
+    const size_t i = at.node.search(leaf.node.key(0));
+    if (at.node.child(i).number == last) {
+      rows_.set_record(key_of(number), moved.record->value());
+      return write_child(at, i, {number, at.node.child(i).count});
+    }
+    at = read_child(at, i);
+  }
+  fail();
+}
+
+void OrderIndex::trim(uint64_t most) {
+  while (summary_.stored_nodes > std::max(most, summary_.nodes))
+    rows_.set_record(key_of(--summary_.stored_nodes), {});
+}
+
+}  // namespace syntropy

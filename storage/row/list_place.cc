@@ -1,0 +1,23 @@
+#include "storage/row/list_place.h"
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+
+std::string place_step(ListEnd end, Version now, uint32_t index) {
+  const uint64_t flip = end == ListEnd::kLeft ? UINT64_MAX : 0;
+  std::string step(kStepBytes, static_cast<char>(end));
+  store_be<uint64_t>(&step[1], now.stamp ^ flip);
+  store_be<uint64_t>(&step[1 + sizeof(uint64_t)], ((now.writer << 32) | index) ^ flip);
+  return step;
+}
+
+std::string place_between(std::string_view left, std::string_view right, Version now) {
+  if (right.starts_with(left)) return std::string(left) + place_step(ListEnd::kLeft, now, 0);
+  size_t parted = kStepBytes;
+  while (parted < left.size() && left.substr(0, parted) == right.substr(0, parted))
+    parted += kStepBytes;
+  return std::string(left.substr(0, parted)) + place_step(ListEnd::kRight, now, 0);
+}
+
+}  // namespace syntropy

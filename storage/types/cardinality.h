@@ -1,0 +1,23 @@
+// What PFADD, PFCOUNT and PFMERGE do. The key holds a string or nothing. Errors are those of
+// HyperLogLog::unite().
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "storage/keyspace/tick.h"
+#include "storage/row/hyperloglog.h"
+
+namespace syntropy {
+
+/// Unites `registers` with those at the key, if it exists.
+Status read_registers(Tick& tick, uint16_t db, std::string_view key, HyperLogLog* registers);
+/// `registers` include those at the key. It keeps its expiry.
+void write_registers(Tick& tick, uint16_t db, std::string_view key, const HyperLogLog& registers);
+/// True if the key is new or a register has changed.
+Result<bool> observe_elements(Tick& tick, uint16_t db, std::string_view key,
+                              std::span<const std::string_view> elements);
+
+}  // namespace syntropy

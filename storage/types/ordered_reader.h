@@ -1,0 +1,83 @@
+// OrderedReader: the sorted set or list at a key, by rank, whether it lies in one row or in parts.
+//
+// Reads that fail are handled as in CollectionReader.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "storage/keyspace/parts.h"
+#include "storage/types/collection_reader.h"
+
+namespace syntropy {
+
+/// The ranks from `from` on, before `to`. The first element has rank 0.
+struct RankRange {
+  uint64_t from = 0;
+  uint64_t to = 0;
+
+  uint64_t size() const { return to > from ? to - from : 0; }
+  /// Of these, `count` behind the first `offset`; `backwards`: counted from the end.
+  RankRange part(uint64_t offset, uint64_t count, bool backwards = false) const;
+  /// The same by Redis' indexes: both are included, and -1 is the last.
+  RankRange between(int64_t start, int64_t stop, bool backwards = false) const;
+};
+
+class OrderedReader {
+ public:
+  /// Gets a member and its encoded score, or a place and its element, valid during the call. False stops
+  /// the walk.
+  using Visitor = std::function<bool(std::string_view name, std::string_view value)>;
+
+  /// Reads the key, which must outlive this. Valid until the key is written or the command ends.
+  OrderedReader(Tick& tick, uint16_t db, std::string_view key, RowKind kind);
+  /// The same, of a checked first row that the caller has read.
+  OrderedReader(Tick& tick, const StoredValue& value) : tick_(tick) { open(value); }
+
+  /// The key holds something that isn't of that kind. Then there are no elements.
+  bool is_other_type() const { return is_other_type_; }
+  uint64_t size() const { return parts_ ? parts_->summary().listed : view_.living; }
+  RankRange all() const { return {0, size()}; }
+
+  /// The value of an element, valid until the command ends.
+  std::optional<std::string_view> find(std::string_view name) const;
+  /// How many elements sort below `key`: an encoded score and a member, or a place. O(log n).
+  uint64_t rank(std::string_view key) const;
+  /// `ranks` lie within all().
+  void walk(RankRange ranks, bool backwards, const Visitor& visit) const;
+  std::vector<NamedValue> copy(RankRange ranks, bool backwards = false) const;
+  /// The same without values, which it doesn't read.
+  std::vector<std::string> names(RankRange ranks) const;
+
+ protected:
+  Tick& tick() const { return tick_; }
+
+ private:
+  struct Element {
+    std::string_view score;  // empty in a list
+    std::string_view name;
+    std::string_view value;
+
+    bool operator<(const Element& other) const;
+  };
+
+  void open(const StoredValue& value);
+  const std::vector<Element>& sorted() const;
+  void walk_index(RankRange ranks, bool backwards, bool with_values, const Visitor& visit) const;
+  bool visit_part(std::string_view place, const Visitor& visit) const;
+  size_t score_bytes() const;
+
+  Tick& tick_;
+  PartOwner owner_;
+  bool is_other_type_ = false;
+  CollectionView view_;
+  std::optional<Parts> parts_;           // if it is spread
+  mutable std::vector<Element> sorted_;  // if it isn't; made when first needed
+};
+
+}  // namespace syntropy

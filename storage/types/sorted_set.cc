@@ -1,0 +1,63 @@
+#include "storage/types/sorted_set.h"
+
+#include <cmath>
+#include <map>
+
+namespace syntropy {
+
+std::optional<double> SortedSet::score_of(std::string_view member) const {
+  const std::optional<std::string_view> score = find(member);
+  return score ? std::optional(decode_score(*score)) : std::nullopt;
+}
+
+std::optional<uint64_t> SortedSet::rank_of(std::string_view member) const {
+  const std::optional<std::string_view> score = find(member);
+  return score ? std::optional(rank(std::string(*score).append(member))) : std::nullopt;
+}
+
+uint64_t SortedSet::count_below(double score, bool or_equal) const {
+  if (score == (or_equal ? HUGE_VAL : -HUGE_VAL)) return or_equal ? size() : 0;
+  return rank(encode_score(or_equal ? std::nextafter(score, HUGE_VAL) : score));
+}
+
+uint64_t SortedSet::count_below(std::string_view member, bool or_equal) const {
+  std::vector<NamedValue> first = copy(all().part(0, 1));
+  return first.empty() ? 0 : rank(first[0].value.append(member).append(or_equal ? 1 : 0, '\0'));
+}
+
+Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rules) {
+  Added added;
+  std::map<std::string_view, double> pending;  // a member may be named twice
+  std::vector<ElementChange> changes;
+  std::string scores;
+  scores.reserve(members.size() * kScoreBytes);
+  for (auto [score, member] : members) {
+    const auto named = pending.find(member);
+    const std::optional<double> old = named != pending.end() ? named->second : score_of(member);
+    if (old ? rules.only_new : rules.only_present) continue;
+    if (old && rules.increments) score += *old;
+    if (std::isnan(score)) return {.score = score};
+    if (old && ((rules.only_higher && score <= *old) || (rules.only_lower && score >= *old)))
+      continue;
+    added.score = score;
+    if (old != score) ++(old ? added.rescored : added.members);
+    if (members.size() > 1) pending[member] = score;
+    scores.append(encode_score(score));
+    // The same score is written again only if another node may have changed it unheard.
+    changes.push_back({member, old == score ? ElementChange::What::kAdd : ElementChange::What::kPut,
+                       std::string_view(scores).substr(scores.size() - kScoreBytes)});
+  }
+  change(changes);
+  return added;
+}
+
+void put_sorted_set(Tick& tick, uint16_t db, std::string_view key,
+                    std::span<const NamedValue> members) {
+  std::vector<ElementChange> changes;
+  changes.reserve(members.size());
+  for (const NamedValue& member : members)
+    changes.push_back({member.name, ElementChange::What::kPut, member.value});
+  tick.put_elements(db, key, RowKind::kSortedSet, changes, 0);
+}
+
+}  // namespace syntropy
