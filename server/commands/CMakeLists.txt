@@ -9,6 +9,7 @@ syntropy_library(
     client_list.cc
     client_node_login.cc
     client_routing.cc
+    client_tracking.cc
     client_write_acks.cc
     cluster.cc
     cluster_migrate.cc
@@ -29,19 +30,26 @@ syntropy_library(
     dump.cc
     expiry.cc
     function.cc
+    geo.cc
+    geo_query.cc
     hash_expiry.cc
     hashes.cc
     help.cc
+    hyperloglogs.cc
     info.cc
     info_data.cc
     info_server.cc
+    key_events.cc
     key_spec_parts.cc
     keys.cc
     latency.cc
     lcs.cc
+    list_pops.cc
+    lists.cc
     memory.cc
     migrate.cc
     object.cc
+    pops.cc
     pubsub.cc
     reconcile.cc
     replication.cc
@@ -56,6 +64,10 @@ syntropy_library(
     set_algebra.cc
     sets.cc
     slowlog.cc
+    sort.cc
+    sorted_set_algebra.cc
+    sorted_set_ranges.cc
+    sorted_sets.cc
     strings.cc
     strings_numeric.cc
     strings_partial.cc

@@ -108,6 +108,15 @@ std::optional<int64_t> int64_argument(Call& call, size_t index, std::string_view
   return value;
 }
 
+bool set_flag(std::string_view word,
+              std::initializer_list<std::pair<std::string_view, bool*>> flags) {
+  const auto* const named = std::find_if(flags.begin(), flags.end(), [word](const auto& flag) {
+    return equals_ignoring_case(word, flag.first);
+  });
+  if (named != flags.end()) *named->second = true;
+  return named != flags.end();
+}
+
 void reply_syntax_error(Call& call) { call.reply.error(kSyntaxError); }
 
 void reply_wrong_arity(Call& call) {
@@ -178,11 +187,6 @@ bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
     }
   }
   return true;
-}
-
-bool check_type(Call& call, const StringReader& string) {
-  if (string.is_other_type()) call.reply.error(kWrongType);
-  return !string.is_other_type();
 }
 
 void reply_range(Call& call, StringReader& string, uint64_t offset, uint64_t count) {

@@ -36,10 +36,22 @@ std::string_view format_long_double(long double value, LongDoubleText* text);
 /// True when they differ at most in the case of ASCII letters.
 bool equals_ignoring_case(std::string_view text, std::string_view lower_case);
 
+/// If `word` is one of the names, which are in lower case, sets its flag and returns true.
+bool set_flag(std::string_view word,
+              std::initializer_list<std::pair<std::string_view, bool*>> flags);
+
 /// The integer argument, or nothing after replying `error`.
 std::optional<int64_t> int64_argument(Call& call, size_t index,
                                       std::string_view error = kNotInteger);
 
+/// Replies with the error, for a function that then returns nothing.
+inline std::nullopt_t refuse(Call& call, std::string_view error) {
+  call.reply.error(error);
+  return std::nullopt;
+}
+inline void reply_count(Call& call, uint64_t count) {
+  call.reply.integer(static_cast<int64_t>(count));
+}
 void reply_syntax_error(Call& call);
 /// "ERR wrong number of arguments for '...' command".
 void reply_wrong_arity(Call& call);
@@ -91,8 +103,12 @@ bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
 
 // --- rows ----------------------------------------------------------------------------------------
 
-/// False after replying kWrongType: the key holds something that is no string.
-bool check_type(Call& call, const StringReader& string);
+/// False after replying kWrongType: the key holds something else than the reader reads.
+template <class Reader>
+bool check_type(Call& call, const Reader& reader) {
+  if (reader.is_other_type()) call.reply.error(kWrongType);
+  return !reader.is_other_type();
+}
 
 /// Replies the key's first row as a bulk, or kWrongType (then false).
 bool reply_string(Call& call, std::string_view key, const RowView& row);

@@ -9,6 +9,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/bits.h"
+#include "server/commands/key_events.h"
 
 namespace syntropy {
 namespace {
@@ -219,6 +220,7 @@ void run_bitfield(Call& call, bool read_only) {
   }
   if (!grows && changes == 0) return;
 
+  notify(call, kStringEvent, "setbit");
   call.tick.set_changes(changes);
 }
 

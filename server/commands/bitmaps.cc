@@ -3,6 +3,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/bits.h"
+#include "server/commands/key_events.h"
 
 namespace syntropy {
 namespace {
@@ -72,6 +73,7 @@ void setbit_command(Call& call) {
     byte.resize(1);
     set_bit(&byte, *position % 8, *bit == 1);
     write_range(call.tick, call.db(), call.args[1], *position / 8, byte);
+    notify(call, kStringEvent, call.spec.name);
   }
   call.reply.integer(old ? 1 : 0);
 }
@@ -178,6 +180,7 @@ void bitop_command(Call& call) {
     }
   }
   if (invert) invert_bits(&result);
+  notify_store(call, kStringEvent, "set", call.args[2], result.size());
   if (result.empty()) {
     call.tick.erase(call.db(), call.args[2]);
   } else {

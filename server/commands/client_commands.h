@@ -26,7 +26,15 @@ std::optional<ClientType> client_type_argument(Call& call, std::string_view name
 /// `monotonic_ms` is now.
 std::string describe_client(Client& client, uint64_t monotonic_ms);
 
+inline constexpr std::string_view kNoTrackingByProxy =
+    "ERR tracking doesn't work through the proxy: a node knows only the changes of its own keys";
+
 // Handlers.
+void client_caching_command(Call& call);
+void client_getredir_command(Call& call);
+void client_tracking_command(Call& call);
+void client_trackinginfo_command(Call& call);
+void client_unblock_command(Call& call);
 void client_info_command(Call& call);
 void client_kill_command(Call& call);
 void client_list_command(Call& call);

@@ -11,6 +11,7 @@
 #include "server/commands/pubsub.h"
 #include "server/commands/table.h"
 #include "server/services/context.h"
+#include "server/services/key_watch.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -27,6 +28,9 @@ std::string flag_letters(const Client& client) {
   if (is_listening(client)) letters.push_back('P');
   if (shared.queued.load(std::memory_order_relaxed) >= 0) letters.push_back('x');
   if (is_set(shared.blocked)) letters.push_back('b');
+  if (shared.tracking != TrackingMode::kOff) letters.push_back('t');
+  if (is_set(shared.redirect_broken)) letters.push_back('R');
+  if (shared.tracking == TrackingMode::kBroadcast) letters.push_back('B');
   if (is_set(shared.closing)) letters.push_back('A');
   if (is_set(shared.unix_socket)) letters.push_back('U');
   if (is_set(shared.readonly)) letters.push_back('r');
@@ -150,7 +154,7 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
   return fmt::format(
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl={} oll=0 "
-      "omem={} tot-mem={} events={} cmd={} user=default redir=-1 resp={} lib-name={} lib-ver={} "
+      "omem={} tot-mem={} events={} cmd={} user=default redir={} resp={} lib-name={} lib-ver={} "
       "tot-net-in={} tot-net-out={}",
       client.id, client.address, client.local_address, client.fd, name,
       seconds_since(client.connected_ms, monotonic_ms),
@@ -159,8 +163,9 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
       value(shared.listening[2]), value(shared.queued), value(shared.watched),
       value(shared.query_bytes), value(shared.transaction_bytes), output, output,
       sizeof(Client) + held_bytes(client), output > 0 ? "rw" : "r",
-      command != nullptr ? full_name(*command) : "NULL", value(shared.protocol), lib_name,
-      lib_version, value(shared.total_in), value(shared.total_out));
+      command != nullptr ? full_name(*command) : "NULL", value(shared.redirect),
+      value(shared.protocol), lib_name, lib_version, value(shared.total_in),
+      value(shared.total_out));
 }
 
 void client_info_command(Call& call) {
@@ -190,6 +195,21 @@ void client_list_command(Call& call) {
     }
   }
   reply_list(call, clients);
+}
+
+void client_unblock_command(Call& call) {
+  if (call.argc() > 4)
+    return call.reply.error("ERR unknown subcommand or wrong number of arguments for '" +
+                            std::string(call.args[1]) + "'. Try CLIENT HELP.");
+  const bool fails = call.argc() == 4 && !equals_ignoring_case(call.args[3], "timeout");
+  if (fails && !equals_ignoring_case(call.args[3], "error"))
+    return call.reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const std::optional<int64_t> id = int64_argument(call, 2);
+  if (!id) return;
+  const WaiterPtr waiter = call.server.watch->waiters().take(static_cast<uint64_t>(*id));
+  if (waiter)
+    waiter->end(waiter->refusal(fails ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : ""));
+  call.reply.integer(waiter ? 1 : 0);
 }
 
 void client_kill_command(Call& call) {

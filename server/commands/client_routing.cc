@@ -15,6 +15,8 @@ void client_routing_command(Call& call) {
   if (!proxied && !equals_ignoring_case(call.args[2], "redirect")) {
     return call.reply.error("ERR the routing must be REDIRECT or PROXY");
   }
+  if (proxied && call.client.shared.tracking != TrackingMode::kOff)
+    return call.reply.error(kNoTrackingByProxy);
   call.client.proxied = proxied;
   call.reply.ok();
 }

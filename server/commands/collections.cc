@@ -5,8 +5,11 @@
 #include <string>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 #include "server/commands/scan_arguments.h"
 #include "storage/base/random.h"
+#include "storage/types/set.h"
+#include "storage/types/sorted_set.h"
 
 namespace syntropy {
 namespace {
@@ -14,6 +17,8 @@ namespace {
 // A few bytes of request must not ask for more memory than there is.
 constexpr int64_t kMostRepeated = 1'000'000;
 constexpr uint64_t kMostRepeatedBytes = uint64_t{512} << 20;
+
+constexpr size_t kMostScannedInOrder = 128;  // as in Redis
 
 Random& random_numbers() {
   thread_local SeededRandom random(system_seed());
@@ -29,6 +34,41 @@ std::optional<CollectionReader> elements_at(Call& call, std::string_view key, Ro
   return std::nullopt;
 }
 
+void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event) {
+  if (!elements_at(call, call.args[1], kind)) return;
+  const size_t removed =
+      remove_elements(call.tick, call.db(), call.args[1], kind, call.args.subspan(2));
+  if (removed != 0) notify_removal(call, type, event, call.args[1]);
+  reply_count(call, removed);
+}
+
+void reply_random_pairs(Call& call, RowKind kind) {
+  const bool is_hash = kind == RowKind::kHash;
+  if (call.argc() == 2) {
+    if (const auto elements = elements_at(call, call.args[1], kind))
+      reply_any_name(call, *elements);
+    return;
+  }
+  const std::optional<int64_t> count = random_count(call, 2);
+  if (!count) return;
+  const bool with_values =
+      call.argc() == 4 && equals_ignoring_case(call.args[3], is_hash ? "withvalues" : "withscores");
+  if (call.argc() > 3 && !with_values) return reply_syntax_error(call);
+  if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
+  const auto elements = elements_at(call, call.args[1], kind);
+  if (!elements) return;
+  const auto chosen = choose_elements(call, *elements, *count);
+  if (!chosen) return;
+  const bool in_pairs = with_values && call.reply.is_resp3();
+  call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
+  for (const auto& [name, value] : *chosen) {
+    if (in_pairs) call.reply.array(2);
+    call.reply.bulk(name);
+    if (with_values)
+      is_hash ? call.reply.bulk(value) : call.reply.double_value(decode_score(value));
+  }
+}
+
 void scan_elements(Call& call, RowKind kind) {
   const std::optional<uint64_t> cursor = parse_cursor(call.args[2]);
   if (!cursor) return call.reply.error("ERR invalid cursor");
@@ -39,16 +79,25 @@ void scan_elements(Call& call, RowKind kind) {
   std::string found;
   ReplyWriter list(&found, call.client.protocol);
   size_t told = 0;
-  DigitsBuffer digits;
-  const uint64_t next =
-      elements->scan(*cursor, arguments.count, [&](std::string_view name, const RowView& row) {
-        if (!arguments.matches(name)) return;
-        list.bulk(name);
-        ++told;
-        if (kind != RowKind::kHash || arguments.without_values) return;
-        list.bulk(string_value(row, &digits));
-        ++told;
-      });
+  const auto tell = [&](std::string_view name, std::string_view value) {
+    if (!arguments.matches(name)) return true;
+    list.bulk(name);
+    ++told;
+    if (kind == RowKind::kSet || arguments.without_values) return true;
+    DoubleText text;
+    list.bulk(kind == RowKind::kHash ? value : format_double(decode_score(value), &text));
+    ++told;
+    return true;
+  };
+  uint64_t next = 0;
+  if (kind == RowKind::kSortedSet && elements->size() <= kMostScannedInOrder) {
+    SortedSet(call.tick, call.db(), call.args[1]).walk({0, elements->size()}, false, tell);
+  } else {
+    DigitsBuffer digits;
+    next = elements->scan(*cursor, arguments.count, [&](std::string_view name, const RowView& row) {
+      tell(name, string_value(row, &digits));
+    });
+  }
   call.reply.array(2);
   call.reply.bulk(std::to_string(next));
   call.reply.array(told);

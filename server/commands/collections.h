@@ -1,4 +1,4 @@
-// What the commands on hashes and sets share: reading the key, steps of HSCAN and SSCAN, choosing at
+// What the commands on hashes, sets and sorted sets share: reading the key, steps of HSCAN and SSCAN, choosing at
 // random.
 //
 // Thread safety: as handlers.
@@ -16,10 +16,15 @@
 
 namespace syntropy {
 
-/// The hash or set at the key, which may be absent; nothing after replying kWrongType.
+/// The collection at the key, which may be absent; nothing after replying kWrongType.
 std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind);
 
-/// HSCAN and SSCAN. Of a small collection a step is all of it, as in Redis.
+/// HDEL, SREM and ZREM.
+void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event);
+/// HRANDFIELD and ZRANDMEMBER.
+void reply_random_pairs(Call& call, RowKind kind);
+
+/// HSCAN, SSCAN and ZSCAN. Of a small collection a step is all of it, as in Redis.
 void scan_elements(Call& call, RowKind kind);
 
 /// Replies the name of one of them and returns it; or replies null.

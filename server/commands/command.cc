@@ -175,6 +175,8 @@ std::vector<RequestedKey> requested_keys(const CommandSpec& spec,
     for (const KeySpecPart& part : parts) {
       if (static_cast<size_t>(part.index) <= at) flags = part.flags;
     }
+    // What STORE names.
+    if (spec.find_keys != nullptr && spec.keys.last == 1 && at > 1) flags = "OW update";
     keys.push_back({args[at], flags_in_request(spec, args, flags)});
   }
   return keys;

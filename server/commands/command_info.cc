@@ -17,6 +17,7 @@ constexpr std::pair<uint32_t, std::string_view> kFlagNames[] = {
     {kAdmin, "admin"},
     {kPubSub, "pubsub"},
     {kNoScript, "noscript"},
+    {kBlocking, "blocking"},
     {kLoading, "loading"},
     {kStale, "stale"},
     {kSkipMonitor, "skip_monitor"},

@@ -15,6 +15,7 @@
 #include "server/services/command.h"
 #include "server/services/context.h"
 #include "server/services/follower.h"
+#include "server/services/key_watch.h"
 #include "server/services/pubsub.h"
 #include "server/services/version.h"
 #include "storage/base/clock.h"
@@ -179,6 +180,7 @@ void reset_command(Call& call) {
   Client& client = call.client;
   call.server.clients.set_monitor(client, false);
   call.server.pubsub.forget(client);
+  call.server.watch->tracking().stop(client);
   client.in_multi = false;
   client.exec_aborted = false;
   client.queue.clear();

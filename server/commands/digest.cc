@@ -11,6 +11,7 @@
 #include "server/commands/diagnosis.h"
 #include "server/services/context.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/sorted_set.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -62,14 +63,25 @@ void add_value(Tick& tick, const StoredValue& value, Digest* digest) {
     digest->mix(std::string_view("\0\0\0\0", 4));  // the type
     return digest->mix(StringReader(tick, value).all());
   }
+  if (row.kind == RowKind::kList) {
+    digest->mix(std::string_view("\0\0\0\1", 4));
+    const OrderedReader list(tick, value);
+    return list.walk(list.all(), false, [&](std::string_view, std::string_view element) {
+      digest->mix(element);
+      return true;
+    });
+  }
   const bool is_hash = row.kind == RowKind::kHash;
-  digest->mix(std::string_view(is_hash ? "\0\0\0\4" : "\0\0\0\2", 4));
+  const bool is_set = row.kind == RowKind::kSet;
+  digest->mix(std::string_view(is_hash ? "\0\0\0\4" : is_set ? "\0\0\0\2" : "\0\0\0\3", 4));
   CollectionReader(tick, value).for_each([&](std::string_view name, const RowView& element) {
-    if (!is_hash) return digest->add(name);
-    Digest field;
-    field.mix(name);
-    field.mix(string_value(element, &digits));
-    digest->add(field.raw());
+    if (is_set) return digest->add(name);
+    Digest pair;
+    DoubleText score;
+    pair.mix(name);
+    pair.mix(is_hash ? string_value(element, &digits)
+                     : format_double(decode_score(element.payload), &score));
+    digest->add(pair.raw());
   });
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 #include "server/commands/values.h"
 #include "server/config/config_store.h"
 #include "server/resp/rdb_string.h"
@@ -97,6 +98,8 @@ void restore_command(Call& call) {
   const std::optional<RdbValue> value = decode_payload(call, call.args[3]);
   if (!value) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
+  const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
+  notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
   write_value(call.tick, call.db(), key, *value, expires_at_ms);
 
   call.reply.ok();

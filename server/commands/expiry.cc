@@ -4,6 +4,7 @@
 #include <string>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
@@ -72,6 +73,7 @@ void expire(Call& call, TimeUnit unit, TimeBase base) {
   }
   if (!condition.allows(key_expiry(*row), *expires_at_ms)) return call.reply.integer(0);
   call.tick.set_expiry(call.db(), key, *expires_at_ms);  // deletes it when that time has come
+  notify(call, kGenericEvent, *expires_at_ms <= call.tick.now_ms() ? "del" : "expire");
   call.reply.integer(1);
 }
 
@@ -105,6 +107,7 @@ void persist_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), key);
   if (!row || key_expiry(*row) == 0) return call.reply.integer(0);
   call.tick.set_expiry(call.db(), key, 0);
+  notify(call, kGenericEvent, "persist");
   call.reply.integer(1);
 }
 

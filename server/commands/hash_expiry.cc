@@ -10,6 +10,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
+#include "server/commands/key_events.h"
 #include "server/commands/table.h"
 
 namespace syntropy {
@@ -95,6 +96,9 @@ std::optional<std::span<const std::string_view>> fields_argument(
 void change(Call& call, std::vector<ElementChange>* changes) {
   if (changes->empty()) return;
   call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, *changes);
+  const ElementChange& first = changes->front();  // the others are like it
+  if (first.what == What::kRemove) return notify_removal(call, kHashEvent, "hdel", call.args[1]);
+  notify(call, kHashEvent, first.expires_at_ms == 0 ? "hpersist" : "hexpire");
 }
 
 ElementChange change_of(std::string_view name, What what, uint64_t expires_at_ms = 0) {
@@ -351,6 +355,10 @@ void hsetex_command(Call& call) {
   }
 
   call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, changes);
+  notify(call, kHashEvent, "hset");
+  if (options.expires_at_ms)
+    notify_removal(call, kHashEvent,
+                   *options.expires_at_ms <= call.tick.now_ms() ? "hdel" : "hexpire", call.args[1]);
   call.reply.integer(1);
 }
 

@@ -3,6 +3,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
+#include "server/commands/key_events.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
 
@@ -20,6 +21,7 @@ std::optional<size_t> set_all(Call& call) {
     return std::nullopt;
   }
   if (!hash_at(call)) return std::nullopt;
+  notify(call, kHashEvent, "hset");
   return set_fields(call.tick, call.db(), call.args[1], call.args.subspan(2));
 }
 
@@ -34,6 +36,7 @@ void hmset_command(Call& call) {
 void hsetnx_command(Call& call) {
   if (!hash_at(call)) return;
   const bool added = add_field(call.tick, call.db(), call.args[1], call.args[2], call.args[3]);
+  if (added) notify(call, kHashEvent, "hset");
   call.reply.integer(added ? 1 : 0);
 }
 
@@ -97,19 +100,17 @@ void hexists_command(Call& call) {
   if (const auto hash = hash_at(call)) call.reply.integer(hash->contains(call.args[2]) ? 1 : 0);
 }
 
-void hdel_command(Call& call) {
-  if (!hash_at(call)) return;
-  const size_t removed =
-      remove_elements(call.tick, call.db(), call.args[1], RowKind::kHash, call.args.subspan(2));
-  call.reply.integer(static_cast<int64_t>(removed));
-}
+void hdel_command(Call& call) { remove_named(call, RowKind::kHash, kHashEvent, "hdel"); }
 
 void hincrby_command(Call& call) {
   const std::optional<int64_t> delta = int64_argument(call, 3);
   if (!delta || !hash_at(call)) return;
   const Result<int64_t> sum =
       increment_field(call.tick, call.db(), call.args[1], call.args[2], *delta);
-  if (sum.ok()) return call.reply.integer(*sum);
+  if (sum.ok()) {
+    notify(call, kHashEvent, "hincrby");
+    return call.reply.integer(*sum);
+  }
   if (sum.status().is(StatusCode::kNotFound)) {
     return call.reply.error("ERR hash value is not an integer");
   }
@@ -137,31 +138,11 @@ void hincrbyfloat_command(Call& call) {
   change.expires_at_ms = field ? field->expires_at_ms : 0;
 
   call.tick.change_elements(call.db(), call.args[1], RowKind::kHash, {&change, 1});
+  notify(call, kHashEvent, "hincrbyfloat");
   call.reply.bulk(change.value);
 }
 
-void hrandfield_command(Call& call) {
-  if (call.argc() == 2) {
-    if (const auto hash = hash_at(call)) reply_any_name(call, *hash);
-    return;
-  }
-  const std::optional<int64_t> count = random_count(call, 2);
-  if (!count) return;
-  const bool with_values = call.argc() == 4 && equals_ignoring_case(call.args[3], "withvalues");
-  if (call.argc() > 3 && !with_values) return reply_syntax_error(call);
-  if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
-  const auto hash = hash_at(call);
-  if (!hash) return;
-  const auto chosen = choose_elements(call, *hash, *count);
-  if (!chosen) return;
-  const bool in_pairs = with_values && call.reply.is_resp3();
-  call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
-  for (const auto& [name, value] : *chosen) {
-    if (in_pairs) call.reply.array(2);
-    call.reply.bulk(name);
-    if (with_values) call.reply.bulk(value);
-  }
-}
+void hrandfield_command(Call& call) { reply_random_pairs(call, RowKind::kHash); }
 
 void hscan_command(Call& call) { scan_elements(call, RowKind::kHash); }
 

@@ -11,6 +11,7 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
+#include "server/services/key_watch.h"
 #include "server/services/scripting.h"
 #include "server/services/snapshots.h"
 #include "server/services/stats.h"
@@ -135,9 +136,10 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("active_defrag_misses", 0);
   out.field("active_defrag_key_hits", 0);
   out.field("active_defrag_key_misses", 0);
-  out.field("tracking_total_keys", 0);
-  out.field("tracking_total_items", 0);
-  out.field("tracking_total_prefixes", 0);
+  const Tracking::Counts tracked = call.server.watch->tracking().counts();
+  out.field("tracking_total_keys", tracked.keys);
+  out.field("tracking_total_items", tracked.items);
+  out.field("tracking_total_prefixes", tracked.prefixes);
   out.field("unexpected_error_replies", 0);
   out.field("total_error_replies", totals[kErrorReplies]);
   out.field("dump_payload_sanitizations", 0);

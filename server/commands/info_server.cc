@@ -11,6 +11,7 @@
 #include "server/commands/script_loading.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
+#include "server/services/key_watch.h"
 #include "server/services/memory_report.h"
 #include "server/services/stats.h"
 #include "server/services/version.h"
@@ -109,8 +110,8 @@ void info_clients(const Call& call, InfoSection& out) {
   out.field("client_recent_max_input_buffer", longest_input);
   out.field("client_recent_max_output_buffer", longest_output);
   out.field("blocked_clients", call.server.clients.blocked());
-  out.field("tracking_clients", 0);
-  out.field("clients_in_timeout_table", 0);
+  out.field("tracking_clients", call.server.watch->tracking().counts().clients);
+  out.field("clients_in_timeout_table", call.server.watch->waiters().with_timeout());
 }
 
 void info_memory(const Call& call, InfoSection& out) {

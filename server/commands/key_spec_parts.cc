@@ -4,14 +4,17 @@ namespace syntropy {
 
 std::vector<KeySpecPart> key_spec_parts(const KeySpec& keys) {
   std::vector<KeySpecPart> parts;
-  if (keys.count_at != 0) parts.push_back({keys.count_at, 0, 1, keys.flags, true});
-  if (keys.first == 0) return parts;
+  if (keys.first == 0 && keys.count_at == 0) return parts;
   std::string_view flags = keys.flags;
   int index = keys.first;
   for (size_t bar = flags.find('|'); bar != flags.npos; bar = flags.find('|')) {
     parts.push_back({index, 0, 1, flags.substr(0, bar)});
     flags.remove_prefix(bar + 1);
     index += keys.step;
+  }
+  if (keys.count_at != 0) {
+    parts.push_back({keys.count_at, 0, 1, flags, true});
+    return parts;
   }
   const int last = keys.last < 0 ? keys.last : keys.last - index;
   parts.push_back({index, last, keys.step, flags});

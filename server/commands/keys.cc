@@ -6,8 +6,10 @@
 #include <optional>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 #include "server/commands/object.h"
 #include "server/services/context.h"
+#include "server/services/key_watch.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -72,6 +74,7 @@ void swapdb_command(Call& call) {
   }
   if (*first != *second) {
     call.tick.swap_dbs(static_cast<uint16_t>(*first), static_cast<uint16_t>(*second));
+    call.tick.key_changes().filled = call.server.watch->waiters().keys();
   }
   call.reply.ok();
 }
@@ -104,7 +107,9 @@ void flushall_command(Call& call) {
 void del_command(Call& call) {
   int64_t deleted = 0;
   for (const std::string_view key : call.args.subspan(1)) {
-    if (call.tick.erase(call.db(), key)) ++deleted;
+    if (!call.tick.erase(call.db(), key)) continue;
+    ++deleted;
+    notify(call, kGenericEvent, "del", key);
   }
   call.reply.integer(deleted);
 }
@@ -134,6 +139,8 @@ void rename(Call& call, bool only_if_absent) {
   if (!same) {
     if (!write_copy(call, *row, call.db(), to)) return;
     call.tick.erase(call.db(), from);
+    notify(call, kGenericEvent, "rename_from", from);
+    notify(call, kGenericEvent, "rename_to", to);
     call.tick.set_changes(1);
   }
   if (only_if_absent) {
@@ -169,6 +176,7 @@ void copy_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), from);
   if (!row || (!replace && exists(call, target_db, to))) return call.reply.integer(0);
   if (!write_copy(call, *row, target_db, to)) return;
+  notify(call, kGenericEvent, "copy_to", to, target_db);
   call.reply.integer(1);
 }
 
@@ -183,6 +191,8 @@ void move_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), key);
   if (!row || exists(call, *target_db, key)) return call.reply.integer(0);
   if (!write_copy(call, *row, *target_db, key)) return;
+  notify(call, kGenericEvent, "move_from");
+  notify(call, kGenericEvent, "move_to", key, *target_db);
   call.tick.erase(call.db(), key);
   call.tick.set_changes(1);
   call.reply.integer(1);

@@ -47,9 +47,17 @@ std::string_view set_encoding(const CollectionReader& members) {
   return is_intset ? "intset" : "hashtable";
 }
 
+std::string_view sorted_set_encoding(const CollectionReader& members) {
+  constexpr size_t kMostPackedMembers = 128;
+  return members.size() <= kMostPackedMembers && hash_encoding(members) == "listpack" ? "listpack"
+                                                                                      : "skiplist";
+}
+
 std::string_view encoding_name(Tick& tick, const StoredValue& value) {
   const RowView& row = value.row;
-  if (row.kind == RowKind::kLongString) return "raw";
+  if (row.kind == RowKind::kLongString || row.kind == RowKind::kSketch) return "raw";
+  if (row.kind == RowKind::kList) return "quicklist";
+  if (row.kind == RowKind::kSortedSet) return sorted_set_encoding(CollectionReader(tick, value));
   if (row.kind == RowKind::kCounter) return "int";
   if (row.kind == RowKind::kHash) return hash_encoding(CollectionReader(tick, value));
   if (row.kind == RowKind::kSet) return set_encoding(CollectionReader(tick, value));
@@ -156,6 +164,7 @@ std::string_view type_name(RowKind kind) {
     case RowKind::kString:
     case RowKind::kCounter:
     case RowKind::kLongString:
+    case RowKind::kSketch:
       return "string";
     case RowKind::kHash:
       return "hash";

@@ -3,6 +3,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
+#include "server/commands/key_events.h"
 #include "storage/types/set.h"
 
 namespace syntropy {
@@ -38,6 +39,7 @@ void store_members(Call& call, Operation operation) {
   const auto sets = sets_at(call, call.args.subspan(2));
   if (!sets) return;
   const Members members = operation(*sets);
+  notify_store(call, kSetEvent, call.spec.name, call.args[1], members.size());
   put_members(call.tick, call.db(), call.args[1], members);
   call.reply.integer(static_cast<int64_t>(members.size()));
 }

@@ -3,6 +3,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
+#include "server/commands/key_events.h"
 #include "storage/types/set.h"
 
 namespace syntropy {
@@ -12,20 +13,19 @@ std::optional<CollectionReader> set_at(Call& call) {
   return elements_at(call, call.args[1], RowKind::kSet);
 }
 
-size_t remove_members(Call& call, std::span<const std::string_view> members) {
-  return remove_elements(call.tick, call.db(), call.args[1], RowKind::kSet, members);
+void remove_members(Call& call, std::span<const std::string_view> members, std::string_view event) {
+  remove_elements(call.tick, call.db(), call.args[1], RowKind::kSet, members);
+  notify_removal(call, kSetEvent, event, call.args[1]);
 }
 
 void sadd_command(Call& call) {
   if (!set_at(call)) return;
   const size_t added = add_members(call.tick, call.db(), call.args[1], call.args.subspan(2));
+  if (added != 0) notify(call, kSetEvent, "sadd");
   call.reply.integer(static_cast<int64_t>(added));
 }
 
-void srem_command(Call& call) {
-  if (!set_at(call)) return;
-  call.reply.integer(static_cast<int64_t>(remove_members(call, call.args.subspan(2))));
-}
+void srem_command(Call& call) { remove_named(call, RowKind::kSet, kSetEvent, "srem"); }
 
 void scard_command(Call& call) {
   if (const auto set = set_at(call)) call.reply.integer(static_cast<int64_t>(set->size()));
@@ -59,7 +59,7 @@ void spop_command(Call& call) {
     const std::optional<std::string> chosen = reply_any_name(call, *set);
     if (!chosen) return;
     const std::string_view member = *chosen;
-    remove_members(call, {&member, 1});
+    remove_members(call, {&member, 1}, "spop");
     return;
   }
   const std::optional<int64_t> count = parse_int64(call.args[2]);
@@ -74,7 +74,7 @@ void spop_command(Call& call) {
   for (const auto& [member, value] : *chosen) members.push_back(member);
   call.reply.set(members.size());
   for (const std::string_view member : members) call.reply.bulk(member);
-  if (!members.empty()) remove_members(call, members);
+  if (!members.empty()) remove_members(call, members, "spop");
 }
 
 void srandmember_command(Call& call) {
@@ -102,8 +102,9 @@ void smove_command(Call& call) {
   if (!elements_at(call, call.args[2], RowKind::kSet)) return;
   if (!source->contains(member)) return call.reply.integer(0);
   if (call.args[1] == call.args[2]) return call.reply.integer(1);
-  add_members(call.tick, call.db(), call.args[2], {&member, 1});
-  remove_members(call, {&member, 1});
+  remove_members(call, {&member, 1}, "srem");
+  if (add_members(call.tick, call.db(), call.args[2], {&member, 1}) != 0)
+    notify(call, kSetEvent, "sadd", call.args[2]);
   call.reply.integer(1);
 }
 

@@ -1,8 +1,14 @@
 // Commands that read or write whole strings.
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 
 namespace syntropy {
 namespace {
+
+void put_string(Call& call, std::string_view key, std::string_view value, uint64_t expires_at_ms) {
+  call.tick.put(call.db(), key, RowKind::kString, value, expires_at_ms);
+  notify(call, kStringEvent, "set", key);
+}
 
 void set_with_options(Call& call) {
   StringOptions options;
@@ -32,7 +38,8 @@ void set_with_options(Call& call) {
     }
     if (old && options.keep_expiry) expires_at_ms = old->expires_at_ms;
   }
-  call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[2], expires_at_ms);
+  put_string(call, call.args[1], call.args[2], expires_at_ms);
+  if (options.has_expiry()) notify(call, kGenericEvent, "expire");
   if (!options.get) call.reply.ok();
 }
 
@@ -40,7 +47,8 @@ void set_with_options(Call& call) {
 void set_with_expiry(Call& call, TimeUnit unit) {
   const std::optional<uint64_t> expiry = parse_expiry(call, call.args[2], unit, TimeBase::kNow);
   if (!expiry) return;
-  call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[3], *expiry);
+  put_string(call, call.args[1], call.args[3], *expiry);
+  notify(call, kGenericEvent, "expire");
   call.reply.ok();
 }
 
@@ -55,7 +63,7 @@ bool expires_in_the_past(const Call& call, const StringOptions& options) {
 // Writes the pairs of MSET and MSETNX. Of a key named twice the last value stays.
 void put_pairs(Call& call) {
   for (size_t i = 1; i < call.argc(); i += 2) {
-    call.tick.put(call.db(), call.args[i], RowKind::kString, call.args[i + 1], 0);
+    put_string(call, call.args[i], call.args[i + 1], 0);
   }
 }
 
@@ -67,13 +75,13 @@ void get_command(Call& call) {
 
 void set_command(Call& call) {
   if (call.argc() > 3) return set_with_options(call);
-  call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[2], 0);
+  put_string(call, call.args[1], call.args[2], 0);
   call.reply.ok();
 }
 
 void setnx_command(Call& call) {
   if (call.tick.get(call.db(), call.args[1])) return call.reply.integer(0);
-  call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[2], 0);
+  put_string(call, call.args[1], call.args[2], 0);
   call.reply.integer(1);
 }
 
@@ -88,13 +96,14 @@ void getset_command(Call& call) {
   } else if (!reply_string(call, call.args[1], *old)) {
     return;
   }
-  call.tick.put(call.db(), call.args[1], RowKind::kString, call.args[2], 0);
+  put_string(call, call.args[1], call.args[2], 0);
 }
 
 void getdel_command(Call& call) {
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
   if (row && !reply_string(call, call.args[1], *row)) return;
   if (!row) call.reply.null();
+  if (row) notify(call, kGenericEvent, "del");
   call.tick.erase(call.db(), call.args[1]);  // another node may have it yet
 }
 
@@ -113,6 +122,7 @@ void getex_command(Call& call) {
         parse_expiry(call, options.expiry, options.expiry_unit, options.expiry_base);
     if (!expiry) return;
     call.reply.bulk(string.all());
+    notify(call, kGenericEvent, *expiry <= call.tick.now_ms() ? "del" : "expire");
     if (*expiry <= call.tick.now_ms()) {
       call.tick.erase(call.db(), call.args[1]);
     } else {
@@ -123,6 +133,7 @@ void getex_command(Call& call) {
   call.reply.bulk(string.all());
   if (options.persist && string.expires_at_ms() != 0) {
     call.tick.set_expiry(call.db(), call.args[1], 0);
+    notify(call, kGenericEvent, "persist");
   }
 }
 

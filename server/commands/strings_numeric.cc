@@ -6,13 +6,17 @@
 #include <limits>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 
 namespace syntropy {
 namespace {
 
 void increment(Call& call, int64_t delta) {
   const Result<int64_t> sum = call.tick.increment(call.db(), call.args[1], delta);
-  if (sum.ok()) return call.reply.integer(*sum);
+  if (sum.ok()) {
+    notify(call, kStringEvent, "incrby");
+    return call.reply.integer(*sum);
+  }
 
   const Status failure = sum.status();
   if (failure.is(StatusCode::kUnavailable)) return call.reply.error(kOverflow);
@@ -54,6 +58,7 @@ void incrbyfloat_command(Call& call) {
   LongDoubleText text;
   const std::string_view shown = format_long_double(sum, &text);
   call.tick.put(call.db(), call.args[1], RowKind::kString, shown, string.expires_at_ms());
+  notify(call, kStringEvent, "incrbyfloat");
   call.reply.bulk(shown);
 }
 

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 
 namespace syntropy {
 namespace {
@@ -15,6 +16,7 @@ void append_command(Call& call) {
   if (string.exists() && !check_string_size(call, size)) return;
 
   write_range(call.tick, call.db(), call.args[1], string.size(), suffix);
+  notify(call, kStringEvent, call.spec.name);
   call.reply.integer(static_cast<int64_t>(size));
 }
 
@@ -38,6 +40,7 @@ void setrange_command(Call& call) {
 
   call.reply.integer(static_cast<int64_t>(std::max(end, string.size())));
   write_range(call.tick, call.db(), call.args[1], static_cast<uint64_t>(*offset), patch);
+  notify(call, kStringEvent, call.spec.name);
 }
 
 void getrange_command(Call& call) {

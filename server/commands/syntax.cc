@@ -10,16 +10,20 @@ namespace {
 
 using Arguments = std::vector<SyntaxArgument>;
 
-constexpr std::array<std::string_view, 34> kIntegers = {
-    "bit",         "bits",      "bytes",        "client-id",       "count",
-    "cursor",      "db",        "decrement",    "destination-db",  "end",
-    "frequency",   "increment", "index",        "index1",          "index2",
-    "len",         "limit",     "milliseconds", "numfields",       "numkeys",
-    "numreplicas", "offset",    "port",         "protover",        "seconds",
-    "start",       "timeout",   "ttl",          "samples",         "slot",
-    "start-slot",  "end-slot",  "config-epoch", "cluster-bus-port"};
+constexpr std::array<std::string_view, 36> kIntegers = {
+    "bit",         "bits",      "bytes",        "client-id",        "count",
+    "cursor",      "db",        "decrement",    "destination-db",   "end",
+    "frequency",   "increment", "index",        "index1",           "index2",
+    "len",         "limit",     "milliseconds", "numfields",        "numkeys",
+    "numreplicas", "offset",    "port",         "protover",         "seconds",
+    "start",       "timeout",   "ttl",          "samples",          "slot",
+    "start-slot",  "end-slot",  "config-epoch", "cluster-bus-port", "rank",
+    "stop"};
 constexpr std::array<std::string_view, 8> kKeys = {"key",    "key1",    "key2",        "newkey",
                                                    "source", "destkey", "destination", "numkey"};
+
+constexpr std::array<std::string_view, 7> kDoubles = {"score",  "weight", "longitude", "latitude",
+                                                      "radius", "width",  "height"};
 
 template <class Names>
 bool contains(const Names& names, std::string_view name) {
@@ -31,7 +35,7 @@ ArgumentType type_of_value(std::string_view name) {
   if (contains(kIntegers, name)) return ArgumentType::kInteger;
   if (name == "pattern") return ArgumentType::kPattern;
   if (name.starts_with("unix-time")) return ArgumentType::kUnixTime;
-  if (name.starts_with("float-")) return ArgumentType::kDouble;
+  if (name.starts_with("float-") || contains(kDoubles, name)) return ArgumentType::kDouble;
   return ArgumentType::kString;
 }
 

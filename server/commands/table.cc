@@ -102,23 +102,51 @@ class NameIndex {
     ShortName name{std::string_view()};
     const CommandSpec* spec = nullptr;
   };
-  std::array<Entry, 512> entries_;
+  std::array<Entry, 1024> entries_;
   size_t used_ = 0;
   std::unordered_map<std::string, const CommandSpec*> long_names_;
 };
 
 std::vector<CommandSpec> collect_specs() {
   std::vector<CommandSpec> specs;
-  for (const auto list : {string_commands(),      string_part_commands(), number_commands(),
-                          lcs_commands(),         bitmap_commands(),      bitfield_commands(),
-                          hash_commands(),        hash_expiry_commands(), set_commands(),
-                          set_algebra_commands(), key_commands(),         expiry_commands(),
-                          scan_commands(),        dump_commands(),        connection_commands(),
-                          client_commands(),      command_commands(),     server_commands(),
-                          config_commands(),      diagnosis_commands(),   transaction_commands(),
-                          cluster_commands(),     replication_commands(), reconcile_commands(),
-                          pubsub_commands(),      sentinel_commands(),    sync_commands(),
-                          function_commands(),    migrate_commands(),     script_commands()}) {
+  for (const auto list : {string_commands(),
+                          string_part_commands(),
+                          number_commands(),
+                          lcs_commands(),
+                          bitmap_commands(),
+                          bitfield_commands(),
+                          hash_commands(),
+                          hash_expiry_commands(),
+                          set_commands(),
+                          set_algebra_commands(),
+                          list_commands(),
+                          list_pop_commands(),
+                          sorted_set_commands(),
+                          sorted_set_range_commands(),
+                          sorted_set_algebra_commands(),
+                          geo_commands(),
+                          hyperloglog_commands(),
+                          sort_commands(),
+                          key_commands(),
+                          expiry_commands(),
+                          scan_commands(),
+                          dump_commands(),
+                          connection_commands(),
+                          client_commands(),
+                          command_commands(),
+                          server_commands(),
+                          config_commands(),
+                          diagnosis_commands(),
+                          transaction_commands(),
+                          cluster_commands(),
+                          replication_commands(),
+                          reconcile_commands(),
+                          pubsub_commands(),
+                          sentinel_commands(),
+                          sync_commands(),
+                          function_commands(),
+                          migrate_commands(),
+                          script_commands()}) {
     specs.insert(specs.end(), list.begin(), list.end());
   }
   const size_t top_level = specs.size();
@@ -200,21 +228,8 @@ class Table {
 /// The commands of Redis 7 that may be missing here, between blanks: guides to a safe redis.conf
 /// remove some of them by rename-command.
 constexpr std::string_view kOnlyInRedis =
-    " acl bgrewriteaof blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin eval"
-    " eval_ro evalsha evalsha_ro failover fcall fcall_ro geoadd geodist geohash geopos"
-    " georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore"
-    " hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan"
-    " hset hsetnx hstrlen hvals lindex linsert llen lmove lmpop lolwut lpop lpos lpush"
-    " lpushx lrange lrem lset ltrim module pfadd pfcount pfdebug pfmerge pfselftest rpop"
-    " rpoplpush rpush rpushx sadd scard script sdiff sdiffstore sinter sintercard"
-    " sinterstore sismember smembers smismember smove sort sort_ro spop srandmember srem"
-    " sscan sunion sunionstore xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending"
-    " xrange xread xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore"
-    " zincrby zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin"
-    " zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex"
-    " zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank"
-    " zscan zscore zunion zunionstore"
-    " ";
+    " acl bgrewriteaof failover lolwut module pfdebug pfselftest xack xadd xautoclaim xclaim xdel "
+    "xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim ";
 
 bool is_only_in_redis(std::string_view name) {
   return name.find(' ') == name.npos &&
@@ -277,6 +292,7 @@ std::vector<size_t> key_positions(const CommandSpec& spec, std::span<const std::
     const auto count_at = static_cast<size_t>(spec.keys.count_at);
     const int64_t count = parse_integer(args[count_at]).value_or(0);
     if (count < 1 || count > argc - spec.keys.count_at - 1) return positions;
+    if (spec.keys.first != 0) positions.push_back(static_cast<size_t>(spec.keys.first));
     for (int64_t i = 1; i <= count; ++i) positions.push_back(count_at + static_cast<size_t>(i));
     return positions;
   }

@@ -16,26 +16,11 @@ struct Lack {
 };
 
 constexpr std::array kLacks = {
-    Lack{"no lists yet",
-         " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush "
-         "lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx "},
-    Lack{"no sorted sets yet",
-         " bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard "
-         "zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex "
-         "zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore "
-         "zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore "},
-    Lack{"no geospatial indexes yet",
-         " geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
-         "georadiusbymember_ro geosearch geosearchstore "},
     Lack{"no streams yet",
          " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup "
          "xrevrange xsetid xtrim "},
-    Lack{"no HyperLogLogs yet", " pfadd pfcount pfdebug pfmerge pfselftest "},
-    Lack{"no SORT yet", " sort sort_ro "},
+    Lack{"no commands that debug HyperLogLogs", " pfdebug pfselftest "},
     Lack{"no ACL yet", " acl "},
-    Lack{"no client-side caching yet",
-         " client|caching client|getredir client|tracking client|trackinginfo "},
-    Lack{"no commands that block yet", " client|unblock "},
     Lack{"no modules", " module "},
     Lack{"no AOF to rewrite", " bgrewriteaof "},
     Lack{"CLUSTER FAILOVER instead", " failover "},

@@ -1,15 +1,29 @@
 #include "server/commands/values.h"
 
+#include <deque>
 #include <vector>
 
 #include "server/resp/rdb_string.h"
+#include "storage/row/score.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/list.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
 
 RdbValue rdb_value(Tick& tick, const StoredValue& stored) {
   RdbValue value;
+  if (is_ordered(stored.row.kind)) {
+    const bool is_list = stored.row.kind == RowKind::kList;
+    value.type = is_list ? RdbType::kList : RdbType::kSortedSet;
+    const OrderedReader elements(tick, stored);
+    elements.walk(elements.all(), false, [&](std::string_view name, std::string_view element) {
+      value.elements.push_back(
+          {std::string(is_list ? element : name), {}, 0, is_list ? 0 : decode_score(element)});
+      return true;
+    });
+    return value;
+  }
   value.type = stored.row.kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
   const CollectionReader elements(tick, stored);
   DigitsBuffer digits;
@@ -31,14 +45,23 @@ void write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& 
     tick.put(db, key, RowKind::kString, value.text, expires_at_ms);
     return;
   }
+  if (value.type == RdbType::kList) {
+    std::vector<std::string_view> values;
+    values.reserve(value.elements.size());
+    for (const RdbElement& element : value.elements) values.push_back(element.name);
+    return put_list(tick, db, key, values, expires_at_ms);
+  }
+  const bool has_scores = value.type == RdbType::kSortedSet;
+  std::deque<std::string> scores;
   std::vector<ElementChange> elements(value.elements.size());
   for (size_t i = 0; i < elements.size(); ++i) {
     elements[i].name = value.elements[i].name;
-    elements[i].value = value.elements[i].value;
+    elements[i].value = has_scores ? scores.emplace_back(encode_score(value.elements[i].score))
+                                   : value.elements[i].value;
     elements[i].expires_at_ms = value.elements[i].expires_at_ms;
   }
   const RowKind kind = value.type == RdbType::kHash ? RowKind::kHash : RowKind::kSet;
-  tick.put_elements(db, key, kind, elements, expires_at_ms);
+  tick.put_elements(db, key, has_scores ? RowKind::kSortedSet : kind, elements, expires_at_ms);
 }
 
 }  // namespace syntropy

@@ -153,7 +153,8 @@ struct StoreMemory {
   std::uint64_t write_buffer = 0;  // of which there are up to three
   std::uint64_t block_cache = 0;
   std::uint64_t row_cache = 0;
-  bool adapts = false;  // the server may move memory from one cache to the other, and give some back
+  bool adapts =
+      false;  // the server may move memory from one cache to the other, and give some back
 
   std::uint64_t all() const { return 3 * write_buffer + block_cache + row_cache; }
 };
@@ -194,9 +195,11 @@ struct StorageConfig {
 };
 
 struct MonitorConfig {
-  std::int64_t slowlog_log_slower_than_us = 10000;  // 0 = log all, -1 = log none
-  std::uint64_t slowlog_max_len = 128;              // entries
-  std::uint64_t latency_monitor_threshold_ms = 0;   // 0 = off
+  std::int64_t slowlog_log_slower_than_us = 10000;    // 0 = log all, -1 = log none
+  std::uint64_t slowlog_max_len = 128;                // entries
+  std::uint64_t latency_monitor_threshold_ms = 0;     // 0 = off
+  std::uint32_t keyspace_events = 0;                  // bits of EventClass
+  std::uint64_t tracking_table_max_keys = 1'000'000;  // 0: no limit
   bool latency_tracking = true;
   std::vector<double> latency_tracking_percentiles = {50, 99, 99.9};  // 0..100 each
   bool operator==(const MonitorConfig&) const = default;

@@ -9,6 +9,7 @@
 
 #include "server/config/secrets.h"
 #include "server/config/values.h"
+#include "storage/base/event_classes.h"
 
 namespace syntropy {
 namespace {
@@ -385,6 +386,29 @@ Option rename_command_option() {
     return lines;
   };
   return option;
+}
+
+Option keyspace_events_option() {
+  static constexpr std::string_view kLetters = kEventLetters;
+  const auto read = [](const Config& config) {
+    std::uint32_t classes = config.monitor.keyspace_events;
+    std::string letters = (classes & kUsualEvents) == kUsualEvents ? "A" : "";
+    if (!letters.empty()) classes &= ~kUsualEvents;
+    for (size_t bit = 0; bit < kLetters.size(); ++bit) {
+      if (((classes >> bit) & 1) != 0) letters.push_back(kLetters[bit]);
+    }
+    return letters;
+  };
+  const auto write = [](Config& config, const std::string& letters) {
+    config.monitor.keyspace_events = 0;
+    for (const char letter : letters)
+      config.monitor.keyspace_events |= letter == 'A' ? kUsualEvents : 1u << kLetters.find(letter);
+  };
+  return string_option({read, write}, "<letters>", [](const std::string& letters) {
+    if (letters.find_first_not_of("A" + std::string(kLetters)) == std::string::npos)
+      return Status();
+    return Status::invalid_argument("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+  });
 }
 
 Option percentiles_option(std::string_view name) {

@@ -73,6 +73,7 @@ Option fixed_option(std::string_view value, std::string_view argument, std::stri
                     std::function<Result<std::string>(const Option::Arguments&)> parse);
 
 Option bind_option();
+Option keyspace_events_option();
 Option output_limits_option();
 Option rename_command_option();
 Option percentiles_option(std::string_view name);

@@ -169,12 +169,14 @@ void add_scripts(TableBuilder& table) {
   table.add("busy-reply-threshold", kChangeable,
             "When a script has run this long, other clients get BUSY; with 0 they wait.",
             std::move(threshold));
-  table.add("script-memory-limit", kChangeable,
-            "A script is rolled back if its interpreter, or what it writes, takes more memory.",
-            memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.memory_limit), 8 * kMiB, kMaxBytes));
-  table.add("script-cache-size", kChangeable,
-            "Source text of the scripts that EVALSHA finds. Those of SCRIPT LOAD are never evicted.",
-            memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
+  table.add(
+      "script-memory-limit", kChangeable,
+      "A script is rolled back if its interpreter, or what it writes, takes more memory.",
+      memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.memory_limit), 8 * kMiB, kMaxBytes));
+  table.add(
+      "script-cache-size", kChangeable,
+      "Source text of the scripts that EVALSHA finds. Those of SCRIPT LOAD are never evicted.",
+      memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
 }
 
 void add_logging(TableBuilder& table) {
@@ -343,6 +345,14 @@ void add_monitoring(TableBuilder& table) {
   table.add("latency-tracking-info-percentiles", kChangeable,
             "Percentiles that INFO latencystats shows.",
             percentiles_option("latency-tracking-info-percentiles"));
+  table.add("notify-keyspace-events", kChangeable,
+            "Changes of keys that are published: K or E for the channels, and classes of events, "
+            "such as KEA or Ex.",
+            keyspace_events_option());
+  table.add("tracking-table-max-keys", kChangeable,
+            "Maximum number of keys that CLIENT TRACKING remembers; 0 is no limit.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.tracking_table_max_keys), "keys", 0,
+                           kMaxInt64));
 }
 
 }  // namespace

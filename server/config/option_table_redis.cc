@@ -122,10 +122,6 @@ Option user_option() {
 void add_fixed(TableBuilder& table) {
   table.begin(OptionGroup::kFixed);
   add_eviction(table);
-  table.add(
-      "notify-keyspace-events", kChangeable, "There are no keyspace notifications.",
-      fixed_option("", "\"\"", "argument must be \"\": keyspace notifications are not supported",
-                   as_name));
   table.add("aclfile", kAtStart, "There are no access control lists.",
             fixed_option("", "\"\"",
                          "argument must be \"\": access control lists are not supported; set "
@@ -230,7 +226,6 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"replica-ignore-maxmemory", "slave-ignore-maxmemory", as_bool, "yes"},
     {"lfu-log-factor", "", as_integer, "10"},
     {"lfu-decay-time", "", as_integer, "1"},
-    {"tracking-table-max-keys", "", as_integer, "1000000"},
     // Its replication.
     {"repl-diskless-sync", "", as_bool, "yes"},
     {"repl-diskless-sync-delay", "", as_integer, "5"},

@@ -8,6 +8,7 @@ syntropy_library(
     dispatcher_scripts.cc
     rehearsal.cc
     session.cc
+    dispatcher_waiters.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_dispatch 5)

@@ -8,6 +8,7 @@
 #include "server/cluster/redirect.h"
 #include "server/commands/arguments.h"
 #include "server/commands/connection.h"
+#include "server/commands/key_events.h"
 #include "server/commands/pubsub.h"
 #include "server/commands/script_run.h"
 #include "server/commands/table.h"
@@ -45,8 +46,10 @@ bool drains(const Client& client) {
   });
 }
 
-void use_up_asking(Client& client) {
+// ASKING and CLIENT CACHING go for one command, or one transaction.
+void use_up_prefixes(Client& client) {
   if (client.asking != 0 && !client.in_multi) --client.asking;
+  if (client.caching != 0 && !client.in_multi) --client.caching;
 }
 
 }  // namespace
@@ -208,7 +211,7 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   }
   if (Session::comes_again(wait)) return wait;
   // A worker admits the request again, and needs ASKING for that.
-  if (wait != Session::Wait::kWorker) use_up_asking(client);
+  if (wait != Session::Wait::kWorker) use_up_prefixes(client);
   if (is_silent(client)) {
     reply.truncate(mark);
     reply.raw(std::exchange(client.pushes, {}));
@@ -255,6 +258,7 @@ bool Dispatcher::answer(Client& client, const Request& request, std::string* out
   });
   if (outcome != RunOutcome::kDone) {
     reply.truncate(mark);
+    client.waiter.reset();
     if (outcome == RunOutcome::kMissed) return false;
     reply.error("ERR reading from disk failed: " + std::string(turn.tick.error().message()));
   }
@@ -281,10 +285,12 @@ Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& tu
     return Session::Wait::kWorker;
   }
   session.fetches_ = 0;
+  if (client.waiter) return begin_wait(client);
   // A reply that is not sent has nothing to be replaced.
   if (turn.tick.touched_uncommitted() && !is_silent(client)) {
     turn.dependents.push_back({&session, {mark, session.output_.size()}});
   }
+  if (!turn.tick.key_changes().filled.empty()) serve_waiters(turn);
   return client.replica_wait ? Session::Wait::kReplicas : Session::Wait::kNone;
 }
 
@@ -308,7 +314,7 @@ void Dispatcher::reply_replicas(Session& session, uint64_t replicas) {
 void Dispatcher::call(Client& client, const Request& request, ReplyWriter& reply, Turn& turn) {
   (void)turn.tick.take_changes();  // of a first try that was rolled back
   Call command{request.args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
-  request.spec->handler(command);
+  call_handler(command);
 }
 
 void Dispatcher::look_up_rows(const Client& client, std::span<const std::string_view> args,
@@ -451,20 +457,13 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
       reply.error(lacks_copies ? std::string(durable.message()) : disk_error(durable));
     }
   }
-  use_up_asking(client);
+  use_up_prefixes(client);
   if (client.reply_mode == Client::ReplyMode::kOff) output.clear();
   if (client.reply_mode == Client::ReplyMode::kSkipThis) {
     output.clear();
     client.reply_mode = Client::ReplyMode::kOn;
   }
   return output;
-}
-
-void Dispatcher::fail_dependents(std::vector<Turn::Dependent>& dependents, const Status& why) {
-  // Not the disk: the node was replaced between the check and the commit. Nothing was written.
-  const bool replaced = why.is(StatusCode::kUnavailable);
-  fail_dependents(dependents,
-                  replaced ? "CLUSTERDOWN " + std::string(why.message()) : disk_error(why));
 }
 
 void Dispatcher::fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -49,6 +50,13 @@ struct Turn {
   /// What the turn knows of the cluster; null until it is asked, and outside of cluster mode.
   std::shared_ptr<const Routing> routing = nullptr;
 
+  /// Replies to clients that waited for elements. They depend on the commit too.
+  struct Served {
+    std::shared_ptr<Waiter> waiter;
+    std::string reply;
+  };
+  std::vector<Served> served = {};
+
   /// What the client at hand may still do ends then at the latest; as `last`, looked at between
   /// commands.
   Clock::time_point until = Clock::time_point::max();
@@ -83,6 +91,11 @@ class Dispatcher {
   std::optional<std::string> execute_on_worker(Client& client, const std::vector<std::string>& args,
                                                Turn& turn);
 
+  /// Runs the requests of the waiting clients whose keys have elements, into Turn::served (dispatcher_waiters.cc).
+  void serve_waiters(Turn& turn);
+  /// Signals the keys again whose waiters could not be served, as during a pause.
+  void retry_waiters();
+
   /// The reply to a WAIT: so many replicas hold what was written.
   static void reply_replicas(Session& session, uint64_t replicas);
 
@@ -93,7 +106,6 @@ class Dispatcher {
   static void warm_rows(const Client& client, std::span<const std::string_view> args, Tick& tick);
 
   /// Every reply that depends on a commit or sync that failed becomes an error.
-  static void fail_dependents(std::vector<Turn::Dependent>& dependents, const Status& why);
   static void fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error);
 
  private:
@@ -128,6 +140,8 @@ class Dispatcher {
   std::optional<Session::Wait> forward(Session& session, std::span<const std::string_view> args,
                                        bool even_here, Turn& turn);
   Session::Wait run(Session& session, const Request& request, Turn& turn);
+  Session::Wait begin_wait(Client& client);
+  bool serve_waiter(const std::shared_ptr<Waiter>& waiter, const std::string& key, Turn& turn);
   static RunLock lock_of_transaction(const Client& client, const Request& exec);
   /// Runs an admitted request and appends its reply. False, with no reply, if it missed rows.
   bool answer(Client& client, const Request& request, std::string* output, Turn& turn);
@@ -157,6 +171,7 @@ class Dispatcher {
 
   ServerContext& server_;
   ScriptAttempt attempt_;
+  std::set<std::string> unserved_keys_;
 };
 
 }  // namespace syntropy

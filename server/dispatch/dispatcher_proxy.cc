@@ -38,6 +38,9 @@ std::optional<Session::Wait> Dispatcher::forward(Session& session,
       plan = plan_transaction(*turn.routing, client);
     }
   }
+  // What may wait is alone on its way: it holds up no earlier reply, and no later request passes it.
+  plan.waits = may && (spec->flags & kBlocking) != 0;
+  if (plan.waits && !session.forwards_.empty()) return Session::Wait::kForward;
   if (plan.local) {
     // Requests for different slots don't wait for each other, only their replies do. Any other
     // comes behind those that are on their way.

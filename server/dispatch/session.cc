@@ -4,6 +4,7 @@
 
 #include "server/dispatch/dispatcher.h"
 #include "server/resp/reply.h"
+#include "server/services/waiters.h"
 
 namespace syntropy {
 namespace {
@@ -48,6 +49,7 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
       is_part = true;
       break;
     }
+    turn.tick.release_savepoints();
     wait_ = dispatcher.execute(*this, args_, turn);
     // What has to wait, waits behind those that are on their way to others.
     if (comes_again(wait_) && !forwards_.empty()) wait_ = Wait::kForward;
@@ -55,7 +57,8 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
     // kForward: this one is for here, and comes after those that aren't.
     if (!comes_again(wait_) && wait_ != Wait::kForward) used += consumed;
     parser_.set_authenticated(client_->authenticated);
-    if (forwards_.size() >= kMostForwards) wait_ = Wait::kForward;
+    const bool waits_there = !forwards_.empty() && forwards_.back().plan.waits;
+    if (waits_there || forwards_.size() >= kMostForwards) wait_ = Wait::kForward;
   }
   if (wait_ == Wait::kNone && !forwards_.empty()) wait_ = Wait::kForward;
   needs_input_ = is_part || used == view.size();
@@ -68,11 +71,15 @@ void Session::resume() {
   wait_ = Wait::kNone;
 }
 
-void Session::repeat_worker_request() {
+void Session::repeat_worker_request() { repeat(worker_args_); }
+
+void Session::repeat_waiting_request() { repeat(client_->waiter->args); }
+
+void Session::repeat(const std::vector<std::string>& args) {
   std::string request;
   ReplyWriter writer(&request, 2);
-  writer.array(worker_args_.size());
-  for (const std::string& arg : worker_args_) writer.bulk(arg);
+  writer.array(args.size());
+  for (const std::string& arg : args) writer.bulk(arg);
   input_.insert(0, request);
   needs_input_ = false;
 }
@@ -81,6 +88,9 @@ size_t Session::other_bytes() const {
   size_t bytes = input_.capacity() - input_.size() + args_.capacity() * sizeof(args_.front());
   if (output_.empty()) bytes += output_.capacity();
   for (const std::string& arg : worker_args_) bytes += sizeof(arg) + arg.size();
+  if (!client_->waiter) return bytes;
+  constexpr size_t kQueueBytes = 320;  // for each key, beside three copies of its name
+  for (const std::string& arg : client_->waiter->args) bytes += kQueueBytes + 3 * arg.size();
   return bytes;
 }
 

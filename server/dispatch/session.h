@@ -38,6 +38,7 @@ class Session {
     kPause,
     kLogin,     // its address has been wrong too often (login_throttle.h)
     kReplicas,  // client().replica_wait says for how many
+    kElements,  // client().waiter says for which
     kForward,   // other nodes execute what take_forwards() gives
   };
 
@@ -60,6 +61,8 @@ class Session {
   void resume();
   /// Before resume(): puts the request that a worker did not execute back in front of the input.
   void repeat_worker_request();
+  /// The same for the request that waits for elements.
+  void repeat_waiting_request();
   Wait wait() const { return wait_; }
   const std::vector<std::string>& misses() const { return misses_; }
   const std::vector<std::string>& worker_args() const { return worker_args_; }
@@ -115,6 +118,7 @@ class Session {
   friend class Dispatcher;
 
   void keep(std::string_view view, bool is_input, size_t used);
+  void repeat(const std::vector<std::string>& args);
   void look_ahead(std::string_view view, const Dispatcher& dispatcher, Turn& turn);
 
   std::shared_ptr<Client> client_;

@@ -19,7 +19,7 @@
 // A client never waits inside a handler. It parks between steps 2 and 3: its command is rolled
 // back, Dispatcher::run() returns a Session::Wait, and the tick goes on with other clients. Later
 // the request starts again at step 1. RunOutcome::kMissed works like this. A blocking command
-// (BLPOP) would park at the same place, and resume after step 3 of a tick that wrote its key.
+// (BLPOP) parks at the same place, and runs again in the tick that fills its key (server/services/waiters.h).
 //
 // Thread safety: any thread, each with its own tick.
 #pragma once

@@ -8,6 +8,7 @@
 #include <charconv>
 
 #include "server/commands/arguments.h"
+#include "server/commands/key_events.h"
 #include "server/commands/key_spec_parts.h"
 #include "server/commands/table.h"
 #include "server/commands/values.h"
@@ -180,7 +181,7 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
   const Status ran = run([&] {
     ReplyWriter writer(&reply, 2);
     Call call{command, *spec, client_, *tick_, writer, server_, tick_->now_ms()};
-    spec->handler(call);
+    call_handler(call);
   });
   if (!ran.ok()) return ran;
   ++counts_.commands;

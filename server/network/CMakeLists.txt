@@ -5,8 +5,9 @@ syntropy_library(
     io_balance.cc
     io_pool.cc
     io_thread.cc
+    io_thread_waits.cc
     listener.cc
     reply_sender.cc
   LINK syntropy_dispatch syntropy_system Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_network 5)
+syntropy_lump(syntropy_network 6)

@@ -35,6 +35,8 @@ struct Connection : std::enable_shared_from_this<Connection> {
   bool held = false;
   bool sendable = false;  // while held: the socket took everything so far
   bool closed = false;
+  bool waits_elsewhere = false;     // for elements, through the proxy
+  uint64_t wait_ends_ms = 0;        // monotonic; of a wait for elements here; 0: never
   std::string pushed;               // for behind the output, while that is held
   size_t sent = 0;                  // bytes of the session's output that the kernel has taken
   uint64_t over_soft_since_ms = 0;  // the output is above its soft limit since then; 0: it isn't

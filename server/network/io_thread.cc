@@ -11,6 +11,7 @@
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
 #include "server/proxy/proxy_pool.h"
+#include "server/services/key_watch.h"
 #include "server/services/latency.h"
 #include "server/services/pubsub.h"
 #include "server/services/scripting.h"
@@ -27,11 +28,7 @@ constexpr size_t kLargeRead = 256 * 1024;  // while a large argument is arriving
 // what is fetched for them has to fit into the nearest of the processor's caches.
 constexpr size_t kMostTogether = 16;
 constexpr size_t kRowsTogether = 128;
-constexpr std::string_view kClientClosed = "the client closed the connection";
 constexpr uint64_t kShortLoginMs = 10'000;
-constexpr auto kTimerInterval = std::chrono::milliseconds(100);
-constexpr std::string_view kSteppedDown =
-    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 constexpr auto kPauseInterval = std::chrono::milliseconds(2);
 
 /// A connection that waits isn't read from; a wait that may last for ever has to look.
@@ -57,12 +54,18 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
       }),
       sender_(server, durability, stats_, loop_,
               {.released = [this](const ConnectionPtr& c) { after_tick(c); },
+               .served = [this](const Waiter& waiter,
+                                std::string reply) { deliver(waiter, std::move(reply)); },
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
       buffer_(kLargeRead) {
+  if (index == 0) server.watch->waiters().set_wake([this] { loop_.post([] {}); });
   refresh_config();
 }
 
-IoThread::~IoThread() { stop(); }
+IoThread::~IoThread() {
+  server_.watch->waiters().set_wake({});
+  stop();
+}
 
 void IoThread::start() {
   start_timer();
@@ -77,6 +80,7 @@ void IoThread::begin_stop(std::chrono::steady_clock::time_point deadline) {
     if (stopping_) return;
     stopping_ = true;
     stop_deadline_ = deadline;
+    stop_waits();
     const auto connections = connections_;
     for (const auto& [id, connection] : connections) {
       connection->session.client().close_after_reply = true;
@@ -106,7 +110,7 @@ void IoThread::serve() {
         std::this_thread::sleep_for(std::chrono::microseconds(stall_until - now));
       }
     }
-    if (!ready_.empty()) run_tick();
+    if (!ready_.empty() || (!stopping_ && server_.watch->waiters().has_ready())) run_tick();
     if (!forwards_.empty()) server_.proxy->forward(std::exchange(forwards_, {}));
   }
   durability_.idle();
@@ -132,6 +136,7 @@ void IoThread::run_tick() {
   turn.shut_out = !pass.is_valid();
   was_shut_out_ = was_shut_out_ || turn.shut_out;
   TickBudget budget(current_.size(), turn.last);
+  if (!stopping_ && !turn.shut_out) dispatcher_.serve_waiters(turn);
   size_t served = 0;
   while (served < current_.size() && !budget.spent(turn.last) && !turn.full()) {
     receive_together(served);
@@ -241,6 +246,8 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
       return start_worker(connection);
     case Session::Wait::kReplicas:
       return start_replica_wait(connection);
+    case Session::Wait::kElements:
+      return start_wait(connection);
     case Session::Wait::kForward:
       return;  // begun above
     case Session::Wait::kPause:
@@ -278,6 +285,9 @@ void IoThread::on_socket(Connection& connection, EventLoop::SocketEvent event) {
     connection.readable = true;
     connection.ended = connection.ended || event.ended;
     connection.urgent = connection.urgent || event.urgent;
+    // No element must go to a client that has left, even in the next tick.
+    if (event.ended && (connection.waits_elsewhere || withdraw(connection)))
+      loop_.post([this, alive] { close(alive, kClientClosed); });
     // While it waits, what the client sends stays in the kernel.
     if (!connection.held && connection.session.wait() == Session::Wait::kNone) make_ready(alive);
   }
@@ -292,6 +302,10 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   client.shared.closing.store(true, std::memory_order_relaxed);
   server_.clients.set_monitor(client, false);
   server_.pubsub.forget(client);
+  server_.watch->tracking().stop(client);
+  withdraw(*connection);
+  forget_wait(*connection);
+  if (server_.proxy != nullptr) server_.proxy->leave(client.id);
   server_.logins->leave(client.network, &client.login_ticket);
   server_.clients.remove(client.id);
   forget(connection);
@@ -321,6 +335,12 @@ void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client) {
     alive->home.load()->on_home(alive, [alive, bytes = std::move(bytes)](IoThread& home) {
       home.sender_.push(alive, bytes);
     });
+  };
+  client->end_wait = [weak](std::string reply) {
+    const ConnectionPtr alive = weak.lock();
+    if (alive == nullptr) return;
+    alive->home.load()->on_home(
+        alive, [alive, reply = std::move(reply)](IoThread& home) { home.end_wait(alive, reply); });
   };
   server_.clients.add(client);
   loop_.post([this, connection] { adopt(connection); });
@@ -417,40 +437,18 @@ void IoThread::start_forward(const ConnectionPtr& connection) {
       if (--*missing != 0) return;
       loop_.post([this, connection, forwards, &shared] {
         shared.forwarded_bytes.store(0, std::memory_order_relaxed);
+        connection->waits_elsewhere = false;
         connection->session.append_forwarded(*forwards);
         resume(connection);
       });
     };
-    forwards_.push_back({std::move(request.plan), protocol, answered});
+    connection->waits_elsewhere = request.plan.waits;
+    forwards_.push_back(
+        {std::move(request.plan), protocol, answered,
+         connection->waits_elsewhere ? connection->session.shared_client() : nullptr});
   }
-}
-
-// What the connection wrote is committed by now. Without a cluster there is nobody to wait for.
-void IoThread::start_replica_wait(const ConnectionPtr& connection) {
-  const Client::ReplicaWait wait = *connection->session.client().replica_wait;
-  connection->session.client().replica_wait.reset();
-  const auto answer = [this, wanted = wait.replicas,
-                       weak = std::weak_ptr<Connection>(connection)](uint64_t replicas) {
-    const ConnectionPtr alive = weak.lock();
-    if (alive == nullptr || alive->closed) return;
-    // Clients are told of the new primary before those who wait here are.
-    const auto routing = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
-    if (replicas < wanted && routing != nullptr && routing->primary) {
-      Client& client = alive->session.client();
-      ReplyWriter(&alive->session.output(), client.protocol).error(kSteppedDown);
-      client.close_after_reply = true;
-    } else {
-      Dispatcher::reply_replicas(alive->session, replicas);
-    }
-    resume(alive);
-  };
-  if (server_.cluster != nullptr) {
-    return server_.cluster->wait(wait.replicas, wait.timeout_ms, [this, answer](uint64_t replicas) {
-      loop_.post([answer, replicas] { answer(replicas); });
-    });
-  }
-  if (wait.timeout_ms == 0) return;
-  loop_.post_after(std::chrono::milliseconds(wait.timeout_ms), [answer] { answer(0); });
+  if (connection->waits_elsewhere && connection->ended)
+    loop_.post([this, connection] { close(connection, kClientClosed); });
 }
 
 void IoThread::resume(const ConnectionPtr& connection) {
@@ -498,13 +496,15 @@ void IoThread::resume_shut_out() {
   if (!was_shut_out_ || server_.scripting->gate.is_closed()) return;
   was_shut_out_ = false;
   for (const auto& [id, connection] : connections_) {
-    if (connection->session.wait() == Session::Wait::kPause && !connection->held) resume(connection);
+    if (connection->session.wait() == Session::Wait::kPause && !connection->held)
+      resume(connection);
   }
 }
 
 void IoThread::on_timer() {
   refresh_config();
   resume_logins();
+  review_waits();
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
   const auto connections = connections_;
@@ -514,6 +514,8 @@ void IoThread::on_timer() {
     const std::string_view why = reason_to_close(*connection, login_ms, now_ms);
     if (!why.empty()) {
       close(connection, why);
+    } else if (waiting_.contains(id) && connection->unsent() == 0 && !stopping_) {
+      forget(connection);
     } else if (connection->session.wait() == Session::Wait::kPause && !connection->held) {
       resume(connection);
     }

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -60,6 +61,9 @@ class IoThread {
   double cpu_seconds();
 
  private:
+  static constexpr std::chrono::milliseconds kTimerInterval{100};
+  static constexpr std::string_view kClientClosed = "the client closed the connection";
+
   // What a connection has sent.
   struct Arrival {
     std::string_view fresh;
@@ -83,10 +87,23 @@ class IoThread {
   bool receive(Connection& connection, std::span<char> room, std::string_view* fresh);
   void close(const ConnectionPtr& connection, std::string_view why);
 
+  // Clients that wait for elements or replicas (io_thread_waits.cc).
+  void start_replica_wait(const ConnectionPtr& connection);
+  void start_wait(const ConnectionPtr& connection);
+  void deliver(const Waiter& waiter, std::string reply);
+  void end_wait(const ConnectionPtr& connection, std::string_view reply);
+  /// True if nobody else has served it, or will.
+  bool withdraw(Connection& connection);
+  void forget_wait(Connection& connection);
+  void expire_waits();
+  void review_waits();
+  void review_wait(const ConnectionPtr& connection);
+  void stop_waits();
+
   void start_fetch(const ConnectionPtr& connection);
   void start_worker(const ConnectionPtr& connection);
   void start_forward(const ConnectionPtr& connection);
-  void start_replica_wait(const ConnectionPtr& connection);
+
   void resume(const ConnectionPtr& connection);
   void resume_logins();
   void start_timer();
@@ -113,6 +130,10 @@ class IoThread {
   EventLoop loop_;
   ReplySender sender_;
   std::unordered_map<uint64_t, ConnectionPtr> connections_;  // by client id
+  // Those that wait for elements. The timer takes them out of connections_, so they cost it nothing.
+  std::unordered_map<uint64_t, ConnectionPtr> waiting_;
+  std::set<std::pair<uint64_t, uint64_t>> wait_ends_;  // monotonic ms, client id
+  std::weak_ptr<const Routing> reviewed_;              // by which they may wait here
   std::atomic<size_t> connection_count_{0};
   std::atomic<size_t> surplus_{0};
   TurnOrder<ConnectionPtr> ready_;

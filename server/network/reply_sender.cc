@@ -11,6 +11,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/execution/execution.h"
+#include "server/services/key_watch.h"
 #include "server/services/latency.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/tick.h"
@@ -55,7 +56,10 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
                            turn.now_ms / 1000);
   }
   Status ended = commit.status;
-  Held tick{std::move(connections), std::move(turn.dependents)};
+  Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served)};
+  // Who has begun to wait may have missed elements that this tick took, and that are back.
+  if (!commit.applied)
+    server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
   if (ended.ok() && commit.wrote && server_.cluster != nullptr) {
     hold_for_copies(tick, WriteAcks::kMajority, turn.config, commit.point);
     hold_for_copies(tick, WriteAcks::kAll, turn.config, commit.point);
@@ -102,13 +106,18 @@ ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks, const Config& c
     if (depends) apart.connections.push_back(connection);
     return depends;
   });
+  std::erase_if(tick.served, [&](const Turn::Served& served) {
+    const bool wants = served.waiter->write_acks.value_or(config.cluster.write_acks) == acks;
+    if (wants) apart.served.push_back(served);
+    return wants;
+  });
   return apart;
 }
 
 void ReplySender::hold_for_copies(Held& tick, WriteAcks acks, const Config& config,
                                   Durability::Point point) {
   auto held = std::make_shared<Held>(split(tick, acks, config));
-  if (held->connections.empty()) return;
+  if (held->connections.empty() && held->served.empty()) return;
   for (const ConnectionPtr& connection : held->connections) {
     connection->held = true;
     connection->sendable = false;
@@ -139,12 +148,13 @@ void ReplySender::send_held(Held& held) {
 }
 
 void ReplySender::release(Held& held, const Status& ended) {
-  if (!ended.ok()) Dispatcher::fail_dependents(held.dependents, ended);
-  release(held, std::string_view());
+  release(held, ended.ok() ? std::string() : disk_error(ended));
 }
 
 void ReplySender::release(Held& held, std::string_view error) {
   if (!error.empty()) Dispatcher::fail_dependents(held.dependents, error);
+  for (auto& [waiter, reply] : held.served)
+    events_.served(*waiter, error.empty() ? std::move(reply) : waiter->refusal(error));
   stats_.add(kOutputBytes, held.bytes);
   stats_.add(kWrites, held.sends);
   for (const ConnectionPtr& connection : held.connections) {
@@ -187,7 +197,8 @@ void ReplySender::flush(const ConnectionPtr& connection) {
     connection->writing = true;
   }
   check_limits(connection, server_.clock.monotonic_us() / 1000);
-  const bool answered = connection->session.wait() != Session::Wait::kForward;
+  const Session::Wait wait = connection->session.wait();
+  const bool answered = wait != Session::Wait::kForward && wait != Session::Wait::kElements;
   if (answered && connection->unsent() == 0 && connection->session.client().close_after_reply) {
     events_.close(connection, "done");
   }
@@ -195,8 +206,12 @@ void ReplySender::flush(const ConnectionPtr& connection) {
 
 void ReplySender::push(const ConnectionPtr& connection, std::string_view bytes) {
   if (connection->closed) return;
-  if (!connection->held) {
-    connection->session.output().append(bytes);
+  Session& session = connection->session;
+  // An invalidation must not pass the reply that a worker is still making of the old value.
+  const bool reads = session.wait() == Session::Wait::kWorker &&
+                     session.client().shared.tracking != TrackingMode::kOff;
+  if (!connection->held && !reads && connection->pushed.empty()) {
+    session.output().append(bytes);
     return flush(connection);
   }
   connection->pushed.append(bytes);

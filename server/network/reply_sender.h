@@ -34,6 +34,8 @@ class ReplySender {
   struct Events {
     /// The replies to a connection's part of a tick may leave: flush() it.
     std::function<void(const ConnectionPtr&)> released;
+    /// So may the reply to a client that waited for elements.
+    std::function<void(const Waiter&, std::string reply)> served = {};
     /// The connection is at its end, or has to be ended.
     std::function<void(const ConnectionPtr&, std::string_view why)> close;
   };
@@ -65,6 +67,7 @@ class ReplySender {
   struct Held {
     std::vector<ConnectionPtr> connections;
     std::vector<Turn::Dependent> dependents;
+    std::vector<Turn::Served> served = {};
     uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
     uint64_t sends = 0;
   };

@@ -11,6 +11,7 @@
 #include "server/config/options.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
+#include "server/services/key_watch.h"
 #include "server/services/scripting.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
@@ -258,6 +259,8 @@ Status Server::apply(const Config& previous, const Config& next) {
   stats_->set_latency_tracking(next.monitor.latency_tracking);
   snapshots_->set_keep(next.storage.snapshots_to_keep);
   memory_->configure(next.storage);
+  context_->watch->set_notifications(next.monitor.keyspace_events);
+  context_->watch->tracking().set_most_keys(next.monitor.tracking_table_max_keys);
   if (ReplicationLog* log = keyspace_->replication_log(); log != nullptr) {
     log->set_backlog_bytes(next.replication.backlog_size);
   }
@@ -477,7 +480,11 @@ void Server::settle_purge() {
 void Server::evict_clients() {
   const uint64_t limit =
       config_.current()->clients.max_memory.resolve(process_limits().memory_bytes);
-  if (limit == 0) return;
+  // It looks at every client, so less often when very many only wait.
+  constexpr size_t kWaitersPerRound = 5000;
+  if (limit == 0 ||
+      ++eviction_rounds_ % (1 + context_->watch->waiters().size() / kWaitersPerRound) != 0)
+    return;
   struct Held {
     uint64_t bytes;
     std::shared_ptr<Client> client;

@@ -124,6 +124,7 @@ class Server {
   std::atomic<bool> stopping_{false};  // what may take long ends soon
   uint64_t settled_ms_ = 0;            // monotonic
   uint64_t rebalanced_ms_ = 0;         // monotonic
+  uint64_t eviction_rounds_ = 0;
   Status ended_;
   bool stopped_ = false;
 };

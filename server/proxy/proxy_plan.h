@@ -58,6 +58,7 @@ struct ProxyPlan {
   bool forwards() const { return !parts.empty(); }
   /// Nobody is known to own what it is about; yet, if this node has just begun.
   bool unserved = false;
+  bool waits = false;  // for elements, perhaps for ever
 };
 
 /// A request on its way (proxy_pool.h).
@@ -65,6 +66,8 @@ struct ProxyRequest {
   ProxyPlan plan;
   int protocol = 2;  // version of RESP of the reply
   std::function<void(std::string reply)> done;
+  /// Set if the plan waits. It then has a connection of its own, until ProxyPool::leave().
+  std::shared_ptr<const Client> waiter = nullptr;
 };
 
 /// `spec` must allow the arguments. `always_forward`: not even to this node's own slots is it local.

@@ -30,6 +30,12 @@ constexpr int kMostTurns = 16;  // MOVED and ASK that are followed
 constexpr uint64_t kLeastPatienceMs = 1000;
 constexpr size_t kReadBytes = size_t{64} << 10;
 
+constexpr std::string_view kLeft = "-ERR the client has left\r\n";
+
+bool has_left(const ProxyRequest& request) {
+  return request.waiter && request.waiter->shared.closing;
+}
+
 std::string request_of(const std::vector<std::string>& args) {
   std::string request = fmt::format("*{}\r\n", args.size());
   for (const std::string& arg : args) request += fmt::format("${}\r\n{}\r\n", arg.size(), arg);
@@ -47,8 +53,12 @@ std::string target_of(std::string_view redirection) {
 // One connection. On the pool's thread.
 class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
  public:
-  ProxyLink(ProxyPool& pool, std::string address, int protocol)
-      : pool_(pool), address_(std::move(address)), protocol_(protocol), socket_(pool.loop_) {}
+  ProxyLink(ProxyPool& pool, const ProxyPool::LinkKey& key)
+      : pool_(pool),
+        address_(std::get<0>(key)),
+        client_(std::get<1>(key)),
+        protocol_(std::get<2>(key)),
+        socket_(pool.loop_) {}
 
   void open() {
     const size_t colon = address_.rfind(':');
@@ -94,7 +104,7 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
     Error ignored;
     (void)socket_.close(ignored);
     const auto self = shared_from_this();
-    pool_.links_.erase({address_, protocol_});
+    pool_.links_.erase({address_, client_, protocol_});
     for (ProxyPool::Errand& errand : std::exchange(waiting_, {})) {
       pool_.broke(std::move(errand), /*sent=*/false, why);
     }
@@ -234,6 +244,7 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
 
   ProxyPool& pool_;
   const std::string address_;
+  const uint64_t client_;
   const int protocol_;
   Tcp::socket socket_;
   std::optional<Handshake> login_;  // under way
@@ -287,6 +298,27 @@ void ProxyPool::forward(std::vector<ProxyRequest> requests) {
   });
 }
 
+void ProxyPool::close_links(const LinkKey& from, const LinkKey& to, const std::string& why) {
+  const decltype(links_) links(links_.lower_bound(from), links_.lower_bound(to));
+  for (const auto& [key, link] : links) link->close(why);
+}
+
+void ProxyPool::leave(uint64_t client) {
+  asio::post(loop_, [this, client] {
+    for (auto at = links_.begin(); at != links_.end();) {
+      const std::string address = std::get<0>(at->first);
+      close_links({address, client, 0}, {address, client + 1, 0}, "the client has left");
+      at = links_.lower_bound({address, UINT64_MAX, 0});
+    }
+  });
+}
+
+// The time in which a request has waited for elements doesn't count.
+void ProxyPool::renew_patience(const Errand& errand) const {
+  Job& job = *errand.job;
+  if (job.request.waiter) job.deadline_ms += now_ms() - job.sent_ms;
+}
+
 // A node that is silent breaks no connection.
 void ProxyPool::watch() {
   watch_.expires_after(kWatchInterval);
@@ -295,12 +327,8 @@ void ProxyPool::watch() {
     const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
     for (const Routing::Node& node : routing->nodes) {
       if (!node.failed) continue;
-      for (const int protocol : {2, 3}) {
-        const auto at = links_.find({fmt::format("{}:{}", node.host, node.port), protocol});
-        if (at == links_.end()) continue;
-        const std::shared_ptr<ProxyLink> link = at->second;
-        link->close("the node has failed");
-      }
+      const std::string address = fmt::format("{}:{}", node.host, node.port);
+      close_links({address, 0, 0}, {address, UINT64_MAX, 0}, "the node has failed");
     }
     watch();
   });
@@ -310,10 +338,13 @@ uint64_t ProxyPool::now_ms() const { return server_.clock.monotonic_us() / 1000;
 bool ProxyPool::late(const Errand& errand) const { return now_ms() > errand.job->deadline_ms; }
 
 void ProxyPool::send(Errand errand) {
-  const auto key = std::make_pair(errand.node, errand.job->request.protocol);
+  const Client* const waiter = errand.job->request.waiter.get();
+  if (has_left(errand.job->request)) return finish(errand, std::string(kLeft));
+  if (waiter != nullptr) errand.job->sent_ms = now_ms();
+  const LinkKey key{errand.node, waiter != nullptr ? waiter->id : 0, errand.job->request.protocol};
   std::shared_ptr<ProxyLink>& link = links_[key];
   if (link == nullptr) {
-    link = std::make_shared<ProxyLink>(*this, key.first, key.second);
+    link = std::make_shared<ProxyLink>(*this, key);
     const std::shared_ptr<ProxyLink> opened = link;
     opened->open();
     if (opened->closed()) return broke(std::move(errand), false, "its address isn't known");
@@ -337,18 +368,21 @@ void ProxyPool::send_later(Errand errand) {
 
 void ProxyPool::answered(Errand errand, std::string reply) {
   if (errand.part().pinned) return finish(errand, std::move(reply));
+  renew_patience(errand);
   if (reply.starts_with("-MOVED ") || reply.starts_with("-ASK ")) {
     if (++errand.turns > kMostTurns || late(errand)) return finish(errand, std::move(reply));
     errand.asking = reply[1] == 'A';
     errand.node = target_of(reply);
     return send(std::move(errand));
   }
-  const bool waits = reply.starts_with("-TRYAGAIN ") || reply.starts_with("-CLUSTERDOWN ");
+  const bool waits = reply.starts_with("-TRYAGAIN ") || reply.starts_with("-CLUSTERDOWN ") ||
+                     (errand.job->request.waiter && reply.starts_with("-UNBLOCKED force "));
   if (waits && !late(errand)) return send_later(std::move(errand));
   finish(errand, std::move(reply));
 }
 
 void ProxyPool::broke(Errand errand, bool sent, const std::string& why) {
+  if (has_left(errand.job->request)) return finish(errand, std::string(kLeft));
   const bool again = (!sent || errand.part().repeatable) && !errand.part().pinned;
   if (again && !late(errand)) return send_later(std::move(errand));
   spdlog::warn("proxy: the connection to {} broke: {}", errand.node, why);

@@ -26,6 +26,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -47,9 +48,14 @@ class ProxyPool {
   uint64_t patience_ms() const;
   /// Calls the `done` of each once.
   void forward(std::vector<ProxyRequest> requests);
+  /// The client is closing: ends the connections on which it has waited.
+  void leave(uint64_t client);
 
  private:
   friend class ProxyLink;
+
+  // host:port, the id of the client whose own it is or 0, the protocol.
+  using LinkKey = std::tuple<std::string, uint64_t, int>;
 
   // A request of a client, whose parts are on their way.
   struct Job {
@@ -57,6 +63,7 @@ class ProxyPool {
     std::vector<std::string> replies;
     size_t missing = 0;
     uint64_t deadline_ms = 0;  // monotonic
+    uint64_t sent_ms = 0;      // the same; when one that waits was last sent
   };
   // One of them.
   struct Errand {
@@ -70,6 +77,8 @@ class ProxyPool {
   };
 
   void watch();
+  void close_links(const LinkKey& from, const LinkKey& to, const std::string& why);
+  void renew_patience(const Errand& errand) const;
   void send(Errand errand);
   void send_later(Errand errand);
   void answered(Errand errand, std::string reply);
@@ -83,7 +92,7 @@ class ProxyPool {
   boost::asio::io_context loop_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   boost::asio::steady_timer watch_;
-  std::map<std::pair<std::string, int>, std::shared_ptr<ProxyLink>> links_;  // host:port, protocol
+  std::map<LinkKey, std::shared_ptr<ProxyLink>> links_;
   std::thread thread_;
 };
 

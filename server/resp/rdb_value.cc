@@ -1,7 +1,9 @@
 #include "server/resp/rdb_value.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
+#include <cmath>
 #include <utility>
 
 #include "server/resp/packed_lists.h"
@@ -14,12 +16,20 @@ namespace {
 
 enum Type : uint8_t {
   kString = 0,
+  kList = 1,
   kSet = 2,
+  kSortedSetText = 3,
   kHash = 4,
+  kSortedSet = 5,
   kHashZipmap = 9,
+  kListZiplist = 10,
   kSetIntset = 11,
+  kSortedSetZiplist = 12,
   kHashZiplist = 13,
+  kListZiplists = 14,
   kHashListpack = 16,
+  kSortedSetListpack = 17,
+  kListListpacks = 18,
   kSetListpack = 20,
   kExpiringHashEarly = 22,  // Valkey: another form of the same
   kExpiringListpackEarly = 23,
@@ -33,48 +43,68 @@ Status ill_formed(const char* what) {
   return Status::corruption(std::string("RDB value: ") + what);
 }
 
+Status read_score(std::string_view digits, RdbElement* member) {
+  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), member->score);
+  const bool is_number = error == std::errc() && end == digits.end() && !std::isnan(member->score);
+  return is_number ? Status() : ill_formed("a score is no number");
+}
+
 // Reads the value of one key.
 class ValueReader {
  public:
   ValueReader(std::string_view body, size_t max_bytes) : rest_(body), left_(max_bytes) {}
 
   Result<RdbValue> read(uint8_t type, bool valkey) {
-    Status read;
-    switch (type) {
-      case kString:
-        read = text(&value_.text);
-        break;
-      case kSet:
-        read = set();
-        break;
-      case kHash:
-        read = hash([](RdbElement*) { return Status(); }, [](RdbElement*) { return Status(); });
-        break;
-      case kSetIntset:
-        read = packed(RdbType::kSet, read_intset, 1);
-        break;
-      case kSetListpack:
-        read = packed(RdbType::kSet, read_listpack, 1);
-        break;
-      case kHashZipmap:
-        read = packed(RdbType::kHash, read_zipmap, 2);
-        break;
-      case kHashZiplist:
-        read = packed(RdbType::kHash, read_ziplist, 2);
-        break;
-      case kHashListpack:
-        read = packed(RdbType::kHash, read_listpack, 2);
-        break;
-      default:
-        read = expiring_hash(type, valkey);
-    }
+    const Status read = content(type, valkey);
     if (!read.ok()) return read;
     if (!rest_.empty()) return ill_formed("bytes are left over");
-    if (has_duplicates()) return ill_formed("an element is there twice");
+    if (value_.type != RdbType::kList && has_duplicates())
+      return ill_formed("an element is there twice");
     return std::move(value_);
   }
 
  private:
+  Status content(uint8_t type, bool valkey) {
+    const auto nothing = [](RdbElement*) { return Status(); };
+    switch (type) {
+      case kString:
+        return text(&value_.text);
+      case kList:
+        return names(RdbType::kList, nothing);
+      case kListZiplist:
+        return packed(RdbType::kList, read_ziplist, 1);
+      case kListZiplists:
+      case kListListpacks:
+        return quicklist(type);
+      case kSet:
+        return names(RdbType::kSet, nothing);
+      case kSetIntset:
+        return packed(RdbType::kSet, read_intset, 1);
+      case kSetListpack:
+        return packed(RdbType::kSet, read_listpack, 1);
+      case kSortedSet:
+        return names(RdbType::kSortedSet,
+                     [this](RdbElement* member) { return binary_score(member); });
+      case kSortedSetText:
+        return names(RdbType::kSortedSet,
+                     [this](RdbElement* member) { return text_score(member); });
+      case kSortedSetZiplist:
+        return packed(RdbType::kSortedSet, read_ziplist, 2);
+      case kSortedSetListpack:
+        return packed(RdbType::kSortedSet, read_listpack, 2);
+      case kHash:
+        return hash(nothing, nothing);
+      case kHashZipmap:
+        return packed(RdbType::kHash, read_zipmap, 2);
+      case kHashZiplist:
+        return packed(RdbType::kHash, read_ziplist, 2);
+      case kHashListpack:
+        return packed(RdbType::kHash, read_listpack, 2);
+      default:
+        return expiring_hash(type, valkey);
+    }
+  }
+
   Status text(std::string* out) {
     Result<std::string> read = take_rdb_string(&rest_, left_);
     if (!read.ok()) return read.status();
@@ -105,13 +135,54 @@ class ValueReader {
     return {};
   }
 
-  Status set() {
-    value_.type = RdbType::kSet;
+  Status binary_score(RdbElement* member) {
+    if (rest_.size() < sizeof(double)) return ill_formed("a score is cut short");
+    member->score = std::bit_cast<double>(load_le<uint64_t>(rest_.data()));
+    rest_.remove_prefix(sizeof(double));
+    return std::isnan(member->score) ? ill_formed("a score is no number") : Status();
+  }
+
+  Status text_score(RdbElement* member) {
+    constexpr uint8_t kNan = 253;
+    constexpr std::string_view kSpecial[] = {"nan", "inf", "-inf"};
+    ByteReader reader(rest_);
+    uint8_t bytes = 0;
+    std::string_view digits;
+    if (!reader.read_u8(&bytes) || (bytes < kNan && !reader.read_bytes(bytes, &digits)))
+      return ill_formed("a score is cut short");
+    rest_ = reader.rest();
+    return read_score(bytes < kNan ? digits : kSpecial[bytes - kNan], member);
+  }
+
+  /// `after` reads what stands behind a name.
+  template <class After>
+  Status names(RdbType type, const After& after) {
+    value_.type = type;
     uint64_t members = 0;
     Status read = count(&members);
     for (RdbElement* element = nullptr; read.ok() && members-- > 0;) {
       read = add(&element);
       if (read.ok()) read = text(&element->name);
+      if (read.ok()) read = after(element);
+    }
+    return read;
+  }
+
+  Status quicklist(uint8_t type) {
+    constexpr uint64_t kPlain = 1;
+    constexpr uint64_t kPacked = 2;
+    const auto read_plain = [](std::string_view bytes) {
+      return Result<Texts>(Texts{std::string(bytes)});
+    };
+    const auto read_packed = type == kListZiplists ? read_ziplist : read_listpack;
+    value_.type = RdbType::kList;
+    uint64_t nodes = 0;
+    Status read = count(&nodes);
+    while (read.ok() && nodes-- > 0) {
+      const uint64_t form = type == kListZiplists ? kPacked : take_rdb_length(&rest_).value_or(0);
+      if (form != kPlain && form != kPacked)
+        return ill_formed("a node of a list is of no known form");
+      read = packed(RdbType::kList, form == kPlain ? read_plain : read_packed, 1);
     }
     return read;
   }
@@ -172,6 +243,10 @@ class ValueReader {
       RdbElement* element = nullptr;
       if (const Status added = add(&element); !added.ok()) return added;
       element->name = std::move((*texts)[at]);
+      if (type == RdbType::kSortedSet) {
+        if (Status scored = read_score((*texts)[at + 1], element); !scored.ok()) return scored;
+        continue;
+      }
       if (width > 1) element->value = std::move((*texts)[at + 1]);
       if (width < 3) continue;
       const std::string& digits = (*texts)[at + 2];
@@ -209,6 +284,8 @@ uint64_t first_expiry(const RdbValue& value) {
 uint8_t rdb_type_of(const RdbValue& value) {
   if (value.type == RdbType::kString) return kString;
   if (value.type == RdbType::kSet) return kSet;
+  if (value.type == RdbType::kList) return kList;
+  if (value.type == RdbType::kSortedSet) return kSortedSet;
   return first_expiry(value) == 0 ? kHash : kExpiringHash;
 }
 
@@ -223,6 +300,8 @@ void append_rdb_value(std::string* out, const RdbValue& value) {
     }
     append_rdb_string(out, element.name);
     if (value.type == RdbType::kHash) append_rdb_string(out, element.value);
+    if (value.type == RdbType::kSortedSet)
+      put_fixed64_le(out, std::bit_cast<uint64_t>(element.score));
   }
 }
 
@@ -233,9 +312,23 @@ std::string encode_dump_value(const RdbValue& value) {
 }
 
 bool is_known_rdb_type(uint8_t type, bool valkey) {
-  constexpr uint8_t kBoth[] = {kString,       kSet,         kHash,
-                               kHashZipmap,   kSetIntset,   kHashZiplist,
-                               kHashListpack, kSetListpack, kExpiringHashEarly};
+  constexpr uint8_t kBoth[] = {kString,
+                               kSet,
+                               kHash,
+                               kHashZipmap,
+                               kSetIntset,
+                               kHashZiplist,
+                               kHashListpack,
+                               kSetListpack,
+                               kExpiringHashEarly,
+                               kList,
+                               kListZiplist,
+                               kListZiplists,
+                               kListListpacks,
+                               kSortedSetText,
+                               kSortedSet,
+                               kSortedSetZiplist,
+                               kSortedSetListpack};
   if (std::find(std::begin(kBoth), std::end(kBoth), type) != std::end(kBoth)) return true;
   return !valkey && type >= kExpiringListpackEarly && type <= kExpiringListpack;
 }

@@ -10,8 +10,14 @@
 //           Valkey's 22     length *(string string expiry:i64)           -1: never
 //   set     type 2          length *string
 //           11, 20          one string: intset, listpack
+//   list    type 1          length *string
+//           10              one string: ziplist
+//           14, 18          length *ziplist; length *(1 string | 2 listpack)
+//   sorted  type 5          length *(string score:f64)
+//   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
+//           12, 17          one string: ziplist, listpack
 //
-// Written are 0, 2, 4 and, if a field expires, 24: the forms that the most versions read.
+// Written are 0, 1, 2, 4, 5 and, if a field expires, 24: the forms that the most versions read.
 //
 // Thread safety: pure functions and values.
 // Source: as server/resp/packed_lists.h.
@@ -26,18 +32,19 @@
 
 namespace syntropy {
 
-enum class RdbType : uint8_t { kString, kHash, kSet };
+enum class RdbType : uint8_t { kString, kHash, kSet, kList, kSortedSet };
 
 struct RdbElement {
-  std::string name;
+  std::string name;            // a field, a member, or the element of a list
   std::string value;           // of a hash's field
   uint64_t expires_at_ms = 0;  // the same; 0: never
+  double score = 0;            // not NaN
 };
 
 struct RdbValue {
   RdbType type = RdbType::kString;
   std::string text;                  // of a string
-  std::vector<RdbElement> elements;  // of a hash or set
+  std::vector<RdbElement> elements;  // of the others
 };
 
 /// Which of the types above it would be written as.
@@ -51,7 +58,7 @@ std::string encode_dump_value(const RdbValue& value);
 bool is_known_rdb_type(uint8_t type, bool valkey);
 
 /// The value of that type that `body` is.
-///   kInvalidArgument  a type that has no place here, which the message names; or a hash or set that is
+///   kInvalidArgument  a type that has no place here, which the message names; or a collection that is
 ///                     too large to be written (storage/base/limits.h)
 ///   kCorruption       ill-formed, with bytes left over, an element named twice, or above `max_bytes`
 ///                     in all

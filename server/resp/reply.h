@@ -13,6 +13,7 @@
 // Source: Redis' RESP2 and RESP3 specifications; behaviour compared with redis-server 7.0.15.
 #pragma once
 
+#include <array>
 #include <cassert>
 #include <charconv>
 #include <cmath>
@@ -22,6 +23,20 @@
 #include <string_view>
 
 namespace syntropy {
+
+using DoubleText = std::array<char, 32>;
+
+/// As ReplyWriter::double_value() shows it. The result may point into `text`.
+inline std::string_view format_double(double value, DoubleText* text) {
+  if (std::isnan(value)) return "nan";
+  if (std::isinf(value)) return value > 0 ? "inf" : "-inf";
+  char* const begin = text->data();
+  char* const end = begin + text->size();
+  // Most scores are whole numbers, which are much quicker to print.
+  if (value != 0 && std::abs(value) < 1e17 && value == std::trunc(value))
+    return {begin, std::to_chars(begin, end, static_cast<int64_t>(value)).ptr};
+  return {begin, std::to_chars(begin, end, value, std::chars_format::general, 17).ptr};
+}
 
 class ReplyWriter {
  public:
@@ -97,6 +112,8 @@ class ReplyWriter {
   /// Redis 7.0's rendering: 17 significant digits, "%.17g" (0.1 is 0.10000000000000001), inf, -inf,
   /// nan.
   void double_value(double value);
+  /// One that is text already.
+  void double_text(std::string_view text) { resp3_ ? line(',', text) : bulk(text); }
   /// An integer beyond 64 bits, given as its decimal digits.
   void big_number(std::string_view digits) {
     if (resp3_) {
@@ -177,22 +194,8 @@ inline void ReplyWriter::error(std::string_view text) {
 }
 
 inline void ReplyWriter::double_value(double value) {
-  char text[32];
-  std::string_view shown;
-  if (std::isnan(value)) {
-    shown = "nan";
-  } else if (std::isinf(value)) {
-    shown = value > 0 ? "inf" : "-inf";
-  } else {
-    const auto end =
-        std::to_chars(text, text + sizeof(text), value, std::chars_format::general, 17);
-    shown = {text, static_cast<size_t>(end.ptr - text)};
-  }
-  if (resp3_) {
-    line(',', shown);
-  } else {
-    bulk(shown);
-  }
+  DoubleText text;
+  double_text(format_double(value, &text));
 }
 
 inline void ReplyWriter::verbatim(std::string_view ext, std::string_view text) {

@@ -6,6 +6,7 @@ syntropy_library(
     context.cc
     descriptors.cc
     interpreter_pool.cc
+    key_watch.cc
     latency.cc
     latency_report.cc
     library_set.cc
@@ -20,7 +21,9 @@ syntropy_library(
     slowlog.cc
     snapshots.cc
     stats.cc
+    tracking.cc
     version.cc
+    waiters.cc
   LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_config fmt::fmt
        spdlog::spdlog
   PRECOMPILED precompiled_logging)

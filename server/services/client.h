@@ -12,6 +12,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/config/write_acks.h"
@@ -19,6 +20,10 @@
 namespace syntropy {
 
 struct CommandSpec;
+struct Waiter;
+
+/// CLIENT TRACKING.
+enum class TrackingMode : uint8_t { kOff, kAllReads, kOptIn, kOptOut, kBroadcast };
 
 /// The part that other threads read.
 struct ClientShared {
@@ -46,6 +51,10 @@ struct ClientShared {
   std::atomic<bool> closing{false};
   std::atomic<bool> unix_socket{false};
   std::atomic<bool> readonly{false};  // READONLY: a replica answers its reads
+
+  std::atomic<TrackingMode> tracking{TrackingMode::kOff};
+  std::atomic<int64_t> redirect{-1};  // as CLIENT GETREDIR tells it
+  std::atomic<bool> redirect_broken{false};
 
   std::mutex mutex;  // guards the strings
   std::string name;
@@ -113,6 +122,12 @@ struct Client {
   };
   std::optional<ReplicaWait> replica_wait;
 
+  /// Set by a blocking command that has found nothing, until the wait ends (waiters.h).
+  std::shared_ptr<Waiter> waiter;
+  /// Set if this stands in for a waiting client: the key that has elements now.
+  std::optional<std::string_view> served_key;
+  uint8_t caching = 0;  // CLIENT CACHING goes for the next command, as `asking` does
+
   enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
   ReplyMode reply_mode = ReplyMode::kOn;
   /// While replies are off: of the command at hand, what is sent all the same, as it was written.
@@ -120,9 +135,9 @@ struct Client {
 
   /// What REPLCONF said before SYNC.
   struct DumpOptions {
-    bool follows = false;    // it is a server that would follow this one
-    bool dump_only = false;  // no commands are wanted behind the dump
-    bool marked = false;     // its end is told by a mark, else its length is told first
+    bool follows = false;       // it is a server that would follow this one
+    bool dump_only = false;     // no commands are wanted behind the dump
+    bool marked = false;        // its end is told by a mark, else its length is told first
     bool without_keys = false;  // only functions are wanted
   };
   DumpOptions dump_options;
@@ -139,7 +154,16 @@ struct Client {
   std::function<void()> request_close;
   /// Sends bytes outside of a reply (MONITOR lines, pushes), from any thread, soon.
   std::function<void(std::string)> push;
+  /// Answers the request that waits, from any thread, soon. For whoever has got it from Waiters::take().
+  std::function<void(std::string reply)> end_wait;
 };
+
+/// Whether it is to hear when what the command at hand reads changes.
+inline bool tracks_reads(const Client& client) {
+  const TrackingMode mode = client.shared.tracking;
+  return mode == TrackingMode::kAllReads ||
+         mode == (client.caching != 0 ? TrackingMode::kOptIn : TrackingMode::kOptOut);
+}
 
 /// Memory that the client makes the node hold, beyond what each connection takes: what
 /// maxmemory-clients bounds. In bytes. Any thread.

@@ -55,16 +55,17 @@ enum CommandFlag : uint32_t {
   kNoMulti = 1u << 13,
   kMovableKeys = 1u << 14,
   kAllowBusy = 1u << 15,
+  kBlocking = 1u << 19,
   kSentinelOnly = 1u << 16,
   kPubSub = 1u << 17,
   kAsking = 1u << 18,
   kNoMandatoryKeys = 1u << 23,
   // Ours, not reported.
   kRunsScript = 1u << 31,  // calls other commands (server/services/script_attempt.h)
-  kManyRows = 1u << 24,  // a read that must see several rows as of one moment
-  kWorker = 1u << 25,    // may take long or touch the disk: runs on a worker thread
-  kNoRows = 1u << 26,    // touches no rows: may have effects outside the tick
-  kAsksLoop = 1u << 27,  // waits for the cluster's loop: kWorker as well, and not in transactions
+  kManyRows = 1u << 24,    // a read that must see several rows as of one moment
+  kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread
+  kNoRows = 1u << 26,      // touches no rows: may have effects outside the tick
+  kAsksLoop = 1u << 27,    // waits for the cluster's loop: kWorker as well, and not in transactions
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
 };
 
@@ -81,14 +82,14 @@ struct KeySpec {
 
 /// How a node that forwards a request to several others makes one reply of theirs (server/proxy).
 enum class ReplyJoin : uint8_t {
-  kOne,     // it goes to one node: keys of several slots are refused
-  kSum,     // of integers
-  kAllOk,   // OK, or the first error
-  kPlaces,  // an element for each key
-  kConcat,  // of arrays
-  kAny,     // one that isn't nil
+  kOne,      // it goes to one node: keys of several slots are refused
+  kSum,      // of integers
+  kAllOk,    // OK, or the first error
+  kPlaces,   // an element for each key
+  kConcat,   // of arrays
+  kAny,      // one that isn't nil
   kAllTrue,  // arrays of 0 and 1: 1 where all have it
-  kScan,    // the cursor leads from one node to the next
+  kScan,     // the cursor leads from one node to the next
 };
 
 struct CommandSpec {
@@ -160,6 +161,14 @@ std::span<const CommandSpec> hash_commands();
 std::span<const CommandSpec> hash_expiry_commands();
 std::span<const CommandSpec> set_commands();
 std::span<const CommandSpec> set_algebra_commands();
+std::span<const CommandSpec> list_commands();
+std::span<const CommandSpec> list_pop_commands();
+std::span<const CommandSpec> sorted_set_commands();
+std::span<const CommandSpec> sorted_set_range_commands();
+std::span<const CommandSpec> sorted_set_algebra_commands();
+std::span<const CommandSpec> geo_commands();
+std::span<const CommandSpec> hyperloglog_commands();
+std::span<const CommandSpec> sort_commands();
 std::span<const CommandSpec> bitmap_commands();
 std::span<const CommandSpec> bitfield_commands();
 std::span<const CommandSpec> key_commands();

@@ -26,6 +26,7 @@ class Cluster;
 class RowTrees;
 class Engine;
 class Follower;
+class KeyWatch;
 class Keyspace;
 class LatencyMonitor;
 struct Scripting;
@@ -55,6 +56,10 @@ class PauseState {
   std::atomic<bool> all_{false};
   std::atomic<uint64_t> failover_until_ms_{0};
 };
+
+/// See server/services/key_watch.h.
+std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
+                                         ClientRegistry& clients);
 
 struct ShutdownRequest {
   bool save = false;  // SHUTDOWN SAVE: flush to table files first; the data are durable either way
@@ -104,6 +109,8 @@ struct ServerContext {
   Follower* follower = nullptr;
   /// Null when the node keeps no trees ('merkle-trees no').
   RowTrees* trees = nullptr;
+  /// Never null.
+  std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
 };
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@ syntropy_library(
           ordered_value.cc
           set.cc
           sorted_set.cc
+          sorted_set_algebra.cc
           spread_collection.cc
           stored_value.cc
           string_reader.cc

@@ -178,9 +178,10 @@ TEST(KeyPositions, AreNoneWhenTheArityIsWrong) {
 
 // --- completeness --------------------------------------------------------------------------------
 
-const std::set<std::string_view> kGroups = {"generic", "string", "bitmap",     "server",
-                                            "hash",    "set",    "connection", "transactions",
-                                            "cluster", "pubsub", "scripting"};
+const std::set<std::string_view> kGroups = {"generic", "string",      "bitmap",     "server",
+                                            "hash",    "set",         "connection", "transactions",
+                                            "cluster", "pubsub",      "list",       "sorted-set",
+                                            "geo",     "hyperloglog", "scripting"};
 
 TEST(CommandTable, EveryCommandIsDescribedInFull) {
   for_each_spec([](const CommandSpec& spec) {
@@ -294,11 +295,6 @@ const std::set<std::string> kLater = {"cluster|cancelmigration",
                                       "sentinel|sentinels",
                                       "sentinel|slaves"};
 
-// Subcommands of 7.0 that need what there isn't here: blocking commands, client-side
-// caching.
-const std::set<std::string> kNotHere = {"client|unblock",  "client|caching",      "client|tracking",
-                                        "client|getredir", "client|trackinginfo"};
-
 std::string or_dash(const std::string& text) { return text.empty() ? "-" : text; }
 
 std::string joined(std::string_view words, char separator) {
@@ -314,6 +310,7 @@ std::string flag_names(uint32_t flags) {
                                                     {kAdmin, "admin"},
                                                     {kPubSub, "pubsub"},
                                                     {kNoScript, "noscript"},
+                                                    {kBlocking, "blocking"},
                                                     {kLoading, "loading"},
                                                     {kStale, "stale"},
                                                     {kSkipMonitor, "skip_monitor"},
@@ -377,7 +374,6 @@ TEST(CommandTable, AgreesWithRedis7) {
 
 TEST(CommandTable, HasEveryCommandOfTheGolden) {
   for (const auto& [name, line] : read_golden()) {
-    if (kNotHere.contains(name)) continue;
     const size_t bar = name.find('|');
     const CommandSpec* spec = find_command(name.substr(0, bar));
     if (spec != nullptr && bar != name.npos) spec = find_subcommand(*spec, name.substr(bar + 1));

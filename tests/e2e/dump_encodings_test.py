@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""RESTORE of hashes and sets in every encoding of Redis 2.6 to 8, and DUMP for redis-server.
+"""RESTORE of collections in every encoding of Redis 2.6 to 8, and DUMP for redis-server.
 
 The payloads are built here from the formats. redis-server checks those that it can read.
 """
@@ -114,6 +114,10 @@ class DumpEncodingsTest(CompareCase):
             client.restore("k", 0, dump, replace=True)
             if isinstance(content, dict):
                 self.assertEqual(client.hgetall("k"), {k: text(v) for k, v in content.items()})
+            elif kind in (1, 10, 14, 18):
+                self.assertEqual(client.lrange("k", 0, -1), list(map(text, content)))
+            elif kind in (3, 5, 12, 17):
+                self.assertEqual(client.zrange("k", 0, -1, withscores=True), content)
             else:
                 self.assertEqual(client.smembers("k"), set(map(text, content)))
 
@@ -130,6 +134,21 @@ class DumpEncodingsTest(CompareCase):
         for width, numbers in ((2, NUMBERS[:6]), (4, NUMBERS[:8]), (8, NUMBERS)):
             self.check(11, 6, intset(width, numbers), numbers)
         self.check(20, 11, listpack(MEMBERS), MEMBERS)
+
+    def test_lists(self):
+        self.check(1, 6, length(len(MEMBERS)) + b"".join(map(string, MEMBERS)), MEMBERS)
+        self.check(10, 6, ziplist(MEMBERS), MEMBERS)
+        self.check(14, 9, length(2) + ziplist(MEMBERS) * 2, MEMBERS * 2)
+        self.check(18, 10, b"\2\2" + listpack(MEMBERS) + b"\1" + string(b"x"), MEMBERS + [b"x"])
+
+    def test_sorted_sets(self):
+        content = [(b"a", float("-inf")), (b"b", 0.1), (b"c", 7)]
+        items = [b"a", b"-inf", b"b", b"0.1", b"c", 7]
+        self.check(3, 6, b"\3\1a\xff\1b" + string(b"0.1") + b"\1c" + string(7), content)
+        scored = (string(member) + struct.pack("<d", score) for member, score in content)
+        self.check(5, 9, length(3) + b"".join(scored), content)
+        self.check(12, 9, ziplist(items), content)
+        self.check(17, 10, listpack(items), content)
 
     def test_hashes(self):
         items = [item for pair in FIELDS.items() for item in pair]

@@ -16,6 +16,7 @@ syntropy_test(
           memtable_list_test.cc
           merge_test.cc
           merge_rows_test.cc
+          ordered_test.cc
           parts_test.cc
           purge_model_test.cc
           purge_replicas_test.cc

@@ -1,10 +1,11 @@
 """One measurement: redis-benchmark against a server, or the raw RocksDB figures."""
 
+import hashlib
 import json
 import re
 import subprocess
 
-from bench_support.servers import BenchError
+from bench_support.servers import SCRIPT, BenchError
 
 CLIENTS = 50
 # What redis-benchmark has no test for: hashes and sets of ten elements (Server.preload_collections()).
@@ -15,6 +16,17 @@ COMMANDS = {
     "sadd": ("SADD", "set:__rand_int__", "member:__rand_int__"),
     "sismember": ("SISMEMBER", "set:__rand_int__", "member5"),
 }
+# Scripts, sorted sets and lists (Server.preload_ordered()). LPOP takes what RPUSH has left.
+ORDERED_COMMANDS = {
+    "evalsha": ("EVALSHA", hashlib.sha1(SCRIPT).hexdigest(), "1", "key:__rand_int__", "0123456789ab"),
+    "zadd": ("ZADD", "scores:__rand_int__", "__rand_int__", "member5"),
+    "zadd-million": ("ZADD", "ranking", "__rand_int__", "__rand_int__"),
+    "zrange": ("ZRANGE", "ranking", "__rand_int__", "+inf", "BYSCORE", "LIMIT", "0", "10"),
+    "zrank": ("ZRANK", "ranking", "__rand_int__"),
+    "rpush": ("RPUSH", "queue", "0123456789ab"),
+    "lpop": ("LPOP", "queue"),
+    "lrange": ("LRANGE", "list", "0", "99"),
+}
 RATE = re.compile(r"throughput summary: ([\d.]+) requests per second")
 SUMMARY = re.compile(r"avg\s+min\s+p50\s+p95\s+p99\s+max\s+([\d. ]+)")
 PERCENTILE = re.compile(r"^([\d.]+)% <= ([\d.]+) milliseconds", re.MULTILINE)
@@ -24,7 +36,7 @@ def run_benchmark(server, test, pipeline, value_bytes, requests, keys):
     """{"rps", "p50", "p99", "p99.9", "cpu"}; latencies in milliseconds, processor time in
     microseconds a request, by thread, with what the server does only afterwards."""
     before = server.cpu_seconds()
-    what = COMMANDS.get(test, ("-t", test))
+    what = (COMMANDS | ORDERED_COMMANDS).get(test, ("-t", test))
     finished = subprocess.run(
         ["redis-benchmark", "-p", str(server.port), "-n", str(requests),
          "-c", str(CLIENTS), "-P", str(pipeline), "-d", str(value_bytes), "-r", str(keys), *what],

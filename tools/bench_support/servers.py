@@ -13,6 +13,7 @@ REST_TIMEOUT_S = 300
 REST_PROBE_S = 0.3
 REST_SHARE = 0.05  # of a processor: what an idle server takes at most
 PRELOAD_CHUNK = 20_000
+SCRIPT = b"redis.call('GET', KEYS[1]); return redis.call('SET', KEYS[1], ARGV[1])"
 PAYLOAD_CHARACTERS = bytes(range(48, 112))
 
 
@@ -138,6 +139,17 @@ class Server:
         stored = int(self.call("DBSIZE"))
         if stored != keys:
             raise BenchError(f"preload of {self.name}: {stored} keys instead of {keys}")
+
+    def preload_ordered(self, small: int, large: int) -> None:
+        """Makes `small` sorted sets of ten members, one of `large`, a queue that long, a list of a
+        thousand, and loads SCRIPT."""
+        ten = b" ".join(b"%d member%d" % (i, i) for i in range(10))
+        self.pipe(b"ZADD scores:%012d %s\r\n" % (number, ten) for number in range(small))
+        self.pipe(b"ZADD ranking %s\r\n" % b" ".join(b"%d %012d" % (i, i) for i in range(at, at + 1000))
+                  for at in range(0, large, 1000))
+        self.pipe(b"RPUSH %s%s\r\n" % (key, b" 0123456789ab" * 1000)
+                  for key in [b"list"] + [b"queue"] * (large // 1000))
+        self.pipe([b'SCRIPT LOAD "%s"\r\n' % SCRIPT])
 
     def preload_collections(self, keys):
         """Makes so many hashes and sets of ten elements."""

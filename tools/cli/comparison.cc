@@ -6,6 +6,8 @@
 #include <numeric>
 #include <utility>
 
+#include "storage/row/hyperloglog.h"
+
 namespace syntropy {
 namespace {
 
@@ -41,6 +43,21 @@ std::vector<std::string> picked(Keys keys, std::span<const size_t> indexes) {
   some.reserve(indexes.size());
   for (const size_t index : indexes) some.push_back(keys[index]);
   return some;
+}
+
+// Equal HyperLogLogs may differ in their encoding, and so in their length.
+bool may_be_equal(const KeyState& a, const KeyState& b) {
+  const auto may_have_registers = [](uint64_t length) {
+    return length > 16 && length <= HyperLogLog::kRegisters;
+  };
+  return a.form == b.form &&
+         (a.length == b.length || (may_have_registers(a.length) && may_have_registers(b.length)));
+}
+
+bool have_same_registers(std::string_view a, std::string_view b) {
+  HyperLogLog left;
+  HyperLogLog right;
+  return left.unite(a).ok() && right.unite(b).ok() && left.encode() == right.encode();
 }
 
 }  // namespace
@@ -145,7 +162,7 @@ Comparison::Look Comparison::look_at_states(const KeyState& a, const KeyState& b
     }
   }
   if (a.form == Form::kAbsent && b.form == Form::kAbsent) return look;
-  look.equal = a.form == b.form && a.length == b.length && same_expiry(a, b);
+  look.equal = may_be_equal(a, b) && same_expiry(a, b);
   if (look.equal) return look;
   const bool too_much_for_b = a.form == Form::kOther && !b_.has_type(a.type);
   const bool too_much_for_a = b.form == Form::kOther && !a_.has_type(b.type);
@@ -158,7 +175,7 @@ Comparison::Look Comparison::look_at_states(const KeyState& a, const KeyState& b
   } else if (b.form == Form::kAbsent) {
     look.kind = Kind::kMissingThere;
   } else {
-    look.why = a.form != b.form ? "type" : a.length != b.length ? "value" : "expiry";
+    look.why = a.form != b.form ? "type" : !may_be_equal(a, b) ? "value" : "expiry";
   }
   return look;
 }
@@ -176,7 +193,7 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
     const KeyState& a = (*of_a)[i];
     const KeyState& b = (*of_b)[i];
     looks.push_back(look_at_states(a, b));
-    if (a.form == Form::kAbsent || a.form != b.form || a.length != b.length) continue;
+    if (a.form == Form::kAbsent || !may_be_equal(a, b)) continue;
     open.push_back(i);
     states.push_back(a);
   }
@@ -208,7 +225,7 @@ Status Comparison::look_at_strings(Keys keys, std::span<Look* const> looks) {
   for (size_t i = 0; i < keys.size(); ++i) {
     const std::optional<std::string>& a = (*of_a)[i];
     const std::optional<std::string>& b = (*of_b)[i];
-    if (a == b) continue;
+    if (a == b || (a && b && have_same_registers(*a, *b))) continue;
     looks[i]->equal = false;
     looks[i]->why = "value";
     mix(a ? hash(*a) : 1, &looks[i]->fingerprint);

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
+
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -226,6 +229,9 @@ Result<std::vector<std::string>> RespKeyServer::elements(const std::string& key,
   } else {
     for (const RespReply& element : elements) flatten(element, &texts);
   }
+  // Redis 7.2 prints scores with fewer digits than 7.0.
+  for (size_t i = 1; type == "zset" && i < texts.size(); i += 2)
+    texts[i] = encode_score(std::strtod(texts[i].c_str(), nullptr));
   // These two come in an order that depends on the server's seed.
   if (type == "hash" || type == "set") std::ranges::sort(texts);
   return texts;

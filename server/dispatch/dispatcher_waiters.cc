@@ -1,0 +1,66 @@
+// The dispatcher for clients that wait for elements (server/services/waiters.h).
+#include "server/dispatch/dispatcher.h"
+#include "server/services/key_watch.h"
+
+namespace syntropy {
+
+Session::Wait Dispatcher::begin_wait(Client& client) {
+  client.waiter->end = client.end_wait;
+  server_.watch->waiters().add(client.waiter);
+  return Session::Wait::kElements;
+}
+
+// BLMOVE fills another key, whose waiters come next.
+void Dispatcher::serve_waiters(Turn& turn) {
+  Waiters& waiters = server_.watch->waiters();
+  std::vector<std::string>& filled = turn.tick.key_changes().filled;
+  while (!filled.empty() || waiters.has_ready()) {
+    turn.tick.begin_write();  // or this thread might take the signal of a tick that is under way
+    waiters.signal(filled, /*wakes=*/false);
+    filled.clear();
+    const std::optional<std::string> key = waiters.take_ready();
+    for (bool more = key.has_value(); std::exchange(more, false);) {
+      for (const WaiterPtr& waiter : waiters.first(*key)) more |= serve_waiter(waiter, *key, turn);
+    }
+    if (key) std::erase(filled, *key);
+  }
+}
+
+void Dispatcher::retry_waiters() {
+  for (const std::string& key : std::exchange(unserved_keys_, {}))
+    server_.watch->waiters().signal({&key, 1}, /*wakes=*/false);
+}
+
+// True if it has left its queue. Its Client belongs to another thread, so a stand-in runs the request.
+bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, Turn& turn) {
+  Tick& tick = turn.tick;
+  tick.begin_command(turn.now_ms, ReadTier::kDisk);
+  if (tick.get(waiter->db, key).value_or(RowView{}).kind != waiter->kind) return false;
+  Client stand_in;
+  stand_in.id = waiter->client;
+  stand_in.db = waiter->db;
+  stand_in.protocol = waiter->protocol;
+  stand_in.authenticated = true;
+  stand_in.asking = 1;
+  stand_in.served_key = key;
+  const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
+  Request request{args, nullptr, ReadTier::kDisk};
+  if (!refusal(stand_in, request, turn).empty() ||
+      server_.pause.holds(turn.now_ms, /*is_write=*/true)) {
+    unserved_keys_.insert(key);
+    return false;
+  }
+  if (!server_.watch->waiters().take(waiter->client, waiter->ticket)) return true;
+  std::string reply;
+  ReplyWriter writer(&reply, waiter->protocol);
+  tick.release_savepoints();
+  const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive},
+                                         [&] { call(stand_in, request, writer, turn); });
+  if (outcome != RunOutcome::kDone)
+    reply = waiter->refusal("ERR reading from disk failed: " + std::string(tick.error().message()));
+  turn.stats.add(kChanges, tick.take_changes());
+  turn.served.push_back({waiter, std::move(reply)});
+  return true;
+}
+
+}  // namespace syntropy

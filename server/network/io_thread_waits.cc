@@ -1,0 +1,160 @@
+// The I/O thread for clients that wait: for elements (server/services/waiters.h), or for replicas.
+#include "server/cluster/cluster.h"
+#include "server/cluster/redirect.h"
+#include "server/network/io_thread.h"
+#include "server/services/key_watch.h"
+#include "storage/base/clock.h"
+
+namespace syntropy {
+namespace {
+
+constexpr std::string_view kSteppedDown =
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+
+bool may_serve(const ServerContext& server) {
+  return server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
+}
+
+bool follows_redis(const ServerContext& server) {
+  return !follower_refusal(server, /*reads=*/false, /*writes=*/true).empty();
+}
+
+// The error that ends the wait; empty: it may go on.
+std::string reason_to_unblock(const ServerContext& server, const Waiter& waiter) {
+  if (server.cluster == nullptr) return std::string(follows_redis(server) ? kSteppedDown : "");
+  const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
+  if (routing->primary) return std::string(kSteppedDown);
+  RequestKeys keys;
+  keys.add(waiter.keys.front());
+  RequestTerms terms;
+  terms.writes = terms.asking = true;
+  terms.may_serve = may_serve(server);
+  const std::string error = redirect(*routing, keys, terms);
+  return is_on_its_way(error) ? "" : error;
+}
+
+}  // namespace
+
+// What the connection wrote is committed by now. Without a cluster there is nobody to wait for.
+void IoThread::start_replica_wait(const ConnectionPtr& connection) {
+  const Client::ReplicaWait wait = *connection->session.client().replica_wait;
+  connection->session.client().replica_wait.reset();
+  const auto answer = [this, wanted = wait.replicas,
+                       weak = std::weak_ptr<Connection>(connection)](uint64_t replicas) {
+    const ConnectionPtr alive = weak.lock();
+    if (alive == nullptr || alive->closed) return;
+    // Clients are told of the new primary before those who wait here are.
+    const auto routing = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
+    if (replicas < wanted && routing != nullptr && routing->primary) {
+      Client& client = alive->session.client();
+      ReplyWriter(&alive->session.output(), client.protocol).error(kSteppedDown);
+      client.close_after_reply = true;
+    } else {
+      Dispatcher::reply_replicas(alive->session, replicas);
+    }
+    resume(alive);
+  };
+  if (server_.cluster != nullptr) {
+    return server_.cluster->wait(wait.replicas, wait.timeout_ms, [this, answer](uint64_t replicas) {
+      loop_.post([answer, replicas] { answer(replicas); });
+    });
+  }
+  if (wait.timeout_ms == 0) return;
+  loop_.post_after(std::chrono::milliseconds(wait.timeout_ms), [answer] { answer(0); });
+}
+
+void IoThread::start_wait(const ConnectionPtr& connection) {
+  if (connection->ended && withdraw(*connection)) return close(connection, kClientClosed);
+  const Client& client = connection->session.client();
+  if (!waiting_.emplace(client.id, connection).second) return;
+  if (const uint64_t timeout_ms = client.waiter->timeout_ms; timeout_ms != 0) {
+    connection->wait_ends_ms = server_.clock.monotonic_us() / 1000 + timeout_ms + 1;
+    wait_ends_.emplace(connection->wait_ends_ms, client.id);
+    const std::chrono::milliseconds delay(timeout_ms + 1);
+    if (delay <= kTimerInterval) loop_.post_after(delay, [this] { expire_waits(); });
+  }
+  review_wait(connection);
+}
+
+// Between two ticks. A client of this thread has its element before the one that pushed has its reply.
+void IoThread::deliver(const Waiter& waiter, std::string reply) {
+  const auto here = waiting_.find(waiter.client);
+  if (here == waiting_.end()) return waiter.end(std::move(reply));
+  end_wait(ConnectionPtr(here->second), reply);
+}
+
+void IoThread::end_wait(const ConnectionPtr& connection, std::string_view reply) {
+  if (connection->closed) return;
+  Session& session = connection->session;
+  Client& client = session.client();
+  forget_wait(*connection);
+  if (connections_.try_emplace(client.id, connection).second) {
+    connection_count_.store(connections_.size(), std::memory_order_relaxed);
+    session.set_limits({static_cast<int64_t>(config_->clients.proto_max_bulk_len)});
+  }
+  client.waiter.reset();
+  client.shared.blocked.store(false, std::memory_order_relaxed);
+  client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
+                                     std::memory_order_relaxed);
+  session.resume();
+  sender_.push(connection, is_silent(client) ? "" : reply);
+  if (client.reply_mode == Client::ReplyMode::kSkipThis) client.reply_mode = Client::ReplyMode::kOn;
+  if (!connection->held && (session.has_more() || connection->readable)) make_ready(connection);
+}
+
+bool IoThread::withdraw(Connection& connection) {
+  return connection.session.wait() == Session::Wait::kElements &&
+         server_.watch->waiters().take(connection.session.client().id) != nullptr;
+}
+
+void IoThread::forget_wait(Connection& connection) {
+  const uint64_t id = connection.session.client().id;
+  wait_ends_.erase({std::exchange(connection.wait_ends_ms, 0), id});
+  waiting_.erase(id);
+}
+
+void IoThread::expire_waits() {
+  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  while (!wait_ends_.empty() && wait_ends_.begin()->first <= now_ms) {
+    const ConnectionPtr connection = waiting_.at(wait_ends_.begin()->second);
+    wait_ends_.erase(wait_ends_.begin());
+    if (withdraw(*connection)) end_wait(connection, connection->session.client().waiter->refusal());
+  }
+}
+
+// Looks at each only when something has changed.
+void IoThread::review_waits() {
+  expire_waits();
+  dispatcher_.retry_waiters();
+  const bool in_cluster = server_.cluster != nullptr;
+  const auto routing = in_cluster ? server_.cluster->gate().routing() : nullptr;
+  const bool is_same = std::exchange(reviewed_, routing).lock() == routing;
+  if (in_cluster ? is_same && may_serve(server_) : !follows_redis(server_)) return;
+  const auto waiting = waiting_;
+  for (const auto& [id, connection] : waiting) review_wait(connection);
+}
+
+void IoThread::review_wait(const ConnectionPtr& connection) {
+  Client& client = connection->session.client();
+  const std::string error = reason_to_unblock(server_, *client.waiter);
+  if (error.empty() || !withdraw(*connection)) return;
+  if (client.proxied) {
+    connection->session.repeat_waiting_request();
+    return end_wait(connection, {});
+  }
+  client.close_after_reply |= error == kSteppedDown;
+  end_wait(connection, client.waiter->refusal(error));
+}
+
+// One that has been served stays until it has its element.
+void IoThread::stop_waits() {
+  connections_.insert(waiting_.begin(), waiting_.end());
+  const auto connections = connections_;
+  for (const auto& [id, connection] : connections) {
+    connection->session.client().close_after_reply = true;
+    if (connection->waits_elsewhere) close(connection, "shutdown");
+    if (withdraw(*connection)) end_wait(connection, {});
+  }
+}
+
+}  // namespace syntropy

@@ -1,0 +1,39 @@
+// KeyWatch: hands the keyspace's stream of changes (storage/keyspace/key_changes.h) to waiting clients,
+// to clients that cache, and as keyspace notifications to Pub/Sub.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "server/services/pubsub.h"
+#include "server/services/tracking.h"
+#include "server/services/waiters.h"
+
+namespace syntropy {
+
+class KeyWatch final : public KeyListener {
+ public:
+  /// All must outlive this. No tick may run while it is made or destroyed.
+  KeyWatch(KeyInterest& interest, PubSub& pubsub, ClientRegistry& clients);
+  ~KeyWatch() override;
+
+  Waiters& waiters() { return waiters_; }
+  Tracking& tracking() { return tracking_; }
+
+  /// The option notify-keyspace-events, as bits of EventClass. One thread at a time.
+  void set_notifications(uint32_t classes);
+  bool publishes(EventClass type) const { return (classes_ & type) != 0; }
+
+  void committed(const KeyChanges& changes) override;
+
+ private:
+  KeyInterest& interest_;
+  PubSub& pubsub_;
+  Waiters waiters_;
+  Tracking tracking_;
+  std::atomic<uint32_t> classes_{0};
+};
+
+}  // namespace syntropy

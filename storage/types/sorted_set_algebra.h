@@ -1,0 +1,31 @@
+// Unions, intersections and differences of sorted sets. A set counts as one whose scores are all 1.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "storage/types/collection_reader.h"
+
+namespace syntropy {
+
+struct Combination {
+  enum class Operation : uint8_t { kUnion, kIntersection, kDifference };
+  enum class Aggregate : uint8_t { kSum, kMin, kMax };
+  struct Input {
+    std::optional<StoredValue> value;  // a set or a sorted set; nullopt: empty
+    double weight = 1;
+  };
+
+  Operation operation = Operation::kUnion;
+  Aggregate aggregate = Aggregate::kSum;
+  std::vector<Input> inputs;   // at least one
+  uint64_t most = UINT64_MAX;  // members of an intersection that are looked for
+};
+
+/// The members with their encoded scores, in order. What would be NaN is 0.
+std::vector<NamedValue> combine(Tick& tick, const Combination& combination);
+
+}  // namespace syntropy

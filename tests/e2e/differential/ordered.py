@@ -1,0 +1,83 @@
+"""Random commands for ordered_types_test.py, from templates.
+
+A word in lower case stands for a value of that kind, `a|b` for one of both, and `?a,b` for these
+words or none. Now and then a word is dropped or spoiled.
+"""
+
+TEMPLATES = """
+LPUSH|RPUSH|LPUSHX|RPUSHX list names; LPUSH|RPUSH list names; LPOP|RPOP list ?int; LLEN list
+LINDEX list int; LSET list int name; LRANGE list int int; LTRIM list int int; LREM list int name
+LINSERT list BEFORE|AFTER name name; LPOS list name ?RANK,int ?COUNT,int ?MAXLEN,int
+LMOVE list list LEFT|RIGHT LEFT|RIGHT; RPOPLPUSH list list; BRPOPLPUSH list list timeout
+BLMOVE list list LEFT|RIGHT LEFT|RIGHT timeout; BLPOP|BRPOP list list timeout
+LMPOP 2 list list LEFT|RIGHT ?COUNT,int; BLMPOP timeout 2 list list LEFT|RIGHT ?COUNT,int
+ZADD zset scored; ZADD zset ?NX|XX ?GT|LT ?CH scored; ZADD zset ?NX|XX|GT|LT INCR score name
+ZINCRBY zset score name; ZREM|ZMSCORE zset names; ZCARD zset; ZSCORE|ZRANK|ZREVRANK zset name
+ZPOPMIN|ZPOPMAX zset ?int; BZPOPMIN|BZPOPMAX zset zset timeout
+ZMPOP 2 zset zset MIN|MAX ?COUNT,int; BZMPOP timeout 1 zset MIN|MAX ?COUNT,int
+ZRANGE|ZREVRANGE zset int int ?REV ?WITHSCORES; ZCOUNT|ZREMRANGEBYSCORE zset bound bound
+ZRANGE zset bound bound BYSCORE ?REV ?LIMIT,int,int ?WITHSCORES; ZREMRANGEBYRANK zset int int
+ZRANGEBYSCORE|ZREVRANGEBYSCORE zset bound bound ?WITHSCORES ?LIMIT,int,int
+ZRANGESTORE zset zset int int ?REV ?BYSCORE; ZADD LEX level; ZLEXCOUNT|ZREMRANGEBYLEX LEX lex lex
+ZRANGEBYLEX|ZREVRANGEBYLEX LEX lex lex ?LIMIT,int,int; ZRANGE LEX lex lex BYLEX ?REV ?WITHSCORES
+ZUNION|ZINTER|ZDIFF 2 zset zset|set ?WEIGHTS,weight,weight ?AGGREGATE,SUM|MIN|MAX ?WITHSCORES
+ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE zset 2 zset|set zset ?WEIGHTS,weight,weight
+ZINTERCARD 2 zset set ?LIMIT,int; ZADD ONE score 1; ZRANDMEMBER ONE ?int ?WITHSCORES; ZSCAN ONE 0
+SORT|SORT_RO list|zset|set ?ALPHA ?DESC ?LIMIT,int,int ?GET,# ?GET,S*|H*->1 ?STORE,list
+SORT list|zset BY NOSORT|S*|H*->1 ?DESC ?LIMIT,int,int
+GEOADD GEO ?NX|XX ?CH places; GEOPOS|GEOHASH GEO name name; GEODIST GEO name name ?unit
+GEORADIUS|GEORADIUS_RO GEO point length unit ASC ASC|DESC ?WITHDIST ?WITHHASH ?COUNT,int ?STORE,NEAR
+GEORADIUSBYMEMBER GEO name length unit ASC ASC ?WITHCOORD ?STOREDIST,NEAR; ZRANGE NEAR 0 -1
+GEOSEARCH GEO FROMLONLAT point BYBOX length length unit ASC ASC ?WITHDIST
+GEOSEARCHSTORE NEAR GEO FROMMEMBER name BYRADIUS length unit ?STOREDIST ?COUNT,int
+PFADD hll ?names; PFADD hll noise; PFCOUNT|PFMERGE hll ?hll|list
+SADD|SREM set names; SMOVE set set name; SUNIONSTORE|SINTERSTORE|SDIFFSTORE set set set
+HSET|HSETNX|HINCRBY|HINCRBYFLOAT hash 1|2 int; HDEL hash 1|2; GETDEL|INCR|DECR string
+SET string int ?NX|XX ?EXAT,4000000000; SETNX|GETSET|APPEND|INCRBYFLOAT string int
+MSET|MSETNX string int string int; GETEX string ?PERSIST ?EXAT,1|4000000000
+SETRANGE|SETBIT string 7 1; BITOP OR string string; BITFIELD string SET i5 3 int
+DEL|TYPE|PERSIST|EXPIRETIME key; EXPIREAT key 1|4000000000; RENAME|RENAMENX|COPY key key
+MOVE key 1; DEBUG DIGEST-VALUE list zset
+""".strip().replace("\n", "; ").split("; ")
+
+CHOICES = {
+    "list": ["L1", "L2"] * 12 + ["Z1"], "zset": ["Z1", "Z2"] * 12 + ["L1"], "set": ["T1", "T2"],
+    "hash": ["H1", "H2"], "string": ["S1", "S2"], "hll": ["P1", "P2", "P3"],
+    "key": ["L1", "L2", "Z1", "Z2", "S1"], "unit": ["m", "KM", "km", "mi", "ft"],
+    "timeout": [0, 1, 0.5, -1], "weight": [1, 2, 0.5, "inf"], "length": [0, 70, 900, 3000]}
+
+
+def words_of(word, draw):
+    def some(*kinds):
+        count = draw.choice([1, 1, 3, 30, 200])
+        return [one for _ in range(count) for kind in kinds for one in words_of(kind, draw)]
+
+    def name():
+        number = draw.randrange(draw.choice([4, 300]))
+        return f"{number:0300}" if number % 41 == 40 else str(number)
+
+    def score():
+        return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e18])
+
+    if word.startswith("?"):
+        parts = word[1:].split(",") if draw.random() < 0.4 else []
+        return [one for part in parts for one in words_of(part, draw)]
+    word = draw.choice(word.split("|"))
+    return {
+        "name": lambda: [name()], "names": lambda: some("name"), "score": lambda: [score()],
+        "scored": lambda: some("score", "name"), "level": lambda: some("0", "name"),
+        "int": lambda: [draw.choice([draw.randint(-3, 5), draw.randint(-150, 300)])],
+        "bound": lambda: [draw.choice(["", "("]) + str(score())],
+        "lex": lambda: [draw.choice(["-", "+", "[" + name(), "(" + name()])],
+        "point": lambda: [draw.uniform(-180, 180), draw.uniform(-40, 40)],
+        "places": lambda: some("point", "name"), "noise": lambda: some("point"),
+    }.get(word, lambda: [draw.choice(CHOICES.get(word, [word]))])()
+
+
+def any_command(draw):
+    command = [one for word in draw.choice(TEMPLATES).split() for one in words_of(word, draw)]
+    if len(command) > 2 and draw.random() < 0.1:
+        at = draw.randrange(2, len(command))
+        if command[1] != "ONE":
+            command[at:at + 1] = draw.choice([[], ["nan"], [""]])
+    return command
