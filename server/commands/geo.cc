@@ -134,7 +134,7 @@ bool georadius_keys(std::span<const std::string_view> args, std::vector<size_t>*
   return args.size() > 1;
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kGeoCommands[] = {
     {.name = "geoadd",
      .arity = -5,
      .flags = kWrite | kDenyOom,
@@ -267,6 +267,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> geo_commands() { return kCommands; }
+std::span<const CommandSpec> geo_commands() { return kGeoCommands; }
 
 }  // namespace syntropy

@@ -46,7 +46,7 @@ void pfmerge_command(Call& call) {
   call.reply.ok();
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kHyperloglogCommands[] = {
     {.name = "pfadd",
      .arity = -2,
      .flags = kWrite | kDenyOom | kFast,
@@ -84,6 +84,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> hyperloglog_commands() { return kCommands; }
+std::span<const CommandSpec> hyperloglog_commands() { return kHyperloglogCommands; }
 
 }  // namespace syntropy

@@ -91,7 +91,7 @@ void lmove_command(Call& call) {
 
 void rpoplpush_command(Call& call) { move_element(call, ListEnd::kRight, ListEnd::kLeft); }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kListPopCommands[] = {
     {.name = "blmove",
      .arity = 6,
      .flags = kWrite | kDenyOom | kNoScript | kBlocking,
@@ -210,6 +210,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> list_pop_commands() { return kCommands; }
+std::span<const CommandSpec> list_pop_commands() { return kListPopCommands; }
 
 }  // namespace syntropy

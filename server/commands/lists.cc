@@ -164,7 +164,7 @@ void lpos_command(Call& call) {
   if (told == 0) call.reply.null();
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kListCommands[] = {
     {.name = "lindex",
      .arity = 3,
      .flags = kReadOnly,
@@ -301,6 +301,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> list_commands() { return kCommands; }
+std::span<const CommandSpec> list_commands() { return kListCommands; }
 
 }  // namespace syntropy

@@ -193,7 +193,7 @@ bool sort_keys(std::span<const std::string_view> args, std::vector<size_t>* inde
   return args.size() > 1;
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSortCommands[] = {
     {.name = "sort",
      .arity = -2,
      .flags = kWrite | kDenyOom | kMovableKeys,
@@ -223,6 +223,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sort_commands() { return kCommands; }
+std::span<const CommandSpec> sort_commands() { return kSortCommands; }
 
 }  // namespace syntropy

@@ -79,7 +79,7 @@ void combine_command(Call& call) {
   answer_combination(call, kOperation, kOutput);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSortedSetAlgebraCommands[] = {
     {.name = "zdiff",
      .arity = -3,
      .flags = kReadOnly | kMovableKeys | kManyRows,
@@ -165,6 +165,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sorted_set_algebra_commands() { return kCommands; }
+std::span<const CommandSpec> sorted_set_algebra_commands() { return kSortedSetAlgebraCommands; }
 
 }  // namespace syntropy

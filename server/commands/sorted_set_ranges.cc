@@ -134,7 +134,7 @@ void remove_range_command(Call& call) {
   reply_count(call, ranks->size());
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSortedSetRangeCommands[] = {
     {.name = "zcount",
      .arity = 4,
      .flags = kReadOnly | kFast,
@@ -281,6 +281,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sorted_set_range_commands() { return kCommands; }
+std::span<const CommandSpec> sorted_set_range_commands() { return kSortedSetRangeCommands; }
 
 }  // namespace syntropy

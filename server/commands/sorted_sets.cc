@@ -122,7 +122,7 @@ void zmpop_command(Call& call) {
                ScoreShape::kPairs);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSortedSetCommands[] = {
     {.name = "bzmpop",
      .arity = -5,
      .flags = kWrite | kBlocking | kMovableKeys,
@@ -305,7 +305,7 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sorted_set_commands() { return kCommands; }
+std::span<const CommandSpec> sorted_set_commands() { return kSortedSetCommands; }
 
 void add_scored(Call& call, std::span<const ScoredMember> members, const AddRules& rules,
                 bool counts_changes) {

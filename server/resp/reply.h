@@ -113,7 +113,12 @@ class ReplyWriter {
   /// nan.
   void double_value(double value);
   /// One that is text already.
-  void double_text(std::string_view text) { resp3_ ? line(',', text) : bulk(text); }
+  void double_text(std::string_view text) {
+    if (resp3_) return line(',', text);
+    bulk_header(text.size());
+    raw(text);
+    end_bulk();
+  }
   /// An integer beyond 64 bits, given as its decimal digits.
   void big_number(std::string_view digits) {
     if (resp3_) {

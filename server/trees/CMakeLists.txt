@@ -14,3 +14,4 @@ syntropy_library(
           verify_rows.cc
   LINK syntropy_system syntropy_merkle syntropy_keyspace fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
+syntropy_lump(syntropy_trees 6)

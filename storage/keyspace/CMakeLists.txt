@@ -37,3 +37,4 @@ syntropy_library(
           tick_write.cc
           version_clock.cc
   LINK syntropy_log syntropy::xxhash)
+syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)

@@ -161,11 +161,12 @@ void TickStore::write_row(RowPlace& at, const RowView& row) {
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
-  const std::optional<RowKind> had = at.row ? kind_of_parts(at.row->value()) : std::nullopt;
-  const std::optional<RowKind> has = kind_of_parts(row);
+  constexpr RowKind kNone = RowKind::kTombstone;
+  const RowKind had = at.row ? kind_of_parts(at.row->value()).value_or(kNone) : kNone;
+  const RowKind has = kind_of_parts(row).value_or(kNone);
   write_head(at, row);
-  if (had) follow_head(*this, at.row_key, *had);
-  if (has && has != had) follow_head(*this, at.row_key, *has);
+  if (had != kNone) follow_head(*this, at.row_key, had);
+  if (has != kNone && has != had) follow_head(*this, at.row_key, has);
 }
 
 void TickStore::write_head(RowPlace& at, std::string_view row) {

@@ -13,3 +13,4 @@ syntropy_library(
           row.cc
           sketch.cc
   LINK syntropy_storage_base)
+syntropy_lump(syntropy_row 16 counter.cc)

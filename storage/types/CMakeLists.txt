@@ -15,3 +15,4 @@ syntropy_library(
           string_reader.cc
           string_value.cc
   LINK syntropy_keyspace)
+syntropy_lump(syntropy_types 16)

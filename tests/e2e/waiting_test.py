@@ -93,7 +93,7 @@ class Alone(WaitingCase):
         leaving, staying = self.waiters(self.server, "BLPOP q 99", "BLPOP r 99")
         leaving.close()
         self.await_waiters(self.client, 1)
-        self.assertEqual(self.run_all("RPUSH q a; LLEN q"), ["1", "1"])
+        self.assertEqual(self.run_all("RPUSH q a; LPOP q"), ["1", "a"])
         self.client.text("REPLICAOF", "127.0.0.1", self.start_server().port)
         self.assertRegex(plain(staying.read()), "^UNBLOCKED force unblock")
 

@@ -49,9 +49,11 @@ endfunction()
 
 # Compiles the sources of <target> in lumps of <size>: for files whose time goes into the same
 # templates again and again. The debug preset compiles each by itself, like an editor.
+# Further arguments are files that stay alone, for they have names that others have as well.
 function(syntropy_lump target size)
   if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
     set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${size})
+    set_property(SOURCE ${ARGN} PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
   endif()
 endfunction()
 
