@@ -70,6 +70,7 @@ SYNTROPY_E2E_POWER_CUT=$<TARGET_FILE:syntropy_power_cut>;\
 PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
+syntropy_e2e_test(applications TIMEOUT 600)
 syntropy_e2e_test(clients_hiredis)
 syntropy_e2e_test(clients_node TIMEOUT 300)
 syntropy_e2e_test(clients_python)

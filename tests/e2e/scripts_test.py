@@ -54,6 +54,17 @@ class Busy(E2ETest):
             self.assertEqual(server.log_tail().count("wrote"), 1)
             self.assertEqual(self.connect(server.start()).text("GET", "k"), "before")
 
+    def test_a_waiting_client_gets_what_a_script_leaves(self):
+        server = self.start_server()
+        waiter, runner = self.connect(server), self.connect(server)
+        push = ("redis.call('RPUSH', 'l', 'taken', 'left') for i = 1, ARGV[1] do end "
+                "return redis.call('LPOP', 'l')")
+        for rounds in (0, 1e7):
+            waiter.send("BLPOP", "l", 0)
+            wait_until(lambda: "blocked_clients:1" in runner.text("INFO", "clients"), 60, "BLPOP")
+            self.assertEqual(runner.text("EVAL", push, 0, rounds), "taken")
+            self.assertEqual(waiter.read()[1][1], ("$", b"left"))
+
     def test_long_and_short_scripts_are_atomic(self):
         server = self.start_server("--io-threads", 3, "--busy-reply-threshold", 0)
         add = ("local n = redis.call('GET', 'n') or 0 for i = 1, ARGV[1] do end "

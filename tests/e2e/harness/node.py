@@ -13,15 +13,15 @@ def read(path):
         return file.read()
 
 
-def install(folder):
+def install(folder, source=SOURCE):
     """Installs the locked packages, unless that was done for the same lock before."""
     os.makedirs(folder, exist_ok=True)
     done = os.path.join(folder, "installed")
-    wanted = b"".join(read(os.path.join(SOURCE, name)) for name in MANIFESTS)
+    wanted = b"".join(read(os.path.join(source, name)) for name in MANIFESTS)
     if os.path.exists(done) and read(done) == wanted:
         return
     for name in MANIFESTS:
-        shutil.copy(os.path.join(SOURCE, name), folder)
+        shutil.copy(os.path.join(source, name), folder)
     # npm brings certificates of its own; a proxy's is among Debian's.
     environment = {"NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt", **os.environ}
     finished = subprocess.run(["npm", "ci", "--no-audit", "--no-fund"], cwd=folder, env=environment,

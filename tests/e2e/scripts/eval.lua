@@ -23,6 +23,9 @@ local r = {} for i, n in ipairs{0, 0.1, 1e15, 1e17, 2^53, -7, 1e-7, 1/0, 1/3} do
 redis.call('SELECT', 1) redis.call('SET', 'k', 'other') return redis.call('DBSIZE')
 return {redis.call('GET', 'k'), redis.call('KEYS', 'h'), redis.call('PUBLISH', 'c', 'm')}
 redis.call('SET', 'e', 1, 'PX', 1) for i = 1, 3e6 do end return redis.call('GETDEL', 'e')
+redis.call('ZADD', 'z', 0.1, 'a', 2^53, 'b') redis.setresp(3) return {redis.call('ZRANGE', 'z', 0, -1, 'WITHSCORES'), redis.call('ZSCORE', 'z', 'a').double * 10}
+redis.call('RPUSH', 'l', 3, 1, 2) return {redis.call('SORT', 'l'), redis.call('LPOP', 'l', 3), redis.call('LPOP', 'l', 3)}
+return {redis.pcall('BLPOP', 'l', 0), redis.pcall('BLMPOP', 0, 1, 'l', 'LEFT'), redis.pcall('PFCOUNT', 'p')}
 
 -- Errors.
 return (
