@@ -9,6 +9,7 @@ namespace syntropy {
 StoreThreads::Lane::Lane(const char* name)
     : thread_([this, name] {
         name_this_thread(name);
+        give_way_on_wakeups();
         run();
       }) {}
 

@@ -131,14 +131,11 @@ TEST_F(DumpTest, HashesAndSetsGoBothWays) {
   EXPECT_EQ(run("HPTTL a FIELDS 2 a b"), array({integer(-1), integer(500)}));
 }
 
-TEST_F(DumpTest, OtherTypesAreRefusedByName) {
-  const std::pair<const std::string&, const char*> collections[] = {{kList, "list"},
-                                                                    {kSortedSet, "sorted set"}};
-  for (const auto& [payload, name] : collections) {
-    const std::string reply = restore(payload);
-    EXPECT_TRUE(reply.starts_with("-ERR ")) << reply;
-    EXPECT_NE(reply.find(name), reply.npos) << reply;
-  }
+TEST_F(DumpTest, RestoresListsAndSortedSets) {
+  EXPECT_EQ(restore(kList), kOk);
+  EXPECT_EQ(run("LPOP a"), bulk("x"));
+  EXPECT_EQ(restore(kSortedSet), kOk);
+  EXPECT_EQ(run("ZSCORE a m"), bulk("1"));
 }
 
 TEST_F(DumpTest, ValuesAboveTheBulkLimitAreRefused) {

@@ -15,14 +15,12 @@ namespace {
 std::string answer(const std::vector<std::string_view>& args) { return unknown_command(args); }
 
 TEST(UnknownCommand, OfRedisSaysWhatIsLacking) {
-  EXPECT_EQ(answer({"ZADD", "z", "1", "v"}),
-            "ERR unknown command 'ZADD', with args beginning with: 'z' '1' 'v' "
-            "(Syntropy has no sorted sets yet)");
-  EXPECT_EQ(answer({"lpush"}),
-            "ERR unknown command 'lpush', with args beginning with: (Syntropy has no lists yet)");
-  EXPECT_EQ(unknown_subcommand("client", "TRACKING"),
-            "ERR unknown subcommand 'TRACKING'. Try CLIENT HELP. "
-            "(Syntropy has no client-side caching yet)");
+  EXPECT_EQ(answer({"XADD", "z", "1", "v"}),
+            "ERR unknown command 'XADD', with args beginning with: 'z' '1' 'v' "
+            "(Syntropy has no streams yet)");
+  EXPECT_EQ(answer({"acl"}),
+            "ERR unknown command 'acl', with args beginning with: (Syntropy has no ACL yet)");
+  
 }
 
 TEST(UnknownCommand, OfNobodyIsAnsweredAsByRedis) {

@@ -251,7 +251,6 @@ TEST(OptionValues, Percentiles) {
 TEST(OptionValues, FixedOptionsAcceptTheTruthAndExplainTheRest) {
   EXPECT_EQ(set_and_get("maxmemory-policy", "NoEviction"), "noeviction");
   EXPECT_THAT(set_and_get("maxmemory-policy", "allkeys-lru"), HasSubstr("noeviction"));
-  EXPECT_THAT(set_and_get("notify-keyspace-events", "Ex"), HasSubstr("not supported"));
   EXPECT_THAT(set_and_get("aclfile", "/etc/redis/users.acl"), HasSubstr("requirepass"));
   EXPECT_EQ(set_and_get("tls-port", "0"), "0");
   EXPECT_THAT(set_and_get("tls-port", "6380"), HasSubstr("stunnel"));
@@ -402,6 +401,12 @@ TEST(ConfigValues, MemoryIsPrintedInTheLargestExactUnit) {
   EXPECT_EQ(format_memory(64 * kKiB), "64kb");
   EXPECT_EQ(format_memory(1536 * kMiB), "1536mb");
   EXPECT_EQ(format_memory(2 * kGiB), "2gb");
+}
+
+TEST(KeyspaceEventsOption, IsToldInTheOrderOfRedis) {
+  EXPECT_EQ(set_and_get("notify-keyspace-events", "Ex"), "xE");
+  EXPECT_EQ(set_and_get("notify-keyspace-events", "KEAg"), "AKE");
+  EXPECT_THAT(set_and_get("notify-keyspace-events", "K?"), HasSubstr("Invalid event class"));
 }
 
 }  // namespace

@@ -307,7 +307,7 @@ class Servers(CompareTest):
         code, report = self.compare(url(redis), node(server))
         self.assertEqual((code, self.found(report)), (1, {"different": ["h"]}))
         self.connect(server).call("HSET", "h", "f", "v")
-        self.connect(redis).call("RPUSH", "l", "1")
+        self.connect(redis).call("XADD", "l", "1-1", "f", "v")
         code, report = self.compare(url(redis), node(server))
         self.assertEqual((code, self.found(report)), (1, {"unsupported": ["l"]}))
         code, report = self.compare(url(redis), node(server), command="repair")

@@ -47,10 +47,10 @@ class UpstreamStoreTest : public ::testing::Test {
     entry.type = "string";
     return entry;
   }
-  static RdbReader::Entry list() {
+  static RdbReader::Entry stream() {
     RdbReader::Entry entry;
     entry.key = "l";
-    entry.type = "list";
+    entry.type = "stream";
     return entry;
   }
   void commit() { EXPECT_TRUE(store_->commit().ok()); }
@@ -148,32 +148,32 @@ TEST_F(UpstreamStoreTest, HashesAndSetsComeAsTheyAre) {
 
 TEST_F(UpstreamStoreTest, WhatHasNoPlaceEndsIt) {
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(list());
+  store_->pass_over(stream());
   EXPECT_TRUE(store_->put(entry(0, "a", "1")).ok());
-  store_->pass_over(list());
+  store_->pass_over(stream());
   const Status ended = store_->end_copy();
   EXPECT_TRUE(ended.is(StatusCode::kInvalidArgument));
-  EXPECT_THAT(std::string(ended.message()), HasSubstr("2 list"));
+  EXPECT_THAT(std::string(ended.message()), HasSubstr("2 stream"));
   EXPECT_EQ(get("a"), std::nullopt);
-  const Status command = apply({"LPUSH", "l", "f"});
+  const Status command = apply({"XADD", "l", "f"});
   EXPECT_TRUE(command.is(StatusCode::kInvalidArgument));
-  EXPECT_THAT(std::string(command.message()), HasSubstr("'lpush'"));
+  EXPECT_THAT(std::string(command.message()), HasSubstr("'xadd'"));
 }
 
 TEST_F(UpstreamStoreTest, OrIsLeftOut) {
   leave_out();
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(list());
+  store_->pass_over(stream());
   EXPECT_TRUE(store_->put(entry(0, "s", "1")).ok());
   EXPECT_TRUE(store_->end_copy().ok());
-  expect_applied({"LPUSH", "l", "f"});
-  expect_applied({"LPUSH", "l", "g"});
-  // There "s" is a list now.
+  expect_applied({"XADD", "l", "f"});
+  expect_applied({"XADD", "l", "g"});
+  // There "s" is a stream now.
   expect_applied({"RENAME", "l", "s"});
   commit();
   EXPECT_EQ(get("s"), std::nullopt);
   EXPECT_EQ(store_->counts().failed, 1u);
-  EXPECT_THAT(store_->counts().left_out, UnorderedElementsAre(Pair("list", 1), Pair("lpush", 2)));
+  EXPECT_THAT(store_->counts().left_out, UnorderedElementsAre(Pair("stream", 1), Pair("xadd", 2)));
 }
 
 TEST_F(UpstreamStoreTest, WhatFailsHereEndsItAndTakesNothingWithIt) {

@@ -204,11 +204,8 @@ TEST(DumpFooter, EveryTruncationIsSeen) {
 }
 
 TEST(DumpMalformed, OtherTypesAreNamed) {
-  // From redis-server 7.0.15: RPUSH l a, HSET h a b, SADD s a, SADD s2 1, ZADD z 1 a, XADD x 1-1 a
-  // b.
+  // From redis-server 7.0.15: XADD x 1-1 a b.
   const std::pair<const char*, const char*> cases[] = {
-      {"1201020a0a0000000100816102ff0a0009b9edf594ded995", "a list"},
-      {"110c0c00000002008161020101ff0a00a805ceb8d7a93302", "a sorted set"},
       {"130110000000000000000100000000000000011d1d0000000a00010100010101816102000102010001000181620"
        "2"
        "0401ff0101010101000001000a006f4334ecd7fa5aec",

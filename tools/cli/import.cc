@@ -183,7 +183,7 @@ void add_import_command(CLI::App& app, int* exit_code) {
       ->check(CLI::ExistingFile);
   add_address_options(*command, &options->address);
   command->add_flag("--skip-types", options->skip_types,
-                    "Leave out what isn't a string, instead of stopping");
+                    "Leave out keys of types that aren't here, instead of stopping");
   command->add_flag("--replace", options->replace, "Overwrite keys that are there already");
   command->add_option("--continue-at", options->done,
                       "Keys at the beginning of the dump to pass over, as an import that was "

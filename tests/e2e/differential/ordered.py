@@ -57,7 +57,7 @@ def words_of(word, draw):
         return f"{number:0300}" if number % 41 == 40 else str(number)
 
     def score():
-        return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e18])
+        return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e20])
 
     if word.startswith("?"):
         parts = word[1:].split(",") if draw.random() < 0.4 else []
