@@ -95,7 +95,7 @@ void debug_digest_value(Call& call) {
       add_value(call.tick, *value, &digest);
       if (key_expiry(value->row) != 0) digest.add("!!expire!!");
     }
-    call.reply.simple_string(digest.hex());
+    call.reply.bulk(digest.hex());
   }
 }
 

@@ -11,6 +11,8 @@
 #include "server/system/process_limits.h"
 #include "storage/keyspace/tick.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/list.h"
+#include "storage/types/sorted_set.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -54,6 +56,9 @@ std::string string_of(const RowView& row) {
 }
 
 Status other_type(RowKind wanted) {
+  if (wanted == RowKind::kList) return Status::invalid_argument("the key does not hold a list");
+  if (wanted == RowKind::kSortedSet)
+    return Status::invalid_argument("the key does not hold a sorted set");
   return Status::invalid_argument(wanted == RowKind::kHash ? "the key does not hold a hash"
                                                            : "the key does not hold a set");
 }
@@ -63,6 +68,8 @@ Status change_element(Tick& tick, RowKind kind, std::string_view key, std::strin
                       const std::optional<std::string>& value) {
   const std::optional<RowView> present = tick.get(kDatabase, key);
   if (present && present->kind != kind) return other_type(kind);
+  if (kind == RowKind::kSortedSet && value && !is_score(*value))
+    return Status::invalid_argument("a score is NaN");
   ElementChange change;
   change.name = element;
   change.what = !value                  ? ElementChange::What::kRemove
@@ -148,6 +155,18 @@ struct Node::State {
     });
   }
 
+  Result<std::vector<NamedValue>> range(std::string_view key, RowKind kind, int64_t start,
+                                        int64_t stop) {
+    std::vector<NamedValue> elements;
+    const Status done = read(key, [&](Tick& tick) {
+      const OrderedReader reader(tick, kDatabase, key, kind);
+      elements = reader.copy(reader.all().between(start, stop));
+      return reader.is_other_type() ? other_type(kind) : Status();
+    });
+    if (!done.ok()) return done;
+    return elements;
+  }
+
   uint64_t expiry_of(std::chrono::milliseconds ttl) const {
     if (ttl.count() == 0) return 0;
     return server->context().clock.wall_ms() + static_cast<uint64_t>(ttl.count());
@@ -176,6 +195,22 @@ void WriteBatch::add_member(std::string_view key, std::string_view member) {
 
 void WriteBatch::erase_member(std::string_view key, std::string_view member) {
   changes_.push_back({std::string(key), std::nullopt, {}, Of::kMember, std::string(member)});
+}
+
+void WriteBatch::put_score(std::string_view key, std::string_view member, double score) {
+  changes_.push_back({std::string(key), encode_score(score), {}, Of::kScore, std::string(member)});
+}
+
+void WriteBatch::erase_score(std::string_view key, std::string_view member) {
+  changes_.push_back({std::string(key), std::nullopt, {}, Of::kScore, std::string(member)});
+}
+
+void WriteBatch::push_front(std::string_view key, std::string_view value) {
+  changes_.push_back({std::string(key), std::string(value), {}, Of::kFront});
+}
+
+void WriteBatch::push_back(std::string_view key, std::string_view value) {
+  changes_.push_back({std::string(key), std::string(value), {}, Of::kBack});
 }
 
 Node::Node(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -237,10 +272,17 @@ Status Node::write(const WriteBatch& batch) {
   for (const WriteBatch::Change& change : batch.changes_) keys.push_back(change.key);
   return state_->commit(keys, [&](Tick& tick) {
     for (const WriteBatch::Change& change : batch.changes_) {
-      if (change.of != WriteBatch::Of::kKey) {
-        const bool of_hash = change.of == WriteBatch::Of::kField;
-        const Status changed = change_element(tick, of_hash ? RowKind::kHash : RowKind::kSet,
-                                              change.key, change.element, change.value);
+      using Of = WriteBatch::Of;
+      if (change.of == Of::kFront || change.of == Of::kBack) {
+        List list(tick, kDatabase, change.key);
+        if (list.is_other_type()) return other_type(RowKind::kList);
+        const std::string_view value = *change.value;
+        list.push(change.of == Of::kFront ? ListEnd::kLeft : ListEnd::kRight, {&value, 1});
+      } else if (change.of != Of::kKey) {
+        const RowKind kind = change.of == Of::kField    ? RowKind::kHash
+                             : change.of == Of::kMember ? RowKind::kSet
+                                                        : RowKind::kSortedSet;
+        const Status changed = change_element(tick, kind, change.key, change.element, change.value);
         if (!changed.ok()) return changed;
       } else if (change.value) {
         tick.put(kDatabase, change.key, RowKind::kString, *change.value,
@@ -281,6 +323,7 @@ Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::strin
         [&](std::string_view name, const RowView& row) { all.emplace_back(name, string_of(row)); });
   });
   if (!done.ok()) return done;
+  std::sort(all.begin(), all.end());
   return all;
 }
 
@@ -299,7 +342,52 @@ Result<std::vector<std::string>> Node::members(std::string_view key) {
     members.for_each([&](std::string_view name, const RowView&) { all.emplace_back(name); });
   });
   if (!done.ok()) return done;
+  std::sort(all.begin(), all.end());
   return all;
+}
+
+Result<std::optional<double>> Node::get_score(std::string_view key, std::string_view member) {
+  if (!state_) return closed();
+  std::optional<double> score;
+  const Status done = state_->read(key, [&](Tick& tick) {
+    const SortedSet set(tick, kDatabase, key);
+    score = set.score_of(member);
+    return set.is_other_type() ? other_type(RowKind::kSortedSet) : Status();
+  });
+  if (!done.ok()) return done;
+  return score;
+}
+
+Result<std::vector<std::pair<std::string, double>>> Node::scores(std::string_view key,
+                                                                 int64_t start, int64_t stop) {
+  Result<std::vector<NamedValue>> range =
+      state_ ? state_->range(key, RowKind::kSortedSet, start, stop) : closed();
+  if (!range.ok()) return range.status();
+  std::vector<std::pair<std::string, double>> members;
+  for (auto& [member, score] : *range) members.emplace_back(std::move(member), decode_score(score));
+  return members;
+}
+
+Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t start, int64_t stop) {
+  Result<std::vector<NamedValue>> range =
+      state_ ? state_->range(key, RowKind::kList, start, stop) : closed();
+  if (!range.ok()) return range.status();
+  std::vector<std::string> values;
+  for (NamedValue& element : *range) values.push_back(std::move(element.value));
+  return values;
+}
+
+Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end) {
+  if (!state_) return closed();
+  std::optional<std::string> value;
+  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+    List list(tick, kDatabase, key);
+    if (list.is_other_type()) return other_type(RowKind::kList);
+    for (NamedValue& element : list.pop(1, from_end)) value = std::move(element.value);
+    return Status();
+  });
+  if (!done.ok()) return done;
+  return value;
 }
 
 Status Node::scan(std::string_view prefix, const Visitor& visit) {

@@ -33,7 +33,8 @@ class PurgerTest : public ::testing::Test {
             *store_.keyspace, *store_.trees, *store_.applier, work_,
             Purger::Events{
                 .post = [this](std::function<void()> job) { jobs_.push_back(std::move(job)); },
-                .foreign = [this] { return foreign_; }, .leaving = [this] { return leaving_; },
+                .foreign = [this] { return foreign_; },
+                .leaving = [this] { return leaving_; },
                 .done = [] {}})) {
     spdlog::set_level(spdlog::level::off);
     purger_->set_options({.interval_ms = kInterval, .rows_per_step = 100, .pause_ms = kPause});
@@ -75,7 +76,8 @@ class PurgerTest : public ::testing::Test {
 
   Store store_{100};
   std::deque<TestWork::Job> jobs_;
-  SlotRanges foreign_; SlotRanges leaving_;
+  SlotRanges foreign_;
+  SlotRanges leaving_;
   TestWork work_;
   std::unique_ptr<Purger> purger_;
   TimeMs now_ = kStart;

@@ -20,7 +20,6 @@ TEST(UnknownCommand, OfRedisSaysWhatIsLacking) {
             "(Syntropy has no streams yet)");
   EXPECT_EQ(answer({"acl"}),
             "ERR unknown command 'acl', with args beginning with: (Syntropy has no ACL yet)");
-  
 }
 
 TEST(UnknownCommand, OfNobodyIsAnsweredAsByRedis) {

@@ -65,7 +65,7 @@ class ImportTest(CompareCase):
         server = self.start_server()
         code, text, error = self.run_import(server, self.dump())
         self.assertEqual((code, error), (0, ""))
-        self.assertIn("20,012 keys written", text)
+        self.assertIn("20,009 keys written", text)
         self.assertEqual(self.equal(server)["keys_compared"], 20008)
         self.equal(server, 3)
 

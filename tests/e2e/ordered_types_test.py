@@ -25,8 +25,9 @@ def load(connection):
 
 
 def contents(connection):
-    return connection.pipeline([["DEBUG", "DIGEST-VALUE", *KEYS], ["PFCOUNT", "sparse"],
-                                ["PFCOUNT", "dense"]])
+    digests, *counts = connection.pipeline(
+        [["DEBUG", "DIGEST-VALUE", *KEYS], ["PFCOUNT", "sparse"], ["PFCOUNT", "dense"]])
+    return digests[0] == "*" and [digest for _, digest in digests[1]], counts
 
 
 def events_so_far(connection, listener):

@@ -104,15 +104,9 @@ TEST(RdbReader, PassesOverOtherTypesAndNamesThem) {
     return value + bytes_of({1}) + raw16;
   };
   const std::vector<std::pair<int, std::string>> values = {
-      {1, bytes_of({2}) + a + blob},
-      {3, bytes_of({3}) + a + bytes_of({253}) + a + bytes_of({255}) + a + short_string("1.5")},
-      {5, bytes_of({1}) + a + raw8},
       {7, bytes_of({0x81, 0, 0, 0, 0, 0, 0, 0, 1, 2, 5, 4}) + raw8 + bytes_of({3, 1, 2, 3, 4, 5}) +
               a + bytes_of({0})},
-      {14, bytes_of({1}) + blob},
       {15, stream(3, 0, 1)},
-      {17, a},
-      {18, bytes_of({2, 1}) + a + bytes_of({2}) + blob},
       {19, stream(8, 1, 1)},
       {21, stream(8, 1, 2)},
   };

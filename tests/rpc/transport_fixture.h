@@ -11,11 +11,11 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 
+#include "storage/base/clock.h"
 #include "storage/base/random.h"
 #include "tests/rpc/nets.h"
-#include <chrono>
-#include <thread>
 
 namespace syntropy::testing {
 
@@ -70,7 +70,9 @@ class TransportTest : public ::testing::Test {
     if (address.port == 0) address.port = node->transport->port();
     node->peer = {node_id(number), address};
     // Processes of one node are ordered by the millisecond of their start. Real ones never share it.
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    SystemClock clock;
+    for (const uint64_t started_ms = clock.wall_ms(); clock.wall_ms() == started_ms;)
+      std::this_thread::yield();
     return node;
   }
 

@@ -1,7 +1,9 @@
 // The public API on a real store (server/public/syntropy/node.h).
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <atomic>
+#include <cmath>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -58,6 +60,28 @@ class EmbeddedNodeTest : public ::testing::Test {
 
   TempDir dir_;
 };
+
+TEST_F(EmbeddedNodeTest, LargeCollectionsAreReadInTheirOrder) {
+  Node node = open();
+  WriteBatch batch;
+  for (int i = 0; i < 200; ++i) {
+    batch.push_back("l", std::to_string(i));
+    batch.put_score("z", std::to_string(i), -i);
+    batch.add_member("s", std::to_string(i));
+  }
+  batch.push_front("l", "first");
+  batch.erase_score("z", "199");
+  ASSERT_TRUE(node.write(batch).ok());
+  EXPECT_EQ(*node.pop_front("l"), "first");
+  EXPECT_EQ(*node.pop_back("l"), "199");
+  EXPECT_EQ(*node.elements("l", -2), (std::vector<std::string>{"197", "198"}));
+  EXPECT_EQ(node.scores("z")->front().first, "198");
+  EXPECT_EQ(*node.get_score("z", "7"), -7);
+  EXPECT_TRUE(std::ranges::is_sorted(*node.members("s")));
+  EXPECT_TRUE(node.pop_front("z").status().is(StatusCode::kInvalidArgument));
+  batch.put_score("z", "m", std::nan(""));
+  EXPECT_TRUE(node.write(batch).is(StatusCode::kInvalidArgument));
+}
 
 TEST_F(EmbeddedNodeTest, HashesAndSetsAreReadAndWritten) {
   Node node = open();

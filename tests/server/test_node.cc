@@ -134,6 +134,7 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
       case Session::Wait::kWorker:
         serve_worker(session);
         continue;
+      case Session::Wait::kElements:
       case Session::Wait::kReplicas:
       case Session::Wait::kForward:  // there is nobody to forward to
       case Session::Wait::kPause:

@@ -120,9 +120,10 @@ TEST(List, ACommandThatMissesRowsIsRolledBackWhole) {
     const auto rank = static_cast<ptrdiff_t>(random.below(model.size() + 1));
     const bool pops = model.size() > random.below(600);
     Tick tick(node.keyspace());
+    int tries = 0;  // an absent row is missed every time
     do {
       ASSERT_TRUE(node.keyspace().fetch(tick.misses()).ok());
-      tick.begin_command(node.clock().wall_ms(), ReadTier::kMemory);
+      tick.begin_command(node.clock().wall_ms(), ++tries < 9 ? ReadTier::kMemory : ReadTier::kDisk);
       tick.begin_write();
       List list(tick, 0, "k");
       pops ? void(list.pop(1, false)) : list.insert(std::min<uint64_t>(rank, list.size()), value);

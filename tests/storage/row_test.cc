@@ -74,8 +74,8 @@ TEST(Row, IllFormedBytesAreCorruption) {
     return decode_row(bytes).status();
   };
   EXPECT_TRUE(with(0, 0).is(StatusCode::kCorruption));
-  EXPECT_TRUE(with(0, 2).is(StatusCode::kCorruption));  // a later format
-  EXPECT_TRUE(with(1, 9).is(StatusCode::kCorruption));  // no such kind
+  EXPECT_TRUE(with(0, 2).is(StatusCode::kCorruption));   // a later format
+  EXPECT_TRUE(with(1, 31).is(StatusCode::kCorruption));  // no such kind
   EXPECT_TRUE(with(1, 0x40).is(StatusCode::kCorruption));
   EXPECT_TRUE(with(1, '\x80').is(StatusCode::kCorruption));  // tombstone with content
   EXPECT_TRUE(with(18, 0).is(StatusCode::kCorruption));      // expiry of zero

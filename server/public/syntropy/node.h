@@ -56,18 +56,24 @@ class WriteBatch {
   /// The same for members of the set at the key.
   void add_member(std::string_view key, std::string_view member);
   void erase_member(std::string_view key, std::string_view member);
+  /// The same for members of the sorted set at the key. A score that is NaN is refused.
+  void put_score(std::string_view key, std::string_view member, double score);
+  void erase_score(std::string_view key, std::string_view member);
+  /// Adds to the list at the key. Clients that wait for it are served.
+  void push_front(std::string_view key, std::string_view value);
+  void push_back(std::string_view key, std::string_view value);
   void clear() { changes_.clear(); }
   size_t size() const { return changes_.size(); }
 
  private:
   friend class Node;
-  enum class Of { kKey, kField, kMember };
+  enum class Of { kKey, kField, kMember, kScore, kFront, kBack };
   struct Change {
     std::string key;
     std::optional<std::string> value;  // nullopt: erase
     std::chrono::milliseconds ttl;
     Of of = Of::kKey;
-    std::string element = {};  // of a hash or set
+    std::string element = {};  // a field or member
   };
   std::vector<Change> changes_;
 };
@@ -93,8 +99,8 @@ class Node {
   Status put(std::string_view key, std::string_view value, std::chrono::milliseconds ttl = {});
   /// True when the key was there.
   Result<bool> erase(std::string_view key);
-  /// All changes of the batch in their order, atomically. kInvalidArgument when one is of a field or
-  /// member and its key holds another type.
+  /// All changes of the batch in their order, atomically. kInvalidArgument when one is of an
+  /// element and its key holds another type.
   Status write(const WriteBatch& batch);
 
   /// The value of a field; nullopt when there is none. kInvalidArgument: the key holds no hash.
@@ -105,6 +111,18 @@ class Node {
   Result<bool> has_member(std::string_view key, std::string_view member);
   /// All members, in order; none when the key is absent. Errors as above.
   Result<std::vector<std::string>> members(std::string_view key);
+
+  /// nullopt: no such member. kInvalidArgument: the key holds no sorted set.
+  Result<std::optional<double>> get_score(std::string_view key, std::string_view member);
+  /// Members with their scores by rank: both ends are included, and -1 is the last. Errors as above.
+  Result<std::vector<std::pair<std::string, double>>> scores(std::string_view key,
+                                                             int64_t start = 0, int64_t stop = -1);
+  /// The same of a list. kInvalidArgument: the key holds no list.
+  Result<std::vector<std::string>> elements(std::string_view key, int64_t start = 0,
+                                            int64_t stop = -1);
+  /// Takes an element of a list; nullopt: there is none. Errors as above.
+  Result<std::optional<std::string>> pop_front(std::string_view key) { return pop(key, false); }
+  Result<std::optional<std::string>> pop_back(std::string_view key) { return pop(key, true); }
 
   /// Calls `visit` for the string keys that begin with `prefix`, in no particular order, until it
   /// returns false. Keys that are there throughout are visited once; of those that come and go
@@ -138,6 +156,7 @@ class Node {
  private:
   struct State;
   explicit Node(std::unique_ptr<State> state);
+  Result<std::optional<std::string>> pop(std::string_view key, bool from_end);
   template <class Read>
   Status read_elements(std::string_view key, bool of_hash, const Read& read);
 

@@ -37,7 +37,7 @@ SET string int ?NX|XX ?EXAT,4000000000; SETNX|GETSET|APPEND|INCRBYFLOAT string i
 MSET|MSETNX string int string int; GETEX string ?PERSIST ?EXAT,1|4000000000
 SETRANGE|SETBIT string 7 1; BITOP OR string string; BITFIELD string SET i5 3 int
 DEL|TYPE|PERSIST|EXPIRETIME key; EXPIREAT key 1|4000000000; RENAME|RENAMENX|COPY key key
-MOVE key 1; DEBUG DIGEST-VALUE list zset
+MOVE key 1; LRANGE list 0 -1; ZRANGE zset 0 -1 WITHSCORES
 """.strip().replace("\n", "; ").split("; ")
 
 CHOICES = {
