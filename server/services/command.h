@@ -66,6 +66,7 @@ enum CommandFlag : uint32_t {
   kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread
   kNoRows = 1u << 26,      // touches no rows: may have effects outside the tick
   kAsksLoop = 1u << 27,    // waits for the cluster's loop: kWorker as well, and not in transactions
+  kEndsInMember = 1u << 29,  // its last argument is a member of a sorted set, worth prefetching
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
 };
 

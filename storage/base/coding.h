@@ -92,13 +92,16 @@ inline void put_fixed64_be(std::string* out, uint64_t value) { put_be<uint64_t>(
 inline constexpr size_t kMaxVarint32Bytes = 5;
 inline constexpr size_t kMaxVarint64Bytes = 10;
 
-/// Appends a varint: 1 to 10 bytes (at most 5 when value < 2^32).
+/// Writes a varint and returns its size: 1 to 10 bytes (at most 5 when value < 2^32).
+inline size_t store_varint(char* to, uint64_t value) {
+  size_t size = 0;
+  for (; value >= 0x80; value >>= 7) to[size++] = static_cast<char>(value | 0x80);
+  to[size++] = static_cast<char>(value);
+  return size;
+}
 inline void put_varint64(std::string* out, uint64_t value) {
   char bytes[kMaxVarint64Bytes];
-  size_t size = 0;
-  for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
-  bytes[size++] = static_cast<char>(value);
-  out->append(bytes, size);
+  out->append(bytes, store_varint(bytes, value));
 }
 inline void put_varint32(std::string* out, uint32_t value) { put_varint64(out, value); }
 

@@ -64,7 +64,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   if (std::any_of(changes.begin(), changes.end(), expires)) rewind_part_expiry(store_);
   CollectionHead head = parse_collection(present)->head;
   Parts parts(store_, owner_);
-  parts.follow_head();
+  if (parts.summary().floor != head.cleared) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
   size_t changed = 0;
   for (ElementChange& change : changes) {

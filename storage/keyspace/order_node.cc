@@ -1,8 +1,8 @@
 #include "storage/keyspace/order_node.h"
 
-#include <array>
 #include <cassert>
-#include <cstring>
+
+#include "storage/base/compare_short.h"
 
 namespace syntropy {
 
@@ -33,7 +33,7 @@ size_t OrderNode::search(std::string_view key) const {
   size_t low = is_leaf ? 0 : 1;
   for (size_t high = size_; low < high;) {
     const size_t middle = (low + high) / 2;
-    const int order = this->key(middle).compare(key);
+    const int order = compare_short(this->key(middle), key);
     if (order < 0 || (order == 0 && !is_leaf)) {
       low = middle + 1;
     } else {

@@ -86,7 +86,8 @@ class RowBlock {
       : hash_(hash),
         key_bytes_(static_cast<uint32_t>(key_bytes)),
         value_bytes_(static_cast<uint32_t>(value_bytes)) {}
-  static constexpr size_t kLongValue = 512;
+  // From here on XXH3 takes several times as long to begin.
+  static constexpr size_t kLongValue = 241;
   static constexpr size_t allocated(size_t key_bytes, size_t value_bytes) {
     const size_t digest_bytes = value_bytes >= kLongValue ? sizeof(RowDigest) : 0;
     return sizeof(RowBlock) + key_bytes + value_bytes + digest_bytes;

@@ -39,6 +39,7 @@ void Tick::begin_shared() {
   if (lock_ != Lock::kNone || rows_.is_frozen()) return;
   shared_.lock.lock_shared();
   lock_ = Lock::kShared;
+  rows_.forget_located();
 }
 
 void Tick::end_shared() {
@@ -113,10 +114,10 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
   return commit_.counts_of(databases_.physical(db));
 }
 
-void Tick::warm(uint16_t db, std::string_view key) {
+void Tick::warm(uint16_t db, std::string_view key, std::string_view subkey) {
   thread_local std::string row_key;
   row_key.clear();
-  encode_row_key(databases_.physical(db), key, {}, &row_key);
+  encode_row_key(databases_.physical(db), key, subkey, &row_key);
   warm_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
 }
 
@@ -132,7 +133,6 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
     const uint64_t epoch = shared_.databases.epoch.load();
     if (shared_.expiry.overrun_ms.load() != 0) {
       begin_shared();  // nor are the row and its record in the expiry index
-      rows_.forget_located();
       std::optional<RowView> row = get_once(db, key);
       if (!row || !has_parts(*row)) end_shared();
       return row;
@@ -163,7 +163,6 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   if (is_collection(row->kind)) at.row->prefetch();
   if (lock_ == Lock::kNone && has_parts(*row) && !rows_.is_frozen()) {
     begin_shared();  // a head and its parts must be of one moment
-    rows_.forget_located();
     return get_once(db, key);
   }
   // Handlers take the payload for well-formed.

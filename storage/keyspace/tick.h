@@ -82,7 +82,7 @@ class Tick {
 
   /// Single rows that commands will soon look up: warm() notes them, prefetch() has the row cache
   /// fetch what it holds of them into the processor's caches.
-  void warm(uint16_t db, std::string_view key);
+  void warm(uint16_t db, std::string_view key, std::string_view subkey = {});
   size_t warmed() const { return warm_.size(); }
   void prefetch();
 

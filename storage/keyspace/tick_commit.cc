@@ -6,12 +6,22 @@
 #include <utility>
 
 #include "storage/base/coding.h"
-#include "storage/row/library_row.h"
 #include "storage/keyspace/derived_events.h"
+#include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {
+namespace {
+
+// Whether there is no row, or the tombstone of a key.
+bool is_deleted(const RowRef& block) {
+  if (!block) return true;
+  const Result<RowView> row = decode_row(block->value());
+  return row.ok() && row->kind == RowKind::kTombstone && !has_subkey(block->key());
+}
+
+}  // namespace
 
 void TickCommit::change_log(LogChange change) {
   log_change_ = std::move(change);
@@ -51,10 +61,17 @@ void TickCommit::for_each_cached(const Visit& visit) {
 }
 
 Status TickCommit::write_batch() {
-  // Swapped databases and the like change no row.
+  // Swapped databases and the like change no row. Nor does an element that passes through an empty
+  // queue, where tombstones are not covered.
+  const auto stays_deleted = [](const auto& row) {
+    return is_deleted(row.second->current) && is_deleted(row.second->base);
+  };
+  const bool changes_rows = shared_.has_copies()
+                                ? !sorted_.empty()
+                                : !std::all_of(sorted_.begin(), sorted_.end(), stays_deleted);
   const bool tells = shared_.row_listener != nullptr &&
-                     (!rows_.overlay().empty() || !expiry_.drained().empty() ||
-                      !expiry_.recounted().empty() || !databases_.changes().flush_stamp.empty());
+                     (changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
+                      !databases_.changes().flush_stamp.empty());
   const uint64_t commit_number = shared_.commits + 1;
   if (tells) {
     batch_->put(commits_record_key(), encode_u64(commit_number));

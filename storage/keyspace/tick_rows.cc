@@ -11,7 +11,7 @@ namespace syntropy {
 
 void TickRows::begin_command(ReadTier tier) {
   tier_ = tier;
-  located_.known = false;
+  forget_located();
   pinned_.clear();
   misses_.clear();
   if (!error_.ok()) error_ = Status();
@@ -84,7 +84,7 @@ void TickRows::look_up(RowPlace& at) {
 void TickRows::read_from(const EngineSnapshot* snapshot) {
   snapshot_ = snapshot;
   frozen_ = snapshot == nullptr ? nullptr : engine_.iterate({}, {}, snapshot);
-  located_.known = false;
+  forget_located();
 }
 
 RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
@@ -108,6 +108,7 @@ void TickRows::set_record(std::string_view key, std::string_view value) {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
   RowRef record = RowBlock::make(hash, key, value);
   record->note_checked();
+  ++epoch_;
   records_.set({}, std::move(record), value.empty() ? kLastStamp : 0);
   touched_uncommitted_ = true;
 }
@@ -115,6 +116,7 @@ void TickRows::set_record(std::string_view key, std::string_view value) {
 void TickRows::patch_record(const RowBlock& record, size_t offset, std::string_view patch) {
   RowRef patched = record.patched(offset, patch);
   patched->note_checked();
+  ++epoch_;
   records_.set({}, std::move(patched));
   touched_uncommitted_ = true;
 }
@@ -166,7 +168,7 @@ void TickRows::clear() {
   overlay_.clear();
   records_.clear();
   follows_log_ = false;
-  located_.known = false;
+  forget_located();
   located_.row = RowRef();
 }
 

@@ -48,7 +48,12 @@ class TickRows {
   /// reference is valid until the next call.
   RowPlace& locate(uint16_t physical_db, std::string_view row_key);
   RowPlace& located() { return located_; }
-  void forget_located() { located_.known = false; }
+  void forget_located() {
+    located_.known = false;
+    ++epoch_;
+  }
+  /// While it stays the same, what record() has given needn't be read again.
+  uint64_t epoch() const { return epoch_; }
   /// The same, for who needs several places at a time.
   RowPlace find(uint16_t physical_db, std::string row_key);
   /// The place of a row that has never existed. Reads nothing.
@@ -127,6 +132,7 @@ class TickRows {
   const EngineSnapshot* snapshot_ = nullptr;
   std::unique_ptr<EngineIterator> frozen_;  // over snapshot_
   bool follows_log_ = false;
+  uint64_t epoch_ = 1;
   std::string scratch_;
 
   // The current command.

@@ -64,7 +64,15 @@ bool TickStore::is_counted(const RowView& row, uint16_t physical_db, std::string
 }
 
 PartSummary TickStore::part_summary(std::string_view head_row_key, RowKind kind) {
-  return decode_summary(rows_.record(part_record_key(kPartSummaryPrefix, head_row_key, kind)));
+  const std::string_view key = last_.key;
+  if (!key.ends_with(static_cast<char>(kind)) || key.substr(1, key.size() - 2) != head_row_key) {
+    last_.key = part_record_key(kPartSummaryPrefix, head_row_key, kind);
+  } else if (last_.epoch == rows_.epoch()) {
+    return last_.summary;
+  }
+  last_.summary = decode_summary(rows_.record(last_.key));
+  last_.epoch = rows_.ok() ? rows_.epoch() : 0;
+  return last_.summary;
 }
 
 PartSummary TickStore::decode_summary(const RowRef& record) {

@@ -89,6 +89,12 @@ class TickStore {
   TickDatabases databases_;
   TickExpiry expiry_;
   KeyChanges changes_;
+  // A command asks for one summary several times.
+  struct {
+    uint64_t epoch = 0;
+    std::string key;
+    PartSummary summary;
+  } last_;
   std::string row_key_;  // buffers
   std::string encoded_;
 };

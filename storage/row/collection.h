@@ -109,6 +109,14 @@ class ElementReader {
 
   /// False behind the last one.
   bool next(ElementView* element) {
+    // Nearly always both lengths take one byte.
+    if (const std::string_view rest = rest_.rest();
+        rest.size() >= 2 && ((rest[0] | rest[1]) & 0x80) == 0) {
+      std::string_view lengths;
+      return rest_.read_bytes(2, &lengths) &&
+             rest_.read_bytes(static_cast<uint8_t>(rest[0]), &element->name) &&
+             rest_.read_bytes(static_cast<uint8_t>(rest[1]), &element->value);
+    }
     uint32_t name_bytes = 0, value_bytes = 0;
     return rest_.read_varint32(&name_bytes) && rest_.read_varint32(&value_bytes) &&
            rest_.read_bytes(name_bytes, &element->name) &&

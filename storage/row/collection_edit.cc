@@ -5,6 +5,7 @@
 #include <numeric>
 #include <utility>
 
+#include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
 #include "storage/row/sketch.h"
 
@@ -192,7 +193,7 @@ class Edit {
     bool has_present = reader.next(&present);
     for (size_t i = 0; i < order.size();) {
       const std::string_view name = changes[order[i]].name;
-      while (has_present && present.name < name) {
+      while (has_present && compare_short(present.name, name) < 0) {
         keep(present);
         has_present = reader.next(&present);
       }

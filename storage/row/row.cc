@@ -28,6 +28,12 @@ uint32_t position_hash(std::string_view key, std::string_view subkey) {
   return static_cast<uint32_t>(XXH3_64bits_withSeed(subkey.data(), subkey.size(), row_hash(key)));
 }
 
+void store_position(char* to, uint16_t slot, uint16_t db, uint32_t hash) {
+  store_be<uint16_t>(to, slot);
+  store_be<uint16_t>(to + 2, db);
+  store_be<uint32_t>(to + 4, hash);
+}
+
 // What follows the user's key in a row key.
 std::string_view behind_key(std::string_view row_key) {
   ByteReader reader(row_key.substr(std::min(kPositionBytes, row_key.size())));
@@ -119,22 +125,21 @@ uint16_t database_of_row(std::string_view row_key) {
 
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out) {
   assert(key.size() <= UINT32_MAX);
-  out->reserve(out->size() + kPositionBytes + kMaxVarint32Bytes + key.size() + sizeof(db) +
-               subkey.size());
-  encode_row_position(slot_of(key), subkey.empty() ? db : kPartsArea, position_hash(key, subkey),
-                      out);
-  put_varint32(out, static_cast<uint32_t>(key.size()));
-  out->append(key);
+  const size_t begin = out->size();
+  const size_t key_at = kPositionBytes + varint_size(key.size());
+  out->resize(begin + key_at + key.size() + (subkey.empty() ? 0 : sizeof(db) + subkey.size()));
+  char* to = out->data() + begin;
+  store_position(to, slot_of(key), subkey.empty() ? db : kPartsArea, position_hash(key, subkey));
+  store_varint(to + kPositionBytes, key.size());
+  to += key_at + key.copy(to + key_at, key.size());
   if (subkey.empty()) return;
-  put_fixed16_be(out, db);
-  out->append(subkey);
+  store_be<uint16_t>(to, db);
+  subkey.copy(to + sizeof(db), subkey.size());
 }
 
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out) {
   char bytes[kPositionBytes];
-  store_be<uint16_t>(bytes, slot);
-  store_be<uint16_t>(bytes + 2, db);
-  store_be<uint32_t>(bytes + 4, hash);
+  store_position(bytes, slot, db, hash);
   out->append(bytes, sizeof(bytes));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "storage/base/compare_short.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
@@ -56,8 +57,10 @@ std::optional<RowView> CollectionReader::find(std::string_view name) const {
   };
   if (looks_++ < kLooksWithoutIndex) {
     ElementReader reader(view_.elements);
-    for (ElementView element; reader.next(&element) && element.name <= name;) {
-      if (element.name == name) take(element);
+    for (ElementView element; reader.next(&element);) {
+      const int order = compare_short(element.name, name);
+      if (order == 0) take(element);
+      if (order >= 0) break;
     }
     return found;
   }
