@@ -38,7 +38,7 @@ struct OrderIndex::Insertion {
 
 std::string_view OrderIndex::key_of(uint64_t number) const {
   if (key_.empty()) {
-    key_ = part_record_key(kPartPagePrefix, owner_.head_key(), owner_.kind);
+    key_ = part_record_key(kPartPagePrefix, head_key_, owner_.kind);
     key_.append(1 + sizeof(uint32_t), '\xFF');
   }
   store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));

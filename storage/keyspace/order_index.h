@@ -37,8 +37,9 @@ struct OrderEntry {
 class OrderIndex {
  public:
   /// Changes keep `nodes` and `stored_nodes` of the summary up to date. All arguments must outlive this.
-  OrderIndex(TickRows& rows, const PartOwner& owner, PartSummary& summary)
-      : rows_(rows), owner_(owner), summary_(summary) {}
+  OrderIndex(TickRows& rows, const PartOwner& owner, std::string_view head_key,
+             PartSummary& summary)
+      : rows_(rows), owner_(owner), head_key_(head_key), summary_(summary) {}
 
   /// How many keys are below `key`.
   uint64_t rank(std::string_view key) const;
@@ -84,6 +85,7 @@ class OrderIndex {
 
   TickRows& rows_;
   const PartOwner& owner_;
+  const std::string_view head_key_;
   PartSummary& summary_;
   mutable std::string key_;  // of the node that was named last
 };

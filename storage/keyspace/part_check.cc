@@ -23,7 +23,8 @@ uint64_t hash_of_entry(std::string_view key, std::string_view value) {
 }
 
 bool has_right_order(TickRows& rows, const PartOwner& owner, Tally& tally) {
-  const OrderIndex order(rows, owner, tally.stored);
+  const std::string head_key = owner.head_key();
+  const OrderIndex order(rows, owner, head_key, tally.stored);
   uint64_t entries = 0;
   uint64_t rank = 0;
   std::string last;

@@ -45,7 +45,10 @@ void follow_head(TickStore& store, std::string_view head_row_key, RowKind kind) 
   parts.save();
 }
 
-Parts::Parts(TickStore& store, const PartOwner& owner) : store_(store), owner_(owner) { load(); }
+Parts::Parts(TickStore& store, const PartOwner& owner)
+    : store_(store), owner_(owner), head_key_(store.first_row_key(owner.db, owner.key)) {
+  load();
+}
 
 void Parts::load() {
   saved_ = store_.part_summary(head_key_, owner_.kind);

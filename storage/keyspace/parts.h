@@ -84,11 +84,11 @@ class Parts {
   TickStore& store_;
   TickRows& rows_ = store_.rows();
   const PartOwner owner_;
-  const std::string head_key_ = owner_.head_key();
+  const std::string head_key_;
   PartSummary summary_;
   PartSummary saved_;
   PartDirectory directory_{rows_, owner_, summary_};
-  OrderIndex order_{rows_, owner_, summary_};
+  OrderIndex order_{rows_, owner_, head_key_, summary_};
 };
 
 /// Those from `first` to `last` that may have parts. Reads the disk.

@@ -12,11 +12,17 @@
 
 namespace syntropy {
 
-RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
-  const uint16_t physical_db = databases_.physical(db);
+// A command names its key several times.
+const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_view key) {
+  if (is_first_row_key(row_key_, physical_db, key)) return row_key_;
   row_key_.clear();
   encode_row_key(physical_db, key, {}, &row_key_);
-  return rows_.locate(physical_db, row_key_);
+  return row_key_;
+}
+
+RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
+  const uint16_t physical_db = databases_.physical(db);
+  return rows_.locate(physical_db, first_row_key(physical_db, key));
 }
 
 Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {

@@ -37,6 +37,8 @@ class TickStore {
 
   /// The first row of a key in a client's database. Valid as TickRows::locate() says.
   RowPlace& locate(uint16_t db, std::string_view key);
+  /// Encoded; valid until the next call of this or of locate().
+  const std::string& first_row_key(uint16_t physical_db, std::string_view key);
   /// The row at a key that another node names. kCorruption: it is no row key. kInvalidArgument: of a
   /// database above ours. Otherwise errors as TickRows::outcome().
   Result<RowPlace*> locate_given(std::string_view row_key);

@@ -137,6 +137,11 @@ void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, 
   subkey.copy(to + sizeof(db), subkey.size());
 }
 
+bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key) {
+  return row_key.size() == kPositionBytes + varint_size(key.size()) + key.size() &&
+         load_be<uint16_t>(row_key.data() + 2) == db && row_key.ends_with(key);
+}
+
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out) {
   char bytes[kPositionBytes];
   store_position(bytes, slot, db, hash);

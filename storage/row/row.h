@@ -81,6 +81,9 @@ bool has_subkey(std::string_view row_key);
 /// Appends the row key of (db, key, subkey) to `out`; computes slot and hash.
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out);
 
+/// Whether `row_key`, which is empty or that of a first row, is that of this key. Hashes nothing.
+bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key);
+
 /// Appends the bytes at which (slot, db, hash) begins: not above any row key of that position.
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out);
 

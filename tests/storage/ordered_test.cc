@@ -26,7 +26,7 @@ class IndexModel {
   IndexModel(Tick& tick, uint64_t seed)
       : random_(seed),
         padding_(seed % 3 * 400, 'p'),
-        index_(tick.store().rows(), owner_, summary_) {}
+        index_(tick.store().rows(), owner_, "k", summary_) {}
 
   void step(bool grows) {
     if (keys_.empty() || random_.one_in(4) != grows) {

@@ -40,7 +40,7 @@ void write(RowCache& cache, const std::string& key, const std::string& value, bo
 }
 
 TEST(RowBlock, HasTheDigestOfItsContentHoweverOftenItIsAsked) {
-  for (const size_t bytes : {0, 1, 511, 512, 513, 100'000}) {
+  for (const size_t bytes : {0, 1, 240, 241, 242, 100'000}) {
     const std::string value(bytes, 'v');
     const RowRef held = row("key", value);
     const RowDigest expected = digest_row(hash_of("key"), value);
