@@ -160,6 +160,8 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
   if (is(command, "select") && command.size() == 2) return select(command[1]);
   if (is(command, "ping") || is(command, "replconf")) return Status();
   const CommandSpec* const spec = find_spec(command);
+  // Redis sends PFCOUNT when it has cached a count.
+  if (spec != nullptr && (spec->flags & kReadOnly) != 0) return Status();
   constexpr uint32_t kTaken = kWrite | kPubSub;
   if (spec == nullptr || (spec->flags & kTaken) == 0 || spec->handler == nullptr) {
     const std::string name = lower(command[0]);

@@ -82,6 +82,9 @@ class BesideRedis(CompareCase):
         self.ours.text("REPLICAOF", "127.0.0.1", self.redis.port)
         wait_until(lambda: contents(self.ours) == contents(self.theirs), 30, "the copy is made")
         self.assert_equal(f"redis://{node(self.redis)}", node(self.server))
+        draw = random.Random(1)
+        for _ in range(STEPS // 2):
+            self.theirs.pipeline([["MULTI"], any_command(draw), ["EXEC"]])
         self.theirs.pipeline([["BLMOVE", "list", "short-list", "LEFT", "RIGHT", 0],
                               ["BZPOPMAX", "scores", 0], ["PFADD", "sparse", *range(200)],
                               ["PFADD", "dense", *range(-900, 0)]])
