@@ -272,7 +272,7 @@ bool FailureDetector::reaches_majority() const {
   return votes >= box_.majority();
 }
 
-TimeMs FailureDetector::leases_until() const {
+TimeMs FailureDetector::leases_until(TimeMs since) const {
   const size_t voters = box_.voter_count();
   if (voters == 0) return kNever;
   const TimeMs length = config_.node_timeout - config_.node_timeout / 64;  // for clocks that drift
@@ -286,7 +286,7 @@ TimeMs FailureDetector::leases_until() const {
     ends.push_back(std::max(end, watch.grace_until));
     doubted = doubted || watch.beat.lease_withheld();
     // Who is new as an observer may vote by what others say, as those do who are none.
-    if (watch.votes) voter_ends.push_back(end);
+    if (watch.votes) voter_ends.push_back(from >= since ? end : 0);
   }
   // A decision takes a majority that votes, and each that votes and watches us lost its lease
   // first; one that doesn't watch us has seen enough accusers.
@@ -319,10 +319,12 @@ void FailureDetector::notice_lapse(TimeMs now) {
     // Observers that are heard again take their word back, but votes that were cast on it may still
     // come together, and a decision may be on its way.
     held_ = true;
+    lapsed_at_ = now;
     hold_until_ = now + std::clamp(config_.node_timeout / 2, kMinHoldMs, kMaxHoldMs);
   } else if (now >= hold_until_) {
-    held_ = false;
-    hold_until_ = kNever;
+    // A lease that was long on its way may be older than its giver's vote for a successor.
+    held_ = leases_until(lapsed_at_) <= now;
+    hold_until_ = held_ ? now + fast_interval_ : kNever;
   }
 }
 

@@ -192,7 +192,8 @@ class FailureDetector final : private Witness {
   void majority_stale();
   void check_majority(TimeMs now);
   bool reaches_majority() const;
-  TimeMs leases_until() const;
+  /// Leases of voters outweigh the lack of others only if they were given from `since` on.
+  TimeMs leases_until(TimeMs since = 0) const;
   TimeMs certain_until() const;
   void notice_lapse(TimeMs now);
 
@@ -226,6 +227,7 @@ class FailureDetector final : private Witness {
   TimeMs majority_checked_at_ = 0;
   uint64_t majority_revision_ = 0;
   TimeMs certain_until_ = 0;  // certain_until() or less; 0: to be asked for
+  TimeMs lapsed_at_ = 0;      // when this node last found that it lacks leases
   TimeMs hold_until_ = 0;
   bool started_ = false;
   bool with_majority_ = true;

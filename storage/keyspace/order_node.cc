@@ -7,10 +7,10 @@
 namespace syntropy {
 
 bool OrderNode::is_well_formed(std::string_view bytes) {
-  constexpr size_t kMostEntries = 128;  // leaves room for a splice
+  constexpr size_t kLargestNode = 128;  // leaves room for a splice
   const size_t size = bytes.size() < 2 ? 0 : static_cast<uint8_t>(bytes[1]);
   const size_t header = 2 + size * sizeof(uint32_t);
-  if (size == 0 || size > kMostEntries || bytes.size() < header) return false;
+  if (size == 0 || size > kLargestNode || bytes.size() < header) return false;
   const OrderNode node(bytes);
   for (size_t i = 0; i < size; ++i) {
     const size_t end = node.begin(i + 1);

@@ -51,6 +51,11 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.flushes, 0u);
 }
 
+// 1609: a purge that a deposed primary hands over. 9743: a lease that comes after its giver's vote.
+TEST_F(ClusterSimulation, SeedsThatHaveFoundRareFaults) {
+  for (const uint64_t seed : {1609, 9743}) EXPECT_EQ(Simulation({.seed = seed}).run(), "") << seed;
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});
