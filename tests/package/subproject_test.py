@@ -51,7 +51,7 @@ class Subproject(unittest.TestCase):
     def test_fetched_it_is_the_library_and_no_more(self):
         build = self.configure(FETCHED)
         commands = self.run_in(build, "ninja", "-t", "commands").splitlines()
-        self.assertTrue(any("storage/keyspace/tick.cc" in line for line in commands))
+        self.assertTrue(any("storage/keyspace/keyspace.cc" in line for line in commands))
         self.assertFalse([line for line in commands if "-Werror" in line][:1])
         self.assertFalse([line for line in commands if "bin/syntropyd" in line][:1])
         self.assertIn("Total Tests: 0", self.run_in(build, "ctest", "-N"))

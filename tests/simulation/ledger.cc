@@ -97,9 +97,16 @@ HlcStamp watermark_in(const std::string& value) {
 
 // Whether the store may have purged the write: it has no such row.
 bool knows_purge(Engine& engine, const Write& write) {
+  if (row_of(engine, write.row_key)) return false;
   const std::optional<std::string> watermark = row_of(engine, purged_record_key());
-  return watermark && write.version.stamp <= watermark_in(*watermark) &&
-         !row_of(engine, write.row_key);
+  if (watermark && write.version.stamp <= watermark_in(*watermark)) return true;
+  // A collection says so itself, also where the record was lost with a file.
+  std::string row_key;
+  encode_row_key(0, whole_key(write), {}, &row_key);
+  const std::string value = row_of(engine, row_key).value_or("");
+  const Result<RowView> row = decode_row(value);
+  return row.ok() && is_collection(row->kind) &&
+         write.version.stamp <= parse_collection(*row)->head.purged;
 }
 
 // Whether the deletion took the write with it. A counter that began after a deletion has that one's
@@ -120,7 +127,8 @@ bool knew_clock(const Write& later, const Write& earlier) {
   const LineageId& lineage = earlier.history.back().id;
   for (size_t i = 0; i < later.history.size(); ++i) {
     const bool last = i + 1 == later.history.size();
-    const bool bytes = last || later.history[i + 1].start > later.history[i].start;
+    const bool bytes =
+        last || later.history[i + 1].start > std::max(later.history[i].start, earlier.skewed_at);
     if (later.history[i].id == lineage && bytes) return true;
   }
   return false;

@@ -45,12 +45,13 @@ struct Write {
   Kind kind = Kind::kPut;
   std::string key;
   std::string row_key;
-  Version version;               // of the row after it
-  CounterEntry entry;            // of an increment: its writer's in the counter after it
-  size_t node = 0;               // that executed it
-  TimeMs began = 0;              // when that node's life began
-  TimeMs clock_set = 0;          // when its clock was set last; 0: not in this run
-  bool slow = false;             // what that node said was long on its way
+  Version version;         // of the row after it
+  CounterEntry entry;      // of an increment: its writer's in the counter after it
+  size_t node = 0;         // that executed it
+  TimeMs began = 0;        // when that node's life began
+  TimeMs clock_set = 0;    // when its clock was set last; 0: not in this run
+  uint64_t skewed_at = 0;  // the offset in its lineage from which stamps show its clock's skew
+  bool slow = false;       // what that node said was long on its way
   std::vector<Lineage> history;  // of its log
   TimeMs at = 0;
   bool acknowledged = false;

@@ -207,6 +207,7 @@ class Simulation {
   std::set<size_t> slow_;           // whose links are, or were, slow
   size_t primaries_ = 3;
   Ledger ledger_;
+  std::map<LineageId, uint64_t> skewed_at_;  // Write::skewed_at
   ExpiringKeys expiring_keys_;
   std::set<std::string> moved_;    // moves that came to their end
   std::vector<Trouble> troubles_;  // of this run

@@ -14,11 +14,11 @@ constexpr int64_t kHourMs = 3'600'000;
 // Each run has some of the kinds, so that they are met alone as well as mixed.
 void Simulation::choose_troubles() {
   const std::vector<Trouble> all = {
-      &Simulation::kill,       &Simulation::lose_power, &Simulation::lose_all_power,
-      &Simulation::old_disk,   &Simulation::empty_disk, &Simulation::stop_process,
-      &Simulation::partition,  &Simulation::isolate,    &Simulation::one_way,
-      &Simulation::bridge,     &Simulation::slow_links, &Simulation::message_trouble,
-      &Simulation::set_clocks, &Simulation::fail_over,  &Simulation::forget_and_meet,
+      &Simulation::kill,       &Simulation::lose_power,   &Simulation::lose_all_power,
+      &Simulation::old_disk,   &Simulation::empty_disk,   &Simulation::stop_process,
+      &Simulation::partition,  &Simulation::isolate,      &Simulation::one_way,
+      &Simulation::bridge,     &Simulation::slow_links,   &Simulation::message_trouble,
+      &Simulation::set_clocks, &Simulation::fail_over,    &Simulation::forget_and_meet,
       &Simulation::move_slots, &Simulation::glitch_clock,
   };
   while (troubles_.empty()) {
@@ -43,6 +43,8 @@ void Simulation::choose_troubles() {
   troubles_.push_back(&Simulation::heal_network);
   for (auto& node : nodes_) {
     node->clock().set_ahead_ms(static_cast<int64_t>(random_.below(400)) - 200);
+    const LogPosition position = node->log().position();
+    if (node->log().writer()) skewed_at_[position.lineage()] = position.offset;
   }
 }
 
