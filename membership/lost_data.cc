@@ -31,6 +31,13 @@ void Membership::look_for_past(const Entry& entry, TimeMs now) {
     const bool more =
         told.ok() && told->lineage == replication_.lineage && told->offset > replication_.offset;
     if (more) lose_data(now);
+    // The disk may be from before that lineage began.
+    if (told.ok() && told->lineage != replication_.lineage)
+      lost_clock_ = std::max(lost_clock_, told_clock());
+  }
+  if (entry.key == EntryKey::kClock) {
+    const auto told = decode_fact<ClockFact>(*entry.value);
+    if (told.ok()) lost_clock_ = std::max(lost_clock_, told->bound);
   }
 }
 

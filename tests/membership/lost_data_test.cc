@@ -56,6 +56,20 @@ TEST_F(LostDataTest, PrimaryWithAnEmptyDiskIsToldHowFarItsShardsClocksHaveCome) 
   EXPECT_LT(cluster.node(0).lost_clock(), first + hlc_stamp(90'000, 0));
 }
 
+// No offset shows that the disk is old if the log has begun a lineage since.
+TEST_F(LostDataTest, PrimaryWithAnOldDiskIsToldHowFarItsOwnClockHadCome) {
+  MembershipState old = cluster.stored(0);
+  old.version_bound = 8;  // below what it tells from now on
+  const HlcStamp reached = hlc_stamp(1'700'000'000'000, 3);
+  cluster.set_clock(0, reached);
+  cluster.run_for(2000);
+  cluster.kill(0);
+  cluster.set_clock(0, 0);
+  cluster.restart_with(0, old);
+  cluster.run_for(1000);
+  EXPECT_GT(cluster.node(0).lost_clock(), reached);
+}
+
 // Votes to replace it may be on their way when it goes on.
 TEST_F(LostDataTest, NobodyGivesALeaseToWhoHasLostItsData) {
   cluster.kill(0);

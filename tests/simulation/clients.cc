@@ -223,25 +223,25 @@ size_t Simulation::copies_needed(SimNode& node, WriteAcks acks) {
 
 void Simulation::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks) {
   const size_t asked = copies_needed(node, acks);
-  node.cluster().await(acks, kAcksTimeoutMs,
-                       [this, &node, number, acks, asked](const Status& held) {
-                         if (!held.ok()) return;
-                         // A replica may have been forgotten meanwhile.
-                         const size_t needed = std::min(asked, copies_needed(node, acks));
-                         acknowledge(number);
-                         ++figures_.guaranteed;
-                         const bool durable = settings_.sync == SyncPolicy::kAlways;
-                         size_t have = 0;
-                         for (auto& other : nodes_) {
-                           // What it had may have been taken from it since.
-                           const bool had = lost_at_[other->index()] >= ledger_.write(number).at;
-                           have += had || ledger_.has(other->engine(), number, durable) ? 1 : 0;
-                         }
-                         if (have >= needed) return;
-                         fail(std::to_string(needed) + " nodes should have a write of node " +
-                              std::to_string(ledger_.write(number).node) + ", and " +
-                              std::to_string(have) + " have");
-                       });
+  node.cluster().await(
+      acks, kAcksTimeoutMs, [this, &node, number, acks, asked](const Status& held) {
+        if (!held.ok()) return;
+        // A replica may have been forgotten meanwhile.
+        const size_t needed = std::min(asked, copies_needed(node, acks));
+        acknowledge(number);
+        ++figures_.guaranteed;
+        const bool durable = settings_.sync == SyncPolicy::kAlways;
+        size_t have = 0;
+        for (auto& other : nodes_) {
+          // What it had may have been taken from it since.
+          const bool had = lost_at_[other->index()] >= ledger_.write(number).at;
+          have += had || ledger_.has(other->engine(), number, durable) ? 1 : 0;
+        }
+        if (have >= needed) return;
+        fail(std::to_string(needed) + " nodes should have a write of node " +
+             std::to_string(ledger_.write(number).node) + ", and " + std::to_string(have) +
+             " have" + ledger_.state_of(ledger_.write(number).row_key, node.engine()));
+      });
 }
 
 }  // namespace syntropy::testing

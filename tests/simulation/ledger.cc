@@ -182,7 +182,6 @@ void Ledger::note(Number number) {
   if (write.kind == Write::Kind::kErase) last_deleted_[{write.node, write.row_key}] = number;
 }
 
-// What the store has of the row, for a message.
 std::string Ledger::state_of(const std::string& row_key, Engine& engine) const {
   std::string text;
   const std::optional<std::string> value = row_of(engine, row_key);

@@ -107,9 +107,10 @@ class Ledger {
   void brought_back(Engine& engine);
   /// Acknowledged deletions that are gone.
   size_t purged() const;
+  /// What the store has of the row, and all writes of it, for a message.
+  std::string state_of(const std::string& row_key, Engine& engine) const;
 
  private:
-  std::string state_of(const std::string& row_key, Engine& engine) const;
   bool superseded(const Write& write, Engine& engine) const;
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers) const;
