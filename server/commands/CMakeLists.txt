@@ -68,6 +68,12 @@ syntropy_library(
     sorted_set_algebra.cc
     sorted_set_ranges.cc
     sorted_sets.cc
+    stream_arguments.cc
+    stream_groups.cc
+    stream_info.cc
+    stream_pending.cc
+    stream_reads.cc
+    streams.cc
     strings.cc
     strings_numeric.cc
     strings_partial.cc

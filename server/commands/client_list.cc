@@ -25,6 +25,7 @@ std::string flag_letters(const Client& client) {
   };
   std::string letters;
   if (is_set(shared.monitor)) letters.push_back('O');
+  if (is_set(shared.replica)) letters.push_back('S');
   if (is_listening(client)) letters.push_back('P');
   if (shared.queued.load(std::memory_order_relaxed) >= 0) letters.push_back('x');
   if (is_set(shared.blocked)) letters.push_back('b');
@@ -46,6 +47,7 @@ uint64_t seconds_since(uint64_t then_ms, uint64_t now_ms) {
 }
 
 ClientType type_of(const Client& client) {
+  if (client.shared.replica) return ClientType::kReplica;
   return is_listening(client) ? ClientType::kPubSub : ClientType::kNormal;
 }
 

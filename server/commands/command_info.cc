@@ -69,10 +69,14 @@ void reply_key_spec(ReplyWriter& reply, const KeySpecPart& part, std::string_vie
   reply.bulk("begin_search");
   reply.map(2);
   reply.bulk("type");
-  reply.bulk("index");
+  reply.bulk(part.of_streams ? "keyword" : "index");
   reply.bulk("spec");
-  reply.map(1);
-  reply_number(reply, "index", part.index);
+  reply.map(part.of_streams ? 2 : 1);
+  if (part.of_streams) {
+    reply.bulk("keyword");
+    reply.bulk("STREAMS");
+  }
+  reply_number(reply, part.of_streams ? "startfrom" : "index", part.index);
   reply.bulk("find_keys");
   reply.map(2);
   reply.bulk("type");
@@ -86,7 +90,7 @@ void reply_key_spec(ReplyWriter& reply, const KeySpecPart& part, std::string_vie
   }
   reply_number(reply, "lastkey", part.last);
   reply_number(reply, "keystep", part.step);
-  reply_number(reply, "limit", 0);
+  reply_number(reply, "limit", part.of_streams ? 2 : 0);
 }
 
 }  // namespace

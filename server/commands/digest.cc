@@ -12,6 +12,7 @@
 #include "server/services/context.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/sorted_set.h"
+#include "storage/types/stream_reader.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -70,6 +71,15 @@ void add_value(Tick& tick, const StoredValue& value, Digest* digest) {
       digest->mix(element);
       return true;
     });
+  }
+  if (row.kind == RowKind::kStream) {
+    digest->mix(std::string_view("\0\0\0\6", 4));
+    StreamReader(tick, value)
+        .walk({}, UINT64_MAX, false, [&](TaggedId entry, std::string_view fields) {
+          digest->mix(std::to_string(entry.id.ms) + '.' + std::to_string(entry.id.sequence));
+          for_each_entry_field(fields, [&](std::string_view text) { digest->mix(text); });
+        });
+    return;
   }
   const bool is_hash = row.kind == RowKind::kHash;
   const bool is_set = row.kind == RowKind::kSet;

@@ -8,6 +8,7 @@
 #include "server/cluster/cluster.h"
 #include "server/commands/info.h"
 #include "server/commands/pubsub.h"
+#include "server/commands/replication.h"
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
@@ -110,8 +111,7 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("instantaneous_ops_per_sec", rates.ops);
   out.field("total_net_input_bytes", totals[kInputBytes]);
   out.field("total_net_output_bytes", totals[kOutputBytes]);
-  ReplicationStatus replication;
-  if (call.server.cluster != nullptr) replication = call.server.cluster->replication();
+  const ReplicationStatus replication = replication_status(call);
   out.field("total_net_repl_input_bytes", replication.input_bytes);
   out.field("total_net_repl_output_bytes", replication.output_bytes);
   out.decimal("instantaneous_input_kbps", rates.input_bytes / 1024);

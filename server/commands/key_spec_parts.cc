@@ -3,6 +3,7 @@
 namespace syntropy {
 
 std::vector<KeySpecPart> key_spec_parts(const KeySpec& keys) {
+  if (keys.streams_from != 0) return {{keys.streams_from, -1, 1, keys.flags, false, true}};
   std::vector<KeySpecPart> parts;
   if (keys.first == 0 && keys.count_at == 0) return parts;
   std::string_view flags = keys.flags;

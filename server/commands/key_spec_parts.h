@@ -16,8 +16,9 @@ struct KeySpecPart {
   int index;
   int last;  // from `index` on; negative: from the end of the arguments
   int step;
-  std::string_view flags;  // blank-separated, as in KeySpec
-  bool counted = false;    // what is at `index` says how many keys follow
+  std::string_view flags;   // blank-separated, as in KeySpec
+  bool counted = false;     // what is at `index` says how many keys follow
+  bool of_streams = false;  // as KeySpec::streams_from
 };
 
 /// A spec whose flags are joined with '|' describes keys that are used differently: all flags but

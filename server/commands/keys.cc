@@ -57,6 +57,11 @@ std::optional<uint16_t> db_argument(Call& call, std::string_view text) {
   return std::nullopt;
 }
 
+// Any key may have come or gone.
+void review_waiters(Call& call) {
+  call.tick.key_changes().filled = call.server.watch->waiters().keys();
+}
+
 void swapdb_command(Call& call) {
   if (call.server.cluster != nullptr) {
     return call.reply.error("ERR SWAPDB is not allowed in cluster mode");
@@ -74,7 +79,7 @@ void swapdb_command(Call& call) {
   }
   if (*first != *second) {
     call.tick.swap_dbs(static_cast<uint16_t>(*first), static_cast<uint16_t>(*second));
-    call.tick.key_changes().filled = call.server.watch->waiters().keys();
+    review_waiters(call);
   }
   call.reply.ok();
 }
@@ -92,6 +97,7 @@ bool check_flush_mode(Call& call) {
 void flushdb_command(Call& call) {
   if (!check_flush_mode(call)) return;
   call.tick.flush_db(call.db());
+  review_waiters(call);
   call.reply.ok();
 }
 
@@ -99,6 +105,7 @@ void flushall_command(Call& call) {
   if (!check_flush_mode(call)) return;
   const int64_t count = databases(call);
   for (int64_t db = 0; db < count; ++db) call.tick.flush_db(static_cast<uint16_t>(db));
+  review_waiters(call);
   call.reply.ok();
 }
 

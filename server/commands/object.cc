@@ -57,6 +57,7 @@ std::string_view encoding_name(Tick& tick, const StoredValue& value) {
   const RowView& row = value.row;
   if (row.kind == RowKind::kLongString || row.kind == RowKind::kSketch) return "raw";
   if (row.kind == RowKind::kList) return "quicklist";
+  if (row.kind == RowKind::kStream) return "stream";
   if (row.kind == RowKind::kSortedSet) return sorted_set_encoding(CollectionReader(tick, value));
   if (row.kind == RowKind::kCounter) return "int";
   if (row.kind == RowKind::kHash) return hash_encoding(CollectionReader(tick, value));

@@ -3,7 +3,6 @@
 #include <cmath>
 
 #include "server/commands/arguments.h"
-#include "server/services/waiters.h"
 
 namespace syntropy {
 
@@ -51,6 +50,20 @@ std::optional<PopRequest> parse_multi_pop(Call& call, std::string_view first,
   return waits && !request.timeout_ms ? std::nullopt : std::optional(request);
 }
 
+Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer) {
+  Client& client = call.client;
+  client.waiter = std::make_shared<Waiter>(Waiter{.client = client.id,
+                                                  .db = client.db,
+                                                  .protocol = client.protocol,
+                                                  .write_acks = client.write_acks,
+                                                  .args = {call.args.begin(), call.args.end()},
+                                                  .writes = (call.spec.flags & kWrite) != 0,
+                                                  .readonly = client.shared.readonly,
+                                                  .has_answer = has_answer,
+                                                  .timeout_ms = timeout_ms});
+  return *client.waiter;
+}
+
 std::optional<std::string_view> key_to_pop(Call& call, const PopRequest& request, RowKind kind) {
   Client& client = call.client;
   if (client.served_key) return client.served_key;
@@ -62,15 +75,12 @@ std::optional<std::string_view> key_to_pop(Call& call, const PopRequest& request
     call.reply.null_array();
     return std::nullopt;
   }
-  client.waiter =
-      std::make_shared<Waiter>(Waiter{.client = client.id,
-                                      .db = client.db,
-                                      .protocol = client.protocol,
-                                      .write_acks = client.write_acks,
-                                      .args = {call.args.begin(), call.args.end()},
-                                      .keys = {request.keys.begin(), request.keys.end()},
-                                      .kind = kind,
-                                      .timeout_ms = *request.timeout_ms});
+  const auto has_kind = [](Tick& tick, uint16_t db, std::string_view key, std::string_view wish) {
+    return tick.get(db, key).value_or(RowView{}).kind == static_cast<RowKind>(wish.front());
+  };
+  Waiter& waiter = begin_waiting(call, *request.timeout_ms, has_kind);
+  for (const std::string_view key : request.keys)
+    waiter.wishes.emplace(key, std::string{static_cast<char>(kind)});
   return std::nullopt;
 }
 

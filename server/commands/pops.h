@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "server/services/command.h"
+#include "server/services/waiters.h"
 
 namespace syntropy {
 
@@ -30,6 +31,9 @@ std::optional<PopRequest> parse_waiting_pop(Call& call, bool from_end);
 /// "[timeout] numkeys key [key ...] first|last [COUNT count]"
 std::optional<PopRequest> parse_multi_pop(Call& call, std::string_view first,
                                           std::string_view last);
+
+/// The client waits instead of getting a reply. The caller adds the wishes.
+Waiter& begin_waiting(Call& call, uint64_t timeout_ms, Waiter::Test has_answer);
 
 /// The first of the keys that exists. Otherwise the handler is done: the reply is kWrongType or a null
 /// array, or the client waits (server/services/waiters.h).

@@ -13,6 +13,7 @@
 #include "server/config/config_store.h"
 #include "server/services/context.h"
 #include "server/services/follower.h"
+#include "server/services/replica_feed.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/replication_log.h"
 
@@ -29,7 +30,30 @@ bool is_replica(const Call& call) {
   return routing != nullptr && routing->primary;
 }
 
+ReplicaFeed::View feed_view(const Call& call) {
+  return call.server.feed == nullptr ? ReplicaFeed::View{} : call.server.feed->view();
+}
+
+/// Whether the node is alone and has replicas by PSYNC. Offsets are then those of their stream.
+bool is_redis_primary(const Call& call) {
+  return call.server.cluster == nullptr && !feed_view(call).position.id.empty();
+}
+
+std::vector<Replica> redis_replicas(const ReplicaFeed::View& feed) {
+  std::vector<Replica> replicas;
+  for (const ReplicaFeed::ReplicaView& r : feed.replicas) {
+    replicas.push_back({{},
+                        r.host,
+                        r.port,
+                        r.is_online ? Replica::State::kOnline : Replica::State::kSyncing,
+                        r.offset,
+                        r.lag_ms});
+  }
+  return replicas;
+}
+
 uint64_t log_offset(const Call& call) {
+  if (is_redis_primary(call)) return feed_view(call).position.offset;
   const ReplicationLog* const log = call.server.keyspace.replication_log();
   return log == nullptr ? 0 : log->offset();
 }
@@ -118,8 +142,7 @@ void role_command(Call& call) {
   if (const Follower* const follower = redis_follower(call); follower != nullptr) {
     return role_of_follower(call, follower->view());
   }
-  ReplicationStatus status;
-  if (call.server.cluster != nullptr) status = call.server.cluster->replication();
+  ReplicationStatus status = replication_status(call);
   if (is_replica(call)) {
     const Link& link = status.primary;
     call.reply.array(5);
@@ -149,9 +172,9 @@ void role_command(Call& call) {
 /// How many replicas hold all that was written up to now.
 uint64_t complete_replicas(const Call& call) {
   // What the tick has written gets its offset with the commit: until then nobody else has it.
-  if (call.server.cluster == nullptr || call.tick.has_writes()) return 0;
+  if (call.tick.has_writes()) return 0;
   const uint64_t offset = log_offset(call);
-  const std::vector<Replica> replicas = call.server.cluster->replication().replicas;
+  const std::vector<Replica> replicas = replication_status(call).replicas;
   return static_cast<uint64_t>(
       std::count_if(replicas.begin(), replicas.end(), [offset](const Replica& r) {
         return r.state == Replica::State::kOnline && r.offset >= offset;
@@ -257,18 +280,22 @@ void info_follower(const Follower::View& view, InfoSection& out) {
   if (!view.error.empty()) out.field("redis_error", view.error);
 }
 
+void list_replicas(std::string_view name, const std::vector<Replica>& replicas, InfoSection& out) {
+  for (size_t i = 0; i < replicas.size(); ++i) {
+    const Replica& replica = replicas[i];
+    out.field(fmt::format("{}{}", name, i),
+              fmt::format("ip={},port={},state={},offset={},lag={}", replica.host, replica.port,
+                          replica_state(replica.state), replica.offset, replica.lag_ms / 1000));
+  }
+}
+
 void info_replicas(const Call& call, const std::vector<Replica>& replicas, InfoSection& out) {
   out.field("connected_slaves", replicas.size());
   const ReplicationConfig& wanted = call.server.config.current()->replication;
   if (wants_replicas(wanted)) {
     out.field("min_slaves_good_slaves", good_replicas(wanted, call.server.cluster));
   }
-  for (size_t i = 0; i < replicas.size(); ++i) {
-    const Replica& replica = replicas[i];
-    out.field(fmt::format("slave{}", i),
-              fmt::format("ip={},port={},state={},offset={},lag={}", replica.host, replica.port,
-                          replica_state(replica.state), replica.offset, replica.lag_ms / 1000));
-  }
+  list_replicas("slave", replicas, out);
 }
 
 /// Redis counts bytes from 1: an offset is the number of the last byte.
@@ -288,16 +315,19 @@ void info_log(const ReplicationLog& log, InfoSection& out) {
   out.field("repl_backlog_histlen", position.offset - std::min(begin, position.offset));
 }
 
-/// A node that was never part of a cluster keeps no log. It is told apart by its run_id.
-void info_no_log(const Call& call, InfoSection& out) {
-  out.field("master_replid", call.server.run_id);
+/// Without a log or a stream for Redis' replicas, a node is told apart by its run_id.
+void info_feed(const Call& call, const ReplicaFeed::View& feed, InfoSection& out) {
+  const bool active = !feed.position.id.empty();
+  const uint64_t offset = feed.position.offset;
+  out.field("master_replid", active ? feed.position.id : call.server.run_id);
   out.field("master_replid2", std::string(40, '0'));
-  out.field("master_repl_offset", 0);
+  out.field("master_repl_offset", active ? offset : 0);
   out.field("second_repl_offset", -1);
-  out.field("repl_backlog_active", 0);
-  out.field("repl_backlog_size", 0);
-  out.field("repl_backlog_first_byte_offset", 0);
-  out.field("repl_backlog_histlen", 0);
+  out.flag("repl_backlog_active", active);
+  out.field("repl_backlog_size",
+            active ? call.server.config.current()->replication.backlog_size : 0);
+  out.field("repl_backlog_first_byte_offset", active ? offset - feed.backlog_bytes + 1 : 0);
+  out.field("repl_backlog_histlen", feed.backlog_bytes);
 }
 
 constexpr CommandSpec kReplicaOf = {
@@ -317,7 +347,7 @@ constexpr CommandSpec slaveof_spec() {
   CommandSpec spec = kReplicaOf;
   spec.name = "slaveof";
   spec.since = "1.0.0";
-  return spec;
+  return deprecated(spec, "5.0.0", "`REPLICAOF`");
 }
 
 constexpr CommandSpec kSpecs[] = {
@@ -332,9 +362,7 @@ constexpr CommandSpec kSpecs[] = {
      .summary = "Says whether the node is a primary or a replica, and of whom.",
      .complexity = "O(1)",
      .syntax = "",
-     .categories = "@admin @fast @dangerous",
-     .deprecated_since = "5.0.0",
-     .replaced_by = "`REPLICAOF`"},
+     .categories = "@admin @fast @dangerous"},
     slaveof_spec(),
     {.name = "wait",
      .arity = 3,
@@ -352,9 +380,18 @@ constexpr CommandSpec kSpecs[] = {
 
 }  // namespace
 
-void info_replication(const Call& call, InfoSection& out) {
+ReplicationStatus replication_status(const Call& call) {
+  if (call.server.cluster != nullptr) return call.server.cluster->replication();
+  const ReplicaFeed::View feed = feed_view(call);
   ReplicationStatus status;
-  if (call.server.cluster != nullptr) status = call.server.cluster->replication();
+  status.replicas = redis_replicas(feed);
+  status.full_syncs = feed.full_syncs;
+  status.partial_syncs = feed.partial_syncs;
+  return status;
+}
+
+void info_replication(const Call& call, InfoSection& out) {
+  ReplicationStatus status = replication_status(call);
   const bool replica = is_replica(call);
   const Follower* const follower = redis_follower(call);
   out.field("role", replica || follower != nullptr ? "slave" : "master");
@@ -363,8 +400,12 @@ void info_replication(const Call& call, InfoSection& out) {
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   const ReplicationLog* const log = call.server.keyspace.replication_log();
-  if (log == nullptr) return info_no_log(call, out);
+  const ReplicaFeed::View feed = feed_view(call);
+  if (log == nullptr || is_redis_primary(call)) return info_feed(call, feed, out);
   info_log(*log, out);
+  if (feed.position.id.empty()) return;
+  out.field("redis_repl_offset", feed.position.offset);
+  list_replicas("redis_slave", redis_replicas(feed), out);
 }
 
 void info_cluster(const Call& call, InfoSection& out) {

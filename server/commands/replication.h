@@ -13,4 +13,8 @@ namespace syntropy {
 /// nobody.
 std::string followed_address(const Call& call);
 
+struct ReplicationStatus;
+/// That of the cluster. On a node alone, that of the replicas that follow by PSYNC.
+ReplicationStatus replication_status(const Call& call);
+
 }  // namespace syntropy

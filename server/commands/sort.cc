@@ -171,7 +171,8 @@ void sort_command(Call& call) {
   if (!query) return;
   std::vector<SortItem> items;
   if (const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1])) {
-    if (value->row.kind != RowKind::kSet && !is_ordered(value->row.kind))
+    if (const RowKind kind = value->row.kind;
+        kind != RowKind::kSet && kind != RowKind::kList && kind != RowKind::kSortedSet)
       return call.reply.error(kWrongType);
     items = read_items(call.tick, *value, &*query);
   }

@@ -1,13 +1,12 @@
-// SYNC: a dump of all keys, as redis-cli --rdb and --cluster backup ask a redis-server for it; and
-// REPLCONF, by which they say how they want it.
+// SYNC and PSYNC: a dump of all keys, and for replicas the stream of writes behind it
+// (server/services/replica_feed.h). REPLCONF says how they are wanted.
 //
 //   reply := *LF ("$" length CRLF dump / "$EOF:" mark CRLF dump mark)
 //   dump: server/resp/rdb_reader.h; mark: 40 bytes, for those who said REPLCONF capa eof
 //
 // The dump is of one moment. It is read from the store and sent as the client takes it, so it costs
 // a worker's time, no memory and no space on the disk. Where its length has to be said first, it is
-// made twice from the same snapshot, the first time to be measured. Behind it the connection is
-// closed: there is no stream of commands for those who would follow.
+// made twice from the same snapshot, the first time to be measured.
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -24,8 +23,10 @@
 #include "server/commands/object.h"
 #include "server/commands/values.h"
 #include "server/config/config_store.h"
+#include "server/execution/execution.h"
 #include "server/resp/rdb_writer.h"
 #include "server/services/context.h"
+#include "server/services/replica_feed.h"
 #include "storage/base/random.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"
@@ -41,8 +42,8 @@ constexpr size_t kChunkBytes = size_t{64} << 10;
 constexpr uint64_t kMostUnread = size_t{1} << 20;  // sent ahead of what the client has taken
 constexpr std::chrono::milliseconds kWait{1};
 constexpr uint64_t kSignOfLifeMs = 1000;  // while the dump is measured
-constexpr std::string_view kCantBeFollowed =
-    "ERR a redis-server can't follow this node; 'redis-cli --rdb' gets a dump of it";
+
+enum class Transfer : uint8_t { kDumpOnly, kSync, kPsync };
 
 /// Sends bytes no faster than the client reads them.
 class SlowSender {
@@ -104,9 +105,11 @@ class SlowSender {
 struct Source {
   FrozenRows rows;
   std::vector<uint16_t> logical;  // by physical database
+  ReplicaFeed::Position position;
+  uint64_t now_ms = 0;
 };
 
-Source freeze(Call& call) {
+Source freeze(Call& call, Transfer transfer) {
   // A clock that was ahead and is right again is taken note of by who writes.
   call.tick.begin_write();
   (void)call.tick.commit();  // on a failed disk the dump is as readers see the rows until then
@@ -114,11 +117,16 @@ Source freeze(Call& call) {
   Source source;
   source.logical.resize(keyspace.databases());
   source.rows = keyspace.freeze([&](uint64_t) {
+    const std::shared_ptr<Client> client = call.server.clients.find(call.client.id);
+    if (transfer != Transfer::kDumpOnly && client)
+      source.position = call.server.feed->attach(client, transfer == Transfer::kPsync);
     for (uint32_t db = 0; db < keyspace.databases(); ++db) {
       source.logical[keyspace.physical_database(static_cast<uint16_t>(db))] =
           static_cast<uint16_t>(db);
     }
   });
+  // A replica is told when a key expires. Until then a write may still give it more time.
+  source.now_ms = transfer == Transfer::kDumpOnly ? call.now_ms : 0;
   // What expired before its time is alive on a node whose primary hasn't said that it is dead.
   const ReplicationLog* const log = keyspace.replication_log();
   if (log != nullptr && !log->writer()) source.rows.coverage.overrun.returns = true;
@@ -134,8 +142,10 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
   const auto row =
       call.server.engine.iterate({}, std::string(kRowKeysEnd), source.rows.snapshot.get());
   Tick tick(call.server.keyspace);
-  tick.read_from(*source.rows.snapshot, call.now_ms);
-  for (const auto& library : read_libraries(tick.store().rows())) dump.put_library(library.code);
+  tick.read_from(*source.rows.snapshot, source.now_ms);
+  if (!call.client.dump_options.without_functions) {
+    for (const auto& library : read_libraries(tick.store().rows())) dump.put_library(library.code);
+  }
   if (!tick.error().ok()) {
     spdlog::error("SYNC: the functions can't be read: {}", tick.error().message());
     return false;
@@ -147,7 +157,7 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
       spdlog::error("SYNC: a row can't be read: 'syntropy verify' tells which");
       return false;
     }
-    if (!source.rows.coverage.is_live(*key, *value, row->key(), call.now_ms)) continue;
+    if (!source.rows.coverage.is_live(*key, *value, row->key(), source.now_ms)) continue;
     const uint64_t expires_at_ms = key_expiry(*value);
     const std::optional<uint64_t> expiry =
         expires_at_ms == 0 ? std::nullopt : std::optional(expires_at_ms);
@@ -157,8 +167,7 @@ bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
       dump.put(source.logical[key->db], key->key, StringReader(tick, stored).all(), expiry);
     } else if (read.ok()) {
       const RdbValue collection = rdb_value(tick, stored);
-      if (!collection.elements.empty())
-        dump.put(source.logical[key->db], key->key, collection, expiry);
+      if (!collection.is_empty()) dump.put(source.logical[key->db], key->key, collection, expiry);
     }
     if (read.ok()) read = tick.error();
     if (!read.ok()) {
@@ -193,9 +202,13 @@ std::string random_mark() {
 
 /// False: sending it came to nothing. An error of the store ends the connection as well: a dump
 /// that breaks off is told from a whole one.
-bool send_dump(Call& call) {
-  const Source source = freeze(call);
+bool send_dump(Call& call, Transfer transfer) {
+  const Source source = freeze(call, transfer);
   SlowSender sender(call);
+  if (transfer == Transfer::kPsync &&
+      !sender.send(
+          fmt::format("+FULLRESYNC {} {}\r\n", source.position.id, source.position.offset)))
+    return false;
   const bool marked = call.client.dump_options.marked;
   std::string mark = marked ? random_mark() : std::string();
   if (marked) {
@@ -206,32 +219,69 @@ bool send_dump(Call& call) {
   }
   const bool sent = make_dump(
       call, source, [&sender](std::string bytes) { return sender.send(std::move(bytes)); });
-  // The connection is closed next, and what is pushed isn't sent at once.
+  // The connection may be closed next, and what is pushed isn't sent at once.
   return sent && (mark.empty() || sender.send(std::move(mark))) && sender.wait(0);
+}
+
+// False if this node can't be followed now. The errors are those after which a redis-server asks again.
+bool may_follow(Call& call) {
+  if (call.client.shared.replica) return false;
+  if (call.server.feed != nullptr &&
+      follower_refusal(call.server, /*reads=*/true, /*writes=*/false).empty())
+    return true;
+  call.reply.error("NOMASTERLINK Can't SYNC while not connected with my master");
+  return false;
+}
+
+void transfer_dump(Call& call, Transfer transfer) {
+  // Each holds a worker as long as its client reads.
+  static std::atomic<bool> sending{false};
+  if (sending.exchange(true)) {
+    return call.reply.error(fmt::format("{} another dump is being sent: ask again later",
+                                        transfer == Transfer::kPsync ? "LOADING" : "ERR"));
+  }
+  const bool sent = send_dump(call, transfer);
+  sending = false;
+  if (!sent) spdlog::warn("the dump for client {} broke off", call.client.address);
+  if (!sent || transfer == Transfer::kDumpOnly || call.client.dump_options.dump_only)
+    return call.client.request_close();
+  spdlog::info("replica {} has its dump", call.client.address);
+  call.server.feed->dump_sent(call.client);
 }
 
 void sync_command(Call& call) {
   // redis-cli --cluster backup says nothing beforehand.
-  if (call.client.dump_options.follows && !call.client.dump_options.dump_only) {
-    return call.reply.error(kCantBeFollowed);
-  }
-  // Each holds a worker as long as its client reads.
-  static std::atomic<bool> sending{false};
-  if (sending.exchange(true)) {
-    return call.reply.error("ERR another dump is being sent: ask again later");
-  }
-  if (!send_dump(call)) spdlog::warn("the dump for client {} broke off", call.client.address);
-  call.client.request_close();
-  sending = false;
+  const Client::DumpOptions& wanted = call.client.dump_options;
+  if (!wanted.follows || wanted.dump_only) return transfer_dump(call, Transfer::kDumpOnly);
+  if (may_follow(call)) transfer_dump(call, Transfer::kSync);
 }
 
-void psync_command(Call& call) { call.reply.error(kCantBeFollowed); }
+void psync_command(Call& call) {
+  if (call.argc() > 3)
+    return call.reply.error(
+        "ERR PSYNC FAILOVER is not supported: use REPLICAOF NO ONE on this node");
+  const std::optional<int64_t> next_byte = int64_argument(call, 2);
+  const std::shared_ptr<Client> client = call.server.clients.find(call.client.id);
+  if (!next_byte || !may_follow(call) || !client) return;
+  if (!call.server.feed->resume(client,
+                                {std::string(call.args[1]), static_cast<uint64_t>(*next_byte) - 1}))
+    transfer_dump(call, Transfer::kPsync);
+}
+
+// It has no reply.
+void note_acknowledgement(Call& call, std::string_view text) {
+  const int64_t offset = parse_int64(text).value_or(-1);
+  if (call.client.shared.replica && offset >= 0)
+    call.server.feed->acknowledge(call.client.id, static_cast<uint64_t>(offset));
+}
 
 void replconf_command(Call& call) {
   if (call.argc() % 2 == 0) return reply_syntax_error(call);
   for (size_t i = 1; i < call.argc(); i += 2) {
     const std::string_view name = call.args[i];
     const std::string_view value = call.args[i + 1];
+    if (equals_ignoring_case(name, "ack") && !call.client.in_transaction)
+      return note_acknowledgement(call, value);
     if (equals_ignoring_case(name, "capa")) {
       if (equals_ignoring_case(value, "eof")) call.client.dump_options.marked = true;
       if (equals_ignoring_case(value, "psync2")) call.client.dump_options.follows = true;
@@ -240,12 +290,26 @@ void replconf_command(Call& call) {
       if (!only) return;
       call.client.dump_options.dump_only = *only == 1;
     } else if (equals_ignoring_case(name, "rdb-filter-only")) {
-      if (!equals_ignoring_case(value, "functions")) {
+      if (!value.empty() && !equals_ignoring_case(value, "functions")) {
         return call.reply.error("ERR Unsupported rdb-filter-only option: " + std::string(value));
       }
       call.client.dump_options.without_keys = true;
-    } else if (equals_ignoring_case(name, "listening-port") ||
-               equals_ignoring_case(name, "ip-address")) {
+      // redis-cli --replica wants nothing but the stream.
+      call.client.dump_options.without_functions = value.empty();
+      call.client.dump_options.follows |= value.empty();
+    } else if (equals_ignoring_case(name, "listening-port")) {
+      const std::optional<int64_t> port = int64_argument(call, i + 1);
+      if (!port) return;
+      call.client.dump_options.port = static_cast<uint16_t>(*port);
+      call.client.dump_options.follows = true;
+    } else if (equals_ignoring_case(name, "ip-address")) {
+      // It becomes part of a line of INFO.
+      constexpr size_t kLongestHost = 255;
+      if (value.size() > kLongestHost ||
+          std::ranges::any_of(value, [](char c) { return c <= ' ' || c > '~' || c == ','; })) {
+        return call.reply.error("ERR REPLCONF ip-address is no host name or address");
+      }
+      call.client.dump_options.host = value;
       call.client.dump_options.follows = true;
     } else {
       return call.reply.error("ERR Unrecognized REPLCONF option: " + std::string(name));
@@ -275,14 +339,14 @@ constexpr CommandSpec command(std::string_view name, int arity, uint32_t flags,
 }
 
 constexpr CommandSpec kSpecs[] = {
-    command("psync", -3, kDumpFlags, psync_command, "2.8.0",
-            "Would make a redis-server follow this node, which can't be.", "O(1)",
-            "replicationid offset"),
+    command("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
+            "Sends a replica what it has missed, or a dump, and then all writes.",
+            "O(N) where N is the number of keys", "replicationid offset"),
     command("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
-            replconf_command, "3.0.0", "Says how a dump is wanted.", "O(1)",
-            "[option value [option value ...]]"),
+            replconf_command, "3.0.0", "Says how a dump is wanted, or how far a replica has come.",
+            "O(1)", "[option value [option value ...]]"),
     command("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
-            "Sends a dump of all keys and closes the connection.",
+            "Sends a dump of all keys, and to a replica all later writes.",
             "O(N) where N is the number of keys", ""),
 };
 

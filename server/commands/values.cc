@@ -7,11 +7,14 @@
 #include "storage/row/score.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/list.h"
+#include "storage/types/stream.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
 
 RdbValue rdb_value(Tick& tick, const StoredValue& stored) {
+  if (stored.row.kind == RowKind::kStream)
+    return {RdbType::kStream, {}, {}, StreamReader(tick, stored).content()};
   RdbValue value;
   if (is_ordered(stored.row.kind)) {
     const bool is_list = stored.row.kind == RowKind::kList;
@@ -45,6 +48,8 @@ void write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& 
     tick.put(db, key, RowKind::kString, value.text, expires_at_ms);
     return;
   }
+  if (value.type == RdbType::kStream)
+    return Stream(tick, db, key).replace(value.stream, expires_at_ms);
   if (value.type == RdbType::kList) {
     std::vector<std::string_view> values;
     values.reserve(value.elements.size());

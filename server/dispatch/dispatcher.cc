@@ -453,6 +453,8 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
     }
     const Commit commit = commit_tick(turn.tick, server_.durability);
     attempt_.finish(server_.stats);
+    // What made an XREAD long is gone, and only the I/O thread can let it wait.
+    if (std::exchange(client.waiter, nullptr)) return std::nullopt;
     const Status durable = wait_until_durable(commit, server_, acks);
     if (!durable.ok()) {
       const bool lacks_copies = durable.message().starts_with("NOREPLICAS ");

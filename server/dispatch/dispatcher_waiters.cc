@@ -35,18 +35,19 @@ void Dispatcher::retry_waiters() {
 bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, Turn& turn) {
   Tick& tick = turn.tick;
   tick.begin_command(turn.now_ms, ReadTier::kDisk);
-  if (tick.get(waiter->db, key).value_or(RowView{}).kind != waiter->kind) return false;
+  if (!waiter->has_answer(tick, waiter->db, key, waiter->wishes.at(key))) return false;
   Client stand_in;
   stand_in.id = waiter->client;
   stand_in.db = waiter->db;
   stand_in.protocol = waiter->protocol;
   stand_in.authenticated = true;
   stand_in.asking = 1;
+  stand_in.shared.readonly = waiter->readonly;
   stand_in.served_key = key;
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
   Request request{args, nullptr, ReadTier::kDisk};
   if (!refusal(stand_in, request, turn).empty() ||
-      server_.pause.holds(turn.now_ms, /*is_write=*/true)) {
+      server_.pause.holds(turn.now_ms, waiter->writes)) {
     unserved_keys_.insert(key);
     return false;
   }

@@ -1,6 +1,8 @@
-# Following a redis-server, to move here from it.
+# Following a redis-server, and being followed by one.
 syntropy_library(
   syntropy_migration
-  SOURCES redis_follower.cc redis_upstream.cc upstream_store.cc
+  SOURCES command_writer.cc commit_commands.cc list_changes.cc stream_changes.cc
+          redis_follower.cc redis_upstream.cc upstream_store.cc
   LINK syntropy_commands syntropy_services syntropy_keyspace syntropy_resp syntropy_config
   PRECOMPILED precompiled_logging)
+syntropy_lump(syntropy_migration 8)

@@ -68,6 +68,7 @@ std::string keys_text(const CommandSpec& spec, std::span<const std::string_view>
 UpstreamStore::UpstreamStore(ServerContext& server, bool leave_out)
     : server_(server), leave_out_(leave_out) {
   client_.authenticated = true;
+  client_.is_upstream = true;
 }
 
 // Nothing has expired that the other hasn't deleted: it knows when that was, between its writes.

@@ -121,8 +121,7 @@ void IoThread::refresh_config() {
   if (generation == config_generation_) return;
   config_generation_ = generation;
   config_ = server_.config.current();
-  sender_.set_limits(config_->clients.output_limit(ClientClass::kNormal),
-                     config_->clients.output_limit(ClientClass::kPubSub));
+  sender_.set_limits(config_->clients.output_limits);
   const RequestLimits limits{static_cast<int64_t>(config_->clients.proto_max_bulk_len)};
   for (const auto& [id, connection] : connections_) connection->session.set_limits(limits);
 }
@@ -373,6 +372,8 @@ void IoThread::on_home(const ConnectionPtr& connection, std::function<void(IoThr
 void IoThread::hand_on(const ConnectionPtr& connection) {
   const size_t surplus = surplus_.load(std::memory_order_relaxed);
   if (surplus == 0 || stopping_ || connection->writing) return;
+  // A push that is on its way here would be passed by a later one.
+  if (connection->session.client().shared.replica) return;
   IoThread& target = pool_.next();
   if (&target == this) return;
   surplus_.store(surplus - 1, std::memory_order_relaxed);
@@ -561,7 +562,7 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const uint64_t idle_ms = now_ms - shared.last_active_ms.load(std::memory_order_relaxed);
   const auto timeout_ms = static_cast<uint64_t>(config_->clients.timeout_s) * 1000;
   if (timeout_ms != 0 && idle_ms > timeout_ms && wait == Session::Wait::kNone &&
-      !shared.monitor.load(std::memory_order_relaxed)) {
+      !shared.monitor.load(std::memory_order_relaxed) && !shared.replica) {
     return "idle for longer than 'timeout'";
   }
   return {};

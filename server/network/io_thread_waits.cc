@@ -3,6 +3,7 @@
 #include "server/cluster/redirect.h"
 #include "server/network/io_thread.h"
 #include "server/services/key_watch.h"
+#include "server/services/replica_feed.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -21,21 +22,46 @@ bool follows_redis(const ServerContext& server) {
 
 // The error that ends the wait; empty: it may go on.
 std::string reason_to_unblock(const ServerContext& server, const Waiter& waiter) {
-  if (server.cluster == nullptr) return std::string(follows_redis(server) ? kSteppedDown : "");
+  if (server.cluster == nullptr)
+    return std::string(waiter.writes && follows_redis(server) ? kSteppedDown : "");
   const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
-  if (routing->primary) return std::string(kSteppedDown);
+  if (routing->primary && (waiter.writes || !waiter.readonly)) return std::string(kSteppedDown);
   RequestKeys keys;
-  keys.add(waiter.keys.front());
+  keys.add(waiter.wishes.begin()->first);
   RequestTerms terms;
-  terms.writes = terms.asking = true;
+  terms.writes = waiter.writes;
+  terms.readonly = waiter.readonly;
+  terms.asking = true;
   terms.may_serve = may_serve(server);
   const std::string error = redirect(*routing, keys, terms);
   return is_on_its_way(error) ? "" : error;
 }
 
+// WAIT on a node alone. It looks at the replicas that follow by PSYNC, less and less often.
+struct FeedWait {
+  void operator()() {
+    constexpr uint64_t kLongestPauseMs = 100;
+    const uint64_t replicas = server.feed == nullptr ? 0 : server.feed->replicas_at(offset);
+    const uint64_t now_ms = server.clock.monotonic_us() / 1000;
+    if (pause_ms != 0 && (replicas >= wanted || now_ms >= deadline_ms)) return answer(replicas);
+    pause_ms =
+        std::min({pause_ms + 1, kLongestPauseMs, std::max(deadline_ms, now_ms + 1) - now_ms});
+    if (!connection.expired()) loop.post_after(std::chrono::milliseconds(pause_ms), *this);
+  }
+
+  const ServerContext& server;
+  EventLoop& loop;
+  std::weak_ptr<Connection> connection;
+  std::function<void(uint64_t replicas)> answer;
+  uint64_t wanted;
+  uint64_t offset;
+  uint64_t deadline_ms;  // monotonic
+  uint64_t pause_ms = 0;
+};
+
 }  // namespace
 
-// What the connection wrote is committed by now. Without a cluster there is nobody to wait for.
+// What the connection wrote is committed by now.
 void IoThread::start_replica_wait(const ConnectionPtr& connection) {
   const Client::ReplicaWait wait = *connection->session.client().replica_wait;
   connection->session.client().replica_wait.reset();
@@ -59,8 +85,14 @@ void IoThread::start_replica_wait(const ConnectionPtr& connection) {
       loop_.post([answer, replicas] { answer(replicas); });
     });
   }
-  if (wait.timeout_ms == 0) return;
-  loop_.post_after(std::chrono::milliseconds(wait.timeout_ms), [answer] { answer(0); });
+  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  FeedWait{server_,
+           loop_,
+           connection,
+           answer,
+           wait.replicas,
+           server_.feed == nullptr ? 0 : server_.feed->request_acknowledgements(),
+           wait.timeout_ms == 0 ? UINT64_MAX : now_ms + wait.timeout_ms + 1}();
 }
 
 void IoThread::start_wait(const ConnectionPtr& connection) {

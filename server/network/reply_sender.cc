@@ -222,7 +222,10 @@ void ReplySender::push(const ConnectionPtr& connection, std::string_view bytes) 
 
 const OutputLimit& ReplySender::limit_of(const ConnectionPtr& connection) const {
   if (!connection->session.client().authenticated) return kUnauthenticatedLimit;
-  return is_listening(connection->session.client()) ? pubsub_limit_ : limit_;
+  const Client& client = connection->session.client();
+  ClientClass which = is_listening(client) ? ClientClass::kPubSub : ClientClass::kNormal;
+  if (client.shared.replica) which = ClientClass::kReplica;
+  return limits_[static_cast<size_t>(which)];
 }
 
 void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms) {

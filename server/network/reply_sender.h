@@ -44,11 +44,8 @@ class ReplySender {
   ReplySender(ServerContext& server, Durability& durability, ThreadStats& stats, EventLoop& loop,
               Events events);
 
-  /// Of replies that a client doesn't read, and of messages that one who listens doesn't.
-  void set_limits(const OutputLimit& replies, const OutputLimit& messages) {
-    limit_ = replies;
-    pubsub_limit_ = messages;
-  }
+  /// Of what a client doesn't read, by ClientClass.
+  void set_limits(const std::array<OutputLimit, kClientClassCount>& limits) { limits_ = limits; }
 
   /// Commits the turn. Releases its `connections`, now or when they are durable; what depends on
   /// the turn's writes becomes an error where these failed. Leaves `connections` empty.
@@ -87,8 +84,7 @@ class ReplySender {
   ThreadStats& stats_;
   EventLoop& loop_;
   const Events events_;
-  OutputLimit limit_;
-  OutputLimit pubsub_limit_;
+  std::array<OutputLimit, kClientClassCount> limits_;
 };
 
 }  // namespace syntropy

@@ -3,7 +3,7 @@ syntropy_library(
   syntropy_node
   SOURCES
     cluster_service.cc
-    embedded_node.cc
+    embedded_node.cc embedded_streams.cc
     log.cc
     peer_rows.cc
     server.cc

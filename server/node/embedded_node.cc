@@ -3,13 +3,14 @@
 #include <set>
 #include <thread>
 
-#include "server/cluster/redirect.h"
 #include "server/config/load.h"
 #include "server/execution/execution.h"
+#include "server/node/embedded_state.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
 #include "server/system/process_limits.h"
 #include "storage/keyspace/tick.h"
+#include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/list.h"
 #include "storage/types/sorted_set.h"
@@ -18,13 +19,14 @@
 namespace syntropy {
 namespace {
 
-constexpr uint16_t kDatabase = 0;
+using embedded::closed;
+using embedded::kDatabase;
+using embedded::other_type;
+
 constexpr uint64_t kScanRows = 256;  // per tick of a scan
 constexpr uint64_t kDrainKeys = 1000;
 constexpr std::chrono::milliseconds kJoinPoll(20);
 constexpr std::chrono::milliseconds kMeetAgain(1000);  // each meeting is tried for that long
-
-Status closed() { return Status::unavailable("the node is closed"); }
 
 Result<Config> config_of(const NodeOptions& options) {
   if (options.dir.empty()) return Status::invalid_argument("NodeOptions: 'dir' is empty");
@@ -55,14 +57,6 @@ std::string string_of(const RowView& row) {
   return std::string(string_value(row, &digits));
 }
 
-Status other_type(RowKind wanted) {
-  if (wanted == RowKind::kList) return Status::invalid_argument("the key does not hold a list");
-  if (wanted == RowKind::kSortedSet)
-    return Status::invalid_argument("the key does not hold a sorted set");
-  return Status::invalid_argument(wanted == RowKind::kHash ? "the key does not hold a hash"
-                                                           : "the key does not hold a set");
-}
-
 /// `value` nullopt: removes it.
 Status change_element(Tick& tick, RowKind kind, std::string_view key, std::string_view element,
                       const std::optional<std::string>& value) {
@@ -81,97 +75,6 @@ Status change_element(Tick& tick, RowKind kind, std::string_view key, std::strin
 }
 
 }  // namespace
-
-struct Node::State {
-  std::unique_ptr<Server> server;
-  std::thread loop;
-
-  ~State() { (void)stop(); }
-
-  Status stop() {
-    if (!server) return Status();
-    server->shutdown({});
-    if (loop.joinable()) loop.join();
-    const Status ended = server->ended();
-    server.reset();
-    return ended;
-  }
-
-  /// Why a request for these keys isn't served.
-  template <class Keys>
-  Status refusal(Tick& tick, const Keys& keys, bool writes) {
-    const Status elsewhere = this->elsewhere(tick, keys, writes);
-    if (!elsewhere.ok() || !writes || std::empty(keys)) return elsewhere;
-    const ServerContext& context = server->context();
-    return write_refusal(context, *context.config.current());
-  }
-
-  /// Whether it is for another node to serve them.
-  template <class Keys>
-  Status elsewhere(Tick& tick, const Keys& keys, bool writes) {
-    if (!follower_refusal(server->context(), /*reads=*/true, writes).empty()) {
-      return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
-    }
-    Cluster* const cluster = server->context().cluster;
-    if (cluster == nullptr) return Status();
-    const std::shared_ptr<const Routing> routing = cluster->gate().routing();
-    RequestKeys request;
-    for (const std::string_view key : keys) request.add(key);
-    if (request.empty()) return Status();
-    if (moves_here(*routing, request)) {
-      for (const std::string_view key : keys)
-        request.note_lookup(tick.get(kDatabase, key).has_value());
-      if (!tick.error().ok()) return tick.error();
-    }
-    tick.set_routing_generation(routing->generation);
-    RequestTerms terms;
-    terms.writes = writes;
-    terms.may_serve = cluster->gate().may_serve(server->context().clock.lease_ms(),
-                                                server->context().clock.wall_ms());
-    terms.reads_when_down = server->context().config.current()->cluster.allow_reads_when_down;
-    const std::string error = redirect(*routing, request, terms);
-    return error.empty() ? Status() : Status::unavailable(error);
-  }
-
-  /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.
-  template <class Keys, class Write>
-  Status commit(const Keys& keys, const Write& write) {
-    const ServerContext& context = server->context();
-    const auto admitted = [&](Tick& tick) {
-      const Status refused = refusal(tick, keys, /*writes=*/true);
-      return refused.ok() ? write(tick) : refused;
-    };
-    return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted,
-                     context.config.current()->cluster.write_acks);
-  }
-
-  /// Admits and runs `body`, which reads the key.
-  template <class Body>
-  Status read(std::string_view key, const Body& body) {
-    const ServerContext& context = server->context();
-    return run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
-      const Status refused = refusal(tick, std::initializer_list{key}, /*writes=*/false);
-      return refused.ok() ? body(tick) : refused;
-    });
-  }
-
-  Result<std::vector<NamedValue>> range(std::string_view key, RowKind kind, int64_t start,
-                                        int64_t stop) {
-    std::vector<NamedValue> elements;
-    const Status done = read(key, [&](Tick& tick) {
-      const OrderedReader reader(tick, kDatabase, key, kind);
-      elements = reader.copy(reader.all().between(start, stop));
-      return reader.is_other_type() ? other_type(kind) : Status();
-    });
-    if (!done.ok()) return done;
-    return elements;
-  }
-
-  uint64_t expiry_of(std::chrono::milliseconds ttl) const {
-    if (ttl.count() == 0) return 0;
-    return server->context().clock.wall_ms() + static_cast<uint64_t>(ttl.count());
-  }
-};
 
 void WriteBatch::put(std::string_view key, std::string_view value, std::chrono::milliseconds ttl) {
   changes_.push_back({std::string(key), std::string(value), ttl});
@@ -388,6 +291,28 @@ Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end
   });
   if (!done.ok()) return done;
   return value;
+}
+
+Result<bool> Node::observe(std::string_view key, std::string_view element) {
+  if (!state_) return closed();
+  Result<bool> changed = false;
+  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+    if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
+    changed = observe_elements(tick, kDatabase, key, {&element, 1});
+    return changed.status();
+  });
+  return done.ok() ? changed : done;
+}
+
+Result<uint64_t> Node::count_observed(std::string_view key) {
+  if (!state_) return closed();
+  HyperLogLog registers;
+  const Status done = state_->read(key, [&](Tick& tick) {
+    if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
+    return read_registers(tick, kDatabase, key, &registers);
+  });
+  if (!done.ok()) return done;
+  return registers.estimate();
 }
 
 Status Node::scan(std::string_view prefix, const Visitor& visit) {

@@ -9,6 +9,7 @@
 
 #include "server/commands/table.h"
 #include "server/config/options.h"
+#include "server/migration/commit_commands.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
 #include "server/services/key_watch.h"
@@ -227,6 +228,9 @@ void Server::make_services() {
       [this](ShutdownRequest request) { shutdown(request); },
       [this] { return threads_->active(); },
       [this](uint64_t micros) { stall_until_us_.store(clock_.monotonic_us() + micros); }});
+  feed_ = std::make_unique<ReplicaFeed>(keyspace_->shared().interest, config_, clock_,
+                                        commands_of_commit);
+  context_->feed = feed_.get();
   context_->trees = trees_.get();
   // Only a node of a cluster has others that hold what it holds.
   mender_ = std::make_unique<StoreMender>(
@@ -427,6 +431,7 @@ void Server::on_timer() {
   engine_->tend(now_ms);
   memory_->tend();
   mender_->tend();
+  feed_->tend();
   settle_purge();
 }
 

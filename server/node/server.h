@@ -32,6 +32,7 @@
 #include "server/services/latency.h"
 #include "server/services/memory_keeper.h"
 #include "server/services/pubsub.h"
+#include "server/services/replica_feed.h"
 #include "server/services/slowlog.h"
 #include "server/services/snapshots.h"
 #include "server/services/stats.h"
@@ -103,6 +104,7 @@ class Server {
   LatencyMonitor latency_;
   std::unique_ptr<Snapshots> snapshots_;
   PauseState pause_;
+  std::unique_ptr<ReplicaFeed> feed_;
   std::unique_ptr<ServerContext> context_;
 
   boost::asio::io_context loop_;

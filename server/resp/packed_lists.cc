@@ -198,4 +198,44 @@ Result<std::vector<std::string>> read_zipmap(std::string_view bytes) {
   return texts;
 }
 
+void ListpackWriter::text(std::string_view text) {
+  const size_t begin = entries_.size();
+  if (text.size() < 64) {
+    entries_.push_back(static_cast<char>(0x80 | text.size()));
+  } else {
+    entries_.push_back('\xF0');
+    put_fixed32_le(&entries_, static_cast<uint32_t>(text.size()));
+  }
+  entries_.append(text);
+  end_entry(begin);
+}
+
+void ListpackWriter::number(uint64_t value) {
+  const size_t begin = entries_.size();
+  if (value < 0x80) {
+    entries_.push_back(static_cast<char>(value));
+  } else {
+    entries_.push_back('\xF4');
+    put_fixed64_le(&entries_, value);
+  }
+  end_entry(begin);
+}
+
+void ListpackWriter::end_entry(size_t begin) {
+  const size_t bytes = entries_.size() - begin;
+  const size_t groups = backwards_length(bytes);
+  for (size_t i = groups; i-- > 0;)
+    entries_.push_back(static_cast<char>((bytes >> (7 * i) & 0x7F) | (i + 1 == groups ? 0 : 0x80)));
+  ++count_;
+}
+
+std::string ListpackWriter::finish() const {
+  constexpr size_t kFrameBytes = 7;
+  std::string bytes;
+  put_fixed32_le(&bytes, static_cast<uint32_t>(entries_.size() + kFrameBytes));
+  put_fixed16_le(&bytes, static_cast<uint16_t>(std::min<size_t>(count_, UINT16_MAX)));
+  bytes.append(entries_).push_back(static_cast<char>(kEnd));
+  return bytes;
+}
+
 }  // namespace syntropy

@@ -14,6 +14,7 @@
 // tests/resp/packed_lists_test.cc.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,5 +28,20 @@ Result<std::vector<std::string>> read_ziplist(std::string_view bytes);
 Result<std::vector<std::string>> read_intset(std::string_view bytes);
 /// Names and values in turn.
 Result<std::vector<std::string>> read_zipmap(std::string_view bytes);
+
+/// Makes a listpack of less than 4 GiB.
+class ListpackWriter {
+ public:
+  void text(std::string_view text);
+  /// Redis reads it as a signed number.
+  void number(uint64_t value);
+  std::string finish() const;
+
+ private:
+  void end_entry(size_t begin);
+
+  std::string entries_;
+  size_t count_ = 0;
+};
 
 }  // namespace syntropy

@@ -461,7 +461,7 @@ void RdbReader::end_pass() {
   entry_.value = *std::move(value);
   // A redis-server that had a fault once may have written keys without elements, and reads none.
   event_.reset();
-  if (!entry_.value.elements.empty()) event_ = Event::kValue;
+  if (!entry_.value.is_empty()) event_ = Event::kValue;
 }
 
 // Part of a module's value, or its end.

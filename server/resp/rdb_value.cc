@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/resp/packed_lists.h"
+#include "server/resp/rdb_stream.h"
 #include "server/resp/rdb_string.h"
 #include "storage/base/coding.h"
 #include "storage/base/limits.h"
@@ -283,6 +284,7 @@ uint64_t first_expiry(const RdbValue& value) {
 
 uint8_t rdb_type_of(const RdbValue& value) {
   if (value.type == RdbType::kString) return kString;
+  if (value.type == RdbType::kStream) return kRdbStream;
   if (value.type == RdbType::kSet) return kSet;
   if (value.type == RdbType::kList) return kList;
   if (value.type == RdbType::kSortedSet) return kSortedSet;
@@ -291,6 +293,7 @@ uint8_t rdb_type_of(const RdbValue& value) {
 
 void append_rdb_value(std::string* out, const RdbValue& value) {
   if (value.type == RdbType::kString) return append_rdb_string(out, value.text);
+  if (value.type == RdbType::kStream) return append_rdb_stream(out, value.stream);
   const uint64_t first_ms = first_expiry(value);
   if (first_ms != 0) put_fixed64_le(out, first_ms);
   append_rdb_length(out, value.elements.size());
@@ -330,6 +333,7 @@ bool is_known_rdb_type(uint8_t type, bool valkey) {
                                kSortedSetZiplist,
                                kSortedSetListpack};
   if (std::find(std::begin(kBoth), std::end(kBoth), type) != std::end(kBoth)) return true;
+  if (is_rdb_stream(type)) return true;
   return !valkey && type >= kExpiringListpackEarly && type <= kExpiringListpack;
 }
 
@@ -339,14 +343,17 @@ Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_
     return Status::invalid_argument("the payload holds a " + rdb_type_name(type) +
                                     ", which has no place here yet");
   }
-  return ValueReader(body, max_bytes).read(type, valkey);
+  if (!is_rdb_stream(type)) return ValueReader(body, max_bytes).read(type, valkey);
+  Result<StreamContent> stream = read_rdb_stream(type, body, max_bytes);
+  if (!stream.ok()) return stream.status();
+  return RdbValue{RdbType::kStream, {}, {}, *std::move(stream)};
 }
 
 Result<RdbValue> decode_dump_value(std::string_view payload, size_t max_bytes) {
   const Result<DumpContent> content = open_dump_payload(payload);
   if (!content.ok()) return content.status();
   Result<RdbValue> value = read_rdb_value(content->type, content->body, max_bytes, content->valkey);
-  if (value.ok() && value->type != RdbType::kString && value->elements.empty()) {
+  if (value.ok() && value->is_empty()) {
     return ill_formed("there are no elements");
   }
   return value;

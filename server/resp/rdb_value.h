@@ -16,8 +16,9 @@
 //   sorted  type 5          length *(string score:f64)
 //   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
 //           12, 17          one string: ziplist, listpack
+//   stream  15, 19, 21      server/resp/rdb_stream.h
 //
-// Written are 0, 1, 2, 4, 5 and, if a field expires, 24: the forms that the most versions read.
+// Written are 0, 1, 2, 4, 5, 19 and, if a field expires, 24: the forms that the most versions read.
 //
 // Thread safety: pure functions and values.
 // Source: as server/resp/packed_lists.h.
@@ -29,10 +30,11 @@
 #include <vector>
 
 #include "storage/base/status.h"
+#include "storage/base/stream_content.h"
 
 namespace syntropy {
 
-enum class RdbType : uint8_t { kString, kHash, kSet, kList, kSortedSet };
+enum class RdbType : uint8_t { kString, kHash, kSet, kList, kSortedSet, kStream };
 
 struct RdbElement {
   std::string name;            // a field, a member, or the element of a list
@@ -44,7 +46,13 @@ struct RdbElement {
 struct RdbValue {
   RdbType type = RdbType::kString;
   std::string text;                  // of a string
-  std::vector<RdbElement> elements;  // of the others
+  std::vector<RdbElement> elements;  // of a hash, set, list or sorted set
+  StreamContent stream = {};
+
+  /// Whether no key can hold it.
+  bool is_empty() const {
+    return type != RdbType::kString && type != RdbType::kStream && elements.empty();
+  }
 };
 
 /// Which of the types above it would be written as.

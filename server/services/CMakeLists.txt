@@ -15,6 +15,7 @@ syntropy_library(
     monitor.cc
     pubsub.cc
     redaction.cc
+    replica_feed.cc
     script_attempt.cc
     script_cache.cc
     script_gate.cc

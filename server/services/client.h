@@ -45,6 +45,7 @@ struct ClientShared {
   /// To how many channels, patterns and shard channels it listens (pubsub.h's Listening).
   std::array<std::atomic<uint32_t>, 3> listening{};
   std::atomic<bool> monitor{false};
+  std::atomic<bool> replica{false};  // it gets the stream of writes (replica_feed.h)
   std::atomic<bool> no_evict{false};
   std::atomic<bool> no_touch{false};
   std::atomic<bool> blocked{false};  // parked: waits for a fetch, a worker or the end of a pause
@@ -95,7 +96,8 @@ struct Client {
 
   int protocol = 2;
   uint16_t db = 0;
-  bool is_extra = false;  // let in although there were 'maxclients', to administer the node
+  bool is_extra = false;     // let in although there were 'maxclients', to administer the node
+  bool is_upstream = false;  // it stands for the redis-server that this node follows
   bool authenticated = false;
   uint64_t stranger_since_ms = 0;  // monotonic; while it isn't authenticated
   uint64_t login_ticket = 0;       // not 0: its password is yet to be looked at (login_throttle.h)
@@ -139,6 +141,9 @@ struct Client {
     bool dump_only = false;     // no commands are wanted behind the dump
     bool marked = false;        // its end is told by a mark, else its length is told first
     bool without_keys = false;  // only functions are wanted
+    bool without_functions = false;
+    std::string host;  // where it says that it listens
+    uint16_t port = 0;
   };
   DumpOptions dump_options;
 

@@ -79,6 +79,8 @@ struct KeySpec {
   std::string_view flags;
   /// The argument that says how many keys follow it; 0: none does.
   int count_at = 0;
+  /// From this argument on comes the word STREAMS, and half of what follows it are keys; 0: it doesn't.
+  int streams_from = 0;
 };
 
 /// How a node that forwards a request to several others makes one reply of theirs (server/proxy).
@@ -170,6 +172,11 @@ std::span<const CommandSpec> sorted_set_algebra_commands();
 std::span<const CommandSpec> geo_commands();
 std::span<const CommandSpec> hyperloglog_commands();
 std::span<const CommandSpec> sort_commands();
+std::span<const CommandSpec> stream_commands();
+std::span<const CommandSpec> stream_read_commands();
+std::span<const CommandSpec> stream_group_commands();
+std::span<const CommandSpec> stream_pending_commands();
+std::span<const CommandSpec> stream_info_commands();
 std::span<const CommandSpec> bitmap_commands();
 std::span<const CommandSpec> bitfield_commands();
 std::span<const CommandSpec> key_commands();

@@ -23,6 +23,7 @@ class PubSub;
 class PurgePolicy;
 class ClientRegistry;
 class Cluster;
+class ReplicaFeed;
 class RowTrees;
 class Engine;
 class Follower;
@@ -107,6 +108,8 @@ struct ServerContext {
   ProxyPool* proxy = nullptr;
   /// Null in a cluster.
   Follower* follower = nullptr;
+  /// Null while the node starts.
+  ReplicaFeed* feed = nullptr;
   /// Null when the node keeps no trees ('merkle-trees no').
   RowTrees* trees = nullptr;
   /// Never null.

@@ -24,8 +24,8 @@ void Waiters::add(const WaiterPtr& waiter) {
   assert(!by_client_.contains(waiter->client));
   waiter->ticket = ++tickets_;
   by_client_[waiter->client] = waiter;
-  for (const std::string& key : waiter->keys)
-    by_key_[key].queues[{waiter->db, waiter->kind}][waiter->ticket] = waiter;
+  for (const auto& [key, wish] : waiter->wishes)
+    by_key_[key].queues[{waiter->db, wish}][waiter->ticket] = waiter;
   ++interest_.in_fills;
   if (waiter->timeout_ms != 0) ++with_timeout_;
 }
@@ -35,11 +35,10 @@ WaiterPtr Waiters::take(uint64_t client, std::optional<uint64_t> ticket) {
   const auto found = by_client_.find(client);
   if (found == by_client_.end() || (ticket && found->second->ticket != ticket)) return nullptr;
   WaiterPtr waiter = std::move(by_client_.extract(found).mapped());
-  for (const std::string& key : waiter->keys) {
-    // A key may be named twice, so its queue may be gone.
-    const auto awaited = by_key_.try_emplace(key).first;
+  for (const auto& [key, wish] : waiter->wishes) {
+    const auto awaited = by_key_.find(key);
     auto& queues = awaited->second.queues;
-    const auto queue = queues.try_emplace({waiter->db, waiter->kind}).first;
+    const auto queue = queues.find({waiter->db, wish});
     queue->second.erase(waiter->ticket);
     if (queue->second.empty()) queues.erase(queue);
     if (queues.empty()) by_key_.erase(awaited);

@@ -1,4 +1,4 @@
-// Waiters: the clients that wait for elements (BLPOP and its kin), in a queue for each key.
+// Waiters: the clients that wait for elements (BLPOP, XREAD and their kin), in a queue for each key.
 //
 //   handler finds nothing -> add() -> a tick fills the key -> signal() -> take_ready(), first(), take()
 //                                     -> the request runs again in that tick -> commit -> Waiter::end
@@ -27,19 +27,24 @@
 
 #include "server/config/write_acks.h"
 #include "storage/keyspace/key_changes.h"
-#include "storage/row/row.h"
 
 namespace syntropy {
 
 /// All that another thread needs to answer the request. Immutable after Waiters::add().
 struct Waiter {
+  /// Whether the request would have an answer from the key now.
+  using Test = bool (*)(Tick& tick, uint16_t db, std::string_view key, std::string_view wish);
+
   uint64_t client = 0;
   uint16_t db = 0;
   int protocol = 2;
   std::optional<WriteAcks> write_acks;
   std::vector<std::string> args;
-  std::vector<std::string> keys;
-  RowKind kind = RowKind::kList;
+  bool writes = true;
+  bool readonly = false;  // the client has said READONLY
+  /// What it waits for at each key. Waiters with the same wish have the same `has_answer`.
+  std::map<std::string, std::string> wishes = {};
+  Test has_answer = nullptr;
   uint64_t timeout_ms = 0;                          // 0: for ever
   std::function<void(std::string reply)> end = {};  // Client::end_wait
   uint64_t ticket = 0;                              // the lowest has waited longest
@@ -59,7 +64,7 @@ class Waiters {
   void add(const WaiterPtr& waiter);
   /// Null: the client doesn't wait, or no longer; with a ticket: not for that request.
   WaiterPtr take(uint64_t client, std::optional<uint64_t> ticket = std::nullopt);
-  /// The first of each queue at the key. There is a queue for each database and type.
+  /// The first of each queue at the key. There is a queue for each database and wish.
   std::vector<WaiterPtr> first(std::string_view key) const;
 
   /// The keys may have got elements. `wakes`: the caller won't serve them itself.
@@ -74,7 +79,7 @@ class Waiters {
  private:
   using Queue = std::map<uint64_t, WaiterPtr>;  // by ticket
   struct Awaited {
-    std::map<std::pair<uint16_t, RowKind>, Queue> queues;
+    std::map<std::pair<uint16_t, std::string>, Queue> queues;
     bool is_ready = false;
   };
 

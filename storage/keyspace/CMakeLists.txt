@@ -27,6 +27,7 @@ syntropy_library(
           row_merger_parts.cc
           row_merger_purge.cc
           shared_state.cc
+          stream_merge.cc
           string_pieces.cc
           tick.cc
           tick_commit.cc

@@ -118,7 +118,8 @@ void CollectionWriter::store_row(std::string_view row, uint32_t elements) {
   const PartLimits& limits = store_.shared().part_limits;
   const bool needs_index = is_ordered(owner_.kind) && (elements > limits.ordered_elements ||
                                                        row.size() > limits.ordered_bytes);
-  if (needs_index || elements > limits.elements || row.size() > limits.collection_bytes)
+  if (owner_.kind == RowKind::kStream || needs_index || elements > limits.elements ||
+      row.size() > limits.collection_bytes)
     return spread(*decode_row(row));
   store_.write_encoded(at_, row);
 }

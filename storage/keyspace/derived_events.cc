@@ -9,6 +9,7 @@
 #include "storage/row/list_place.h"
 #include "storage/row/long_string.h"
 #include "storage/row/sketch.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -58,12 +59,9 @@ class Deriver {
     const Result<RowKeyView> key = decode_row_key(row_key);
     if (!key.ok()) return false;
     key_ = *key;
-    const uint32_t databases = store_.shared().databases.count;
-    for (uint32_t i = 0; i < databases; ++i) {
-      db_ = static_cast<uint16_t>((key_.db + i) % databases);
-      if (store_.databases().physical(db_) == key_.db) return true;
-    }
-    return false;
+    const std::optional<uint16_t> db = store_.databases().logical(key_.db);
+    db_ = db.value_or(0);
+    return db.has_value();
   }
 
   void add(EventClass type, std::string_view name) {
@@ -142,10 +140,21 @@ class Deriver {
     if (kind == RowKind::kHash) return add(kHashEvent, goes ? "hdel" : "hset");
     if (kind == RowKind::kSet) return add(kSetEvent, goes ? "srem" : "sadd");
     if (kind == RowKind::kSortedSet) return add(kSortedSetEvent, goes ? "zrem" : "zadd");
+    if (kind == RowKind::kStream) return compare_stream_elements(name, is_dead(before), goes);
     if (kind == RowKind::kLongString) return add(kStringEvent, "set");
     if (!is_dead(before)) return add(kListEvent, goes ? "lrem" : "lset");
     if (name.size() != kStepBytes) return add(kListEvent, "linsert");
     add(kListEvent, static_cast<ListEnd>(name.front()) == ListEnd::kLeft ? "lpush" : "rpush");
+  }
+
+  void compare_stream_elements(std::string_view name, bool comes, bool goes) {
+    if (!comes && !goes) return;
+    const StreamSection section = StreamName(name).section;
+    if (section == StreamSection::kEntry) add(kStreamEvent, goes ? "xdel" : "xadd");
+    if (section == StreamSection::kGroup)
+      add(kStreamEvent, goes ? "xgroup-destroy" : "xgroup-create");
+    if (section == StreamSection::kConsumer)
+      add(kStreamEvent, goes ? "xgroup-delconsumer" : "xgroup-createconsumer");
   }
 
   TickStore& store_;

@@ -29,7 +29,7 @@ struct KeyEvent {
 struct KeyChanges {
   std::vector<KeyEvent> events;
   std::vector<std::string> changed;  // every key whose value may differ now, once
-  std::vector<std::string> filled;   // lists and sorted sets that may have got elements
+  std::vector<std::string> filled;   // keys whose waiting clients may have an answer now
   bool rearranged = false;           // a database was flushed or swapped
 
   bool empty() const { return events.empty() && changed.empty() && filled.empty() && !rearranged; }
@@ -41,8 +41,23 @@ class KeyListener {
   virtual void committed(const KeyChanges& changes) = 0;
 };
 
+class Tick;
+
+/// Sees commits as rows. All calls come under the keyspace's lock, held exclusively.
+class CommitObserver {
+ public:
+  virtual ~CommitObserver() = default;
+  /// The tick is about to commit what it has written. It may be read, not changed.
+  virtual void committing(Tick& tick) = 0;
+  /// Follows each committing(). False: nothing was written.
+  virtual void committed(bool written) = 0;
+  /// Rows have changed in a way that no commit has shown.
+  virtual void lost_track() = 0;
+};
+
 struct KeyInterest {
-  KeyListener* listener = nullptr;     // set before any of the counts is raised
+  std::atomic<CommitObserver*> observer{nullptr};  // once set, it must outlive all ticks
+  KeyListener* listener = nullptr;                 // set before any of the counts is raised
   std::atomic<uint32_t> in_events{0};  // how many want `events`, `changed` and `rearranged`
   std::atomic<uint32_t> in_fills{0};   // how many want `filled`
 };

@@ -115,6 +115,7 @@ Status Keyspace::discard_rows() {
   }
   shared_.cache.begin_empty();
   if (shared_.row_listener != nullptr) shared_.row_listener->emptied();
+  if (CommitObserver* const observer = shared_.interest.observer) observer->lost_track();
   return Status();
 }
 

@@ -1,4 +1,4 @@
-// OrderIndex: the listed elements of a spread sorted set or list, in their order and with their ranks.
+// OrderIndex: the listed elements of a spread sorted set, list or stream, in their order and with their ranks.
 //
 // It is a B+ tree whose inner nodes count the keys below each child. Each node is a part record. So
 // every access is a few point reads, and no reader steps over what was deleted.
@@ -30,8 +30,8 @@ struct OrderEntry {
   /// `row` is alive and checked.
   OrderEntry(RowKind kind, std::string_view name, const RowView& row);
 
-  std::string key;    // score and member, or the place in a list
-  std::string value;  // of a list: '=' and the element, if that is short
+  std::string key;    // score and member, or the name
+  std::string value;  // of a list or stream: '=' and the element, if that is short
 };
 
 class OrderIndex {

@@ -56,7 +56,7 @@ std::string judge(TickRows& rows, const PartOwner& owner, Tally& tally) {
     return "deleted elements are counted";
   if (is_ordered(owner.kind) && !has_right_order(rows, owner, tally))
     return "its order index doesn't have the elements that are there";
-  if (owner.kind == RowKind::kList) return {};
+  if (is_sequence(owner.kind)) return {};
   const PartDirectory directory(rows, owner, tally.stored);
   uint64_t names = 0;
   for (uint64_t number = 0; number < stored.pages && rows.ok(); ++number) {

@@ -39,6 +39,8 @@ std::vector<uint16_t> slots_with_parts(TickRows& rows, uint16_t first, uint16_t 
 
 void follow_head(TickStore& store, std::string_view head_row_key, RowKind kind) {
   const RowKeyView key = *decode_row_key(head_row_key);
+  if (kind == RowKind::kStream)
+    store.note_filled(key.key);  // if it is gone, its groups stop waiting
   Parts parts(store, {key.db, key.key, kind});
   if (parts.summary().rows == 0) return;
   parts.follow_head();
@@ -126,16 +128,16 @@ void Parts::raise_floor(Version floor) {
       if (part.version > floor) {
         summary_.oldest_listed = std::min(summary_.oldest_listed, part.version);
       } else if (unlist(name, part)) {
-        if (owner_.kind == RowKind::kList && position < PartDirectory::kEnd) --position;
+        if (is_sequence(owner_.kind) && position < PartDirectory::kEnd) --position;
         summary_.expiring -= part.expires_at_ms != 0;
       }
     }
   }
 }
 
-// A position in a list is a rank.
+// A position in a list or stream is a rank.
 std::vector<std::string> Parts::names_from(uint64_t* position) const {
-  if (owner_.kind != RowKind::kList) {
+  if (!is_sequence(owner_.kind)) {
     const PartDirectory::Page page = directory_.read_on(position);
     return {page.names.begin(), page.names.end()};
   }
@@ -151,18 +153,18 @@ std::vector<std::string> Parts::names_from(uint64_t* position) const {
 }
 
 void Parts::list(std::string_view name, const RowView& part) {
-  const bool is_list = owner_.kind == RowKind::kList;
-  if (!is_list) directory_.add(name);
+  const bool by_name = is_sequence(owner_.kind);
+  if (!by_name) directory_.add(name);
   if (!is_ordered(owner_.kind)) return;
   const OrderEntry entry(owner_.kind, name, part);
-  if (!order_.put(entry.key, entry.value) || !is_list) return;
+  if (!order_.put(entry.key, entry.value) || !by_name) return;
   ++summary_.listed;
   if (is_restamped(name)) ++summary_.restamped_to;
 }
 
 bool Parts::unlist(std::string_view name, const RowView& part) {
   if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, part).key);
-  if (owner_.kind != RowKind::kList) return directory_.remove(name);
+  if (!is_sequence(owner_.kind)) return directory_.remove(name);
   if (!order_.remove(name)) return false;
   --summary_.listed;
   if (is_restamped(name)) --summary_.restamped_to;

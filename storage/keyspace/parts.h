@@ -3,7 +3,7 @@
 //
 // Invariants, after any commit
 //   1. The summary counts the stored parts that aren't flushed. The directory names the listed ones,
-//      except those of a list. The order index has those of lists and sorted sets.
+//      except those of lists and streams. The order index has these, and those of sorted sets.
 //   2. If the key's first row is a head of this kind, the summary's floor is that head's.
 //   3. Each part that has an expiry has an expiry record.
 //

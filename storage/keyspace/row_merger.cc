@@ -6,6 +6,7 @@
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/stream_merge.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -87,6 +88,11 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
     }
     changed |= is_spread(*row) ? merge_elements(*key, *present, *row, merged, 0)
                                : merge_elements(*key, *row, *present, merged, purged);
+  }
+  if (!key->subkey.empty() && owner_of(*key).kind == RowKind::kStream) {
+    const bool decides = shared_.has_copies() && !rows_.follows_log() && !is_from_owner_;
+    if (decides) changed |= finish_stream_merge(store_, *key, present.value_or(RowView{}), *row);
+    if (changed) store_.note_filled(key->key);
   }
   if (!rows_.ok()) return rows_.outcome();
   return changed;

@@ -97,6 +97,7 @@ class RowMerger {
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
+  bool is_from_owner_ = false;  // during merge_from_owner()
 };
 
 }  // namespace syntropy

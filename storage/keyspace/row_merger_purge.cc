@@ -120,7 +120,10 @@ Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_v
       return purge_row(row_key, *newest_stamp_of(*stored), LiveRow::kRemove);
     }
   }
-  return merge_row(row_key, row_value);
+  is_from_owner_ = true;
+  Result<bool> merged = merge_row(row_key, row_value);
+  is_from_owner_ = false;
+  return merged;
 }
 
 Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {

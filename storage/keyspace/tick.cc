@@ -94,7 +94,11 @@ void Tick::release_savepoints() {
 
 Status Tick::commit() {
   end_shared();
-  const Result<bool> logged = lock_ == Lock::kExclusive && has_writes() ? commit_.write() : false;
+  const bool writes = lock_ == Lock::kExclusive && has_writes();
+  CommitObserver* const observer = writes ? shared_.interest.observer.load() : nullptr;
+  if (observer != nullptr) observer->committing(*this);
+  const Result<bool> logged = writes ? commit_.write() : false;
+  if (observer != nullptr) observer->committed(logged.ok());
   if (!key_changes().empty()) {
     if (logged.ok()) shared_.interest.listener->committed(key_changes());
     key_changes() = {};

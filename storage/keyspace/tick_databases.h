@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,14 @@ class TickDatabases {
     assert(db < committed_.count);
     if (!changes_.physical.empty()) return changes_.physical[db];
     return committed_.physical[db].load(std::memory_order_relaxed);
+  }
+  /// The reverse. nullopt: clients don't see that database.
+  std::optional<uint16_t> logical(uint16_t physical_db) const {
+    for (uint32_t i = 0; i < committed_.count; ++i) {
+      const auto db = static_cast<uint16_t>((physical_db + i) % committed_.count);
+      if (physical(db) == physical_db) return db;
+    }
+    return std::nullopt;
   }
   /// Rows with a stamp up to it are flushed; 0: none are.
   HlcStamp flush_stamp(uint16_t db) const {

@@ -190,7 +190,11 @@ void TickStore::write_head(RowPlace& at, std::string_view row) {
 
 void TickStore::note_filled(std::string_view row_key, std::string_view row) {
   if (shared_.interest.in_fills == 0 || !is_ordered(decode_row(row)->kind)) return;
-  const std::string_view key = decode_row_key(row_key)->key;
+  note_filled(decode_row_key(row_key)->key);
+}
+
+void TickStore::note_filled(std::string_view key) {
+  if (shared_.interest.in_fills == 0) return;
   if (changes_.filled.empty() || changes_.filled.back() != key) changes_.filled.emplace_back(key);
 }
 

@@ -79,6 +79,9 @@ class TickStore {
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
+  /// Tells clients that wait for the key to look at it (KeyChanges::filled).
+  void note_filled(std::string_view key);
+
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
   PartSummary decode_summary(const RowRef& record);

@@ -12,5 +12,6 @@ syntropy_library(
           part_records.cc
           row.cc
           sketch.cc
+          stream_elements.cc
   LINK syntropy_storage_base)
 syntropy_lump(syntropy_row 16 counter.cc)

@@ -1,4 +1,4 @@
-// Collection: the payload of a hash, set, sorted set or list: all elements of a small collection, or the
+// Collection: the payload of a hash, set, sorted set, list or stream: all elements of a small collection, or the
 // head of a large one.
 //
 // Each element is a row in itself, with a version of its own. So of two replicas that changed
@@ -14,7 +14,7 @@
 //   version   := stamp:u64 writer:u64                                        (little-endian)
 //
 // An element's value is an encoded row (storage/row/row.h): of a hash a string or a counter, of a
-// set an empty string, of a sorted set a score (score.h), of a list a string; or a tombstone.
+// set an empty string, of a sorted set a score (score.h), of a list or stream a string; or a tombstone.
 // Flag 16 says that the row's own version counts as seen, 32
 // that some element expires.
 //
@@ -52,10 +52,13 @@
 
 namespace syntropy {
 
-/// Whether it is a collection whose elements have an order.
-constexpr bool is_ordered(RowKind kind) {
-  return kind == RowKind::kSortedSet || kind == RowKind::kList;
+/// Whether it is a collection whose elements stand in the order of their names.
+constexpr bool is_sequence(RowKind kind) {
+  return kind == RowKind::kList || kind == RowKind::kStream;
 }
+
+/// Whether it is a collection whose elements have an order.
+constexpr bool is_ordered(RowKind kind) { return kind == RowKind::kSortedSet || is_sequence(kind); }
 
 /// Whether rows of that kind have a collection as their payload.
 constexpr bool is_collection(RowKind kind) {

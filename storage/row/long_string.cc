@@ -51,11 +51,16 @@ void encode_piece(Version version, const Piece& piece, std::string* out) {
   out->append(piece.bytes);
 }
 
+constexpr uint64_t kNeighbours = 32;  // pieces that lie together
+
+uint64_t piece_number(std::string_view name) {
+  return load_be<uint32_t>(name.data()) * kNeighbours + static_cast<uint8_t>(name.back());
+}
+
 std::string piece_name(uint64_t number) {
-  constexpr uint64_t kGroup = 32;
   std::string name;
-  put_fixed32_be(&name, static_cast<uint32_t>(number / kGroup));
-  name.push_back(static_cast<char>(number % kGroup));
+  put_fixed32_be(&name, static_cast<uint32_t>(number / kNeighbours));
+  name.push_back(static_cast<char>(number % kNeighbours));
   return name;
 }
 

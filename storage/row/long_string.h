@@ -55,6 +55,8 @@ Result<Piece> parse_piece(const RowView& row);
 void encode_piece(Version version, const Piece& piece, std::string* out);
 /// Of the piece that begins at byte `number * kPieceBytes`.
 std::string piece_name(uint64_t number);
+/// The reverse. `name` has kPieceNameBytes.
+uint64_t piece_number(std::string_view name);
 
 /// merge() of two heads, or two pieces, of one version. False, and nothing is appended, for others.
 bool merge_long_strings(const RowView& a, const RowView& b, std::string* out);

@@ -3,6 +3,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"
 #include "storage/row/sketch.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -11,6 +12,7 @@ bool has_its_place(const RowKeyView& key, const RowView& row) {
   const RowKind kind = row.kind;
   if (key.subkey.empty()) return kind != RowKind::kPiece;
   const RowKind head = owner_of(key).kind;
+  if (head == RowKind::kStream && !is_stream_element(name_of(key), row)) return false;
   if (is_collection(head)) return is_element_of(head, row);
   return head == RowKind::kLongString && kind == RowKind::kPiece &&
          name_of(key).size() == kPieceNameBytes;

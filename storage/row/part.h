@@ -22,8 +22,9 @@
 namespace syntropy {
 
 /// The kinds of values that may have parts.
-inline constexpr RowKind kKindsWithParts[] = {RowKind::kHash, RowKind::kSet, RowKind::kSortedSet,
-                                              RowKind::kList, RowKind::kLongString};
+inline constexpr RowKind kKindsWithParts[] = {RowKind::kHash,      RowKind::kSet,
+                                              RowKind::kSortedSet, RowKind::kList,
+                                              RowKind::kStream,    RowKind::kLongString};
 
 /// Whose the parts are. `key` is not owned.
 struct PartOwner {

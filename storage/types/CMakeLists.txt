@@ -12,6 +12,9 @@ syntropy_library(
           sorted_set_algebra.cc
           spread_collection.cc
           stored_value.cc
+          stream.cc
+          stream_groups.cc
+          stream_reader.cc
           string_reader.cc
           string_value.cc
   LINK syntropy_keyspace)

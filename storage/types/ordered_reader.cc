@@ -133,17 +133,17 @@ std::vector<NamedValue> OrderedReader::copy(RankRange ranks, bool backwards) con
   return elements;
 }
 
+void OrderedReader::walk_names(RankRange ranks, const Visitor& visit) const {
+  if (parts_) return walk_index(ranks, false, /*with_values=*/false, visit);
+  walk(ranks, false, visit);
+}
+
 std::vector<std::string> OrderedReader::names(RankRange ranks) const {
   std::vector<std::string> names;
-  const Visitor take = [&](std::string_view name, std::string_view) {
+  walk_names(ranks, [&](std::string_view name, std::string_view) {
     names.emplace_back(name);
     return true;
-  };
-  if (parts_) {
-    walk_index(ranks, false, /*with_values=*/false, take);
-  } else {
-    walk(ranks, false, take);
-  }
+  });
   return names;
 }
 

@@ -1,4 +1,4 @@
-// OrderedReader: the sorted set or list at a key, by rank, whether it lies in one row or in parts.
+// OrderedReader: the sorted set, list or stream at a key, by rank, whether it lies in one row or in parts.
 //
 // Reads that fail are handled as in CollectionReader.
 //
@@ -53,6 +53,7 @@ class OrderedReader {
   std::vector<NamedValue> copy(RankRange ranks, bool backwards = false) const;
   /// The same without values, which it doesn't read.
   std::vector<std::string> names(RankRange ranks) const;
+  void walk_names(RankRange ranks, const Visitor& visit) const;
 
  protected:
   Tick& tick() const { return tick_; }

@@ -8,6 +8,7 @@
 #include "storage/keyspace/parts.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/list.h"
+#include "storage/types/stream.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -19,6 +20,11 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
   }
   const CollectionReader source(tick, value);
   if (source.size() > kMostElementsAtOnce) return too_large_collection();
+  if (value.row.kind == RowKind::kStream) {
+    const StreamContent content = StreamReader(tick, value).content();
+    Stream(tick, db, key).replace(content, key_expiry(value.row));
+    return {};
+  }
   if (value.row.kind == RowKind::kList) {
     const std::vector<NamedValue> copied = OrderedReader(tick, value).copy({0, source.size()});
     std::vector<std::string_view> values;
@@ -46,7 +52,10 @@ uint64_t part_bytes(Tick& tick, const StoredValue& value) {
   const Parts parts(tick.store(), {value.physical_db, value.key, value.row.kind});
   uint64_t bytes = 0;
   uint64_t sampled = 0;
-  for (uint64_t position = 0;
+  // The entries of a stream come last.
+  const uint64_t listed = parts.summary().listed;
+  for (uint64_t position = value.row.kind == RowKind::kStream ? listed - std::min(listed, kSamples)
+                                                              : 0;
        sampled < kSamples && position < PartDirectory::kEnd && tick.store().rows().ok();) {
     for (const std::string& name : parts.names_from(&position)) {
       const RowPlace at = parts.find(name);
@@ -54,7 +63,7 @@ uint64_t part_bytes(Tick& tick, const StoredValue& value) {
       ++sampled;
     }
   }
-  return sampled == 0 ? 0 : bytes * parts.summary().listed / sampled;
+  return sampled == 0 ? 0 : bytes * listed / sampled;
 }
 
 }  // namespace syntropy

@@ -140,13 +140,13 @@ TEST_F(ServerCommandTest, ConfigRewriteNeedsAFile) {
 
 TEST_F(ServerCommandTest, SyncIsNoReplicationForRedis) {
   EXPECT_EQ(run("REPLCONF listening-port 1 ip-address 10.0.0.1"), kOk);
-  EXPECT_THAT(run("SYNC"), StartsWith("-ERR a redis-server can't follow this node"));
+  EXPECT_THAT(run("SYNC"), StartsWith("-NOMASTERLINK "));
   EXPECT_EQ(run("REPLCONF capa eof capa psync2"), kOk);
   EXPECT_EQ(run("REPLCONF rdb-only x"), error("ERR value is not an integer or out of range"));
   EXPECT_EQ(run("REPLCONF rdb-filter-only functions"), kOk);
   EXPECT_EQ(run("REPLCONF nosuch 1"), error("ERR Unrecognized REPLCONF option: nosuch"));
   EXPECT_EQ(run("REPLCONF rdb-only"), error("ERR syntax error"));
-  EXPECT_THAT(run("PSYNC ? -1"), StartsWith("-ERR a redis-server can't follow this node"));
+  EXPECT_THAT(run("PSYNC ? -1"), StartsWith("-NOMASTERLINK "));
 }
 
 TEST_F(ServerCommandTest, ThereAreNoFunctionsAtFirst) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Queues, rate limiters and locks of npm, PHP's sessions and redis-py's Lock do their work."""
+"""Queues, limiters, locks and Socket.IO, PHP's sessions and redis-py's Lock do their work."""
 
 import logging
 import os
@@ -53,6 +53,22 @@ class Applications(ApplicationTest):
     def test_bull(self):
         self.use_one_node()
         self.check_retries_and_delays("queues.js", "bull")
+
+    def check_users_of_streams(self):
+        self.run_program("rooms.js")
+        self.check_retries_and_delays("queues.js", "bullmq")
+        self.wait_for("announced", 40)
+
+    def test_socket_io_and_bullmq(self):
+        self.use_one_node()
+        self.check_users_of_streams()
+
+    def test_socket_io_and_bullmq_on_a_cluster(self):
+        self.use_a_cluster()
+        self.check_users_of_streams()
+
+    def test_bullmq_through_kills(self):
+        self.check_kill_at_any_moment("queues.js", "bullmq")
 
     def test_bee_queue(self):
         self.use_one_node()

@@ -309,9 +309,9 @@ class Servers(CompareTest):
         self.connect(server).call("HSET", "h", "f", "v")
         self.connect(redis).call("XADD", "l", "1-1", "f", "v")
         code, report = self.compare(url(redis), node(server))
-        self.assertEqual((code, self.found(report)), (1, {"unsupported": ["l"]}))
-        code, report = self.compare(url(redis), node(server), command="repair")
-        self.assertEqual((code, report["repair"]["left"]), (1, 1))
+        self.assertEqual((code, self.found(report)), (1, {"missing_there": ["l"]}))
+        self.compare(url(redis), node(server), command="repair")
+        self.assert_equal(url(redis), node(server))
 
     def test_cluster_is_compared_and_repaired_as_a_whole(self):
         cluster = Cluster(self, 4).create(3)

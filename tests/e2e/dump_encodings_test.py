@@ -91,6 +91,16 @@ def table(before=lambda name: b""):
     return length(len(FIELDS)) + b"".join(pairs)
 
 
+def stream(kind):
+    """5-1 is pending, 5-2 is deleted, and 9-0 has names of its own."""
+    first, time = struct.pack(">QQ", 5, 1), struct.pack("<Q", 1000)
+    node = [2, 1, 1, b"a", 0, 2, 0, 0, -7, 4, 3, 0, 1, b"gone", 4, 0, 4, -1, 1, b"b", b"c", 6]
+    counts, read = (b"", b"") if kind == 15 else (bytes([5, 1, 5, 2, 3]), b"\1")
+    consumer = string(b"c") + time * (2 if kind == 21 else 1) + b"\1" + first
+    group = string(b"g") + b"\5\1" + read + b"\1" + first + time + b"\3\1" + consumer
+    return b"\1" + string(first) + listpack(node) + bytes([2, 9, 0]) + counts + b"\1" + group
+
+
 def payload(kind, version, body):
     data = bytes([kind]) + body + struct.pack("<H", version)
     crc = 0
@@ -114,6 +124,10 @@ class DumpEncodingsTest(CompareCase):
             client.restore("k", 0, dump, replace=True)
             if isinstance(content, dict):
                 self.assertEqual(client.hgetall("k"), {k: text(v) for k, v in content.items()})
+            elif kind in (15, 19, 21):
+                self.assertEqual(client.xrevrange("k"), content)
+                [pending] = client.xpending_range("k", "g", "-", "+", 9, "c")
+                self.assertEqual((pending["message_id"], pending["times_delivered"]), (b"5-1", 3))
             elif kind in (1, 10, 14, 18):
                 self.assertEqual(client.lrange("k", 0, -1), list(map(text, content)))
             elif kind in (3, 5, 12, 17):
@@ -149,6 +163,14 @@ class DumpEncodingsTest(CompareCase):
         self.check(5, 9, length(3) + b"".join(scored), content)
         self.check(12, 9, ziplist(items), content)
         self.check(17, 10, listpack(items), content)
+
+    def test_streams(self):
+        for kind, version in ((15, 9), (19, 10), (21, 11)):
+            body = stream(kind)
+            self.check(kind, version, body, [(b"9-0", {b"b": b"c"}), (b"5-1", {b"a": b"-7"})])
+            for size in range(len(body)):
+                with self.assertRaisesRegex(redis.ResponseError, "Bad data format"):
+                    self.ours.restore("cut", 0, payload(kind, version, body[:size]))
 
     def test_hashes(self):
         items = [item for pair in FIELDS.items() for item in pair]

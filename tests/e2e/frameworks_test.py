@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Debian's Celery, Sidekiq, django-channels and limits do their work.
+"""Debian's Celery, RQ, Sidekiq, django-channels and limits do their work.
 
 They take long to install and to start, so only `tools/test --applications` runs this.
 """
@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import limits
 
-from harness.case import main
+from harness.case import main, wait_until
 from harness.jobs import ApplicationTest
 
 logging.getLogger("redis.cluster").disabled = True  # it logs each NOSCRIPT
@@ -23,6 +23,11 @@ class Frameworks(ApplicationTest):
 
     def test_celery_through_a_kill(self):
         self.check_kill_within_jobs("celery_queue.py")
+
+    def test_rq(self):
+        self.use_one_node()
+        self.check_retries_and_delays("rq_queue.py")
+        wait_until(lambda: self.run_program("rq_queue.py", "results") == "780\n", 60, "all results")
 
     def test_sidekiq(self):
         self.use_one_node()

@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""Lists, sorted sets, places and HyperLogLogs, and the keyspace events of all types: the same as
-redis-server's."""
+"""Lists, sorted sets, streams, places and HyperLogLogs, and the keyspace events of all types: the
+same as redis-server's."""
 
 import os
 import random
 import unittest
 
-from differential.ordered import any_command
+from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.server import find_redis_server
+from harness.streams import load_stream, steady, whole_stream
 
 STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else 8000
-KEYS = ["list", "short-list", "scores", "few-scores"]
+KEYS = ["list", "short-list", "scores", "few-scores", "stream"]
 
 
 def load(connection):
@@ -22,12 +23,14 @@ def load(connection):
     connection.text("ZADD", "few-scores", "-inf", "a", 0.1, "b", 3, "", "inf", "d")
     connection.text("PFADD", "sparse", *range(100))
     connection.text("PFADD", "dense", *range(50_000))
+    load_stream(connection, "stream")
 
 
 def contents(connection):
     digests, *counts = connection.pipeline(
         [["DEBUG", "DIGEST-VALUE", *KEYS], ["PFCOUNT", "sparse"], ["PFCOUNT", "dense"]])
-    return digests[0] == "*" and [digest for _, digest in digests[1]], counts
+    stream = whole_stream(connection, "stream")
+    return digests[0] == "*" and [digest for _, digest in digests[1]], counts, stream
 
 
 def events_so_far(connection, listener):
@@ -45,8 +48,8 @@ class BesideRedis(CompareCase):
 
     def assert_same(self, seed, steps, outcome):
         draw, differences = random.Random(seed), {}
-        for _ in range(steps):
-            command = any_command(draw)
+        for step in range(2 * steps):
+            command = any_command(draw, STREAM_TEMPLATES if step < steps else TEMPLATES, step)
             ours, theirs = outcome(0, command), outcome(1, command)
             if ours != theirs:
                 differences[command[0]] = f"{command!s:.200}\n  {ours!s:.200}\n  {theirs!s:.200}"
@@ -59,8 +62,8 @@ class BesideRedis(CompareCase):
             for connection in self.both:
                 connection.call("HELLO", protocol)
             # In a transaction nothing waits.
-            self.assert_same(protocol, STEPS, lambda side, command: self.both[side].pipeline(
-                [["MULTI"], command, ["EXEC"]])[2])
+            self.assert_same(protocol, STEPS, lambda side, command: steady(self.both[side].pipeline(
+                [["MULTI"], command, ["EXEC"]])[2]))
         self.server.stop()
         code, text, error = cli("verify", self.server.directory)
         self.assertEqual(code, 0, text + error)
@@ -83,8 +86,11 @@ class BesideRedis(CompareCase):
         wait_until(lambda: contents(self.ours) == contents(self.theirs), 30, "the copy is made")
         self.assert_equal(f"redis://{node(self.redis)}", node(self.server))
         draw = random.Random(1)
-        for _ in range(STEPS // 2):
-            self.theirs.pipeline([["MULTI"], any_command(draw), ["EXEC"]])
+        for step in range(STEPS):
+            command = any_command(draw, TEMPLATES + STREAM_TEMPLATES, step)
+            self.theirs.pipeline([["MULTI"], command, ["EXEC"]])
+        self.theirs.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 9, "STREAMS", "stream", ">")
+        self.theirs.text("XADD", "stream", "MAXLEN", "~", 300, "LIMIT", 150, "*", "a", "b")
         self.theirs.pipeline([["BLMOVE", "list", "short-list", "LEFT", "RIGHT", 0],
                               ["BZPOPMAX", "scores", 0], ["PFADD", "sparse", *range(200)],
                               ["PFADD", "dense", *range(-900, 0)]])

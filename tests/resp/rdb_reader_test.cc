@@ -90,25 +90,13 @@ TEST(RdbReader, YieldsStringsWithTheirDatabasesAndExpiries) {
 
 TEST(RdbReader, PassesOverOtherTypesAndNamesThem) {
   const std::string a = short_string("a");
-  const std::string blob = bytes_of({0xC3, 2, 30, 1, 2});  // compressed: 2 bytes for 30
+
   const std::string raw8(8, '8');
-  const std::string raw16(16, 'G');
-  const auto stream = [&](int lengths, int entries_read, int times) {
-    std::string value = bytes_of({1}) + a + blob;
-    for (int i = 0; i < lengths; ++i) value += bytes_of({0x40, 1});
-    value += bytes_of({1}) + a + bytes_of({1, 1});
-    for (int i = 0; i < entries_read; ++i) value += bytes_of({7});
-    value += bytes_of({2}) + raw16 + raw8 + bytes_of({1}) + raw16 + raw8 + bytes_of({1});
-    value += bytes_of({1}) + a;
-    for (int i = 0; i < times; ++i) value += raw8;
-    return value + bytes_of({1}) + raw16;
-  };
+
   const std::vector<std::pair<int, std::string>> values = {
       {7, bytes_of({0x81, 0, 0, 0, 0, 0, 0, 0, 1, 2, 5, 4}) + raw8 + bytes_of({3, 1, 2, 3, 4, 5}) +
               a + bytes_of({0})},
-      {15, stream(3, 0, 1)},
-      {19, stream(8, 1, 1)},
-      {21, stream(8, 1, 2)},
+
   };
   for (const auto& [type, value] : values) {
     const std::string body = bytes_of({type}) + short_string("other") + value + bytes_of({0}) +

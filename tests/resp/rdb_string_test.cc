@@ -204,19 +204,7 @@ TEST(DumpFooter, EveryTruncationIsSeen) {
 }
 
 TEST(DumpMalformed, OtherTypesAreNamed) {
-  // From redis-server 7.0.15: XADD x 1-1 a b.
-  const std::pair<const char*, const char*> cases[] = {
-      {"130110000000000000000100000000000000011d1d0000000a00010100010101816102000102010001000181620"
-       "2"
-       "0401ff0101010101000001000a006f4334ecd7fa5aec",
-       "a stream"}};
-  for (const auto& [hex, name] : cases) {
-    const std::string payload = from_hex(hex);
-    ASSERT_TRUE(verify_dump_payload(payload).ok()) << name;
-    const Status status = decode_string(payload, kNoLimit).status();
-    EXPECT_TRUE(status.is(StatusCode::kInvalidArgument)) << name;
-    EXPECT_THAT(std::string(status.message()), HasSubstr(name));
-  }
+  expect_refused(bytes_of({7, 1}), StatusCode::kInvalidArgument, "module");
   expect_refused(bytes_of({200, 1, 'a'}), StatusCode::kInvalidArgument, "unknown type 200");
 }
 

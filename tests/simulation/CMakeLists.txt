@@ -13,6 +13,7 @@ syntropy_library(
           sim_node.cc
           simulation.cc
           slot_trouble.cc
+          stream_clients.cc
           trouble.cc
           virtual_work.cc
   LINK syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)

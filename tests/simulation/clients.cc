@@ -108,6 +108,15 @@ void Simulation::client() {
   });
 }
 
+void Simulation::client_of_streams() {
+  if (!troubled_ || over()) return;
+  in(1 + random_.below(80), [this] { client_of_streams(); });
+  const std::string key = StreamClients::kKeys[random_.below(std::size(StreamClients::kKeys))];
+  SimNode* const server = choose_server(slot_of(key));
+  if (server != nullptr && streams_.request(*server, key))
+    observer_.served(*server, slot_of(key), forced_);
+}
+
 // All that believe the slot to be theirs are asked.
 SimNode* Simulation::choose_server(uint16_t slot) {
   std::vector<SimNode*> servers;

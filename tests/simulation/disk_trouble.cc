@@ -76,6 +76,7 @@ void Simulation::old_disk() {
   node.kill();
   lost_at_[node.index()] = network_.now();
   node.replace_disk(std::move(copy.disk));
+  may_have_lost_ = true;
   figures_.lost_with_disks += ledger_.lose_since(held, node.engine(), other_stores(node));
   ledger_.disk_changed(node.index(), node.engine());
   if (other_shard) ledger_.brought_back(node.engine());
@@ -102,6 +103,7 @@ void Simulation::empty_disk() {
   lost_at_[node.index()] = network_.now();
   node.empty_disk();
   copies_[node.index()] = {};
+  may_have_lost_ = true;
   figures_.lost_with_disks += ledger_.lose_since(held, node.engine(), other_stores(node));
   ledger_.disk_changed(node.index(), node.engine());
   disk_changed(node);
@@ -123,6 +125,7 @@ void Simulation::lost_file() {
   node.engine().mend();
   const bool own_too = random_.one_in(2);
   node.lose_rows(first, last, copy.disk.get(), own_too);
+  may_have_lost_ = true;
   figures_.lost_with_disks += ledger_.lose_since(held, node.engine(), other_stores(node));
   ledger_.disk_changed(node.index(), node.engine());
   // As with an older disk: it says that it is of the shard in which it was then.

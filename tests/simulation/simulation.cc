@@ -303,6 +303,7 @@ void Simulation::begin_trouble() {
   choose_troubles();
   client();
   client_of_expiring_keys();
+  if (options_.streams) client_of_streams();
   if (flushes_) flush_some();
   trouble();
 }
@@ -442,6 +443,13 @@ void Simulation::check() {
     if (!trees.empty()) fail(trees);
   }
   for (const auto& node : nodes_) note_purges(*node);
+  for (const char* const key : StreamClients::kKeys) {
+    SimNode* const owner = find(nodes_.front()->membership().slots().owner(slot_of(key)));
+    const std::string wrong =
+        owner == nullptr ? ""
+                         : streams_.check(*owner, key, may_have_lost_ || figures_.flushes != 0);
+    if (!wrong.empty()) fail(wrong);
+  }
   const std::string violation = ledger_.check([this](const std::string& key) -> Engine* {
     SimNode* owner = find(nodes_.front()->membership().slots().owner(slot_of(key)));
     return owner == nullptr ? nullptr : &owner->engine();

@@ -26,6 +26,7 @@
 #include "tests/simulation/ledger.h"
 #include "tests/simulation/observer.h"
 #include "tests/simulation/sim_node.h"
+#include "tests/simulation/stream_clients.h"
 
 namespace syntropy::testing {
 
@@ -54,6 +55,7 @@ struct SimulationOptions {
   ReplicationFault replication_fault = ReplicationFault::kNone;
   SlotMover::Fault mover_fault = SlotMover::Fault::kNone;
   WorldFault world_fault = WorldFault::kNone;
+  bool streams = true;  // clients use them too
 };
 
 struct SimulationFigures {
@@ -130,6 +132,7 @@ class Simulation {
   // Clients (clients.cc).
   void client();
   void client_of_expiring_keys();
+  void client_of_streams();
   void ask_at_once(SimNode& node);
   static const std::vector<std::string>& keys_of_clients();
   static const std::set<uint16_t>& slots_of_clients();
@@ -209,6 +212,9 @@ class Simulation {
   Ledger ledger_;
   std::map<LineageId, uint64_t> skewed_at_;  // Write::skewed_at
   ExpiringKeys expiring_keys_;
+  StreamClients streams_{options_.seed};
+  bool may_have_lost_ = false;  // what was acknowledged: with a disk, the power or a member
+
   std::set<std::string> moved_;    // moves that came to their end
   std::vector<Trouble> troubles_;  // of this run
   bool troubled_ = false;

@@ -52,8 +52,10 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
 }
 
 // 1609: a purge that a deposed primary hands over. 9743: a lease that comes after its giver's vote.
+// 17415: an older disk whose clock is below the purge watermark.
 TEST_F(ClusterSimulation, SeedsThatHaveFoundRareFaults) {
-  for (const uint64_t seed : {1609, 9743}) EXPECT_EQ(Simulation({.seed = seed}).run(), "") << seed;
+  for (const uint64_t seed : {1609, 9743, 17415})
+    EXPECT_EQ(Simulation({.seed = seed, .streams = false}).run(), "") << seed;
 }
 
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {

@@ -146,6 +146,7 @@ void Simulation::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs most_m
   size_t lost = 0;
   for (size_t i = 0; i < nodes.size(); ++i) {
     SimNode& node = *nodes[i];
+    may_have_lost_ |= settings_.sync != SyncPolicy::kAlways;
     lost += ledger_.lose_since(held[i], node.engine(), other_stores(node));
     ledger_.disk_changed(node.index(), node.engine());
     in(50 + random_.below(most_ms), [this, &node] { start_again(node); });
@@ -213,6 +214,7 @@ bool Simulation::forget(SimNode& node, SimNode& other) {
   trace(node.name() + " forgets " + other.name());
   node.cluster().obey_membership();
   forgotten_.insert(other.index());
+  may_have_lost_ = true;
   figures_.lost_with_disks += ledger_.give_up(held_by(other), other_stores(other));
   observer_.left(other);
   return true;

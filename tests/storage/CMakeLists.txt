@@ -34,6 +34,7 @@ syntropy_test(
           rocks_salvage_test.cc
           row_cache_test.cc
           row_test.cc
+          stream_merge_test.cc
           sync_order_test.cc
           wal_audit_test.cc
           ../support/fault_file_system.cc

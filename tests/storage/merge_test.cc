@@ -132,8 +132,7 @@ class RowSource {
       case 4:  // an ill-formed counter
         return encoded({RowKind::kCounter, version, expires_at_ms, random_.one_in(2) ? "x" : ""});
       case 5:
-        return encoded({random_.one_in(2) ? RowKind::kStream : RowKind::kPiece, version,
-                        expires_at_ms, random_.one_in(2) ? "1" : ""});
+        return encoded({RowKind::kPiece, version, expires_at_ms, random_.one_in(2) ? "1" : ""});
       default:
         return counter_row(version, counter(), expires_at_ms);
     }

@@ -78,6 +78,14 @@ class WriteBatch {
   std::vector<Change> changes_;
 };
 
+/// An entry of a stream.
+struct StreamEntry {
+  using Fields = std::vector<std::pair<std::string, std::string>>;
+
+  std::string id;  // as in Redis: "1700000000000-0"
+  Fields fields;
+};
+
 class Node {
  public:
   /// Opens the store and recovers it after a crash, however the last process ended. Errors:
@@ -124,6 +132,34 @@ class Node {
   Result<std::optional<std::string>> pop_front(std::string_view key) { return pop(key, false); }
   Result<std::optional<std::string>> pop_back(std::string_view key) { return pop(key, true); }
 
+  /// Adds an element to the HyperLogLog at the key. True if that has changed. kInvalidArgument: the key holds something else.
+  Result<bool> observe(std::string_view key, std::string_view element);
+  /// About how many different elements it has seen; the standard error is 0.81%. Errors as above.
+  Result<uint64_t> count_observed(std::string_view key);
+
+  // Streams. kInvalidArgument: the key holds no stream, or an id is ill-formed. kNotFound: there is no such group.
+
+  /// Appends an entry of at least one field, and returns its id. The oldest ones beyond `max_length` go.
+  Result<std::string> add_entry(std::string_view key, const StreamEntry::Fields& fields,
+                                uint64_t max_length = UINT64_MAX);
+  /// True when the entry was there.
+  Result<bool> erase_entry(std::string_view key, std::string_view id);
+  /// The first `count` entries behind that id; none when the key is absent.
+  Result<std::vector<StreamEntry>> entries(std::string_view key, std::string_view after = "0",
+                                           uint64_t count = UINT64_MAX);
+  /// Makes a group that reads behind that id, "$" being the last one; and the stream, if need be. False when the group was there.
+  Result<bool> create_group(std::string_view key, std::string_view group,
+                            std::string_view after = "0");
+  /// Up to `count` entries that the group hasn't got. They are pending at the consumer until they are acknowledged. Doesn't wait.
+  Result<std::vector<StreamEntry>> read_group(std::string_view key, std::string_view group,
+                                              std::string_view consumer, uint64_t count);
+  /// Takes over up to `count` entries that have been pending for at least `idle`.
+  Result<std::vector<StreamEntry>> claim(std::string_view key, std::string_view group,
+                                         std::string_view consumer, std::chrono::milliseconds idle,
+                                         uint64_t count);
+  /// True when the entry was pending.
+  Result<bool> acknowledge(std::string_view key, std::string_view group, std::string_view id);
+
   /// Calls `visit` for the string keys that begin with `prefix`, in no particular order, until it
   /// returns false. Keys that are there throughout are visited once; of those that come and go
   /// meanwhile nothing is promised. Walks over the whole store; memory stays bounded. `visit` may
@@ -157,6 +193,8 @@ class Node {
   struct State;
   explicit Node(std::unique_ptr<State> state);
   Result<std::optional<std::string>> pop(std::string_view key, bool from_end);
+  template <class T, class Change>
+  Result<T> change_stream(std::string_view key, const Change& change);
   template <class Read>
   Status read_elements(std::string_view key, bool of_hash, const Read& read);
 

@@ -1,6 +1,6 @@
 // The queues of npm. harness/jobs.py describes the arguments, the environment and what a job does.
 //
-//   node queues.js bull|bee|resque|rsmq produce|work
+//   node queues.js bull|bullmq|bee|resque|rsmq produce|work
 'use strict';
 const fs = require('fs');
 const {setTimeout: pause} = require('timers/promises');
@@ -37,6 +37,28 @@ function bull() {
     add: (job) => queue.add(job, {attempts: 9, backoff: 50, delay: job.delay_ms,
                                   priority: job.id % 3, removeOnComplete: 10}),
     work: () => queue.process(concurrency, (job) => perform(job.data)),
+  };
+}
+
+function bullmq() {
+  const {Queue, QueueEvents, Worker} = require('bullmq');
+  const options = () => ({
+    prefix: '{bull}',
+    connection: process.env.CLUSTER ? new Redis.Cluster([address]) : address,
+  });
+  const queue = new Queue('jobs', options()).on('error', complain);
+  return {
+    add: (job) => queue.add('job', job, {attempts: 9, backoff: 50, delay: job.delay_ms,
+                                         priority: job.id % 3, removeOnComplete: 10}),
+    work() {
+      new QueueEvents('jobs', {...options(), lastEventId: '0'})
+          .on('error', complain)
+          .on('completed', ({jobId}) => note('announced', {id: jobId}));
+      new Worker('jobs', (job) => perform(job.data), {
+        ...options(), concurrency, lockDuration: Number(process.env.LEASE_MS),
+        stalledInterval: 500, maxStalledCount: 100,
+      }).on('error', complain);
+    },
   };
 }
 
@@ -106,7 +128,7 @@ async function rsmq() {
 }
 
 async function main(name, role) {
-  const queue = await {bull, bee, resque, rsmq}[name]();
+  const queue = await {bull, bullmq, bee, resque, rsmq}[name]();
   if (role === 'work') return queue.work();
   for (const job of JSON.parse(fs.readFileSync('jobs.json'))) {
     await queue.add({...job, due_ms: job.delay_ms && Date.now() + job.delay_ms});

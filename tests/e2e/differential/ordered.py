@@ -1,4 +1,4 @@
-"""Random commands for ordered_types_test.py, from templates.
+"""Random commands from templates.
 
 A word in lower case stands for a value of that kind, `a|b` for one of both, and `?a,b` for these
 words or none. Now and then a word is dropped or spoiled.
@@ -40,14 +40,34 @@ DEL|TYPE|PERSIST|EXPIRETIME key; EXPIREAT key 1|4000000000; RENAME|RENAMENX|COPY
 MOVE key 1; LRANGE list 0 -1; ZRANGE zset 0 -1 WITHSCORES
 """.strip().replace("\n", "; ").split("; ")
 
+STREAM_TEMPLATES = """
+XADD stream ?NOMKSTREAM next pairs; XADD stream next pairs; XADD stream next|id pairs
+XADD stream MAXLEN ?= int next pairs; XTRIM stream MAXLEN int ?LIMIT,int; XTRIM stream MINID ?= id
+XRANGE|XREVRANGE stream end end ?COUNT,int; XLEN stream; XDEL stream id ?id; XADD stream next pairs
+XSETID stream id ?ENTRIESADDED,int ?MAXDELETEDID,1-1; XADD stream next pairs
+XREAD ?COUNT,int ?BLOCK,int STREAMS stream stream id|$ id|>; XREAD STREAMS stream id
+XREADGROUP GROUP group who ?COUNT,int ?NOACK STREAMS stream >|>|id|$
+XREADGROUP GROUP group who COUNT 2 ?BLOCK,int STREAMS stream stream > >|0
+XGROUP CREATE stream group id|$|0 ?MKSTREAM ?ENTRIESREAD,int; XGROUP CREATE stream group 0
+XGROUP SETID stream group end|$ ?ENTRIESREAD,int; XGROUP DESTROY stream G2
+XGROUP CREATECONSUMER|DELCONSUMER stream group who; XACK stream group id ?id,id
+XPENDING stream group; XPENDING stream group ?IDLE,idle end end int ?who
+XCLAIM stream group who idle id ?id,id ?TIME,5 ?RETRYCOUNT,int ?FORCE ?JUSTID ?LASTID,id
+XAUTOCLAIM stream group who idle end ?COUNT,int ?JUSTID; XINFO CONSUMERS stream group
+XINFO STREAM|GROUPS stream; XINFO STREAM stream FULL ?COUNT,int
+TYPE|SORT|PERSIST|DEL X2; COPY X1 X2 ?REPLACE; EXPIREAT stream 4000000000; SET S1 1
+""".strip().replace("\n", "; ").split("; ")
+
 CHOICES = {
+    "stream": ["X1", "X1", "X2"] * 9 + ["S1"], "group": ["G1", "G1", "G2"], "who": ["A", "B"],
+    "idle": [0, 0, -1, 9_000_000],
     "list": ["L1", "L2"] * 12 + ["Z1"], "zset": ["Z1", "Z2"] * 12 + ["L1"], "set": ["T1", "T2"],
     "hash": ["H1", "H2"], "string": ["S1", "S2"], "hll": ["P1", "P2", "P3"],
     "key": ["L1", "L2", "Z1", "Z2", "S1"], "unit": ["m", "KM", "km", "mi", "ft"],
     "timeout": [0, 1, 0.5, -1], "weight": [1, 2, 0.5, "inf"], "length": [0, 70, 900, 3000]}
 
 
-def words_of(word, draw):
+def words_of(word, draw, step=0):
     def some(*kinds):
         count = draw.choice([1, 1, 3, 30, 200])
         return [one for _ in range(count) for kind in kinds for one in words_of(kind, draw)]
@@ -59,9 +79,12 @@ def words_of(word, draw):
     def score():
         return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e20])
 
+    def recent_id():
+        return f"{max(0, step // 60 - draw.randrange(2))}" + draw.choice(["", "-0", "-1", "-2"])
+
     if word.startswith("?"):
         parts = word[1:].split(",") if draw.random() < 0.4 else []
-        return [one for part in parts for one in words_of(part, draw)]
+        return [one for part in parts for one in words_of(part, draw, step)]
     word = draw.choice(word.split("|"))
     return {
         "name": lambda: [name()], "names": lambda: some("name"), "score": lambda: [score()],
@@ -70,12 +93,17 @@ def words_of(word, draw):
         "bound": lambda: [draw.choice(["", "("]) + str(score())],
         "lex": lambda: [draw.choice(["-", "+", "[" + name(), "(" + name()])],
         "point": lambda: [draw.uniform(-180, 180), draw.uniform(-40, 40)],
+        "next": lambda: [f"{step // 60}-*"], "id": lambda: [recent_id()],
+        "end": lambda: [draw.choice(["-", "+", recent_id(), "(" + recent_id()])],
+        "pairs": lambda: [name() for _ in range(draw.choice([2, 2, 6]))],
         "places": lambda: some("point", "name"), "noise": lambda: some("point"),
     }.get(word, lambda: [draw.choice(CHOICES.get(word, [word]))])()
 
 
-def any_command(draw):
-    command = [one for word in draw.choice(TEMPLATES).split() for one in words_of(word, draw)]
+def any_command(draw, templates=TEMPLATES, step=0):
+    """The ids of streams grow with `step`."""
+    words = draw.choice(templates).split()
+    command = [one for word in words for one in words_of(word, draw, step)]
     if len(command) > 2 and draw.random() < 0.1:
         at = draw.randrange(2, len(command))
         if command[1] != "ONE":

@@ -1,0 +1,297 @@
+#include "server/migration/commit_commands.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "server/commands/values.h"
+#include "server/migration/element_changes.h"
+#include "server/resp/reply.h"
+#include "storage/keyspace/checked_row.h"
+#include "storage/row/library_row.h"
+#include "storage/row/long_string.h"
+#include "storage/row/score.h"
+#include "storage/row/stream_elements.h"
+#include "storage/types/ordered_reader.h"
+#include "storage/types/string_reader.h"
+
+namespace syntropy {
+namespace {
+
+// nullopt: it is absent, a tombstone, or as old as `floor`.
+std::optional<RowView> row_above(std::string_view encoded, Version floor = {}) {
+  const Result<RowView> row = decode_row(encoded);
+  if (!row.ok() || row->kind == RowKind::kTombstone || row->version <= floor) return std::nullopt;
+  return *row;
+}
+
+std::string_view bytes_of(const RowRef& row) { return row ? row->value() : ""; }
+
+// What a commit writes of one key.
+struct WrittenKey {
+  const Overlay::Entry* first_row = nullptr;
+  std::vector<const Overlay::Entry*> parts;
+  bool has_expired = false;  // or is back, because the clock was wrong
+};
+
+// The commands for a key that exists after the commit.
+class KeyCommands {
+ public:
+  KeyCommands(Tick& tick, const StoredValue& value, const WrittenKey& written, CommandWriter& out)
+      : tick_(tick), value_(value), written_(written), out_(out) {}
+
+  /// `before` is the first row of what the replica has. False: nothing was written; use write_whole().
+  bool write_changes(const RowView& before) {
+    if (before.kind != row_.kind || has_parts(before) != has_parts(row_)) return false;
+    if (has_parts(row_) ? part_floor(before, row_.kind) != part_floor(row_, row_.kind)
+                        : is_string(row_))
+      return false;
+    const ChangedElements changes = has_parts(row_) ? changed_parts() : changed_elements(before);
+    if (row_.kind == RowKind::kLongString) {
+      write_pieces(before, changes);
+    } else if (is_sequence(row_.kind)) {
+      if (!(row_.kind == RowKind::kList ? write_list_changes : write_stream_changes)(tick_, value_,
+                                                                                     changes, out_))
+        return false;
+    } else {
+      write_elements(changes);
+    }
+    if (key_expiry(before) != key_expiry(row_)) write_expiry();
+    return true;
+  }
+
+  /// `replaces`: the replica may have something at the key.
+  void write_whole(bool replaces) {
+    if (is_string(row_)) {
+      StringReader string(tick_, value_);
+      if (row_.expires_at_ms == 0) return out_.add({"SET", key_, string.all()});
+      return out_.add({"SET", key_, string.all(), "PXAT", std::to_string(row_.expires_at_ms)});
+    }
+    if (replaces) out_.add({"DEL", key_});
+    if (row_.kind == RowKind::kStream) {
+      write_stream();
+    } else if (row_.kind == RowKind::kList) {
+      const OrderedReader list(tick_, value_);
+      list.walk(list.all(), false, [&](std::string_view, std::string_view element) {
+        out_.extend("RPUSH", key_, {element});
+        return true;
+      });
+    } else {
+      CollectionReader(tick_, value_).for_each([&](std::string_view name, const RowView& element) {
+        write_element(name, element);
+      });
+    }
+    if (key_expiry(row_) != 0) write_expiry();
+  }
+
+ private:
+  static ChangedElements without_unchanged(ChangedElements changes) {
+    std::erase_if(changes, [](const auto& element) {
+      const auto& [before, after] = element.second;
+      if (!before || !after) return !before && !after;
+      return before->kind == after->kind && before->payload == after->payload &&
+             before->expires_at_ms == after->expires_at_ms;
+    });
+    return changes;
+  }
+
+  ChangedElements changed_parts() const {
+    ChangedElements changes;
+    const Version floor = part_floor(row_, row_.kind);
+    for (const Overlay::Entry* const part : written_.parts) {
+      const RowKeyView at = *decode_row_key(part->current->key());
+      if (owner_of(at).kind != row_.kind) continue;
+      changes[name_of(at)] = {row_above(bytes_of(part->base), floor),
+                              row_above(part->current->value(), floor)};
+    }
+    return without_unchanged(std::move(changes));
+  }
+
+  ChangedElements changed_elements(const RowView& before) const {
+    ChangedElements changes;
+    ElementView element;
+    for (ElementReader old(parse_collection(before)->elements); old.next(&element);)
+      changes[element.name].before = row_above(element.value);
+    for (ElementReader now(parse_collection(row_)->elements); now.next(&element);)
+      changes[element.name].after = row_above(element.value);
+    return without_unchanged(std::move(changes));
+  }
+
+  void write_expiry() {
+    if (key_expiry(row_) == 0) return out_.add({"PERSIST", key_});
+    out_.add({"PEXPIREAT", key_, std::to_string(key_expiry(row_))});
+  }
+
+  void write_element(std::string_view name, const RowView& element) {
+    if (row_.kind == RowKind::kSet) return out_.extend("SADD", key_, {name});
+    if (row_.kind == RowKind::kSortedSet) {
+      DoubleText score;
+      return out_.extend("ZADD", key_,
+                         {format_double(decode_score(element.payload), &score), name});
+    }
+    DigitsBuffer digits;
+    out_.extend("HSET", key_, {name, string_value(element, &digits)});
+    if (element.expires_at_ms != 0)
+      out_.add_last(
+          {"HPEXPIREAT", key_, std::to_string(element.expires_at_ms), "FIELDS", "1", name});
+  }
+
+  // Removals come last, so that the key is never empty.
+  void write_elements(const ChangedElements& changes) {
+    for (const auto& [name, change] : changes) {
+      if (change.after) write_element(name, *change.after);
+    }
+    const std::string_view of_sets = row_.kind == RowKind::kSet ? "SREM" : "ZREM";
+    for (const auto& [name, change] : changes) {
+      if (!change.after) out_.extend(row_.kind == RowKind::kHash ? "HDEL" : of_sets, key_, {name});
+    }
+  }
+
+  void write_pieces(const RowView& before, const ChangedElements& pieces) {
+    StringReader string(tick_, value_);
+    uint64_t size = parse_long_string(before)->bytes;
+    const auto write_from = [&](uint64_t offset) {
+      const std::string_view bytes = string.read(offset, kPieceBytes);
+      out_.add({"SETRANGE", key_, std::to_string(offset), bytes});
+      size = std::max(size, offset + bytes.size());
+    };
+    for (const auto& [name, piece] : pieces) {
+      if (const uint64_t offset = piece_number(name) * kPieceBytes; offset < size)
+        write_from(offset);
+    }
+    // Pieces of what it has grown by may have come ahead of the head.
+    while (size < string.size() && tick_.error().ok()) write_from(size);
+  }
+
+  // Tools that listen would rather see XADD than a dump.
+  void write_stream() {
+    const ChangedElements changes = changed_parts();
+    const auto is_new = [](const auto& element) { return !element.second.before; };
+    const bool is_all = changes.size() == OrderedReader(tick_, value_).size() &&
+                        changes.contains(kStreamMetaName) && std::ranges::all_of(changes, is_new);
+    if (!is_all || !write_stream_changes(tick_, value_, changes, out_))
+      out_.add({"RESTORE", key_, "0", dump_payload(tick_, value_)});
+  }
+
+  Tick& tick_;
+  const StoredValue value_;
+  const RowView& row_ = value_.row;
+  const std::string_view key_ = value_.key;
+  const WrittenKey& written_;
+  CommandWriter& out_;
+};
+
+class CommitCommands {
+ public:
+  CommitCommands(Tick& tick, CommandWriter& out) : tick_(tick), out_(out) {}
+
+  /// False: commands can't do it, or reading failed.
+  bool write() {
+    if (databases_.rearranged() && !write_databases()) return false;
+    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+      if (is_library_row(entry.current->key())) return libraries_.push_back(&entry);
+      WrittenKey& key = written(entry.current->key());
+      if (has_subkey(entry.current->key())) return key.parts.push_back(&entry);
+      key.first_row = &entry;
+    });
+    for (const DueKey& due : store_.expiry().drained()) written(due.row_key).has_expired = true;
+    for (const DueKey& due : store_.expiry().recounted()) written(due.row_key).has_expired = true;
+    write_libraries();
+    for (const auto at : order_) write_key(at->first.first, at->first.second, at->second);
+    return tick_.error().ok();
+  }
+
+ private:
+  using Keys = std::map<std::pair<uint16_t, std::string_view>, WrittenKey>;  // by physical database
+
+  WrittenKey& written(std::string_view row_key) {
+    const RowKeyView key = *decode_row_key(row_key);
+    const auto [at, is_new] = keys_.try_emplace({key.db, key.key});
+    if (is_new) order_.push_back(at);
+    return at->second;
+  }
+
+  // Swaps come first, so that all else can go by the new numbers.
+  bool write_databases() {
+    const auto& committed = store_.shared().databases.physical;
+    std::vector<uint16_t> physical(committed.begin(), committed.end());
+    for (size_t db = 0; db < physical.size(); ++db) {
+      const uint16_t wanted = databases_.physical(static_cast<uint16_t>(db));
+      if (physical[db] != wanted) {
+        const auto other = std::ranges::find(physical, wanted);
+        out_.add({"SWAPDB", std::to_string(db), std::to_string(other - physical.begin())});
+        std::swap(physical[db], *other);
+      }
+      if (databases_.survivors(wanted).keys != 0) return false;
+    }
+    const auto is_flushed = [&](uint16_t db) { return databases_.flushed_here(db); };
+    if (std::ranges::all_of(physical, is_flushed)) {
+      out_.add({"FLUSHALL"});
+      return true;
+    }
+    for (size_t db = 0; db < physical.size(); ++db) {
+      out_.use(static_cast<uint16_t>(db));
+      if (is_flushed(physical[db])) out_.add({"FLUSHDB"});
+    }
+    return true;
+  }
+
+  // All old ones go first, because a function may have moved to another library.
+  void write_libraries() {
+    for (const Overlay::Entry* const entry : libraries_) {
+      const std::string_view name =
+          decode_row_key(entry->current->key())->key.substr(kLibraryPrefix.size());
+      if (row_above(bytes_of(entry->base))) out_.add({"FUNCTION", "DELETE", name});
+    }
+    for (const Overlay::Entry* const entry : libraries_) {
+      if (const auto code = row_above(entry->current->value()))
+        out_.add({"FUNCTION", "LOAD", "REPLACE", code->payload});
+    }
+  }
+
+  std::optional<RowView> checked(const RowRef& block) {
+    const std::optional<RowView> row = row_above(bytes_of(block));
+    return row && check_payload(*block.get(), *row).ok() ? row : std::nullopt;
+  }
+
+  void write_key(uint16_t physical_db, std::string_view key, const WrittenKey& written) {
+    const std::optional<uint16_t> db = databases_.logical(physical_db);
+    if (!db) return;
+    out_.use(*db);
+    const RowPlace at = store_.rows().find(physical_db, store_.first_row_key(physical_db, key));
+    const std::optional<RowView> after = checked(at.row);
+    const bool exists = after && store_.counts(*after, physical_db, at.row_key);
+    const Overlay::Entry* const first = written.first_row;
+    const bool existed =
+        (first == nullptr ? exists : first->base_counted) && !databases_.flushed_here(physical_db);
+    if (!exists) {
+      if (existed || written.has_expired) out_.add({"DEL", key});
+      return;
+    }
+    if (first == nullptr && !written.has_expired && !has_parts(*after))
+      return;  // dead parts are swept
+    const std::optional<RowView> before = first == nullptr ? after : checked(first->base);
+    KeyCommands commands(tick_, {physical_db, key, *after}, written, out_);
+    if (existed && before && !written.has_expired && commands.write_changes(*before)) return;
+    commands.write_whole(existed || written.has_expired);
+  }
+
+  Tick& tick_;
+  TickStore& store_ = tick_.store();
+  const TickDatabases& databases_ = store_.databases();
+  CommandWriter& out_;
+  Keys keys_;
+  std::vector<Keys::const_iterator> order_;  // in which they were first written
+  std::vector<const Overlay::Entry*> libraries_;
+};
+
+}  // namespace
+
+std::optional<std::string> commands_of_commit(Tick& tick, std::optional<uint16_t>* selected,
+                                              uint64_t most_bytes) {
+  tick.begin_command(tick.now_ms(), ReadTier::kDisk);
+  CommandWriter out(selected, most_bytes);
+  return CommitCommands(tick, out).write() ? out.finish() : std::nullopt;
+}
+
+}  // namespace syntropy

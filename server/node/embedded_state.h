@@ -1,0 +1,122 @@
+// What the parts of the public API (server/public/syntropy/node.h) share: the server, and how a call is run.
+//
+// Thread safety: as Node.
+#pragma once
+
+#include <memory>
+#include <thread>
+
+#include "server/cluster/redirect.h"
+#include "server/commands/object.h"
+#include "server/execution/execution.h"
+#include "server/node/server.h"
+#include "server/public/syntropy/node.h"
+#include "storage/types/ordered_reader.h"
+
+namespace syntropy {
+namespace embedded {
+
+inline constexpr uint16_t kDatabase = 0;
+
+inline Status closed() { return Status::unavailable("the node is closed"); }
+
+inline Status other_type(RowKind wanted) {
+  return Status::invalid_argument(
+      "the key does not hold a " +
+      std::string(wanted == RowKind::kSortedSet ? "sorted set" : type_name(wanted)));
+}
+
+}  // namespace embedded
+
+struct Node::State {
+  std::unique_ptr<Server> server;
+  std::thread loop;
+
+  ~State() { (void)stop(); }
+
+  Status stop() {
+    if (!server) return Status();
+    server->shutdown({});
+    if (loop.joinable()) loop.join();
+    const Status ended = server->ended();
+    server.reset();
+    return ended;
+  }
+
+  /// Why a request for these keys isn't served.
+  template <class Keys>
+  Status refusal(Tick& tick, const Keys& keys, bool writes) {
+    const Status elsewhere = this->elsewhere(tick, keys, writes);
+    if (!elsewhere.ok() || !writes || std::empty(keys)) return elsewhere;
+    const ServerContext& context = server->context();
+    return write_refusal(context, *context.config.current());
+  }
+
+  /// Whether it is for another node to serve them.
+  template <class Keys>
+  Status elsewhere(Tick& tick, const Keys& keys, bool writes) {
+    if (!follower_refusal(server->context(), /*reads=*/true, writes).empty()) {
+      return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
+    }
+    Cluster* const cluster = server->context().cluster;
+    if (cluster == nullptr) return Status();
+    const std::shared_ptr<const Routing> routing = cluster->gate().routing();
+    RequestKeys request;
+    for (const std::string_view key : keys) request.add(key);
+    if (request.empty()) return Status();
+    if (moves_here(*routing, request)) {
+      for (const std::string_view key : keys)
+        request.note_lookup(tick.get(embedded::kDatabase, key).has_value());
+      if (!tick.error().ok()) return tick.error();
+    }
+    tick.set_routing_generation(routing->generation);
+    RequestTerms terms;
+    terms.writes = writes;
+    terms.may_serve = cluster->gate().may_serve(server->context().clock.lease_ms(),
+                                                server->context().clock.wall_ms());
+    terms.reads_when_down = server->context().config.current()->cluster.allow_reads_when_down;
+    const std::string error = redirect(*routing, request, terms);
+    return error.empty() ? Status() : Status::unavailable(error);
+  }
+
+  /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.
+  template <class Keys, class Write>
+  Status commit(const Keys& keys, const Write& write) {
+    const ServerContext& context = server->context();
+    const auto admitted = [&](Tick& tick) {
+      const Status refused = refusal(tick, keys, /*writes=*/true);
+      return refused.ok() ? write(tick) : refused;
+    };
+    return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted,
+                     context.config.current()->cluster.write_acks);
+  }
+
+  /// Admits and runs `body`, which reads the key.
+  template <class Body>
+  Status read(std::string_view key, const Body& body) {
+    const ServerContext& context = server->context();
+    return run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
+      const Status refused = refusal(tick, std::initializer_list{key}, /*writes=*/false);
+      return refused.ok() ? body(tick) : refused;
+    });
+  }
+
+  Result<std::vector<NamedValue>> range(std::string_view key, RowKind kind, int64_t start,
+                                        int64_t stop) {
+    std::vector<NamedValue> elements;
+    const Status done = read(key, [&](Tick& tick) {
+      const OrderedReader reader(tick, embedded::kDatabase, key, kind);
+      elements = reader.copy(reader.all().between(start, stop));
+      return reader.is_other_type() ? embedded::other_type(kind) : Status();
+    });
+    if (!done.ok()) return done;
+    return elements;
+  }
+
+  uint64_t expiry_of(std::chrono::milliseconds ttl) const {
+    if (ttl.count() == 0) return 0;
+    return server->context().clock.wall_ms() + static_cast<uint64_t>(ttl.count());
+  }
+};
+
+}  // namespace syntropy

@@ -1,0 +1,191 @@
+#include "server/services/replica_feed.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "server/config/config_store.h"
+#include "storage/base/clock.h"
+#include "storage/base/lineage_id.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint64_t kBacklogLifeMs = 300'000;
+constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";
+constexpr std::string_view kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
+
+}  // namespace
+
+uint64_t ReplicaFeed::now_ms() const { return clock_.monotonic_us() / 1000; }
+
+uint64_t ReplicaFeed::most_unsent_bytes() const {
+  const uint64_t limit = config_.current()->clients.output_limit(ClientClass::kReplica).hard_bytes;
+  return limit == 0 ? UINT64_MAX : limit;
+}
+
+ReplicaFeed::Replica& ReplicaFeed::add(const std::shared_ptr<Client>& client) {
+  const Client::DumpOptions& told = client->dump_options;
+  const std::string peer = client->address.substr(0, client->address.rfind(':'));
+  client->shared.replica = true;
+  client->reply_mode = Client::ReplyMode::kOff;  // a reply would be taken for part of the stream
+  followed_ms_ = now_ms();
+  return replicas_[client->id] = {client, {told.host.empty() ? peer : told.host, told.port}};
+}
+
+ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
+                                          bool acknowledges) {
+  const std::lock_guard lock(mutex_);
+  if (position_.id.empty()) {
+    SeededRandom random(system_seed());
+    position_.id = LineageId::random(random).hex();
+    pinged_ms_ = now_ms();
+    interest_.observer = this;
+  }
+  selected_.reset();
+  add(client).acknowledges = acknowledges;
+  ++full_syncs_;
+  return position_;
+}
+
+void ReplicaFeed::go_online(Replica& replica) {
+  replica.view.is_online = true;
+  if (!replica.held.empty()) replica.client->push(std::exchange(replica.held, {}));
+}
+
+void ReplicaFeed::dump_sent(const Client& client) {
+  const std::lock_guard lock(mutex_);
+  const auto found = replicas_.find(client.id);
+  if (found == replicas_.end()) return;
+  found->second.heard_ms = now_ms();
+  if (!client.dump_options.marked) go_online(found->second);
+}
+
+bool ReplicaFeed::resume(const std::shared_ptr<Client>& client, const Position& from) {
+  const std::lock_guard lock(mutex_);
+  if (from.id.empty() || from.id != position_.id || from.offset > position_.offset) return false;
+  const uint64_t missed = position_.offset - from.offset;
+  if (missed > std::min<uint64_t>(backlog_.size(), most_unsent_bytes())) return false;
+  Replica& replica = add(client);
+  replica.heard_ms = now_ms();
+  replica.held = "+CONTINUE\r\n";
+  replica.held.append(backlog_.end() - static_cast<ptrdiff_t>(missed), backlog_.end());
+  go_online(replica);
+  ++partial_syncs_;
+  return true;
+}
+
+void ReplicaFeed::acknowledge(uint64_t client, uint64_t offset) {
+  const std::lock_guard lock(mutex_);
+  const auto found = replicas_.find(client);
+  if (found == replicas_.end()) return;
+  Replica& replica = found->second;
+  replica.view.offset = std::max(replica.view.offset, offset);
+  replica.heard_ms = now_ms();
+  go_online(replica);
+}
+
+uint64_t ReplicaFeed::request_acknowledgements() {
+  const std::lock_guard lock(mutex_);
+  const uint64_t wanted = position_.offset;
+  if (!replicas_.empty()) append(kAckRequest);
+  return wanted;
+}
+
+// Offsets go on from one stream to the next, whose dumps have all that went before.
+uint64_t ReplicaFeed::replicas_at(uint64_t offset) const {
+  return static_cast<uint64_t>(std::ranges::count_if(
+      view().replicas,
+      [&](const ReplicaView& replica) { return replica.is_online && replica.offset >= offset; }));
+}
+
+void ReplicaFeed::append(std::string_view bytes) {
+  if (position_.id.empty() || bytes.empty()) return;
+  position_.offset += bytes.size();
+  backlog_.insert(backlog_.end(), bytes.begin(), bytes.end());
+  const uint64_t kept =
+      std::min<uint64_t>(backlog_.size(), config_.current()->replication.backlog_size);
+  backlog_.erase(backlog_.begin(), backlog_.end() - static_cast<ptrdiff_t>(kept));
+  for (auto at = replicas_.begin(); at != replicas_.end();) {
+    Replica& replica = (at++)->second;
+    if (replica.view.is_online) {
+      replica.client->push(std::string(bytes));
+    } else if (replica.held.append(bytes).size() > most_unsent_bytes()) {
+      spdlog::warn(
+          "closing replica {}: the writes during its dump exceed client-output-buffer-limit",
+          replica.client->address);
+      replica.client->request_close();
+      replicas_.erase(std::prev(at));
+    }
+  }
+}
+
+void ReplicaFeed::end_stream() {
+  for (const auto& [id, replica] : std::exchange(replicas_, {})) replica.client->request_close();
+  interest_.observer = nullptr;
+  position_.id.clear();
+  backlog_ = std::deque<char>();
+}
+
+void ReplicaFeed::committing(Tick& tick) {
+  staged_ = translate_(tick, &selected_, most_unsent_bytes());
+}
+
+void ReplicaFeed::committed(bool written) {
+  const std::optional<std::string> commands = std::exchange(staged_, std::nullopt);
+  if (!written) return selected_.reset();
+  if (!commands) return lost_track();
+  const std::lock_guard lock(mutex_);
+  append(*commands);
+}
+
+void ReplicaFeed::lost_track() {
+  spdlog::warn(
+      "a change is too large for client-output-buffer-limit, or can't be told in commands; Redis "
+      "replicas get a new dump");
+  const std::lock_guard lock(mutex_);
+  end_stream();
+}
+
+void ReplicaFeed::tend() {
+  const std::lock_guard lock(mutex_);
+  const auto config = config_.current();
+  const uint64_t now = now_ms();
+  std::erase_if(replicas_, [&](const auto& entry) {
+    const Replica& replica = entry.second;
+    if (replica.client->shared.closing) return true;
+    // While it loads its dump, it sends empty lines.
+    const uint64_t heard_ms =
+        std::max(replica.heard_ms.value_or(now), replica.client->shared.last_active_ms.load());
+    if (!replica.acknowledges ||
+        now <= heard_ms + static_cast<uint64_t>(config->replication.timeout_s) * 1000)
+      return false;
+    spdlog::warn("closing replica {}: it has been silent for repl-timeout",
+                 replica.client->address);
+    replica.client->request_close();
+    return true;
+  });
+  if (replicas_.empty()) {
+    if (!position_.id.empty() && now - followed_ms_ > kBacklogLifeMs) end_stream();
+    return;
+  }
+  followed_ms_ = now;
+  if (now - pinged_ms_ < static_cast<uint64_t>(config->replication.ping_replica_period_s) * 1000)
+    return;
+  pinged_ms_ = now;
+  append(kPingRequest);
+}
+
+ReplicaFeed::View ReplicaFeed::view() const {
+  const std::lock_guard lock(mutex_);
+  View view{position_, backlog_.size(), full_syncs_, partial_syncs_};
+  const uint64_t now = now_ms();
+  for (const auto& [id, replica] : replicas_) {
+    if (!replica.client->shared.closing)
+      view.replicas.emplace_back(replica.view).lag_ms = now - replica.heard_ms.value_or(now);
+  }
+  return view;
+}
+
+}  // namespace syntropy

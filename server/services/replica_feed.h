@@ -1,0 +1,122 @@
+// ReplicaFeed: Redis' replication stream, for a redis-server or a tool that follows this node (PSYNC).
+//
+// Each commit becomes commands, which are sent to all replicas and kept in a backlog. The stream has an
+// id and offsets of its own. It begins with the first replica, and ends some minutes after the last one
+// has left. Without it, commits cost nothing more.
+//
+// Invariants
+//   1. A replica gets every byte from its offset on, or is disconnected.
+//   2. If a change can't be told, the stream ends. All replicas then come back for a dump.
+//
+// Thread safety: any thread.
+// Source: Redis' documentation of replication.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/services/client.h"
+#include "storage/keyspace/key_changes.h"
+
+namespace syntropy {
+
+class Clock;
+class ConfigStore;
+
+class ReplicaFeed final : public CommitObserver {
+ public:
+  /// The commands for what the tick is about to commit; nullopt: there can be none, or not within
+  /// `most_bytes`. `selected` is the database that the stream has selected, if that is known.
+  using Translator = std::function<std::optional<std::string>(
+      Tick& tick, std::optional<uint16_t>* selected, uint64_t most_bytes)>;
+
+  struct Position {
+    std::string id;       // 40 hex digits; empty: there is no stream
+    uint64_t offset = 0;  // bytes so far
+  };
+  struct ReplicaView {
+    std::string host;
+    uint16_t port = 0;
+    bool is_online = false;  // it has its dump
+    uint64_t offset = 0;     // acknowledged
+    uint64_t lag_ms = 0;     // since then
+  };
+  struct View {
+    Position position;
+    uint64_t backlog_bytes = 0;
+    uint64_t full_syncs = 0;
+    uint64_t partial_syncs = 0;
+    std::vector<ReplicaView> replicas = {};
+  };
+
+  /// All must outlive this. No tick may run while it is destroyed.
+  ReplicaFeed(KeyInterest& interest, ConfigStore& config, Clock& clock, Translator translate)
+      : interest_(interest), config_(config), clock_(clock), translate_(std::move(translate)) {}
+  ~ReplicaFeed() override { interest_.observer = nullptr; }
+
+  /// Called under the keyspace's lock, at the moment of the client's dump. What follows is held back.
+  /// `acknowledges`: it says REPLCONF ACK every second, and is dropped after repl-timeout if it doesn't.
+  Position attach(const std::shared_ptr<Client>& client, bool acknowledges);
+  /// If the dump ended with a mark, the stream starts with the first acknowledgement. Otherwise now.
+  void dump_sent(const Client& client);
+  /// Sends +CONTINUE and all behind `from`. False: the backlog doesn't have that.
+  bool resume(const std::shared_ptr<Client>& client, const Position& from);
+  void acknowledge(uint64_t client, uint64_t offset);
+
+  /// For WAIT: asks the replicas where they are, and returns the offset that they must reach.
+  uint64_t request_acknowledgements();
+  uint64_t replicas_at(uint64_t offset) const;
+
+  /// Pings, and drops who has gone. Call it about once a second.
+  void tend();
+  View view() const;
+
+  void committing(Tick& tick) override;
+  void committed(bool written) override;
+  void lost_track() override;
+
+ private:
+  struct Replica {
+    std::shared_ptr<Client> client;
+    ReplicaView view;
+    bool acknowledges = true;
+    std::optional<uint64_t> heard_ms = {};  // monotonic; nullopt: its dump is being sent
+    std::string held = {};                  // until it is online
+  };
+
+  uint64_t now_ms() const;
+  uint64_t most_unsent_bytes() const;
+  // With the mutex held.
+  Replica& add(const std::shared_ptr<Client>& client);
+  static void go_online(Replica& replica);
+  void append(std::string_view bytes);
+  void end_stream();
+
+  KeyInterest& interest_;
+  ConfigStore& config_;
+  Clock& clock_;
+  const Translator translate_;
+
+  // Under the keyspace's lock.
+  std::optional<uint16_t> selected_;
+  std::optional<std::string> staged_;
+
+  mutable std::mutex mutex_;  // guards all below
+  Position position_;
+  std::deque<char> backlog_;
+  std::map<uint64_t, Replica> replicas_;  // by client
+  uint64_t pinged_ms_ = 0;                // monotonic
+  uint64_t followed_ms_ = 0;              // the same: when there last was a replica
+  uint64_t full_syncs_ = 0;
+  uint64_t partial_syncs_ = 0;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,151 @@
+#include "storage/types/stream.h"
+
+#include <algorithm>
+#include <set>
+
+namespace syntropy {
+namespace {
+
+// No writer uses one twice, and writers are random numbers. There is room above it for twins.
+uint64_t tag_of(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
+
+}  // namespace
+
+const OrderedReader& Stream::elements() const {
+  if (!elements_) elements_.emplace(tick_, db_, key_, RowKind::kStream);
+  return *elements_;
+}
+
+Version Stream::now() const {
+  TickStore& store = tick_.store_to_write();
+  return store.next_version(store.locate(db_, key_));
+}
+
+std::vector<ElementChange> Stream::staged_changes() const {
+  std::vector<ElementChange> changes(staged_.size());
+  for (size_t i = 0; i < changes.size(); ++i) {
+    changes[i].name = staged_[i].name;
+    changes[i].is_unique = staged_[i].is_unique;
+    if (staged_[i].value) {
+      changes[i].value = *staged_[i].value;
+    } else {
+      changes[i].what = ElementChange::What::kRemove;
+    }
+  }
+  return changes;
+}
+
+void Stream::write() {
+  if (staged_.empty()) return;
+  std::vector<ElementChange> changes = staged_changes();
+  if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  staged_.clear();
+  elements_.reset();
+}
+
+// The meta element keeps a stream alive that has no entries.
+void Stream::stage_creation() {
+  if (!exists())
+    staged_.push_back({std::string(kStreamMetaName), encode_stream_meta({now().stamp, {}, 0, {}})});
+}
+
+void Stream::stage_removal(RankRange ranks) {
+  for (std::string& name : elements().names(ranks)) staged_.push_back({std::move(name)});
+}
+
+void Stream::stage_removed_entries(uint64_t count, EntryId max_deleted_id) {
+  if (count == 0) return;
+  const StreamMeta old = meta();
+  staged_.push_back(
+      {std::string(kStreamMetaName),
+       encode_stream_meta({old.base, std::max(old.last_id, top_id()), old.removed + count,
+                           std::max(old.max_deleted_id, max_deleted_id)})});
+}
+
+void Stream::add(EntryId id, std::span<const std::string_view> fields) {
+  stage_creation();
+  const TaggedId entry{id, tag_of(now())};
+  staged_.push_back({entry_name(entry), encode_entry_fields(fields), /*is_unique=*/true});
+  if (tick_.store().shared().has_copies()) {
+    // A group may have come from another node ahead of the entries that it has read there.
+    for (const auto& [name, state] : groups()) {
+      if (state.has_passed(id))
+        staged_.push_back({entry_name(StreamSection::kLate, name, entry), ""});
+    }
+  }
+  write();
+}
+
+uint64_t Stream::trim(const StreamTrim& trim) {
+  const RankRange all = entry_ranks();
+  const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
+  uint64_t count =
+      std::min(all.size() - std::min({all.size(), recent, trim.max_length}), trim.limit);
+  if (trim.is_approximate && count < all.size()) count -= count % StreamTrim::kStep;
+  stage_removal(all.part(0, count));
+  stage_removed_entries(count, {});
+  write();
+  return count;
+}
+
+uint64_t Stream::remove(std::span<const EntryId> ids) {
+  EntryId greatest;
+  for (const EntryId id : std::set(ids.begin(), ids.end())) {
+    const RankRange twins = entry_ranks({id, id});
+    if (twins.size() != 0) greatest = id;
+    stage_removal(twins);
+  }
+  const uint64_t count = staged_.size();
+  stage_removed_entries(count, greatest);
+  write();
+  return count;
+}
+
+void Stream::set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id) {
+  staged_.push_back({std::string(kStreamMetaName),
+                     encode_stream_meta({now().stamp, last_id, added - length(), max_deleted_id})});
+  write();
+}
+
+void Stream::stage_content_group(std::string_view name, const StreamContent::Group& group,
+                                 std::span<const TaggedId> entries) {
+  stage_group(name, {now().stamp, group.last_id, group.entries_read, group.last_id});
+  for (const auto& [consumer, seen] : group.consumers) {
+    if (consumer != StreamContent::kLateConsumer || seen != 0)
+      staged_.push_back({consumer_name(name, consumer), encode_seen_time(seen)});
+  }
+  for (const auto& [id, delivery] : group.pending) {
+    const bool is_late = delivery.consumer == StreamContent::kLateConsumer && delivery.count == 0;
+    const StreamSection section = is_late ? StreamSection::kLate : StreamSection::kPending;
+    const std::string value = is_late ? "" : encode_delivery(delivery);
+    const auto end =
+        std::upper_bound(entries.begin(), entries.end(), TaggedId{id, TaggedId::kAboveTags});
+    auto twin = std::lower_bound(entries.begin(), end, TaggedId{id});
+    if (twin == end) staged_.push_back({entry_name(section, name, {id}), value});
+    for (; twin != end; ++twin) staged_.push_back({entry_name(section, name, *twin), value});
+  }
+}
+
+void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
+  const Version version = now();
+  staged_.push_back({std::string(kStreamMetaName),
+                     encode_stream_meta({version.stamp, content.last_id,
+                                         content.entries_added - content.entries.size(),
+                                         content.max_deleted_id})});
+  std::vector<TaggedId> entries;
+  std::vector<std::string_view> fields;
+  for (const StreamContent::Entry& entry : content.entries) {
+    // Tags ascend, and stay below that of any later XADD.
+    entries.push_back({entry.id, tag_of({version.stamp - content.entries.size(), version.writer}) +
+                                     entries.size()});
+    fields.assign(entry.fields.begin(), entry.fields.end());
+    staged_.push_back({entry_name(entries.back()), encode_entry_fields(fields)});
+  }
+  for (const auto& [name, group] : content.groups) stage_content_group(name, group, entries);
+  std::vector<ElementChange> changes = staged_changes();
+  tick_.put_elements(db_, key_, RowKind::kStream, changes, expires_at_ms);
+  staged_.clear();
+  elements_.reset();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,130 @@
+// Stream: what the commands do that change a stream. stream.cc has the entries, stream_groups.cc the groups.
+//
+// The key holds a stream or nothing, and a group that is named exists. Reads see earlier changes.
+//
+// Thread safety: as the tick, which has begun to write.
+// Source: Redis 7.0's documentation of streams.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/types/stream_reader.h"
+
+namespace syntropy {
+
+/// Which of the oldest entries go.
+struct StreamTrim {
+  /// Redis trims whole nodes of so many entries if it may be approximate.
+  static constexpr uint64_t kStep = 100;
+
+  uint64_t max_length = UINT64_MAX;
+  EntryId min_id = {};
+  bool is_approximate = false;
+  uint64_t limit = UINT64_MAX;  // no more are removed
+};
+
+/// Who reads or claims, and when.
+struct StreamConsumer {
+  std::string_view group;
+  std::string_view name;
+  uint64_t now_ms = 0;  // Unix time
+};
+
+/// The options of XCLAIM.
+struct StreamClaim {
+  uint64_t min_idle_ms = 0;
+  uint64_t time_ms = 0;                // of the new delivery
+  std::optional<uint64_t> count = {};  // of deliveries; nullopt: one more, unless `just_id`
+  bool force = false;                  // even if it isn't pending
+  bool just_id = false;
+};
+
+class Stream final : public StreamReader {
+ public:
+  Stream(Tick& tick, uint16_t db, std::string_view key)
+      : StreamReader(tick, db, key), tick_(tick), db_(db), key_(key) {}
+
+  /// `id` is above last_id(). `fields` are names and values in turn, one pair at least. Makes the stream if there is none.
+  void add(EntryId id, std::span<const std::string_view> fields);
+  // These two return how many entries were removed.
+  uint64_t trim(const StreamTrim& trim);
+  uint64_t remove(std::span<const EntryId> ids);
+  /// XSETID. `last_id` isn't below top_id(), nor `added` below length().
+  void set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id);
+  /// Replaces whatever is at the key. `expires_at_ms` as Tick::put()'s.
+  void replace(const StreamContent& content, uint64_t expires_at_ms);
+
+  /// Makes the group, and the stream, or sets the group to another place.
+  void set_group(std::string_view name, EntryId last_id, int64_t entries_read);
+  /// Moves it forward, if at all. `is_read`: `last_id` is the next entry, and counts as read.
+  void advance_group(std::string_view name, EntryId last_id, bool is_read);
+  void remove_group(std::string_view name);
+
+  bool has_consumer(const StreamConsumer& consumer) const { return seen_ms(consumer).has_value(); }
+  /// Makes it, or notes that it was seen. True if it is new.
+  bool touch_consumer(const StreamConsumer& consumer);
+  /// Returns how many entries were pending at it; nullopt: there was no such consumer.
+  std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
+
+  /// Hands out entries that the group hasn't got, late ones first, and returns how many. `count`, not 0, as in walk().
+  uint64_t deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
+                   const EntryVisitor& visit);
+  /// The same with those that are pending at the consumer.
+  uint64_t deliver_again(const StreamConsumer& consumer, IdRange ids, uint64_t count,
+                         const EntryVisitor& visit);
+  /// Returns how many entries were pending.
+  uint64_t acknowledge(std::string_view group, std::span<const EntryId> ids);
+  /// Visits the entry if the consumer has it now, or if it was deleted and is pending no more.
+  void claim(const StreamConsumer& consumer, EntryId id, const StreamClaim& claim,
+             const EntryVisitor& visit);
+  /// XAUTOCLAIM: the same from `from` on, until `count` were visited or ten times as many were looked
+  /// at. Returns where to go on; 0-0 at the end.
+  EntryId claim_some(const StreamConsumer& consumer, EntryId from, uint64_t count,
+                     const StreamClaim& claim, const EntryVisitor& visit);
+
+ private:
+  struct Staged {
+    std::string name;
+    std::optional<std::string> value = {};  // nullopt: it is removed
+    bool is_unique = false;                 // as in ElementChange
+  };
+
+  const OrderedReader& elements() const override;
+  /// Newer than all that is in the stream.
+  Version now() const;
+  std::optional<uint64_t> seen_ms(const StreamConsumer& consumer) const;
+
+  void stage_creation();
+  void stage_removal(RankRange ranks);
+  void stage_removed_entries(uint64_t count, EntryId max_deleted_id);
+  void stage_group(std::string_view name, StreamGroup group);
+  void stage_content_group(std::string_view name, const StreamContent::Group& group,
+                           std::span<const TaggedId> entries);
+  bool stage_claim(const StreamConsumer& consumer, TaggedId entry,
+                   const std::optional<StreamDelivery>& last, const StreamClaim& claim,
+                   const EntryVisitor& visit);
+  std::vector<ElementChange> staged_changes() const;
+  /// Writes what is staged.
+  void write();
+
+  Tick& tick_;
+  const uint16_t db_;
+  const std::string_view key_;
+  std::vector<Staged> staged_;
+};
+
+/// 0 if `since_ms` lies ahead.
+constexpr uint64_t idle_ms(uint64_t since_ms, uint64_t now_ms) {
+  return now_ms > since_ms ? now_ms - since_ms : 0;
+}
+
+/// What XADD makes of `*` behind that last id, at that Unix time. nullopt: there is no id left.
+inline std::optional<EntryId> automatic_id(EntryId last_id, uint64_t now_ms) {
+  return now_ms > last_id.ms ? EntryId{now_ms, 0} : last_id.next();
+}
+
+}  // namespace syntropy

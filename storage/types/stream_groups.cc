@@ -1,0 +1,197 @@
+// Stream (stream.h): groups, consumers and pending entries.
+#include <algorithm>
+
+#include "storage/types/stream.h"
+
+namespace syntropy {
+
+void Stream::stage_group(std::string_view name, StreamGroup group) {
+  group.reader = tick_.store().shared().versions.writer();
+  group.settled = tick_.store().databases().purged_up_to();
+  staged_.push_back({group_name(name), encode_stream_group(group)});
+}
+
+void Stream::set_group(std::string_view name, EntryId last_id, int64_t entries_read) {
+  stage_creation();
+  if (!group(name)) {
+    // One side of a partition may have read while the other one destroyed the group.
+    stage_removal(ranks(StreamSection::kConsumer, name));
+    stage_removal(ranks(StreamSection::kPending, name));
+  }
+  stage_removal(ranks(StreamSection::kLate, name));
+  write();  // older than the base, so that nothing of it looks like an acknowledgement
+  stage_group(name, {now().stamp, last_id, entries_read, last_id});
+  write();
+}
+
+void Stream::advance_group(std::string_view name, EntryId last_id, bool is_read) {
+  std::optional<StreamGroup> state = group(name);
+  if (!state || last_id <= state->last_id) return;
+  if (is_read) state->entries_read = counts().reads_after(*state, last_id);
+  state->last_id = last_id;
+  stage_group(name, *state);
+  write();
+}
+
+void Stream::remove_group(std::string_view name) {
+  for (const StreamSection section :
+       {StreamSection::kConsumer, StreamSection::kLate, StreamSection::kPending})
+    stage_removal(ranks(section, name));
+  staged_.push_back({group_name(name)});
+  write();
+}
+
+std::optional<uint64_t> Stream::seen_ms(const StreamConsumer& consumer) const {
+  const std::optional<std::string_view> value =
+      elements().find(consumer_name(consumer.group, consumer.name));
+  return value ? std::optional(decode_seen_time(*value)) : std::nullopt;
+}
+
+bool Stream::touch_consumer(const StreamConsumer& consumer) {
+  constexpr uint64_t kResolutionMs = 20;  // so that a busy one isn't written each time
+  const std::optional<uint64_t> seen = seen_ms(consumer);
+  if (seen && consumer.now_ms - *seen < kResolutionMs) return false;
+  staged_.push_back(
+      {consumer_name(consumer.group, consumer.name), encode_seen_time(consumer.now_ms)});
+  write();
+  return !seen;
+}
+
+std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) {
+  walk_pending(consumer.group, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
+    if (delivery.consumer == consumer.name)
+      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry)});
+    return true;
+  });
+  const uint64_t pending = staged_.size();
+  if (pending == 0 && !has_consumer(consumer)) return std::nullopt;
+  staged_.push_back({consumer_name(consumer.group, consumer.name)});
+  write();
+  return pending;
+}
+
+uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
+                         const EntryVisitor& visit) {
+  const std::string delivery = encode_delivery({std::string(consumer.name), consumer.now_ms});
+  uint64_t delivered = 0;
+  const auto hand_out = [&](TaggedId entry, std::string_view fields) {
+    if (needs_ack)
+      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry), delivery});
+    visit(entry, fields);
+    ++delivered;
+  };
+  StreamGroup state = group(consumer.group).value_or(StreamGroup{});
+  elements().walk_names(ranks(StreamSection::kLate, consumer.group),
+                        [&](std::string_view name, std::string_view) {
+                          const TaggedId entry = StreamName(name).entry;
+                          staged_.push_back({std::string(name)});
+                          if (const std::string_view late = fields(entry); !late.empty())
+                            hand_out(entry, late);
+                          return delivered < count && tick_.store().rows().ok();
+                        });
+  const StreamCounts counted = counts();
+  const auto advance = [&](TaggedId entry, std::string_view fields) {
+    state.entries_read = counted.reads_after(state, entry.id);
+    state.last_id = entry.id;
+    hand_out(entry, fields);
+  };
+  if (walk(IdRange::after(state.last_id), count - delivered, false, std::cref(advance)) != 0)
+    stage_group(consumer.group, state);
+  write();
+  return delivered;
+}
+
+uint64_t Stream::deliver_again(const StreamConsumer& consumer, IdRange ids, uint64_t count,
+                               const EntryVisitor& visit) {
+  uint64_t delivered = 0;
+  EntryId last_id;
+  walk_pending(consumer.group, ids, [&](TaggedId entry, const StreamDelivery& last) {
+    if (delivered >= count && entry.id != last_id) return false;
+    if (last.consumer != consumer.name) return true;
+    const std::string_view found = fields(entry);
+    if (!found.empty()) {
+      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry),
+                         encode_delivery({last.consumer, consumer.now_ms, last.count + 1})});
+    }
+    visit(entry, found);
+    last_id = entry.id;
+    ++delivered;
+    return true;
+  });
+  write();
+  return delivered;
+}
+
+uint64_t Stream::acknowledge(std::string_view group, std::span<const EntryId> ids) {
+  std::vector<EntryId> sorted(ids.begin(), ids.end());
+  std::sort(sorted.begin(), sorted.end());
+  sorted.erase(std::unique(sorted.begin(), sorted.end()), sorted.end());
+  if (sorted.empty()) return 0;
+  // Mostly they were delivered together, and one walk finds them all.
+  constexpr uint64_t kStepsPerSearch = 16;
+  const RankRange around = pending_ranks(group, {sorted.front(), sorted.back()});
+  if (around.size() > kStepsPerSearch * sorted.size()) {
+    for (const EntryId id : sorted) stage_removal(pending_ranks(group, {id, id}));
+  } else {
+    elements().walk_names(around, [&](std::string_view name, std::string_view) {
+      if (std::binary_search(sorted.begin(), sorted.end(), StreamName(name).entry.id))
+        staged_.push_back({std::string(name)});
+      return true;
+    });
+  }
+  const uint64_t count = staged_.size();
+  write();
+  return count;
+}
+
+// True if it was visited.
+bool Stream::stage_claim(const StreamConsumer& consumer, TaggedId entry,
+                         const std::optional<StreamDelivery>& last, const StreamClaim& claim,
+                         const EntryVisitor& visit) {
+  const std::string_view found = fields(entry);
+  Staged change{entry_name(StreamSection::kPending, consumer.group, entry)};
+  if (!found.empty()) {
+    if (last && idle_ms(last->time_ms, consumer.now_ms) < claim.min_idle_ms) return false;
+    const uint64_t count = (last ? last->count : 1) + (claim.just_id ? 0 : 1);
+    change.value =
+        encode_delivery({std::string(consumer.name), claim.time_ms, claim.count.value_or(count)});
+  }
+  staged_.push_back(std::move(change));
+  visit(entry, found);
+  return true;
+}
+
+void Stream::claim(const StreamConsumer& consumer, EntryId id, const StreamClaim& claim,
+                   const EntryVisitor& visit) {
+  bool is_pending = false;
+  walk_pending(consumer.group, {id, id}, [&](TaggedId entry, const StreamDelivery& last) {
+    stage_claim(consumer, entry, last, claim, visit);
+    return is_pending = true;
+  });
+  if (claim.force && !is_pending) {
+    for (const TaggedId entry : entries({id, id}))
+      stage_claim(consumer, entry, std::nullopt, claim, visit);
+  }
+  write();
+}
+
+EntryId Stream::claim_some(const StreamConsumer& consumer, EntryId from, uint64_t count,
+                           const StreamClaim& claim, const EntryVisitor& visit) {
+  constexpr uint64_t kLooksPerEntry = 10;
+  uint64_t looks = 0;
+  uint64_t visited = 0;
+  EntryId next;
+  walk_pending(consumer.group, {from}, [&](TaggedId entry, const StreamDelivery& last) {
+    const bool is_twin = std::exchange(from, entry.id) == entry.id;
+    if ((visited >= count || looks++ / kLooksPerEntry >= count) && !is_twin) {
+      next = entry.id;
+      return false;
+    }
+    if (stage_claim(consumer, entry, last, claim, visit)) ++visited;
+    return true;
+  });
+  write();
+  return next;
+}
+
+}  // namespace syntropy

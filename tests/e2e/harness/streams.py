@@ -1,0 +1,27 @@
+"""Replies about streams, without what depends on the moment or on the server's insides."""
+
+UNSTEADY = {("$", name) for name in (b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes")}
+
+
+def steady(reply):
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    if "".join(item[0] for item in items) in ("$$::", "$::"):  # a pending entry with its time
+        return kind, items[:-2] + items[-1:]
+    return kind, [None if before[0] == "$" and before in UNSTEADY else steady(item)
+                  for before, item in zip(["-", *items], items)]
+
+
+def whole_stream(connection, key):
+    return steady(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+
+
+def load_stream(connection, key, entries=500):
+    """With deleted entries, groups, and pending entries of which one is deleted."""
+    connection.pipeline([["XADD", key, f"{1 + n // 3 * 200}-*", "n", -n,
+                          *(["long", "x" * 40 * n] if n % 70 == 0 else [])] for n in range(entries)])
+    for command in ("XGROUP CREATE {} g 0", "XGROUP CREATE {} idle $", "XGROUP CREATECONSUMER {} g z",
+                    "XREADGROUP GROUP g a COUNT 150 STREAMS {} >", "XACK {} g 1-1",
+                    "XREADGROUP GROUP g b COUNT 5 STREAMS {} >", "XDEL {} 201-0"):
+        assert connection.call(*command.format(key).split())[0] != "-", command

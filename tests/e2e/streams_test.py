@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Streams: waiting readers, restarts, clusters. ordered_types_test.py compares replies with Redis."""
+
+from harness.case import main, wait_until
+from harness.cli import cli
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.streams import load_stream, whole_stream
+from harness.waiting import WaitingCase, plain
+
+GROUP_READ = "XREADGROUP GROUP g c BLOCK 99000 STREAMS s >"
+
+
+def run(client, command):
+    return plain(client.call(*command.split()))
+
+
+def ids(reply):
+    return [entry[0] for entry in reply[0][1]]
+
+
+class Alone(WaitingCase):
+    def setUp(self):
+        self.server = self.start_server("--io-threads", 2)
+        self.client = self.connect(self.server)
+        run(self.client, "XGROUP CREATE s g $ MKSTREAM")
+
+    def test_an_entry_goes_to_all_readers_and_to_one_consumer(self):
+        ahead, first, second, *readers = self.waiters(
+            self.server, "XREAD BLOCK 99000 STREAMS s 5", GROUP_READ, GROUP_READ,
+            "XREAD BLOCK 99000 STREAMS s $", "XREAD BLOCK 99000 STREAMS other s $ $")
+        run(self.client, "XADD s MAXLEN 0 1 trimmed at-once")
+        run(self.client, "XADD s 2 a b")
+        for client in (first, *readers):
+            self.assertEqual(plain(client.read()), [["s", [["2-0", ["a", "b"]]]]])
+        run(self.client, "XADD s 6 a b")
+        for client in (ahead, second):
+            self.assertEqual(ids(plain(client.read())), ["6-0"])
+        self.assertIsNone(run(self.client, "XREAD BLOCK 1 STREAMS s $"))
+
+    def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
+        for command in ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "SWAPDB 0 1",
+                        "RENAME s t", "PEXPIRE s 1"):
+            consumer, reader = self.waiters(self.server, GROUP_READ, "XREAD BLOCK 99000 STREAMS s $")
+            run(self.client, command)
+            self.assertRegex(plain(consumer.read()),
+                             "^NOGROUP " if "XGROUP" in command else "^UNBLOCKED ", command)
+            for again in ("DEL s", "XADD s * a b", "XGROUP CREATE s g $"):
+                run(self.client, again)
+            self.assertEqual(len(ids(plain(reader.read()))), 1)
+
+    def test_a_script_may_read_but_not_wait(self):
+        script = ["EVAL", "return redis.call('XREAD', unpack(ARGV))", 0]
+        self.assertIsNone(plain(self.client.call(*script, "STREAMS", "s", "$")))
+        self.assert_error(self.client, [*script, "BLOCK", 0, "STREAMS", "s", "$"],
+                          "ERR XREAD command is not allowed with BLOCK")
+
+    def test_approximate_trimming_goes_by_hundreds(self):
+        self.client.pipeline([["XADD", "s", n, "a", "b"] for n in range(1, 451)])
+        trims = ["MAXLEN ~ 351", "MAXLEN ~ 0 LIMIT 199", "MINID ~ 333", "MAXLEN ~ 0 LIMIT 0"]
+        self.assertEqual([run(self.client, "XTRIM s " + trim) for trim in trims],
+                         ["0", "100", "200", "150"])
+
+    def test_a_large_one_survives_a_kill_and_is_read_from_the_disk(self):
+        load_stream(self.client, "large")
+        self.client.pipeline([["XADD", "large", "*", "a", "x" * 300]] * 10_000)
+        expected = whole_stream(self.client, "large")
+        self.server.kill()
+        client = self.connect(self.server.start())
+        self.assertTrue(whole_stream(client, "large") == expected)
+        self.assertEqual(len(ids(run(client, "XREAD BLOCK 0 STREAMS large 0"))), 10_499)
+        client = self.connect(self.server.restart())
+        read = ids(run(client, "XREADGROUP GROUP idle c STREAMS large >"))
+        self.assertEqual(client.integer("XACK", "large", "idle", *read), 10_000)
+        self.assertEqual(client.integer("XTRIM", "large", "MAXLEN", 9), 10_490)
+        self.server.stop()
+        code, text, error = cli("verify", self.server.directory)
+        self.assertEqual(code, 0, text + error)
+
+
+class InACluster(WaitingCase):
+    def test_replicas_serve_readers_and_a_former_primary_brings_late_entries(self):
+        cluster = Cluster(self, 6).create(3)
+        old = cluster.owner_of_slot(int(run(cluster[0], "CLUSTER KEYSLOT s")))
+        new = cluster.replica_of(old)[0]
+        run(old, "XGROUP CREATE s g $ MKSTREAM")
+        reader = self.connect(new.server)
+        reader.text("READONLY")
+        reader.send(*"XREAD BLOCK 99000 STREAMS s $".split())
+        self.await_waiters(new, 1)
+        run(old, "XADD s 1 a b")
+        self.assertEqual(ids(plain(reader.read())), ["1-0"])
+        new.disconnect()
+        new.server.stop()
+        for command in ("XADD s 2 a b", GROUP_READ, "XACK s g 1 2", "XADD s 3 a b"):
+            run(old, command)
+        old.kill()
+        new.start()
+        wait_until(lambda: new.is_primary() or run(new, "CLUSTER FAILOVER TAKEOVER") == "OK",
+                   SETTLE_TIMEOUT_S, "it takes over")
+        wait_until(lambda: run(new, "XADD s 4 a b") == "4-0", SETTLE_TIMEOUT_S, "it serves")
+        self.assertEqual(ids(run(new, GROUP_READ)), ["1-0", "4-0"])
+        old.start()
+        wait_until(lambda: not old.is_primary() and old.is_linked() and run(new, "XLEN s") == "4",
+                   SETTLE_TIMEOUT_S, "it has handed over")
+        self.assertEqual(ids(run(new, GROUP_READ)), ["3-0"])
+        self.assertEqual(run(new, "XPENDING s g")[:3], ["2", "3-0", "4-0"])
+
+
+if __name__ == "__main__":
+    main()
