@@ -89,6 +89,7 @@ foreach(
   trees
   server
   scripts
+  eviction
   cli
   e2e
   fuzz

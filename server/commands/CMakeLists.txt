@@ -1,6 +1,8 @@
 syntropy_library(
   syntropy_commands
   SOURCES
+    about.cc
+    acl.cc
     arguments.cc
     bitfield.cc
     bitmaps.cc
@@ -25,6 +27,7 @@ syntropy_library(
     config.cc
     connection.cc
     counting.cc
+    debug.cc
     diagnosis.cc
     digest.cc
     dump.cc

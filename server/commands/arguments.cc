@@ -157,14 +157,20 @@ std::optional<uint64_t> parse_expire_time(Call& call, std::string_view text, Tim
 
 bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
                           StringOptions* options) {
-  const bool is_set = allowed == StringOptionSet::kSet;
+  const bool is_set = allowed != StringOptionSet::kGetEx;
+  const bool of_one_key = allowed == StringOptionSet::kSet;
   for (size_t i = first; i < call.argc(); ++i) {
     const std::string_view name = call.args[i];
-    if (is_set && !options->only_if_present && equals_ignoring_case(name, "nx")) {
+    const bool takes_nx = is_set && !options->only_if_equal && !options->only_if_present;
+    const bool takes_xx = is_set && !options->only_if_equal && !options->only_if_absent;
+    const bool takes_ifeq = of_one_key && takes_nx && takes_xx && i + 1 < call.argc();
+    if (takes_nx && equals_ignoring_case(name, "nx")) {
       options->only_if_absent = true;
-    } else if (is_set && !options->only_if_absent && equals_ignoring_case(name, "xx")) {
+    } else if (takes_xx && equals_ignoring_case(name, "xx")) {
       options->only_if_present = true;
-    } else if (is_set && equals_ignoring_case(name, "get")) {
+    } else if (takes_ifeq && equals_ignoring_case(name, "ifeq")) {
+      options->only_if_equal = call.args[++i];
+    } else if (of_one_key && equals_ignoring_case(name, "get")) {
       options->get = true;
     } else if (is_set && !options->has_expiry() && equals_ignoring_case(name, "keepttl")) {
       options->keep_expiry = true;

@@ -80,13 +80,14 @@ std::optional<uint64_t> parse_expiry(Call& call, std::string_view text, TimeUnit
 std::optional<uint64_t> parse_expire_time(Call& call, std::string_view text, TimeUnit unit,
                                           TimeBase base);
 
-/// The options that SET and GETEX have in common.
+/// The options that SET, MSETEX and GETEX have in common.
 struct StringOptions {
-  bool only_if_absent = false;   // NX
-  bool only_if_present = false;  // XX
-  bool get = false;              // GET
-  bool keep_expiry = false;      // KEEPTTL
-  bool persist = false;          // PERSIST
+  bool only_if_absent = false;                    // NX
+  bool only_if_present = false;                   // XX
+  bool get = false;                               // GET
+  bool keep_expiry = false;                       // KEEPTTL
+  bool persist = false;                           // PERSIST
+  std::optional<std::string_view> only_if_equal;  // IFEQ
   std::string_view expiry_name;  // "ex", "px", "exat" or "pxat"; empty: none was given
   std::string_view expiry;       // its argument, not yet parsed
   TimeUnit expiry_unit = TimeUnit::kSeconds;
@@ -95,7 +96,7 @@ struct StringOptions {
   bool has_expiry() const { return !expiry_name.empty(); }
 };
 
-enum class StringOptionSet : uint8_t { kSet, kGetEx };
+enum class StringOptionSet : uint8_t { kSet, kMSetEx, kGetEx };
 
 /// Reads the options from args[first] on; false after replying with a syntax error.
 bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,

@@ -11,6 +11,7 @@
 #include "server/config/glob.h"
 #include "server/services/command.h"
 #include "server/services/context.h"
+#include "server/services/evictor.h"
 #include "server/services/stats.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -65,6 +66,7 @@ void config_rewrite_command(Call& call) { reply_status(call, call.server.config.
 
 void config_resetstat_command(Call& call) {
   call.server.stats.reset(call.server.keyspace.stats().expired_keys);
+  call.server.evictor->reset_stats();
   call.reply.ok();
 }
 

@@ -13,6 +13,10 @@ CommandSpec latency_spec();
 CommandSpec memory_spec();
 CommandSpec slowlog_spec();
 
+/// DEBUG (debug.cc).
+void debug_command(Call& call);
+/// DEBUG OBJECT (object.cc).
+void debug_object(Call& call);
 /// DEBUG DIGEST-VALUE (digest.cc).
 void debug_digest_value(Call& call);
 

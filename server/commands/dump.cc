@@ -10,6 +10,7 @@
 #include "server/config/config_store.h"
 #include "server/resp/rdb_string.h"
 #include "server/services/context.h"
+#include "storage/keyspace/key_uses.h"
 
 namespace syntropy {
 namespace {
@@ -23,12 +24,11 @@ void dump_command(Call& call) {
 struct RestoreOptions {
   bool replace = false;
   bool absolute_ttl = false;
+  std::optional<uint64_t> idle_ms;
+  std::optional<uint8_t> frequency;
 };
 
-/// IDLETIME and FREQ are checked as in Redis; nothing here keeps either of them.
 bool parse_restore_options(Call& call, RestoreOptions* options) {
-  bool has_idle_time = false;
-  bool has_frequency = false;
   for (size_t i = 4; i < call.argc(); ++i) {
     const std::string_view name = call.args[i];
     const bool has_argument = i + 1 < call.argc();
@@ -36,22 +36,22 @@ bool parse_restore_options(Call& call, RestoreOptions* options) {
       options->replace = true;
     } else if (equals_ignoring_case(name, "absttl")) {
       options->absolute_ttl = true;
-    } else if (equals_ignoring_case(name, "idletime") && has_argument && !has_frequency) {
+    } else if (equals_ignoring_case(name, "idletime") && has_argument && !options->frequency) {
       const std::optional<int64_t> seconds = int64_argument(call, ++i);
       if (!seconds) return false;
       if (*seconds < 0) {
         call.reply.error("ERR Invalid IDLETIME value, must be >= 0");
         return false;
       }
-      has_idle_time = true;
-    } else if (equals_ignoring_case(name, "freq") && has_argument && !has_idle_time) {
+      options->idle_ms = static_cast<uint64_t>(std::min<int64_t>(*seconds, UINT32_MAX)) * 1000;
+    } else if (equals_ignoring_case(name, "freq") && has_argument && !options->idle_ms) {
       const std::optional<int64_t> frequency = int64_argument(call, ++i);
       if (!frequency) return false;
       if (*frequency < 0 || *frequency > 255) {
         call.reply.error("ERR Invalid FREQ value, must be >= 0 and <= 255");
         return false;
       }
-      has_frequency = true;
+      options->frequency = static_cast<uint8_t>(*frequency);
     } else {
       reply_syntax_error(call);
       return false;
@@ -85,6 +85,19 @@ std::optional<RdbValue> decode_payload(Call& call, std::string_view payload) {
   return std::nullopt;
 }
 
+/// As in Redis, the option that the policy has no use for is dropped.
+void restore_use(Call& call, const RestoreOptions& options) {
+  TickStore& store = call.tick.store();
+  const uint64_t hash = store.locate(call.db(), call.args[1]).hash;
+  KeyUses& uses = *store.shared().uses;
+  uses.forget(hash);
+  const bool counts = is_lfu(call.server.config.current()->eviction.policy);
+  if (counts && options.frequency)
+    uses.give(hash, call.tick.now_ms(), {.frequency = *options.frequency});
+  if (!counts && options.idle_ms)
+    uses.give(hash, call.tick.now_ms(), {.idle_ms = *options.idle_ms});
+}
+
 void restore_command(Call& call) {
   RestoreOptions options;
   if (!parse_restore_options(call, &options)) return;
@@ -101,7 +114,7 @@ void restore_command(Call& call) {
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
   notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
   write_value(call.tick, call.db(), key, *value, expires_at_ms);
-
+  restore_use(call, options);
   call.reply.ok();
 }
 

@@ -84,6 +84,7 @@ void pexpireat_command(Call& call) { expire(call, TimeUnit::kMilliseconds, TimeB
 
 /// -2: no such key; -1: it never expires.
 void time_to_live(Call& call, TimeUnit unit, TimeBase base) {
+  call.tick.set_touching(false);
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
   if (!row) return call.reply.integer(-2);
   uint64_t ms = key_expiry(*row);

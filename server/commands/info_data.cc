@@ -12,10 +12,12 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
+#include "server/services/evictor.h"
 #include "server/services/key_watch.h"
 #include "server/services/scripting.h"
 #include "server/services/snapshots.h"
 #include "server/services/stats.h"
+#include "server/services/store_rewriter.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/keyspace.h"
@@ -60,11 +62,13 @@ void info_persistence(const Call& call, InfoSection& out) {
   out.field("snapshots", snapshots.size());
   out.field("snapshot_last", snapshots.empty() ? std::string() : snapshots.back());
   out.flag("aof_enabled", true);
-  out.flag("aof_rewrite_in_progress", false);
+  const StoreRewriter::Info rewrites = call.server.rewriter->info();
+  out.flag("aof_rewrite_in_progress", rewrites.in_progress);
   out.flag("aof_rewrite_scheduled", false);
-  out.field("aof_last_rewrite_time_sec", -1);
-  out.field("aof_current_rewrite_time_sec", -1);
-  out.field("aof_last_bgrewrite_status", "ok");
+  out.field("aof_last_rewrite_time_sec", rewrites.last_duration_s);
+  out.field("aof_current_rewrite_time_sec", rewrites.current_duration_s);
+  out.field("aof_last_bgrewrite_status", rewrites.last_ok ? "ok" : "err");
+  out.field("aof_rewrites", rewrites.rewrites);
   out.field("aof_last_write_status", healthy ? "ok" : "err");
   out.flag("aof_unsynced_writes", call.server.durability.has_unsynced());
   out.field("aof_last_sync_time_ms", call.server.durability.last_sync_ms());
@@ -123,7 +127,7 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("sync_partial_ok", replication.partial_syncs);
   out.field("sync_partial_err", replication.partial_refusals);
   out.field("expired_keys", expired);
-  out.field("evicted_keys", 0);
+  out.field("evicted_keys", call.server.evictor->evicted_keys());
   out.field("evicted_clients", totals[kClientsEvicted]);
   out.field("keyspace_hits", totals[kKeyspaceHits]);
   out.field("keyspace_misses", totals[kKeyspaceMisses]);

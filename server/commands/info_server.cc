@@ -18,7 +18,9 @@
 #include "server/system/process_stats.h"
 #include "storage/base/clock.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/key_uses.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/size_ledger.h"
 
 namespace syntropy {
 namespace {
@@ -61,6 +63,19 @@ void info_script_memory(const Call& call, InfoSection& out) {
   out.bytes("used_memory_scripts", cache.bytes + libraries->code_bytes());
 }
 
+void info_limits(const Call& call, InfoSection& out) {
+  constexpr std::string_view kStates[] = {"off", "counting", "complete"};
+  const auto config = call.server.config.current();
+  const SharedState& store = call.server.keyspace.shared();
+  const SizeLedger::State state = store.sizes->state();
+  out.bytes("maxmemory", config->storage.max_memory.resolve(config->storage.memory_bytes));
+  out.field("maxmemory_policy", kEvictionPolicyNames[static_cast<size_t>(config->eviction.policy)]);
+  out.field("stored_bytes_status", kStates[static_cast<size_t>(state)]);
+  if (state != SizeLedger::State::kOff) out.bytes("stored_bytes", store.sizes->bytes());
+  out.bytes("stored_bytes_limit", config->stored_bytes_limit());
+  out.field("mem_key_uses", store.uses->bytes());
+}
+
 }  // namespace
 
 void info_server(const Call& call, InfoSection& out) {
@@ -82,7 +97,7 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("process_id", getpid());
   out.field("process_supervised", supervision_name(config->general.supervised));
   out.field("run_id", call.server.run_id);
-  out.field("tcp_port", call.server.port);
+  out.field("tcp_port", call.server.port.load());
   out.field("server_time_usec", now_us);
   out.field("uptime_in_seconds", uptime_s);
   out.field("uptime_in_days", uptime_s / 86400);
@@ -133,9 +148,7 @@ void info_memory(const Call& call, InfoSection& out) {
   }
   out.bytes("total_system_memory", machine_memory());
   info_script_memory(call, out);
-  const StorageConfig storage = call.server.config.current()->storage;
-  out.bytes("maxmemory", storage.max_memory.resolve(storage.memory_bytes));
-  out.field("maxmemory_policy", "noeviction");
+  info_limits(call, out);
   if (figures.active != 0) {
     out.decimal("allocator_frag_ratio", ratio(figures.active, figures.allocated));
     out.field("allocator_frag_bytes", difference(figures.active, figures.allocated));
@@ -152,7 +165,7 @@ void info_memory(const Call& call, InfoSection& out) {
   out.field("mem_clients_slaves", 0);
   out.field("mem_clients_normal", report.clients);
   out.field("mem_cluster_links", 0);
-  out.field("mem_store_limit", storage.memory().all());
+  out.field("mem_store_limit", call.server.config.current()->storage.memory().all());
   out.field("mem_block_cache", report.engine.block_cache_bytes);
   out.field("mem_memtables", report.engine.memtable_bytes);
   out.field("mem_table_readers", report.engine.table_reader_bytes);

@@ -26,6 +26,12 @@ void announce_new_keys(Call& call, size_t first_event, std::set<std::string_view
   }
 }
 
+void call_touching(Call& call) {
+  call.tick.set_touching(!call.client.shared.no_touch.load(std::memory_order_relaxed));
+  call.spec.handler(call);
+  call.tick.set_touching(false);
+}
+
 }  // namespace
 
 void notify_removal(Call& call, EventClass type, std::string_view name, std::string_view key) {
@@ -44,7 +50,8 @@ void notify_store(Call& call, EventClass type, std::string_view name, std::strin
 void call_handler(Call& call) {
   const uint32_t flags = call.spec.flags;
   const bool has_rows = (flags & (kReadOnly | kWrite)) != 0 && (flags & kStaysWhereItMoves) == 0;
-  if (!call.tick.wants_events() || !has_rows) return call.spec.handler(call);
+  if (!has_rows) return call.spec.handler(call);
+  if (!call.tick.wants_events()) return call_touching(call);
   KeyWatch& watch = *call.server.watch;
   const bool reads = (flags & kReadOnly) != 0;
   const bool looks = watch.publishes(reads ? kKeyMissEvent : kNewKeyEvent);
@@ -57,7 +64,7 @@ void call_handler(Call& call) {
   });
   (void)call.tick.take_lookups();
   const size_t first_event = call.tick.key_changes().events.size();
-  call.spec.handler(call);
+  call_touching(call);
   if (looks && !reads) announce_new_keys(call, first_event, std::move(absent));
 }
 

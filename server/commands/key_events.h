@@ -32,6 +32,7 @@ void notify_store(Call& call, EventClass type, std::string_view name, std::strin
                   size_t size);
 
 /// Runs the command's handler. Adds the events "keymiss" and "new", and tracks the keys that it reads.
+/// Its keys count as used, unless the handler turns Tick::set_touching() off.
 void call_handler(Call& call);
 
 }  // namespace syntropy

@@ -14,7 +14,7 @@ std::vector<KeySpecPart> key_spec_parts(const KeySpec& keys) {
     index += keys.step;
   }
   if (keys.count_at != 0) {
-    parts.push_back({keys.count_at, 0, 1, flags, true});
+    parts.push_back({keys.count_at, 0, keys.count_step, flags, true});
     return parts;
   }
   const int last = keys.last < 0 ? keys.last : keys.last - index;

@@ -121,9 +121,9 @@ void del_command(Call& call) {
   call.reply.integer(deleted);
 }
 
-/// EXISTS and TOUCH: a key that is named twice counts twice. No access time is kept, so that there
-/// is nothing more to touch.
-void exists_command(Call& call) {
+/// A key that is named twice counts twice.
+void count_existing(Call& call, bool touching) {
+  call.tick.set_touching(touching);
   int64_t found = 0;
   for (const std::string_view key : call.args.subspan(1)) {
     if (exists(call, call.db(), key)) ++found;
@@ -131,7 +131,11 @@ void exists_command(Call& call) {
   call.reply.integer(found);
 }
 
+void exists_command(Call& call) { count_existing(call, false); }
+void touch_command(Call& call) { count_existing(call, true); }
+
 void type_command(Call& call) {
+  call.tick.set_touching(false);
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[1]);
   call.reply.simple_string(row ? type_name(row->kind) : "none");
 }
@@ -331,10 +335,10 @@ const CommandSpec kSpecs[] = {
      .arity = -2,
      .flags = kReadOnly | kFast | kManyRows,
      .keys = {1, -1, 1, "RO"},
-     .handler = exists_command,
+     .handler = touch_command,
      .group = "generic",
      .since = "3.2.1",
-     .summary = "Counts how many of the named keys exist; access times are not kept.",
+     .summary = "Marks keys as used, and counts those that exist.",
      .complexity = "O(N) where N is the number of keys",
      .syntax = "key [key ...]",
      .categories = "@keyspace @read @fast",

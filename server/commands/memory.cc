@@ -50,6 +50,7 @@ void memory_usage_command(Call& call) {
     if (!samples) return;
     if (*samples < 0) return reply_syntax_error(call);
   }
+  call.tick.set_touching(false);
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[2]);
   if (!row) return call.reply.null();
   call.reply.integer(static_cast<int64_t>(

@@ -1,9 +1,16 @@
 #include "server/commands/object.h"
 
+#include <fmt/format.h>
+
 #include <optional>
 
 #include "server/commands/arguments.h"
+#include "server/commands/diagnosis.h"
 #include "server/commands/help.h"
+#include "server/commands/values.h"
+#include "server/config/config_store.h"
+#include "server/services/context.h"
+#include "storage/keyspace/key_uses.h"
 #include "storage/types/collection_reader.h"
 
 namespace syntropy {
@@ -14,6 +21,7 @@ constexpr size_t kMaxEmbeddedString = 44;
 
 /// The row of the key that OBJECT asks about; nothing after replying with null.
 std::optional<RowView> object_row(Call& call) {
+  call.tick.set_touching(false);
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[2]);
   if (!row) call.reply.null();
   return row;
@@ -73,20 +81,36 @@ void encoding_command(Call& call) {
   call.reply.bulk(encoding_name(call.tick, stored_value(call.tick, call.db(), call.args[2], *row)));
 }
 
-void freq_command(Call& call) {
-  if (!object_row(call)) return;
-  call.reply.error(
-      "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that "
-      "when switching between policies at runtime LRU and LFU data will take some time to adjust.");
+KeyUses::Use use_of(Call& call, const RowView& row) {
+  TickStore& store = call.tick.store();
+  const uint64_t written_ms = hlc_ms(*newest_stamp_of(row));
+  return store.shared().uses->of(store.locate(call.db(), call.args[2]).hash, written_ms,
+                                 call.tick.now_ms());
 }
 
-/// Seconds since the last write: accesses are not recorded.
+constexpr std::string_view kPolicyNote =
+    " Please note that when switching between policies at runtime LRU and LFU data will take some "
+    "time to adjust.";
+
+void freq_command(Call& call) {
+  const auto row = object_row(call);
+  if (!row) return;
+  if (!is_lfu(call.server.config.current()->eviction.policy)) {
+    return call.reply.error(
+        "ERR An LFU maxmemory policy is not selected, access frequency not tracked." +
+        std::string(kPolicyNote));
+  }
+  call.reply.integer(use_of(call, *row).frequency);
+}
+
 void idletime_command(Call& call) {
   const auto row = object_row(call);
   if (!row) return;
-  const uint64_t written_ms = hlc_ms(*newest_stamp_of(*row));
-  const uint64_t idle_ms = call.now_ms > written_ms ? call.now_ms - written_ms : 0;
-  call.reply.integer(static_cast<int64_t>(idle_ms / 1000));
+  if (is_lfu(call.server.config.current()->eviction.policy)) {
+    return call.reply.error("ERR An LFU maxmemory policy is selected, idle time not tracked." +
+                            std::string(kPolicyNote));
+  }
+  call.reply.integer(static_cast<int64_t>(use_of(call, *row).idle_ms / 1000));
 }
 
 /// Always 1: no two keys share a value.
@@ -114,7 +138,7 @@ const CommandSpec kSpecs[] = {
      .handler = freq_command,
      .group = "generic",
      .since = "4.0.0",
-     .summary = "Answers an error: how often a key is accessed is not recorded.",
+     .summary = "Tells how often the key is used, on a logarithmic scale.",
      .complexity = "O(1)",
      .syntax = "key",
      .categories = "@keyspace @read @slow",
@@ -137,7 +161,7 @@ const CommandSpec kSpecs[] = {
      .handler = idletime_command,
      .group = "generic",
      .since = "2.2.3",
-     .summary = "Tells how many seconds ago the key was last written.",
+     .summary = "Tells how many seconds ago the key was last used.",
      .complexity = "O(1)",
      .syntax = "key",
      .categories = "@keyspace @read @slow",
@@ -159,6 +183,19 @@ const CommandSpec kSpecs[] = {
 }  // namespace
 
 std::span<const CommandSpec> object_subcommands() { return kSpecs; }
+
+void debug_object(Call& call) {
+  const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[2]);
+  if (!value) return call.reply.error(kNoSuchKey);
+  constexpr size_t kDumpFrameBytes = 11;  // type, version, checksum
+  constexpr uint64_t kLruClockPeriod = 1 << 24;
+  const uint64_t idle_s = use_of(call, value->row).idle_ms / 1000;
+  const std::string_view encoding = encoding_name(call.tick, *value);
+  call.reply.simple_string(fmt::format(
+      "Value at:0x0 refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
+      encoding, dump_payload(call.tick, *value).size() - kDumpFrameBytes,
+      (call.now_ms / 1000 - idle_s) % kLruClockPeriod, idle_s));
+}
 
 std::string_view type_name(RowKind kind) {
   switch (kind) {

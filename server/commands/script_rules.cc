@@ -6,6 +6,7 @@
 #include "server/commands/script_loading.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
+#include "server/services/evictor.h"
 #include "server/services/script_attempt.h"
 #include "storage/base/clock.h"
 
@@ -13,11 +14,11 @@ namespace syntropy {
 namespace {
 
 uint8_t known_flags(const ServerContext& server, const CommandSpec& spec, std::string_view source) {
-  if (spec.name == "evalsha") {
+  if (spec.name.starts_with("evalsha")) {
     ScriptCache& cache = server.scripting->cache;
     const std::optional<ScriptSha> sha = cache.may_have_flags() ? parse_sha(source) : std::nullopt;
     if (const auto script = sha ? cache.find(*sha) : nullptr) return script->flags;
-  } else if (spec.name == "eval") {
+  } else if (spec.name.starts_with("eval")) {
     if (const Result<uint8_t> flags = parse_script_flags(source); flags.ok()) return *flags;
   } else if (const auto libraries = cached_libraries(server)) {
     if (const auto* entry = libraries->find_function(source)) return entry->function->flags;
@@ -41,6 +42,12 @@ ScriptWrites script_writes(const ServerContext& server, const CommandSpec& spec,
   return (flags & kScriptNoWrites) != 0 ? ScriptWrites::kNever : ScriptWrites::kDeclared;
 }
 
+bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
+                       std::span<const std::string_view> args) {
+  constexpr uint8_t kExempt = kScriptUndeclared | kScriptNoWrites | kScriptAllowOom;
+  return (known_flags(server, spec, args[1]) & kExempt) == 0;
+}
+
 const CommandSpec* find_called(std::span<const std::string_view> args) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr || spec->subcommands.empty() || args.size() < 2) return spec;
@@ -61,6 +68,10 @@ bool ScriptRules::is_replica() const {
   return !follower_refusal(call_.server, /*reads=*/false, /*writes=*/true).empty();
 }
 
+bool ScriptRules::lacks_room() const {
+  return (flags_ & kScriptAllowOom) == 0 && call_.server.evictor->is_full();
+}
+
 std::string ScriptRules::refuse_write() const {
   if (is_replica()) return std::string(kReadOnlyReplica);
   const Status refused = write_refusal(call_.server, *call_.client.attempt->config);
@@ -77,6 +88,7 @@ std::string ScriptRules::refuse_script() const {
   if ((call_.spec.flags & kReadOnly) != 0) {
     return "ERR Can not execute a script with write flag using *_ro command.";
   }
+  if (lacks_room()) return std::string(kStoreIsFull);
   return refuse_write();
 }
 
@@ -97,6 +109,7 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
   if ((spec.flags & kWrite) != 0 && !has_written_) {
     std::string refusal = refuse_write();
     if (!refusal.empty()) return refusal;
+    if ((spec.flags & kDenyOom) != 0 && lacks_room()) return std::string(kStoreIsFull);
     has_written_ = true;
   }
   if (call_.server.cluster == nullptr) return {};

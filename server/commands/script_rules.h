@@ -20,6 +20,10 @@ enum class ScriptWrites : uint8_t { kNever, kPerhaps, kDeclared };
 ScriptWrites script_writes(const ServerContext& server, const CommandSpec& spec,
                            std::span<const std::string_view> args);
 
+/// Of the same: whether it declares writes without `allow-oom`, so that a full store refuses it.
+bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
+                       std::span<const std::string_view> args);
+
 /// The command, or its subcommand. Null if there is none.
 const CommandSpec* find_called(std::span<const std::string_view> args);
 
@@ -35,6 +39,7 @@ class ScriptRules {
 
  private:
   bool is_replica() const;
+  bool lacks_room() const;
   std::string refuse_write() const;
   std::string_view refuse_keys(const CommandSpec& spec, std::span<const std::string_view> args);
 

@@ -1,4 +1,4 @@
-// TIME, LASTSAVE, SAVE, BGSAVE and SHUTDOWN.
+// TIME, LASTSAVE, SAVE, BGSAVE, BGREWRITEAOF and SHUTDOWN.
 //
 // A save is a checkpoint of the engine (server/services/snapshots.h). Nothing depends on it for durability:
 // what was acknowledged is in the log.
@@ -9,6 +9,7 @@
 #include "server/services/command.h"
 #include "server/services/context.h"
 #include "server/services/snapshots.h"
+#include "server/services/store_rewriter.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -39,6 +40,13 @@ void bgsave_command(Call& call) {
   const Status started = call.server.snapshots.save_in_background();
   if (started.ok()) return call.reply.simple_string("Background saving started");
   call.reply.error("ERR " + std::string(started.message()));
+}
+
+void bgrewriteaof_command(Call& call) {
+  if (!call.server.rewriter->start()) {
+    return call.reply.error("ERR Background append only file rewriting already in progress");
+  }
+  call.reply.simple_string("Background append only file rewriting started");
 }
 
 void shutdown_command(Call& call) {
@@ -73,6 +81,17 @@ void shutdown_command(Call& call) {
 constexpr std::string_view kDangerous = "@admin @slow @dangerous";
 
 const CommandSpec kSpecs[] = {
+    {.name = "bgrewriteaof",
+     .arity = 1,
+     .flags = kAdmin | kNoScript | kNoAsyncLoading | kNoRows,
+     .keys = {},
+     .handler = bgrewriteaof_command,
+     .group = "server",
+     .since = "1.0.0",
+     .summary = "Starts to empty the write-ahead log and to compact the store in the background.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = kDangerous},
     {.name = "bgsave",
      .arity = -1,
      .flags = kAdmin | kNoScript | kNoAsyncLoading | kNoRows,

@@ -10,17 +10,30 @@ void put_string(Call& call, std::string_view key, std::string_view value, uint64
   notify(call, kStringEvent, "set", key);
 }
 
+// Unix milliseconds, 0 for none; nothing after replying with an error.
+std::optional<uint64_t> expiry_of(Call& call, const StringOptions& options) {
+  if (!options.has_expiry()) return 0;
+  return parse_expiry(call, options.expiry, options.expiry_unit, options.expiry_base);
+}
+
+bool holds(StringReader& string, std::string_view value) {
+  return string.exists() && string.size() == value.size() && string.all() == value;
+}
+
 void set_with_options(Call& call) {
   StringOptions options;
   if (!parse_string_options(call, 3, StringOptionSet::kSet, &options)) return;
-  uint64_t expires_at_ms = 0;
-  if (options.has_expiry()) {
-    const std::optional<uint64_t> expiry =
-        parse_expiry(call, options.expiry, options.expiry_unit, options.expiry_base);
-    if (!expiry) return;
-    expires_at_ms = *expiry;
-  }
+  const std::optional<uint64_t> expiry = expiry_of(call, options);
+  if (!expiry) return;
+  uint64_t expires_at_ms = *expiry;
 
+  if (options.only_if_equal) {
+    StringReader old(call.tick, call.db(), call.args[1]);
+    if (!check_type(call, old)) return;
+    if (!holds(old, *options.only_if_equal)) {
+      return options.get && old.exists() ? call.reply.bulk(old.all()) : call.reply.null();
+    }
+  }
   const bool needs_old_row =
       options.get || options.only_if_absent || options.only_if_present || options.keep_expiry;
   if (needs_old_row) {
@@ -36,7 +49,7 @@ void set_with_options(Call& call) {
       if (!options.get) call.reply.null();
       return;
     }
-    if (old && options.keep_expiry) expires_at_ms = old->expires_at_ms;
+    if (old && options.keep_expiry) expires_at_ms = key_expiry(*old);
   }
   put_string(call, call.args[1], call.args[2], expires_at_ms);
   if (options.has_expiry()) notify(call, kGenericEvent, "expire");
@@ -164,9 +177,52 @@ void msetnx_command(Call& call) {
   call.reply.integer(1);
 }
 
+void msetex_command(Call& call) {
+  const int64_t pairs = parse_int64(call.args[1]).value_or(0);
+  if (pairs < 1 || pairs > INT32_MAX) return call.reply.error("ERR invalid numkeys value");
+  const size_t end = 2 + 2 * static_cast<size_t>(pairs);
+  if (end > call.argc()) return call.reply.error("ERR wrong number of key-value pairs");
+  StringOptions options;
+  if (!parse_string_options(call, end, StringOptionSet::kMSetEx, &options)) return;
+  const std::optional<uint64_t> expiry = expiry_of(call, options);
+  if (!expiry) return;
+  for (size_t i = 2; i < end && (options.only_if_absent || options.only_if_present); i += 2) {
+    const bool exists = call.tick.get(call.db(), call.args[i]).has_value();
+    if (exists != options.only_if_present) return call.reply.integer(0);
+  }
+  const uint64_t expires_at_ms = *expiry;
+  for (size_t i = 2; i < end; i += 2) {
+    const std::string_view key = call.args[i];
+    const auto old = options.keep_expiry ? call.tick.get(call.db(), key) : std::nullopt;
+    put_string(call, key, call.args[i + 1], old ? key_expiry(*old) : expires_at_ms);
+    if (options.has_expiry()) notify(call, kGenericEvent, "expire", key);
+  }
+  call.reply.integer(1);
+}
+
+void delifeq_command(Call& call) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!holds(string, call.args[2])) return call.reply.integer(0);
+  call.tick.erase(call.db(), call.args[1]);
+  notify(call, kGenericEvent, "del");
+  call.reply.integer(1);
+}
+
 constexpr uint32_t kGrows = kWrite | kDenyOom;
 
 constexpr CommandSpec kCommands[] = {
+    {.name = "delifeq",
+     .arity = 3,
+     .flags = kWrite | kFast,
+     .keys = {1, 1, 1, "RW access delete"},
+     .handler = delifeq_command,
+     .group = "string",
+     .since = "9.0.0",
+     .summary = "Deletes a key if it holds that string.",
+     .complexity = "O(1)",
+     .syntax = "key value",
+     .categories = "@write @string @fast"},
     {.name = "get",
      .arity = 2,
      .flags = kReadOnly | kFast,
@@ -241,6 +297,18 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @slow",
      .tips = "request_policy:multi_shard response_policy:all_succeeded",
      .join = ReplyJoin::kAllOk},
+    {.name = "msetex",
+     .arity = -4,
+     .flags = kGrows | kMovableKeys,
+     .keys = {.flags = "OW update", .count_at = 1, .count_step = 2},
+     .handler = msetex_command,
+     .group = "string",
+     .since = "8.4.0",
+     .summary = "Sets several keys with one expiry, all of them or none.",
+     .complexity = "O(N) where N is the number of keys.",
+     .syntax = "numkeys key value [key value ...] [NX|XX] [EX seconds|PX milliseconds|"
+               "EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
+     .categories = "@write @string @slow"},
     {.name = "msetnx",
      .arity = -3,
      .flags = kGrows,
@@ -273,10 +341,10 @@ constexpr CommandSpec kCommands[] = {
      .since = "1.0.0",
      .summary = "Sets a key to a string, whatever it held; options add conditions and an expiry.",
      .complexity = "O(1)",
-     .syntax = "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
-               "PXAT unix-time-milliseconds|KEEPTTL]",
+     .syntax = "key value [NX|XX|IFEQ comparison-value] [GET] [EX seconds|PX milliseconds|"
+               "EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
      .categories = "@write @string @slow",
-     .key_notes = "The key is read only when GET is given"},
+     .key_notes = "The key is read only when GET or IFEQ is given"},
     {.name = "setex",
      .arity = 4,
      .flags = kGrows,

@@ -9,6 +9,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "server/commands/unknown_command.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -141,6 +142,8 @@ std::vector<CommandSpec> collect_specs() {
                           command_commands(),
                           server_commands(),
                           config_commands(),
+                          acl_commands(),
+                          about_commands(),
                           diagnosis_commands(),
                           transaction_commands(),
                           cluster_commands(),
@@ -230,17 +233,6 @@ class Table {
   std::vector<const CommandSpec*> by_name_;
 };
 
-/// The commands of Redis 7 that may be missing here, between blanks: guides to a safe redis.conf
-/// remove some of them by rename-command.
-constexpr std::string_view kOnlyInRedis =
-    " acl bgrewriteaof failover lolwut module pfdebug pfselftest xack xadd xautoclaim xclaim xdel "
-    "xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim ";
-
-bool is_only_in_redis(std::string_view name) {
-  return name.find(' ') == name.npos &&
-         kOnlyInRedis.find(" " + lowered(name) + " ") != kOnlyInRedis.npos;
-}
-
 Table& table() {
   static Table the_table;
   return the_table;
@@ -278,7 +270,7 @@ Status rename_commands(std::span<const std::pair<std::string, std::string>> rena
   for (const auto& [from, to] : renames) {
     if (rename_command(from, to)) continue;
     const bool known = find_command(from) != nullptr;
-    if (!known && is_only_in_redis(from)) continue;  // nobody can call it anyway
+    if (!known && !lacking(from).empty()) continue;  // nobody can call it anyway
     if (!wrong.empty()) wrong += '\n';
     wrong += "rename-command " + from + ": " +
              (known ? "the name '" + to + "' is taken" : "there is no such command");
@@ -296,9 +288,11 @@ std::vector<size_t> key_positions(const CommandSpec& spec, std::span<const std::
   if (spec.keys.count_at != 0 && arity_allows(spec, args.size())) {
     const auto count_at = static_cast<size_t>(spec.keys.count_at);
     const int64_t count = parse_integer(args[count_at]).value_or(0);
-    if (count < 1 || count > argc - spec.keys.count_at - 1) return positions;
+    const int64_t step = spec.keys.count_step;
+    if (count < 1 || count > (argc - spec.keys.count_at - 1) / step) return positions;
     if (spec.keys.first != 0) positions.push_back(static_cast<size_t>(spec.keys.first));
-    for (int64_t i = 1; i <= count; ++i) positions.push_back(count_at + static_cast<size_t>(i));
+    for (int64_t i = 0; i < count; ++i)
+      positions.push_back(count_at + 1 + static_cast<size_t>(i * step));
     return positions;
   }
   if (spec.keys.first == 0 || !arity_allows(spec, args.size())) return positions;

@@ -20,9 +20,22 @@ constexpr std::array kLacks = {
          " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup "
          "xrevrange xsetid xtrim "},
     Lack{"no commands that debug HyperLogLogs", " pfdebug pfselftest "},
-    Lack{"no ACL yet", " acl "},
-    Lack{"no modules", " module "},
-    Lack{"no AOF to rewrite", " bgrewriteaof "},
+    Lack{"only the user 'default', whose password is 'requirepass'",
+         " acl|load acl|save acl|setuser "},
+    Lack{"no ACL log; INFO errorstats counts wrong passwords", " acl|log "},
+    Lack{"no commands that crash it; use SHUTDOWN or a signal",
+         " debug|assert debug|crash-and-recover debug|leak debug|oom debug|panic debug|restart "
+         "debug|segfault "},
+    Lack{"other internals than Redis",
+         " debug|aof-flush-sleep debug|change-repl-id debug|client-eviction debug|clusterlink "
+         "debug|config-rewrite-force-all debug|drop-cluster-packet-filter debug|htstats "
+         "debug|htstats-key debug|listpack debug|loadaof debug|mallctl debug|mallctl-str "
+         "debug|pause-cron debug|quicklist debug|quicklist-packed-threshold debug|replicate "
+         "debug|replybuffer debug|sdslen debug|set-disable-deny-scripts "
+         "debug|set-skip-checksum-validation debug|stringmatch-test debug|structsize "},
+    Lack{"'syntropy compare' instead", " debug|digest "},
+    Lack{"no generator of keys; use redis-benchmark or a script", " debug|populate "},
+    Lack{"no modules", " module|load module|loadex module|unload "},
     Lack{"CLUSTER FAILOVER instead", " failover "},
 };
 

@@ -44,6 +44,12 @@ StoreMemory StorageConfig::memory() const {
   return memory;
 }
 
+std::uint64_t Config::stored_bytes_limit() const {
+  if (eviction.max_stored_bytes != 0) return eviction.max_stored_bytes;
+  if (eviction.policy == EvictionPolicy::kNone) return 0;
+  return storage.max_memory.resolve(storage.memory_bytes);
+}
+
 int Config::effective_cluster_port() const {
   if (cluster.port != 0 || network.port == 0) return cluster.port;
   return network.port + kClusterPortDistance;

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
 #include "storage/engine/rocks_options.h"  // WalRecovery
 
@@ -194,6 +195,15 @@ struct StorageConfig {
   bool operator==(const StorageConfig&) const = default;
 };
 
+struct EvictionConfig {
+  EvictionPolicy policy = EvictionPolicy::kNone;
+  std::uint64_t max_stored_bytes = 0;  // 0 = see Config::stored_bytes_limit()
+  std::uint32_t samples = 5;           // at least 1
+  std::uint32_t lfu_log_factor = 10;
+  std::uint32_t lfu_decay_minutes = 1;  // 0 = never
+  bool operator==(const EvictionConfig&) const = default;
+};
+
 struct MonitorConfig {
   std::int64_t slowlog_log_slower_than_us = 10000;    // 0 = log all, -1 = log none
   std::uint64_t slowlog_max_len = 128;                // entries
@@ -270,6 +280,7 @@ struct Config {
   ScriptConfig scripts;
   LogConfig log;
   StorageConfig storage;
+  EvictionConfig eviction;
   MonitorConfig monitor;
   ReplicationConfig replication;
   ClusterConfig cluster;
@@ -279,6 +290,8 @@ struct Config {
 
   /// The bus' port; 0 = any free one. Above 65535 when the client port leaves no room for it.
   int effective_cluster_port() const;
+  /// `max-stored-bytes` if it is set; else `maxmemory` if the policy evicts. 0 = no limit.
+  std::uint64_t stored_bytes_limit() const;
   bool operator==(const Config&) const = default;
 };
 

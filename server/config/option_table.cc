@@ -43,11 +43,11 @@ Status check_socket_path(const std::string& path) {
 
 void add_network(TableBuilder& table) {
   table.begin(OptionGroup::kNetwork);
-  table.add("bind", kAtStart,
+  table.add("bind", kChangeable,
             "Addresses to listen on; '*' is every IPv4 and '::*' every IPv6 interface. An address "
             "after '-' may be missing on this machine.",
             bind_option());
-  table.add("port", kAtStart, "TCP port; 0 listens on no TCP port.",
+  table.add("port", kChangeable, "TCP port; 0 listens on no TCP port.",
             integer_option(SYNTROPY_FIELD(std::int64_t, network.port), "port", 0, 65535));
   table.add(
       "unixsocket", kAtStart, "Path of a unix socket to listen on as well; none when empty.",
@@ -257,7 +257,7 @@ void add_memory(TableBuilder& table) {
   table.add("maxmemory", kChangeable,
             "Memory for the store: rows and blocks that were used lately, and writes that no data "
             "file has yet; in bytes or percent of the memory that this process may use, at least "
-            "32mb. 0 is half of it. Data lives on disk: nothing is evicted from there.",
+            "32mb. 0 is half of it. Limits the data on disk only if maxmemory-policy evicts.",
             memory_limit_option(SYNTROPY_FIELD(MemoryLimit, storage.max_memory)));
   table.add("block-cache-size", kAtStart,
             "Memory for blocks of the data files; auto is a share of maxmemory.",
@@ -273,6 +273,36 @@ void add_memory(TableBuilder& table) {
       "Writes collected in memory before a data file is made of them; up to three at a time. auto "
       "is a share of maxmemory, within 4mb..256mb.",
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.write_buffer_size), kMiB, kGiB));
+}
+
+void add_eviction(TableBuilder& table) {
+  std::vector<EnumName> policies;
+  policies.reserve(kEvictionPolicyNames.size());
+  for (const std::string_view name : kEvictionPolicyNames) {
+    policies.push_back({name, static_cast<int>(policies.size())});
+  }
+  Option policy = enum_option(SYNTROPY_FIELD(int, eviction.policy), std::move(policies));
+  policy.argument = "<policy>";
+  table.add(
+      "maxmemory-policy", kChangeable,
+      "Which keys are deleted when the stored data exceed their limit: noeviction, allkeys-lru, "
+      "allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.",
+      std::move(policy));
+  table.add("max-stored-bytes", kChangeable,
+            "Limit on the stored data, before compression. 0 is maxmemory if that is set and "
+            "maxmemory-policy evicts, and no limit otherwise.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, eviction.max_stored_bytes), 0, kMaxBytes));
+  table.add("maxmemory-samples", kChangeable,
+            "Keys that are looked at for each one that is evicted; more than 64 count as 64.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, eviction.samples), "keys", 1, kMaxInt));
+  table.add(
+      "lfu-log-factor", kChangeable,
+      "How slowly the frequency of a key rises under an LFU policy; 0 counts every use.",
+      integer_option(SYNTROPY_FIELD(std::int64_t, eviction.lfu_log_factor), "factor", 0, kMaxInt));
+  table.add("lfu-decay-time", kChangeable,
+            "Idle time in which the frequency of a key falls by one; 0 is never.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, eviction.lfu_decay_minutes), "minutes", 0,
+                           kMaxInt));
 }
 
 /// -1, or enough for RocksDB to work with.
@@ -367,6 +397,7 @@ std::vector<Option> build_option_table() {
   add_logging(table);
   add_durability(table);
   add_memory(table);
+  add_eviction(table);
   add_files(table);
   add_monitoring(table);
   add_cluster_options(table);

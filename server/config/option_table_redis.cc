@@ -57,14 +57,6 @@ Result<std::string> as_name(const Words& words) {
 
 // --- one value -----------------------------------------------------------------------------------
 
-void add_eviction(TableBuilder& table) {
-  table.add("maxmemory-policy", kChangeable, "Nothing is evicted.",
-            fixed_option("noeviction", "noeviction",
-                         "argument must be noeviction: data lives on disk and nothing is evicted; "
-                         "give keys that may go an expiry",
-                         as_name));
-}
-
 void add_tls(TableBuilder& table) {
   const auto fixed = [&table](std::string_view name, std::string_view value, std::string_view help,
                               std::string_view reason, Parse parse) {
@@ -121,7 +113,6 @@ Option user_option() {
 
 void add_fixed(TableBuilder& table) {
   table.begin(OptionGroup::kFixed);
-  add_eviction(table);
   table.add("aclfile", kAtStart, "There are no access control lists.",
             fixed_option("", "\"\"",
                          "argument must be \"\": access control lists are not supported; set "
@@ -221,11 +212,8 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"lazyfree-lazy-user-del", "", as_bool, "no"},
     {"lazyfree-lazy-user-flush", "", as_bool, "no"},
     {"replica-lazy-flush", "slave-lazy-flush", as_bool, "no"},
-    {"maxmemory-samples", "", as_integer, "5"},
     {"maxmemory-eviction-tenacity", "", as_integer, "10"},
     {"replica-ignore-maxmemory", "slave-ignore-maxmemory", as_bool, "yes"},
-    {"lfu-log-factor", "", as_integer, "10"},
-    {"lfu-decay-time", "", as_integer, "1"},
     // Its replication.
     {"repl-diskless-sync", "", as_bool, "yes"},
     {"repl-diskless-sync-delay", "", as_integer, "5"},

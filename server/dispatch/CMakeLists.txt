@@ -4,6 +4,7 @@ syntropy_library(
   SOURCES
     dispatcher.cc
     dispatcher_cluster.cc
+    dispatcher_eviction.cc
     dispatcher_proxy.cc
     dispatcher_scripts.cc
     rehearsal.cc

@@ -15,6 +15,7 @@
 #include "server/commands/transactions.h"
 #include "server/commands/unknown_command.h"
 #include "server/dispatch/tally.h"
+#include "server/services/evictor.h"
 #include "server/services/latency.h"
 #include "server/services/monitor.h"
 #include "server/services/slowlog.h"
@@ -195,21 +196,11 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
     reject(client, request, error, reply, turn);
   } else if (request.undecided) {
     return wait_for_rows(session, turn);
-  } else if (must_queue(client, *request.spec)) {
-    queue(client, request);
-    reply.simple_string("QUEUED");
-  } else if (server_.pause.holds(turn.now_ms, request.may_write)) {
-    wait = Session::Wait::kPause;
-  } else if (login_must_wait(client, request)) {
-    wait = Session::Wait::kLogin;
-  } else if (((request.spec->flags & kWorker) != 0 && !is_light(client, request, turn)) ||
-             (is_exec(*request.spec) && asks_loop(client))) {
-    session.worker_args_.assign(args.begin(), args.end());
-    wait = Session::Wait::kWorker;
   } else {
-    wait = run(session, request, turn);
+    wait = proceed(session, request, reply, turn);
   }
   if (Session::comes_again(wait)) return wait;
+  session.awaited_room_ = false;
   // A worker admits the request again, and needs ASKING for that.
   if (wait != Session::Wait::kWorker) use_up_prefixes(client);
   if (is_silent(client)) {
@@ -220,6 +211,35 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
     client.reply_mode = Client::ReplyMode::kOn;
   }
   return wait;
+}
+
+Session::Wait Dispatcher::proceed(Session& session, const Request& request, ReplyWriter& reply,
+                                  Turn& turn) {
+  Client& client = session.client();
+  const Room room =
+      server_.evictor->is_over_limit() ? find_room(session, request, turn) : Room::kEnough;
+  if (room == Room::kAwait) {
+    session.awaited_room_ = true;
+    return Session::Wait::kRoom;
+  }
+  if (room == Room::kNone) {
+    session.fetches_ = 0;
+    reject(client, request, kStoreIsFull, reply, turn);
+    return Session::Wait::kNone;
+  }
+  if (must_queue(client, *request.spec)) {
+    queue(client, request);
+    reply.simple_string("QUEUED");
+    return Session::Wait::kNone;
+  }
+  if (server_.pause.holds(turn.now_ms, request.may_write)) return Session::Wait::kPause;
+  if (login_must_wait(client, request)) return Session::Wait::kLogin;
+  if (((request.spec->flags & kWorker) != 0 && !is_light(client, request, turn)) ||
+      (is_exec(*request.spec) && asks_loop(client))) {
+    session.worker_args_.assign(request.args.begin(), request.args.end());
+    return Session::Wait::kWorker;
+  }
+  return run(session, request, turn);
 }
 
 void Dispatcher::reject(Client& client, const Request& request, std::string_view error,

@@ -139,6 +139,8 @@ class Dispatcher {
   /// `even_here`: also if it is for this one, for whom it then comes back until it can be served.
   std::optional<Session::Wait> forward(Session& session, std::span<const std::string_view> args,
                                        bool even_here, Turn& turn);
+  /// Queues, parks or runs a request that refusal() has let through.
+  Session::Wait proceed(Session& session, const Request& request, ReplyWriter& reply, Turn& turn);
   Session::Wait run(Session& session, const Request& request, Turn& turn);
   Session::Wait begin_wait(Client& client);
   bool serve_waiter(const std::shared_ptr<Waiter>& waiter, const std::string& key, Turn& turn);
@@ -154,6 +156,11 @@ class Dispatcher {
                     Turn& turn);
   void reject(Client& client, const Request& request, std::string_view error, ReplyWriter& reply,
               Turn& turn);
+
+  // While the stored data are over their limit (dispatcher_eviction.cc).
+  enum class Room : uint8_t { kEnough, kAwait, kNone };
+  Room find_room(const Session& session, const Request& request, const Turn& turn) const;
+  bool is_refused_when_full(const Client& client, const Request& request) const;
 
   // Requests that run scripts (dispatcher_scripts.cc).
   void note_scripts(const Client& client, Request& request) const;

@@ -36,6 +36,7 @@ class Session {
     kFetch,   // rows are being read from disk: misses() says which
     kWorker,  // a worker executes worker_args()
     kPause,
+    kRoom,      // a round of eviction (server/services/evictor.h)
     kLogin,     // its address has been wrong too often (login_throttle.h)
     kReplicas,  // client().replica_wait says for how many
     kElements,  // client().waiter says for which
@@ -44,7 +45,8 @@ class Session {
 
   /// Whether what waited for that is executed anew; nothing is kept of the first try.
   static bool comes_again(Wait wait) {
-    return wait == Wait::kFetch || wait == Wait::kPause || wait == Wait::kLogin;
+    return wait == Wait::kFetch || wait == Wait::kPause || wait == Wait::kLogin ||
+           wait == Wait::kRoom;
   }
 
   /// Tells the tick which rows the next commands are about (Tick::warm()): those kept from before, or,
@@ -129,6 +131,7 @@ class Session {
 
   Wait wait_ = Wait::kNone;
   bool needs_input_ = true;
+  bool awaited_room_ = false;       // the command at hand; it does so once
   int fetches_ = 0;                 // in a row for the same command
   uint64_t unserved_since_ms_ = 0;  // the command at hand has waited for an owner; 0: it hasn't
   std::vector<std::string> misses_;

@@ -9,6 +9,7 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
 #include "server/config/config_store.h"
+#include "server/services/evictor.h"
 #include "server/services/follower.h"
 
 namespace syntropy {
@@ -88,6 +89,7 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
                  const std::function<Status(Tick&)>& body, WriteAcks acks) {
   assert(terms.tier == ReadTier::kDisk);
   std::optional<Tick> tick(std::in_place, server.keyspace);
+  tick->set_touching(true);
   Status ran;
   if (run_command(*tick, terms, [&] { ran = body(*tick); }) != RunOutcome::kDone) {
     ran = tick->error();
@@ -95,6 +97,8 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
   // An error drops the writes. It still waits, because it may reveal what was read.
   if (!ran.ok()) tick.emplace(server.keyspace);
   const Status durable = wait_until_durable(commit_tick(*tick, server.durability), server, acks);
+  if (terms.lock == RunLock::kExclusive && server.evictor->is_over_limit())
+    server.evictor->run_round(server);
   return ran.ok() ? durable : ran;
 }
 

@@ -117,7 +117,8 @@ Status wait_until_durable(const Commit& commit, const ServerContext& server,
 
 /// Runs `body` in a tick of its own, commits and waits. If `body` or one of its reads fails,
 /// returns that error and writes nothing. Otherwise as wait_until_durable(). The tier must be
-/// kDisk, and the calling thread must not hold the keyspace's lock.
+/// kDisk, and the calling thread must not hold the keyspace's lock. A writer that leaves the
+/// store over its limit evicts before it returns.
 Status run_alone(const ServerContext& server, const RunTerms& terms,
                  const std::function<Status(Tick&)>& body, WriteAcks acks = WriteAcks::kOne);
 

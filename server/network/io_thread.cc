@@ -11,6 +11,7 @@
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
 #include "server/proxy/proxy_pool.h"
+#include "server/services/evictor.h"
 #include "server/services/key_watch.h"
 #include "server/services/latency.h"
 #include "server/services/pubsub.h"
@@ -241,6 +242,8 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
   switch (session.wait()) {
     case Session::Wait::kFetch:
       return start_fetch(connection);
+    case Session::Wait::kRoom:
+      return await_room(connection);
     case Session::Wait::kWorker:
       return start_worker(connection);
     case Session::Wait::kReplicas:
@@ -401,6 +404,12 @@ void IoThread::start_fetch(const ConnectionPtr& connection) {
                            server_.clock.wall_ms() / 1000);
     loop_.post([this, connection] { resume(connection); });
   });
+}
+
+void IoThread::await_room(const ConnectionPtr& connection) {
+  const auto done = [this, connection] { loop_.post([this, connection] { resume(connection); }); };
+  if (server_.evictor->await_round(done))
+    workers_.post([this](ThreadStats&) { server_.evictor->run_round(server_); });
 }
 
 void IoThread::start_worker(const ConnectionPtr& connection) {

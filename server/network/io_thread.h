@@ -101,6 +101,7 @@ class IoThread {
   void stop_waits();
 
   void start_fetch(const ConnectionPtr& connection);
+  void await_room(const ConnectionPtr& connection);
   void start_worker(const ConnectionPtr& connection);
   void start_forward(const ConnectionPtr& connection);
 

@@ -98,16 +98,37 @@ Listener::Listener(asio::io_context& context, ServerContext& server, ThreadStats
       spare_(spare_descriptor()) {}
 
 Status Listener::open(const Config& config) {
+  const Status opened = open_ports(config);
+  return opened.ok() && !config.network.unix_socket.empty() ? open_unix(config) : opened;
+}
+
+Status Listener::move(const Config& previous, const Config& next) {
+  const std::lock_guard lock(mutex_);
+  if (closed_) return Status::unavailable("the server is shutting down");
+  close_ports();  // first, because the old addresses may overlap the new
+  const Status opened = open_ports(next);
+  if (opened.ok()) return opened;
+  close_ports();
+  if (const Status back = open_ports(previous); !back.ok()) spdlog::error("{}", back.message());
+  return opened;
+}
+
+void Listener::close_ports() {
+  error_code ignored;
+  for (const auto& door : tcp_) door->acceptor.close(ignored);
+  tcp_.clear();
+}
+
+Status Listener::open_ports(const Config& config) {
   if (config.network.port != 0) {
     const Status opened = open_all(config, config.network.port, /*proxied=*/false);
     if (!opened.ok()) return opened;
-    port_ = static_cast<uint16_t>(config.network.port);
   }
   if (config.cluster.enabled && config.cluster.proxy_port != 0) {
     const Status opened = open_all(config, config.cluster.proxy_port, /*proxied=*/true);
     if (!opened.ok()) return opened;
   }
-  if (!config.network.unix_socket.empty()) return open_unix(config);
+  port_ = static_cast<uint16_t>(config.network.port);
   return Status();
 }
 
@@ -172,10 +193,11 @@ Status Listener::open_unix(const Config& config) {
 }
 
 void Listener::close() {
+  const std::lock_guard lock(mutex_);
+  closed_ = true;
+  close_ports();
   error_code ignored;
-  for (const auto& door : tcp_) door->acceptor.close(ignored);
   for (const auto& door : local_) door->acceptor.close(ignored);
-  tcp_.clear();
   local_.clear();
   if (!unix_socket_.empty()) ::unlink(unix_socket_.c_str());
   unix_socket_.clear();
@@ -185,21 +207,23 @@ template <class Protocol>
 void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
   door->acceptor.async_accept([this, door](const error_code& error,
                                            typename Protocol::socket socket) {
-    if (error == asio::error::operation_aborted || !door->acceptor.is_open()) return;
+    if (error == asio::error::operation_aborted) return;
+    const std::lock_guard lock(mutex_);
+    if (!door->acceptor.is_open()) return;
+    const auto accept_later = [this, door](const error_code& ended) {
+      if (ended) return;
+      const std::lock_guard later(mutex_);
+      accept(door);
+    };
     if (error == asio::error::no_descriptors && turn_away(door->acceptor.native_handle())) {
       // To accept would fail at once again, though nobody is there.
-      door->acceptor.async_wait(asio::socket_base::wait_read,
-                                [this, door](const error_code& ended) {
-                                  if (!ended) accept(door);
-                                });
+      door->acceptor.async_wait(asio::socket_base::wait_read, accept_later);
       return;
     }
     if (error) {
       spdlog::warn("cannot accept a connection: {}", error.message());
       door->pause.expires_after(kAcceptPause);
-      door->pause.async_wait([this, door](const error_code& stopped) {
-        if (!stopped) accept(door);
-      });
+      door->pause.async_wait(accept_later);
       return;
     }
     auto client = std::make_shared<Client>();

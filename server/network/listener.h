@@ -4,13 +4,15 @@
 // One client more than `maxclients` is let in from this machine, to administer the node: the
 // dispatcher turns it away as soon as it is about data.
 //
-// Thread safety: open() before the loop of `context` runs; everything else on that loop.
+// Thread safety: open() before the loop of `context` runs; everything else from any thread.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/local/stream_protocol.hpp>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -30,6 +32,9 @@ class Listener {
 
   /// Binds and listens on everything that the configuration names. The errors name the address.
   Status open(const Config& config);
+  /// Listens where `port` and `bind` of `next` say. Clients stay connected. On an error it listens as
+  /// `previous` says again. kUnavailable after close().
+  Status move(const Config& previous, const Config& next);
   /// Stops accepting; removes the unix socket.
   void close();
   /// The TCP port in use; 0: none.
@@ -39,6 +44,8 @@ class Listener {
   template <class Protocol>
   struct Door;
 
+  Status open_ports(const Config& config);
+  void close_ports();
   Status open_all(const Config& config, int port, bool proxied);
   Status open_tcp(const BindAddress& address, const Config& config, int port, bool proxied);
   Status open_unix(const Config& config);
@@ -52,7 +59,9 @@ class Listener {
   ServerContext& server_;
   ThreadStats& stats_;
   IoPool& threads_;
-  uint16_t port_ = 0;
+  std::atomic<uint16_t> port_{0};
+  std::mutex mutex_;  // guards what follows, and the doors
+  bool closed_ = false;
   std::string unix_socket_;
   Descriptor spare_;  // given up for a moment to answer a client when the process has no other left
   std::vector<std::shared_ptr<Door<boost::asio::ip::tcp>>> tcp_;

@@ -180,6 +180,7 @@ void ClusterService::stop() {
 }
 
 void ClusterService::apply(const Config& config) {
+  client_port_ = static_cast<uint16_t>(config.network.port);
   if (started_) node_->set_options(options(config));
 }
 

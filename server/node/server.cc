@@ -12,6 +12,7 @@
 #include "server/migration/commit_commands.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
+#include "server/services/evictor.h"
 #include "server/services/key_watch.h"
 #include "server/services/scripting.h"
 #include "server/system/process_limits.h"
@@ -255,6 +256,7 @@ Status Server::apply(const Config& previous, const Config& next) {
         "The operating system is not able to handle the specified number of clients, try with " +
         std::to_string(descriptors_.clients));
   }
+  if (const Status moved = move_listener(previous, next); !moved.ok()) return moved;
   durability_->set_policy(sync_policy(next.storage.append_fsync));
   slowlog_.configure(next.monitor.slowlog_log_slower_than_us, next.monitor.slowlog_max_len);
   if (previous.log.level != next.log.level) set_log_level(next.log.level);
@@ -263,12 +265,31 @@ Status Server::apply(const Config& previous, const Config& next) {
   stats_->set_latency_tracking(next.monitor.latency_tracking);
   snapshots_->set_keep(next.storage.snapshots_to_keep);
   memory_->configure(next.storage);
+  context_->evictor->configure(next);
   context_->watch->set_notifications(next.monitor.keyspace_events);
   context_->watch->tracking().set_most_keys(next.monitor.tracking_table_max_keys);
   if (ReplicationLog* log = keyspace_->replication_log(); log != nullptr) {
     log->set_backlog_bytes(next.replication.backlog_size);
   }
   if (cluster_) cluster_->apply(next);
+  return Status();
+}
+
+Status Server::move_listener(const Config& previous, const Config& next) {
+  const int port = next.network.port;
+  const bool same_port = port == previous.network.port;
+  if (!listener_ || (same_port && next.network.bind == previous.network.bind)) return Status();
+  if (cluster_ && !same_port && (port == 0 || next.effective_cluster_port() > UINT16_MAX)) {
+    return Status::invalid_argument(
+        "a node of a cluster needs a port, up to 55535 unless 'cluster-port' is set");
+  }
+  if (const Status moved = listener_->move(previous, next); !moved.ok()) {
+    spdlog::warn("CONFIG SET: {}", moved.message());
+    return Status::invalid_argument(same_port
+                                        ? "Failed to bind to specified addresses."
+                                        : "Unable to listen on this port. Check server logs.");
+  }
+  context_->port.store(listener_->port());
   return Status();
 }
 
@@ -356,6 +377,7 @@ void Server::await_signal() {
 }
 
 Status Server::run() {
+  tend_evictor();
   start_timer();
   loop_.run();
   stop();
@@ -420,6 +442,7 @@ void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
   expire();
   sweep_parts();
+  tend_evictor();
   evict_clients();
   const uint64_t now_ms = clock_.monotonic_us() / 1000;
   if (now_ms - rebalanced_ms_ >= kRebalanceIntervalMs) {
@@ -437,6 +460,7 @@ void Server::on_timer() {
 
 // One step after the other, so that other writers get the lock in between.
 void Server::expire() {
+  if (!context_->expires_actively) return;
   // Who follows deletes what the other does.
   if (follower_ && follower_->mode() != Follower::Mode::kNone) return;
   // As in Redis, no key leaves the counts while clients are paused.
@@ -465,6 +489,16 @@ void Server::sweep_parts() {
     while (more.ok() && *more && clock_.monotonic_us() < until_us) more = keyspace_->sweep_parts();
     durability_->note_write();
     sweeping_.store(false);
+  });
+}
+
+// Each step is a job of its own, so that those of clients come in between.
+void Server::tend_evictor() {
+  if (stopping_ || evicting_.exchange(true)) return;
+  workers_->post([this](ThreadStats&) {
+    const bool more = context_->evictor->tend(*context_);
+    evicting_.store(false);
+    if (more) tend_evictor();
   });
 }
 

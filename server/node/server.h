@@ -79,12 +79,14 @@ class Server {
   Status start_follower();
   LoadFact load();
   Status apply(const Config& previous, const Config& next);
+  Status move_listener(const Config& previous, const Config& next);
   void await_signal();
   void start_timer();
   void on_timer();
   void expire();
   void settle_purge();
   void sweep_parts();
+  void tend_evictor();
   void evict_clients();
   void stop();
 
@@ -122,6 +124,7 @@ class Server {
   std::atomic<uint64_t> stall_until_us_{0};
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
   std::atomic<bool> sweeping_{false};
+  std::atomic<bool> evicting_{false};
   std::atomic<bool> compacting_{false};
   std::atomic<bool> stopping_{false};  // what may take long ends soon
   uint64_t settled_ms_ = 0;            // monotonic

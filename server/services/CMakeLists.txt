@@ -5,6 +5,7 @@ syntropy_library(
     client.cc
     context.cc
     descriptors.cc
+    evictor.cc
     interpreter_pool.cc
     key_watch.cc
     latency.cc
@@ -22,6 +23,7 @@ syntropy_library(
     slowlog.cc
     snapshots.cc
     stats.cc
+    store_rewriter.cc
     tracking.cc
     version.cc
     waiters.cc

@@ -81,6 +81,7 @@ struct KeySpec {
   int count_at = 0;
   /// From this argument on comes the word STREAMS, and half of what follows it are keys; 0: it doesn't.
   int streams_from = 0;
+  int count_step = 1;  // from one of those keys to the next
 };
 
 /// How a node that forwards a request to several others makes one reply of theirs (server/proxy).
@@ -188,6 +189,8 @@ std::span<const CommandSpec> client_commands();
 std::span<const CommandSpec> command_commands();
 std::span<const CommandSpec> server_commands();
 std::span<const CommandSpec> config_commands();
+std::span<const CommandSpec> acl_commands();
+std::span<const CommandSpec> about_commands();  // LOLWUT, MODULE
 std::span<const CommandSpec>
 diagnosis_commands();  // SLOWLOG, LATENCY, MONITOR, MEMORY, DEBUG, INFO
 std::span<const CommandSpec> transaction_commands();

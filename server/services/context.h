@@ -26,6 +26,7 @@ class Cluster;
 class ReplicaFeed;
 class RowTrees;
 class Engine;
+class Evictor;
 class Follower;
 class KeyWatch;
 class Keyspace;
@@ -34,6 +35,7 @@ struct Scripting;
 class SlowLog;
 class Snapshots;
 class ServerStats;
+class StoreRewriter;
 
 /// CLIENT PAUSE, and the pause of writes in which a replica takes a primary's place.
 class PauseState {
@@ -70,6 +72,19 @@ struct ShutdownRequest {
 /// Without scripts (server/services/scripting.h).
 std::shared_ptr<Scripting> make_scripting();
 
+/// Without a limit (server/services/evictor.h).
+std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace);
+/// See server/services/store_rewriter.h.
+std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
+
+/// An atomic that can be copied while the context is being made.
+template <class T>
+struct ContextAtomic : std::atomic<T> {
+  ContextAtomic(T value) : std::atomic<T>(value) {}
+  ContextAtomic(const ContextAtomic& other) : std::atomic<T>(other.load()) {}
+  using std::atomic<T>::operator=;
+};
+
 struct ServerContext {
   ConfigStore& config;
   Keyspace& keyspace;
@@ -88,8 +103,8 @@ struct ServerContext {
   std::string run_id;       // 40 hex digits, new at every start
   std::string config_file;  // absolute, or empty
   std::string executable;
-  uint16_t port = 0;        // the port in use (also when the option said 0)
-  uint64_t started_ms = 0;  // wall
+  ContextAtomic<uint16_t> port = 0;  // for clients; 0: none
+  uint64_t started_ms = 0;           // wall
   size_t io_threads = 1;
 
   /// Ends the process in good order, soon. Empty: the node is part of a program, which alone may.
@@ -114,6 +129,12 @@ struct ServerContext {
   RowTrees* trees = nullptr;
   /// Never null.
   std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
+  /// Never null.
+  std::shared_ptr<Evictor> evictor = make_evictor(keyspace);
+  /// Never null.
+  std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
+  /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
+  ContextAtomic<bool> expires_actively = true;
 };
 
 }  // namespace syntropy

@@ -23,7 +23,8 @@ inline constexpr std::string_view kLatencyFastCommand = "fast-command";  // of o
 inline constexpr std::string_view kLatencyCommit = "commit";             // a tick's engine write
 inline constexpr std::string_view kLatencyFsync = "fsync";               // an engine sync
 inline constexpr std::string_view kLatencyExpireCycle = "expire-cycle";  // a step of active expiry
-inline constexpr std::string_view kLatencyFetch = "fetch";               // rows read from disk
+inline constexpr std::string_view kLatencyEvictionCycle = "eviction-cycle";
+inline constexpr std::string_view kLatencyFetch = "fetch";  // rows read from disk
 
 struct LatencySample {
   uint64_t unix_time_s = 0;

@@ -77,6 +77,9 @@ std::string_view advice_on(std::string_view event) {
   if (event == kLatencyExpireCycle) {
     return "Many keys expired at the same moment. Spread their expiry times.";
   }
+  if (event == kLatencyEvictionCycle) {
+    return "Writes waited for keys to be evicted. Lower maxmemory-samples, or raise the limit.";
+  }
   if (event == kLatencyFetch) {
     return "Rows that were not in memory were read slowly. Raise maxmemory, or "
            "read-threads if the disk serves more requests at a time.";

@@ -4,7 +4,9 @@ syntropy_library(
           collection_writer.cc
           derived_events.cc
           derived_records.cc
+          eviction.cc
           key_counts.cc
+          key_uses.cc
           keyspace.cc
           keyspace_discard.cc
           keyspace_mending.cc
@@ -28,6 +30,9 @@ syntropy_library(
           row_merger_purge.cc
           shared_state.cc
           stream_merge.cc
+          size_census.cc
+          size_changes.cc
+          size_ledger.cc
           string_pieces.cc
           tick.cc
           tick_commit.cc

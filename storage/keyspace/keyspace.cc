@@ -6,6 +6,8 @@
 #include <numeric>
 #include <optional>
 
+#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 
@@ -59,7 +61,10 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
               purge,
               RowCache(options.row_cache_bytes),
               VersionClock(clock, stored, options.max_clock_drift_ms),
-              CommittedDatabases(options.databases)} {}
+              CommittedDatabases(options.databases)} {
+  shared_.uses = std::make_shared<KeyUses>();
+  shared_.sizes = std::make_shared<SizeLedger>();
+}
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
                                                  const KeyspaceOptions& options) {

@@ -9,6 +9,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 #include "storage/row/row.h"
@@ -114,6 +115,7 @@ Status Keyspace::discard_rows() {
     ++shared_.unsettled.discards;
   }
   shared_.cache.begin_empty();
+  shared_.sizes->count_again();
   if (shared_.row_listener != nullptr) shared_.row_listener->emptied();
   if (CommitObserver* const observer = shared_.interest.observer) observer->lost_track();
   return Status();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -128,6 +129,7 @@ Status Keyspace::correct_counts(uint16_t db, int64_t keys, int64_t expiring) {
   if (!written.ok()) return written;
   database.keys.fetch_add(keys);
   database.expiring.fetch_add(expiring);
+  shared_.sizes->count_again();
   return {};
 }
 

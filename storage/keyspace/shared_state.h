@@ -26,6 +26,9 @@
 
 namespace syntropy {
 
+class KeyUses;
+class SizeLedger;
+
 /// A reader-writer lock that doesn't let a stream of readers keep a writer out.
 class KeyspaceLock {
  public:
@@ -125,6 +128,8 @@ struct SharedState {
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
   KeyInterest interest{};
+  std::shared_ptr<KeyUses> uses{};  // these two are null only where there is no Keyspace
+  std::shared_ptr<SizeLedger> sizes{};
   RowChangeListener* row_listener = nullptr;
   uint64_t commits = 0;  // that row_listener was told of; over restarts
 };

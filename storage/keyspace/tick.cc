@@ -7,6 +7,7 @@
 #include <cassert>
 
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/key_uses.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/life.h"
 
@@ -127,6 +128,7 @@ void Tick::warm(uint16_t db, std::string_view key, std::string_view subkey) {
 
 void Tick::prefetch() {
   shared_.cache.prefetch(warm_);
+  for (const uint64_t hash : warm_) shared_.uses->prefetch(hash);
   warm_.clear();
 }
 
@@ -152,10 +154,26 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   }
 }
 
+void Tick::note_use(const RowPlace& at, bool is_live) {
+  if (!touching_ || std::exchange(last_touched_, at.hash) == at.hash) return;
+  KeyUses& uses = *shared_.uses;
+  if (is_live) return uses.touch(at.hash, now_ms());
+  // A key that is made here inherits nothing from an earlier one of its name.
+  if (lock_ == Lock::kExclusive && uses.follows_writes() && rows_.ok()) uses.forget(at.hash);
+}
+
+void Tick::note_overwrite(const RowPlace& at) {
+  if (!touching_ || !shared_.uses->follows_writes()) return;
+  if (!at.row) return note_use(at, false);
+  const Result<RowView> row = decode_row(at.row->value());
+  note_use(at, row.ok() && store_.live(*row, at.db, at.row_key));
+}
+
 std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   RowPlace& at = store_.locate(db, key);
   if (at.written || databases_.rearranged()) rows_.note_uncommitted();
   if (!at.row) {
+    note_use(at, false);
     ++lookups_.absent;
     return std::nullopt;
   }
@@ -174,7 +192,9 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
     rows_.fail_at(key, checked);
     return std::nullopt;
   }
-  if (!store_.live(*row, at.db, at.row_key)) {
+  const bool is_live = store_.live(*row, at.db, at.row_key);
+  note_use(at, is_live);
+  if (!is_live) {
     ++lookups_.absent;
     return std::nullopt;
   }

@@ -116,6 +116,13 @@ class Tick {
   /// taken shared, until end_shared(): storage/types/ reads such values.
   std::optional<RowView> get(uint16_t db, std::string_view key);
 
+  /// Whether the keys that are read or written from now on count as used (storage/keyspace/key_uses.h).
+  /// Off at first. A rollback doesn't take a use back.
+  void set_touching(bool touching) {
+    touching_ = touching;
+    last_touched_ = 0;
+  }
+
   /// The command is about to read so many parts. If they are many, no writer must wait for it: a
   /// command that only reads goes on with a snapshot, without the lock. False: it may not use the disk
   /// here. It reads no further, and is_too_long() tells the caller to run it again where it may.
@@ -230,6 +237,8 @@ class Tick {
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   void bury_unheard(RowPlace& at);
+  void note_use(const RowPlace& at, bool is_live);
+  void note_overwrite(const RowPlace& at);
 
   void unlock();
 
@@ -246,6 +255,8 @@ class Tick {
   Savepoint command_began_;
   std::vector<uint64_t> warm_;
   Lookups lookups_;
+  bool touching_ = false;
+  uint64_t last_touched_ = 0;  // a hash: a command that looks at its key twice uses it once
   uint64_t parts_read_ = 0;
   bool is_too_long_ = false;
   uint64_t key_changes_ = 0;

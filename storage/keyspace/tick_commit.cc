@@ -7,6 +7,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/keyspace/derived_events.h"
+#include "storage/keyspace/size_changes.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -44,7 +45,11 @@ Result<bool> TickCommit::write() {
   fill_batch(*batch_);
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? stage_log(*log) : Status();
+  std::optional<SizeChanges> sizes;
+  if (shared_.sizes && shared_.sizes->state() != SizeLedger::State::kOff)
+    sizes = measure_size_changes(store_);
   if (written.ok()) written = write_batch();
+  if (written.ok() && sizes) shared_.sizes->apply(*sizes);
   if (written.ok() && shared_.interest.in_events != 0) derive_key_changes(store_);
   const bool logged = log_staged_;
   forget_writes();

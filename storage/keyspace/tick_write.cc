@@ -27,6 +27,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
   }
   RowPlace& at = store_.locate(db, key);
   if (!at.known) return;  // the command will be run again, or fail
+  note_overwrite(at);
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes) {
     ++key_changes_;
     return StringPieces::create(store_to_write(), at, key, payload, expires_at_ms);
@@ -144,6 +145,7 @@ void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
                         std::span<ElementChange> elements, uint64_t expires_at_ms) {
   RowPlace& at = store_.locate(db, key);
   if (!at.known) return;
+  note_overwrite(at);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= now_ms();
   if (!is_past &&
       CollectionWriter(store_to_write(), at, key, kind).replace(elements, expires_at_ms)) {

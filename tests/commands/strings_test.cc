@@ -1,5 +1,6 @@
 // Commands that read or write whole strings: replies and error texts as redis-server 7.0.15 gives
 // them, and what stays in the row.
+#include "server/services/command.h"
 #include "tests/commands/command_fixture.h"
 
 namespace syntropy {
@@ -216,6 +217,40 @@ TEST_F(StringsTest, CounterIsAStringToReaders) {
   EXPECT_EQ(run("GETSET m 5"), bulk("1"));
   EXPECT_EQ(run("INCR m"), integer(6));
   EXPECT_EQ(run("GETDEL m"), bulk("6"));
+}
+
+TEST_F(StringsTest, SetIfeqAndDelifeqCompareTheValue) {
+  EXPECT_EQ(run("SET k v IFEQ \"\""), kNull);
+  EXPECT_EQ(run("DELIFEQ k \"\""), integer(0));
+  run("INCR k");
+  EXPECT_EQ(run("SET k v IFEQ 2"), kNull);
+  EXPECT_EQ(run("SET k v IFEQ 2 GET"), bulk("1"));
+  EXPECT_EQ(run("SET k v IFEQ 1 PX 500"), kOk);
+  EXPECT_EQ(run("SET k w GET KEEPTTL IFEQ v"), bulk("v"));
+  EXPECT_EQ(ttl_ms("k"), 500);
+  EXPECT_EQ(run("DELIFEQ k v"), integer(0));
+  EXPECT_EQ(run("DELIFEQ k w"), integer(1));
+  EXPECT_EQ(run("GET k"), kNull);
+  for (const std::string bad : {"IFEQ", "NX IFEQ a", "IFEQ a XX", "IFEQ a IFEQ a"})
+    EXPECT_EQ(run("SET k v " + bad), error(kSyntaxError)) << bad;
+  put_hash("h");
+  EXPECT_EQ(run("SET h v IFEQ a"), error(kWrongType));
+  EXPECT_EQ(run("DELIFEQ h a"), error(kWrongType));
+}
+
+TEST_F(StringsTest, MsetexSetsAllKeysOrNone) {
+  EXPECT_EQ(run("MSETEX 2 a 1 b 2 NX PX 500"), integer(1));
+  EXPECT_EQ(run("MSETEX 2 c 3 b 4 NX"), integer(0));
+  EXPECT_EQ(run("MSETEX 2 b 4 c 3 XX"), integer(0));
+  EXPECT_EQ(run("MGET b c"), array({bulk("2"), std::string(kNull)}));
+  EXPECT_EQ(run("MSETEX 2 b 4 c 3 KEEPTTL"), integer(1));
+  EXPECT_EQ(ttl_ms("b"), 500);
+  EXPECT_EQ(ttl_ms("c"), -1);
+  EXPECT_EQ(run("MSETEX 0 a 1"), error("ERR invalid numkeys value"));
+  EXPECT_EQ(run("MSETEX 2 a 1 b"), error("ERR wrong number of key-value pairs"));
+  EXPECT_EQ(run("MSETEX 1 a 1 GET"), error(kSyntaxError));
+  EXPECT_EQ(run("MSETEX 1 a 1 EX 0"), error("ERR invalid expire time in 'msetex' command"));
+  EXPECT_EQ(run("COMMAND GETKEYS MSETEX 2 a 1 b 2 EX 1"), array({bulk("a"), bulk("b")}));
 }
 
 }  // namespace

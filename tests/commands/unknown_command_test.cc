@@ -18,8 +18,8 @@ TEST(UnknownCommand, OfRedisSaysWhatIsLacking) {
   EXPECT_EQ(answer({"XADD", "z", "1", "v"}),
             "ERR unknown command 'XADD', with args beginning with: 'z' '1' 'v' "
             "(Syntropy has no streams yet)");
-  EXPECT_EQ(answer({"acl"}),
-            "ERR unknown command 'acl', with args beginning with: (Syntropy has no ACL yet)");
+  EXPECT_EQ(unknown_subcommand("module", "LOAD"),
+            "ERR unknown subcommand 'LOAD'. Try MODULE HELP. (Syntropy has no modules)");
 }
 
 TEST(UnknownCommand, OfNobodyIsAnsweredAsByRedis) {

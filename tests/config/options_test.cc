@@ -250,7 +250,7 @@ TEST(OptionValues, Percentiles) {
 
 TEST(OptionValues, FixedOptionsAcceptTheTruthAndExplainTheRest) {
   EXPECT_EQ(set_and_get("maxmemory-policy", "NoEviction"), "noeviction");
-  EXPECT_THAT(set_and_get("maxmemory-policy", "allkeys-lru"), HasSubstr("noeviction"));
+  EXPECT_THAT(set_and_get("maxmemory-policy", "lru"), HasSubstr("allkeys-lru"));
   EXPECT_THAT(set_and_get("aclfile", "/etc/redis/users.acl"), HasSubstr("requirepass"));
   EXPECT_EQ(set_and_get("tls-port", "0"), "0");
   EXPECT_THAT(set_and_get("tls-port", "6380"), HasSubstr("stunnel"));

@@ -78,12 +78,12 @@ class ProcessTest(E2ETest):
     def test_all_that_is_wrong_is_told_at_once(self):
         server = self.new_server()
         server.port = free_port()
-        path = self.debian_file(server, "maxmemory-policy allkeys-lru", "loadmodule /x.so",
+        path = self.debian_file(server, "maxmemory-policy oldest", "loadmodule /x.so",
                                 "cluster-announce-hostname 'my host'")
         for args in ([path], ["--check-config", path]):
             refused = self.run_server(server, *args)
             self.assertEqual(refused.returncode, 1)
-            for word in ("allkeys-lru", "loadmodule", "Hostnames may only contain"):
+            for word in ("maxmemory-policy", "loadmodule", "Hostnames may only contain"):
                 self.assertIn(word, refused.stderr)
         good = self.run_server(server, "--check-config", self.debian_file(server))
         self.assertEqual((good.returncode, good.stderr), (0, ""))

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/commands/table.h"
+#include "server/services/evictor.h"
 
 namespace syntropy::testing {
 namespace {
@@ -133,6 +134,10 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
         continue;
       case Session::Wait::kWorker:
         serve_worker(session);
+        continue;
+      case Session::Wait::kRoom:
+        context.evictor->run_round(context);
+        session.resume();
         continue;
       case Session::Wait::kElements:
       case Session::Wait::kReplicas:
