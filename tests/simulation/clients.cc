@@ -135,7 +135,7 @@ Write Simulation::write_at(SimNode& node, const std::string& key) const {
   write.clock_set = node.clock().set_at();
   write.slow = slow_.count(node.index()) != 0;
   write.history = node.log().position().history;
-  if (const auto at = skewed_at_.find(write.history.back().id); at != skewed_at_.end())
+  if (const auto at = skewed_at_.find(node.log().position().lineage()); at != skewed_at_.end())
     write.skewed_at = at->second;
   write.at = network_.now();
   return write;
