@@ -1,10 +1,10 @@
 # The tests, one folder per module. Each folder lists its programs with
 #
-#   syntropy_test(<name> SOURCES ... [LINK ...] [LABELS ...] [TIMEOUT <seconds>] [EACH])
+#   syntropy_test(<name> SOURCES ... [LINK ...] [LABELS ...] [TIMEOUT <seconds>] [ALONE ...])
 #   syntropy_fuzzer(<name>_fuzz SOURCES ... [LINK ...])
 #
 # The first is a GoogleTest program of which every case is a test of ctest. Its files are compiled in
-# lumps, or with EACH by themselves, where several have the same name for something. The second is a libFuzzer
+# lumps, except the ALONE ones, whose names clash with others. The second is a libFuzzer
 # program with its seeds in tests/fuzz/corpus/<name>, built by the `fuzz` preset alone.
 
 if(SYNTROPY_BUILD_FUZZERS)
@@ -30,7 +30,7 @@ endif()
 # Tests spend their time in our libraries; their own code is optimized less and compiled sooner.
 # There GCC's warnings that follow from its optimizer are often wrong.
 add_library(syntropy_test_flags INTERFACE)
-target_compile_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-O1>)
+target_compile_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-Og>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(
     syntropy_test_flags INTERFACE -Wno-array-bounds -Wno-maybe-uninitialized -Wno-restrict
@@ -42,7 +42,7 @@ syntropy_precompiled(
   LINK GTest::gmock syntropy_test_flags)
 
 function(syntropy_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "EACH" "TIMEOUT" "SOURCES;LINK;LABELS")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TIMEOUT" "SOURCES;LINK;LABELS;ALONE")
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT ${SYNTROPY_TEST_TIMEOUT})
   endif()
@@ -51,9 +51,7 @@ function(syntropy_test name)
     SOURCES ${ARG_SOURCES}
     LINK ${ARG_LINK} GTest::gmock GTest::gtest_main syntropy_test_flags
     PRECOMPILED precompiled_tests)
-  if(NOT ARG_EACH)
-    syntropy_lump(${name} 6)
-  endif()
+  syntropy_lump(${name} 8 ${ARG_ALONE})
   gtest_discover_tests(
     ${name}
     TEST_PREFIX ${name}.

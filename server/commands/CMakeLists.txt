@@ -91,9 +91,6 @@ syntropy_library(
        OpenSSL::Crypto
   PRECOMPILED precompiled_logging)
 syntropy_lump(
-  syntropy_commands 8
-  bitfield.cc bitmaps.cc bits.cc client.cc cluster.cc command.cc config.cc connection.cc digest.cc dump.cc
-  expiry.cc function.cc hash_expiry.cc hashes.cc keys.cc latency.cc lcs.cc memory.cc migrate.cc
-  object.cc pubsub.cc reconcile.cc replication.cc scan.cc scripts.cc sentinel.cc server.cc
-  set_algebra.cc sets.cc slowlog.cc strings.cc strings_numeric.cc strings_partial.cc sync.cc
-  table.cc transactions.cc)
+  syntropy_commands 12
+  bits.cc client.cc cluster.cc command.cc digest.cc function.cc hash_expiry.cc lcs.cc pubsub.cc
+  reconcile.cc sentinel.cc set_algebra.cc sets.cc)

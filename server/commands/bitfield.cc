@@ -228,7 +228,7 @@ void bitfield_command(Call& call) { run_bitfield(call, false); }
 
 void bitfield_ro_command(Call& call) { run_bitfield(call, true); }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kBitfieldSpecs[] = {
     {.name = "bitfield",
      .arity = -2,
      .flags = kWrite | kDenyOom,
@@ -257,6 +257,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> bitfield_commands() { return kCommands; }
+std::span<const CommandSpec> bitfield_commands() { return kBitfieldSpecs; }
 
 }  // namespace syntropy

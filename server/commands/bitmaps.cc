@@ -189,7 +189,7 @@ void bitop_command(Call& call) {
   call.reply.integer(static_cast<int64_t>(result.size()));
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kBitmapsSpecs[] = {
     {.name = "bitcount",
      .arity = -2,
      .flags = kReadOnly,
@@ -249,6 +249,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> bitmap_commands() { return kCommands; }
+std::span<const CommandSpec> bitmap_commands() { return kBitmapsSpecs; }
 
 }  // namespace syntropy

@@ -110,12 +110,12 @@ void client_no_evict_command(Call& call) { set_flag(call, &call.client.shared.no
 void client_no_touch_command(Call& call) { set_flag(call, &call.client.shared.no_touch); }
 
 constexpr uint32_t kPlainFlags = kNoScript | kLoading | kStale | kNoRows;
-constexpr uint32_t kAdminFlags = kPlainFlags | kAdmin;
+constexpr uint32_t kClientAdminFlags = kPlainFlags | kAdmin;
 constexpr std::string_view kPlain = "@slow @connection";
-constexpr std::string_view kDangerous = "@admin @slow @dangerous @connection";
+constexpr std::string_view kClientAdminCategories = "@admin @slow @dangerous @connection";
 constexpr std::string_view kPerClient = "O(N) where N is the number of client connections";
 
-const CommandSpec kSubcommands[] = {
+const CommandSpec kClientSubcommands[] = {
     {.name = "caching",
      .arity = 3,
      .flags = kPlainFlags,
@@ -185,7 +185,7 @@ const CommandSpec kSubcommands[] = {
      .tips = "nondeterministic_output"},
     {.name = "kill",
      .arity = -3,
-     .flags = kAdminFlags,
+     .flags = kClientAdminFlags,
      .keys = {},
      .handler = client_kill_command,
      .group = "connection",
@@ -195,10 +195,10 @@ const CommandSpec kSubcommands[] = {
      .syntax =
          "<ip:port|[ID client-id] [TYPE <NORMAL|MASTER|SLAVE|REPLICA|PUBSUB>] [USER username] "
          "[ADDR ip:port] [LADDR ip:port] [SKIPME yes/no]>",
-     .categories = kDangerous},
+     .categories = kClientAdminCategories},
     {.name = "list",
      .arity = -2,
-     .flags = kAdminFlags,
+     .flags = kClientAdminFlags,
      .keys = {},
      .handler = client_list_command,
      .group = "connection",
@@ -206,11 +206,11 @@ const CommandSpec kSubcommands[] = {
      .summary = "Describes the open connections, one in a line.",
      .complexity = kPerClient,
      .syntax = "[TYPE <NORMAL|MASTER|REPLICA|PUBSUB>] [ID client-id [client-id ...]]",
-     .categories = kDangerous,
+     .categories = kClientAdminCategories,
      .tips = "nondeterministic_output"},
     {.name = "no-evict",
      .arity = 3,
-     .flags = kAdminFlags,
+     .flags = kClientAdminFlags,
      .keys = {},
      .handler = client_no_evict_command,
      .group = "connection",
@@ -218,7 +218,7 @@ const CommandSpec kSubcommands[] = {
      .summary = "Spares the connection when clients use too much memory together.",
      .complexity = "O(1)",
      .syntax = "ON|OFF",
-     .categories = kDangerous},
+     .categories = kClientAdminCategories},
     {.name = "no-touch",
      .arity = 3,
      .flags = kPlainFlags,
@@ -243,7 +243,7 @@ const CommandSpec kSubcommands[] = {
      .categories = kPlain},
     {.name = "pause",
      .arity = -3,
-     .flags = kAdminFlags,
+     .flags = kClientAdminFlags,
      .keys = {},
      .handler = client_pause_command,
      .group = "connection",
@@ -251,7 +251,7 @@ const CommandSpec kSubcommands[] = {
      .summary = "Holds all commands, or those that write, for some milliseconds.",
      .complexity = "O(1)",
      .syntax = "timeout [WRITE|ALL]",
-     .categories = kDangerous},
+     .categories = kClientAdminCategories},
     {.name = "reply",
      .arity = 3,
      .flags = kPlainFlags,
@@ -332,7 +332,7 @@ const CommandSpec kSubcommands[] = {
      .categories = "@admin @slow @dangerous @connection"},
     {.name = "unpause",
      .arity = 2,
-     .flags = kAdminFlags,
+     .flags = kClientAdminFlags,
      .keys = {},
      .handler = client_unpause_command,
      .group = "connection",
@@ -340,7 +340,7 @@ const CommandSpec kSubcommands[] = {
      .summary = "Ends a pause.",
      .complexity = "O(N) Where N is the number of paused clients",
      .syntax = "",
-     .categories = kDangerous},
+     .categories = kClientAdminCategories},
     {.name = "watch-at",
      .arity = -5,
      .flags = kNoScript | kLoading | kStale,
@@ -376,7 +376,7 @@ const CommandSpec kSubcommands[] = {
      .categories = kPlain},
 };
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kClientSpecs[] = {
     {.name = "client",
      .arity = -2,
      .flags = 0,
@@ -388,7 +388,7 @@ const CommandSpec kSpecs[] = {
      .complexity = "Depends on subcommand.",
      .syntax = "",
      .categories = "@slow",
-     .subcommands = kSubcommands},
+     .subcommands = kClientSubcommands},
 };
 
 }  // namespace
@@ -403,6 +403,6 @@ bool set_client_name(Call& call, std::string_view name) {
   return true;
 }
 
-std::span<const CommandSpec> client_commands() { return kSpecs; }
+std::span<const CommandSpec> client_commands() { return kClientSpecs; }
 
 }  // namespace syntropy

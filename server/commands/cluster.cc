@@ -114,7 +114,7 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, uint32_t flag
   return spec;
 }
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kClusterSubcommands[] = {
     subcommand("addslots", -3, kChange, cluster_addslots_command, "3.0.0",
                "Makes this node the owner of slots that have none.", kPerSlot, "slot [slot ...]"),
     subcommand("addslotsrange", -4, kChange, cluster_addslotsrange_command, "7.0.0",
@@ -212,7 +212,7 @@ constexpr CommandSpec kSubcommands[] = {
                "7.0.0", "`CLUSTER SHARDS`"),
 };
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kClusterSpecs[] = {
     {.name = "asking",
      .arity = 1,
      .flags = kFast | kNoRows,
@@ -235,7 +235,7 @@ constexpr CommandSpec kSpecs[] = {
      .complexity = "Depends on subcommand.",
      .syntax = "",
      .categories = "@slow",
-     .subcommands = kSubcommands},
+     .subcommands = kClusterSubcommands},
     {.name = "readonly",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
@@ -262,6 +262,6 @@ constexpr CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> cluster_commands() { return kSpecs; }
+std::span<const CommandSpec> cluster_commands() { return kClusterSpecs; }
 
 }  // namespace syntropy

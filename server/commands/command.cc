@@ -224,7 +224,7 @@ void getkeysandflags_command(Call& call) { get_keys(call, true); }
 
 constexpr uint32_t kFlags = kLoading | kStale | kNoRows;
 
-const CommandSpec kSubcommands[] = {
+const CommandSpec kCommandSubcommands[] = {
     {.name = "count",
      .arity = 2,
      .flags = kFlags,
@@ -307,7 +307,7 @@ const CommandSpec kSubcommands[] = {
      .tips = "nondeterministic_output_order"},
 };
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kCommandSpecs[] = {
     {.name = "command",
      .arity = -1,
      .flags = kFlags,
@@ -320,11 +320,11 @@ const CommandSpec kSpecs[] = {
      .syntax = "",
      .categories = "@slow @connection",
      .tips = "nondeterministic_output_order",
-     .subcommands = kSubcommands},
+     .subcommands = kCommandSubcommands},
 };
 
 }  // namespace
 
-std::span<const CommandSpec> command_commands() { return kSpecs; }
+std::span<const CommandSpec> command_commands() { return kCommandSpecs; }
 
 }  // namespace syntropy

@@ -70,10 +70,7 @@ void config_resetstat_command(Call& call) {
   call.reply.ok();
 }
 
-constexpr uint32_t kAdminFlags = kAdmin | kNoScript | kLoading | kStale | kNoRows;
-constexpr std::string_view kDangerous = "@admin @slow @dangerous";
-
-const CommandSpec kSubcommands[] = {
+const CommandSpec kConfigSubcommands[] = {
     {.name = "get",
      .arity = -3,
      .flags = kAdminFlags,
@@ -132,7 +129,7 @@ const CommandSpec kSubcommands[] = {
      .tips = "request_policy:all_nodes response_policy:all_succeeded"},
 };
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kConfigSpecs[] = {
     {.name = "config",
      .arity = -2,
      .flags = 0,
@@ -144,11 +141,11 @@ const CommandSpec kSpecs[] = {
      .complexity = "Depends on subcommand.",
      .syntax = "",
      .categories = "@slow",
-     .subcommands = kSubcommands},
+     .subcommands = kConfigSubcommands},
 };
 
 }  // namespace
 
-std::span<const CommandSpec> config_commands() { return kSpecs; }
+std::span<const CommandSpec> config_commands() { return kConfigSpecs; }
 
 }  // namespace syntropy

@@ -220,7 +220,7 @@ void select_command(Call& call) {
 constexpr uint32_t kSessionFlags =
     kNoScript | kLoading | kStale | kFast | kNoAuth | kAllowBusy | kNoRows;
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kConnectionSpecs[] = {
     {.name = "auth",
      .arity = -2,
      .flags = kSessionFlags,
@@ -308,6 +308,6 @@ bool tries_password(const CommandSpec& spec, size_t argc) {
   return spec.handler == auth_command || (spec.handler == hello_command && argc >= 5);
 }
 
-std::span<const CommandSpec> connection_commands() { return kSpecs; }
+std::span<const CommandSpec> connection_commands() { return kConnectionSpecs; }
 
 }  // namespace syntropy

@@ -24,9 +24,6 @@ void monitor_command(Call& call) {
   call.reply.ok();
 }
 
-constexpr uint32_t kAdminFlags = kAdmin | kNoScript | kLoading | kStale | kNoRows;
-constexpr std::string_view kDangerous = "@admin @slow @dangerous";
-
 CommandSpec debug_spec() {
   return {.name = "debug",
           .arity = -2,

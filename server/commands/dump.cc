@@ -142,7 +142,7 @@ constexpr CommandSpec restore_asking() {
   return spec;
 }
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kDumpSpecs[] = {
     {.name = "dump",
      .arity = 2,
      .flags = kReadOnly,
@@ -161,6 +161,6 @@ constexpr CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> dump_commands() { return kSpecs; }
+std::span<const CommandSpec> dump_commands() { return kDumpSpecs; }
 
 }  // namespace syntropy

@@ -112,7 +112,7 @@ void persist_command(Call& call) {
   call.reply.integer(1);
 }
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kExpirySpecs[] = {
     {.name = "expire",
      .arity = -3,
      .flags = kWrite | kFast,
@@ -218,6 +218,6 @@ const CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> expiry_commands() { return kSpecs; }
+std::span<const CommandSpec> expiry_commands() { return kExpirySpecs; }
 
 }  // namespace syntropy

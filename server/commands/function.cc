@@ -196,7 +196,7 @@ constexpr std::string_view kSince = "7.0.0";
 constexpr std::string_view kLinear = "O(N) where N is the size of all libraries";
 constexpr std::string_view kAllShards = "request_policy:all_shards response_policy:all_succeeded";
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kFunctionSubcommands[] = {
     to_all(scripting_spec("delete", 3, kWrite | kNoScript, delete_command, kSince,
                           "Deletes a library.", kLinear, "library-name"),
            ReplyJoin::kAllOk, kAllShards),
@@ -226,11 +226,11 @@ constexpr CommandSpec kSubcommands[] = {
            "nondeterministic_output request_policy:all_shards response_policy:special"),
 };
 
-constexpr CommandSpec kSpecs[] = {
-    scripting_container("function", kSince, "Manages libraries of functions.", kSubcommands)};
+constexpr CommandSpec kFunctionSpecs[] = {scripting_container(
+    "function", kSince, "Manages libraries of functions.", kFunctionSubcommands)};
 
 }  // namespace
 
-std::span<const CommandSpec> function_commands() { return kSpecs; }
+std::span<const CommandSpec> function_commands() { return kFunctionSpecs; }
 
 }  // namespace syntropy

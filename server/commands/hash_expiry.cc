@@ -396,7 +396,7 @@ constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
           .categories = "@read @hash @fast"};
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kHashExpirySpecs[] = {
     expiring("hexpire", hexpire_command, "Lets fields expire after a number of seconds.",
              "key seconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
     expiring("hexpireat", hexpireat_command, "Lets fields expire at a Unix time in seconds.",
@@ -462,6 +462,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> hash_expiry_commands() { return kCommands; }
+std::span<const CommandSpec> hash_expiry_commands() { return kHashExpirySpecs; }
 
 }  // namespace syntropy

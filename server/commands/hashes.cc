@@ -149,7 +149,7 @@ void hscan_command(Call& call) { scan_elements(call, RowKind::kHash); }
 constexpr uint32_t kGrows = kWrite | kDenyOom | kFast;
 constexpr std::string_view kCostOfAll = "O(N) where N is the number of fields.";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kHashesSpecs[] = {
     {.name = "hdel",
      .arity = -3,
      .flags = kWrite | kFast,
@@ -337,6 +337,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> hash_commands() { return kCommands; }
+std::span<const CommandSpec> hash_commands() { return kHashesSpecs; }
 
 }  // namespace syntropy

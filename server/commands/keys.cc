@@ -211,7 +211,7 @@ void move_command(Call& call) {
 
 // --- the table -----------------------------------------------------------------------------------
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kKeysSpecs[] = {
     {.name = "copy",
      .arity = -3,
      .flags = kWrite | kDenyOom,
@@ -372,6 +372,6 @@ const CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> key_commands() { return kSpecs; }
+std::span<const CommandSpec> key_commands() { return kKeysSpecs; }
 
 }  // namespace syntropy

@@ -115,10 +115,7 @@ void latency_histogram_command(Call& call) {
   call.reply.insert_map_header(mark, entries);
 }
 
-constexpr uint32_t kAdminFlags = kAdmin | kNoScript | kLoading | kStale | kNoRows;
-constexpr std::string_view kDangerous = "@admin @slow @dangerous";
-
-const CommandSpec kSubcommands[] = {
+const CommandSpec kLatencySubcommands[] = {
     {.name = "doctor",
      .arity = 2,
      .flags = kAdminFlags,
@@ -219,7 +216,7 @@ CommandSpec latency_spec() {
           .complexity = "Depends on subcommand.",
           .syntax = "",
           .categories = "@slow",
-          .subcommands = kSubcommands};
+          .subcommands = kLatencySubcommands};
 }
 
 }  // namespace syntropy

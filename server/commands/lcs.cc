@@ -184,7 +184,7 @@ void lcs_command(Call& call) {
   reply_subsequence(call, a, b, table);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kLcsSpecs[] = {
     {.name = "lcs",
      .arity = -3,
      .flags = kReadOnly | kManyRows | kWorker,
@@ -200,6 +200,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> lcs_commands() { return kCommands; }
+std::span<const CommandSpec> lcs_commands() { return kLcsSpecs; }
 
 }  // namespace syntropy

@@ -181,7 +181,7 @@ void memory_purge_command(Call& call) {
 constexpr std::string_view kCostOfAllocator =
     "Depends on how much memory is allocated, could be slow";
 
-const CommandSpec kSubcommands[] = {
+const CommandSpec kMemorySubcommands[] = {
     {.name = "doctor",
      .arity = 2,
      .flags = kNoRows,
@@ -268,7 +268,7 @@ CommandSpec memory_spec() {
           .complexity = "Depends on subcommand.",
           .syntax = "",
           .categories = "@slow",
-          .subcommands = kSubcommands};
+          .subcommands = kMemorySubcommands};
 }
 
 }  // namespace syntropy

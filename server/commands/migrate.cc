@@ -314,7 +314,7 @@ bool find_migrated_keys(std::span<const std::string_view> args, std::vector<size
   return true;
 }
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kMigrateSpecs[] = {
     {.name = "migrate",
      .arity = -6,
      .flags = kWrite | kMovableKeys | kWorker | kStaysWhereItMoves,
@@ -333,6 +333,6 @@ constexpr CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> migrate_commands() { return kSpecs; }
+std::span<const CommandSpec> migrate_commands() { return kMigrateSpecs; }
 
 }  // namespace syntropy

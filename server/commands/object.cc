@@ -118,7 +118,7 @@ void refcount_command(Call& call) {
   if (object_row(call)) call.reply.integer(1);
 }
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kObjectSpecs[] = {
     {.name = "encoding",
      .arity = 3,
      .flags = kReadOnly,
@@ -182,7 +182,7 @@ const CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> object_subcommands() { return kSpecs; }
+std::span<const CommandSpec> object_subcommands() { return kObjectSpecs; }
 
 void debug_object(Call& call) {
   const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[2]);

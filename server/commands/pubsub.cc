@@ -1,10 +1,10 @@
 // SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their ends, PUBLISH, SPUBLISH, PUBSUB.
-#include "rpc/publication.h"
-#include "rpc/transport.h"
 #include "server/services/pubsub.h"
 
 #include <optional>
 
+#include "rpc/publication.h"
+#include "rpc/transport.h"
 #include "server/cluster/cluster.h"
 #include "server/commands/arguments.h"
 #include "server/commands/help.h"
@@ -88,14 +88,17 @@ bool spread(Call& call, bool to_shard) {
 void publish_later(Call& call, bool to_shard) {
   ServerContext& server = call.server;
   Publication what{std::string(call.args[1]), std::string(call.args[2]), to_shard};
-  if (server.cluster != nullptr && encode_publication(what).size() > TransportLimits().message_bytes) {
+  if (server.cluster != nullptr &&
+      encode_publication(what).size() > TransportLimits().message_bytes) {
     return call.reply.error(kTooLargeForBus);
   }
-  const size_t receivers = to_shard ? server.pubsub.listeners(Listening::kShardChannel, what.channel)
-                                    : server.pubsub.receivers(what.channel);
+  const size_t receivers = to_shard
+                               ? server.pubsub.listeners(Listening::kShardChannel, what.channel)
+                               : server.pubsub.receivers(what.channel);
   call.reply.integer(static_cast<int64_t>(receivers));
   auto send = [&server, what = std::move(what)] {
-    if (server.cluster != nullptr) server.cluster->publish(what.channel, what.message, what.to_shard);
+    if (server.cluster != nullptr)
+      server.cluster->publish(what.channel, what.message, what.to_shard);
     if (what.to_shard) {
       server.pubsub.publish_to_shard(what.channel, what.message);
     } else {
@@ -224,7 +227,7 @@ constexpr CommandSpec container() {
   return spec;
 }
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kPubsubSpecs[] = {
     listen("psubscribe", -2, subscribe_command<Listening::kPattern>, "2.0.0",
            "Listens to all channels whose names match patterns.",
            "O(N) where N is the number of patterns", "pattern [pattern ...]"),
@@ -271,6 +274,6 @@ void info_pubsub(const Call& call, InfoSection& out) {
   out.field("pubsubshard_channels", call.server.pubsub.count(Listening::kShardChannel));
 }
 
-std::span<const CommandSpec> pubsub_commands() { return kSpecs; }
+std::span<const CommandSpec> pubsub_commands() { return kPubsubSpecs; }
 
 }  // namespace syntropy

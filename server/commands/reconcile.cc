@@ -230,7 +230,7 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   return spec;
 }
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kReconcileSubcommands[] = {
     subcommand("answer", 3, reconcile_answer_command,
                "Answers another node's request of a reconcile session.",
                "O(N) where N is the number of nodes and rows that it names", "request",
@@ -254,7 +254,7 @@ constexpr CommandSpec kSubcommands[] = {
                "O(N) where N is the number of rows", "first-slot last-slot"),
 };
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kReconcileSpecs[] = {
     {.name = "reconcile",
      .arity = -2,
      .flags = 0,
@@ -266,7 +266,7 @@ constexpr CommandSpec kSpecs[] = {
      .complexity = "Depends on subcommand.",
      .syntax = "",
      .categories = "@slow",
-     .subcommands = kSubcommands},
+     .subcommands = kReconcileSubcommands},
 };
 
 }  // namespace
@@ -298,6 +298,6 @@ void info_trees(const Call& call, InfoSection& out) {
   }
 }
 
-std::span<const CommandSpec> reconcile_commands() { return kSpecs; }
+std::span<const CommandSpec> reconcile_commands() { return kReconcileSpecs; }
 
 }  // namespace syntropy

@@ -350,7 +350,7 @@ constexpr CommandSpec slaveof_spec() {
   return deprecated(spec, "5.0.0", "`REPLICAOF`");
 }
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kReplicationSpecs[] = {
     kReplicaOf,
     {.name = "role",
      .arity = 1,
@@ -422,6 +422,6 @@ std::string followed_address(const Call& call) {
   return fmt::format("{} {}", primary.host, primary.port);
 }
 
-std::span<const CommandSpec> replication_commands() { return kSpecs; }
+std::span<const CommandSpec> replication_commands() { return kReplicationSpecs; }
 
 }  // namespace syntropy

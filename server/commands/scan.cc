@@ -166,7 +166,7 @@ void dbsize_command(Call& call) {
   if (!call.client.in_transaction) (void)call.tick.commit();
 }
 
-const CommandSpec kSpecs[] = {
+const CommandSpec kScanSpecs[] = {
     {.name = "dbsize",
      .arity = 1,
      .flags = kReadOnly | kFast | kWorker,
@@ -223,6 +223,6 @@ const CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> scan_commands() { return kSpecs; }
+std::span<const CommandSpec> scan_commands() { return kScanSpecs; }
 
 }  // namespace syntropy

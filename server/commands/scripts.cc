@@ -97,7 +97,7 @@ void script_debug_command(Call& call) {
 constexpr uint32_t kCacheFlags = kNoScript | kNoRows;
 constexpr std::string_view kAllNodes = "request_policy:all_nodes response_policy:all_succeeded";
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kScriptsSubcommands[] = {
     scripting_spec("debug", 3, kCacheFlags, script_debug_command, "3.2.0",
                    "Accepts only NO, because there is no debugger.", "O(1)", "YES|SYNC|NO"),
     to_all(scripting_spec("exists", -3, kCacheFlags, script_exists_command, "2.6.0",
@@ -134,7 +134,7 @@ constexpr std::string_view kEvalSyntax = "script numkeys [key [key ...]] [arg [a
 constexpr std::string_view kShaSyntax = "sha1 numkeys [key [key ...]] [arg [arg ...]]";
 constexpr std::string_view kCallSyntax = "function numkeys [key [key ...]] [arg [arg ...]]";
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kScriptsSpecs[] = {
     runner("eval", eval_command, "2.6.0", "Runs a Lua script.", kEvalSyntax),
     runner("eval_ro", eval_command, "7.0.0", "Runs a Lua script that only reads.", kEvalSyntax),
     runner("evalsha", evalsha_command, "2.6.0", "Runs a cached script.", kShaSyntax),
@@ -142,11 +142,11 @@ constexpr CommandSpec kSpecs[] = {
            kShaSyntax),
     runner("fcall", fcall_command, "7.0.0", "Calls a function.", kCallSyntax),
     runner("fcall_ro", fcall_command, "7.0.0", "Calls a function that only reads.", kCallSyntax),
-    scripting_container("script", "2.6.0", "Manages the cache of scripts.", kSubcommands),
+    scripting_container("script", "2.6.0", "Manages the cache of scripts.", kScriptsSubcommands),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> script_commands() { return kSpecs; }
+std::span<const CommandSpec> script_commands() { return kScriptsSpecs; }
 
 }  // namespace syntropy

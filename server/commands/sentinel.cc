@@ -222,7 +222,7 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   return spec;
 }
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kSentinelSubcommands[] = {
     subcommand("ckquorum", 3, if_named<ckquorum>, "2.8.4",
                "Says whether enough nodes are alive to replace a primary.", "master-name"),
     subcommand("get-master-addr-by-name", 3, if_named<get_master_addr_by_name>, "2.8.4",
@@ -249,14 +249,14 @@ constexpr CommandSpec container() {
   spec.summary = "Finds primaries for clients of Redis Sentinel.";
   spec.complexity = "Depends on subcommand.";
   spec.categories = "@slow";
-  spec.subcommands = kSubcommands;
+  spec.subcommands = kSentinelSubcommands;
   return spec;
 }
 
-constexpr CommandSpec kSpecs[] = {container()};
+constexpr CommandSpec kSentinelSpecs[] = {container()};
 
 }  // namespace
 
-std::span<const CommandSpec> sentinel_commands() { return kSpecs; }
+std::span<const CommandSpec> sentinel_commands() { return kSentinelSpecs; }
 
 }  // namespace syntropy

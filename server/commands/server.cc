@@ -78,9 +78,7 @@ void shutdown_command(Call& call) {
   call.server.shutdown(ShutdownRequest{.save = save, .force = force});
 }
 
-constexpr std::string_view kDangerous = "@admin @slow @dangerous";
-
-const CommandSpec kSpecs[] = {
+const CommandSpec kServerSpecs[] = {
     {.name = "bgrewriteaof",
      .arity = 1,
      .flags = kAdmin | kNoScript | kNoAsyncLoading | kNoRows,
@@ -154,6 +152,6 @@ const CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> server_commands() { return kSpecs; }
+std::span<const CommandSpec> server_commands() { return kServerSpecs; }
 
 }  // namespace syntropy

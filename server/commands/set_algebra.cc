@@ -106,7 +106,7 @@ constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
           .categories = "@write @set @slow"};
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSetAlgebraSpecs[] = {
     telling("sdiff", sdiff_command, "Returns the members of a set that no other set has."),
     storing("sdiffstore", sdiffstore_command, "Stores the members of a set that no other set has."),
     telling("sinter", sinter_command, "Returns the members that all sets have."),
@@ -129,6 +129,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> set_algebra_commands() { return kCommands; }
+std::span<const CommandSpec> set_algebra_commands() { return kSetAlgebraSpecs; }
 
 }  // namespace syntropy

@@ -112,7 +112,7 @@ void sscan_command(Call& call) { scan_elements(call, RowKind::kSet); }
 
 constexpr std::string_view kCostOfAll = "O(N) where N is the number of members.";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSetsSpecs[] = {
     {.name = "sadd",
      .arity = -3,
      .flags = kWrite | kDenyOom | kFast,
@@ -231,6 +231,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> set_commands() { return kCommands; }
+std::span<const CommandSpec> set_commands() { return kSetsSpecs; }
 
 }  // namespace syntropy

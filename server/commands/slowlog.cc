@@ -48,13 +48,12 @@ void slowlog_reset_command(Call& call) {
   call.reply.ok();
 }
 
-constexpr uint32_t kAdminFlags = kAdmin | kLoading | kStale | kNoRows;
-constexpr std::string_view kDangerous = "@admin @slow @dangerous";
+constexpr uint32_t kSlowlogAdminFlags = kAdmin | kLoading | kStale | kNoRows;
 
-const CommandSpec kSubcommands[] = {
+const CommandSpec kSlowlogSubcommands[] = {
     {.name = "get",
      .arity = -2,
-     .flags = kAdminFlags,
+     .flags = kSlowlogAdminFlags,
      .keys = {},
      .handler = slowlog_get_command,
      .group = "server",
@@ -77,7 +76,7 @@ const CommandSpec kSubcommands[] = {
      .categories = "@slow"},
     {.name = "len",
      .arity = 2,
-     .flags = kAdminFlags,
+     .flags = kSlowlogAdminFlags,
      .keys = {},
      .handler = slowlog_len_command,
      .group = "server",
@@ -89,7 +88,7 @@ const CommandSpec kSubcommands[] = {
      .tips = "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
     {.name = "reset",
      .arity = 2,
-     .flags = kAdminFlags,
+     .flags = kSlowlogAdminFlags,
      .keys = {},
      .handler = slowlog_reset_command,
      .group = "server",
@@ -115,7 +114,7 @@ CommandSpec slowlog_spec() {
           .complexity = "Depends on subcommand.",
           .syntax = "",
           .categories = "@slow",
-          .subcommands = kSubcommands};
+          .subcommands = kSlowlogSubcommands};
 }
 
 }  // namespace syntropy

@@ -152,16 +152,16 @@ class StreamInfo {
 };
 
 void xinfo_stream_command(Call& call) {
-  constexpr int64_t kDefaultCount = 10;
+  constexpr int64_t kShownByDefault = 10;
   StreamInfo info(call);
   if (!info.exists()) return;
   if (call.argc() == 3) return info.summary();
   const bool has_count = call.argc() == 6 && equals_ignoring_case(call.args[4], "count");
   if (!equals_ignoring_case(call.args[3], "full") || (call.argc() != 4 && !has_count))
     return reply_subcommand_syntax(call);
-  std::optional<int64_t> count = has_count ? int64_argument(call, 5) : kDefaultCount;
+  std::optional<int64_t> count = has_count ? int64_argument(call, 5) : kShownByDefault;
   if (!count) return;
-  if (*count < 0) count = kDefaultCount;
+  if (*count < 0) count = kShownByDefault;
   info.full(*count == 0 ? UINT64_MAX : static_cast<uint64_t>(*count));
 }
 

@@ -209,9 +209,7 @@ void delifeq_command(Call& call) {
   call.reply.integer(1);
 }
 
-constexpr uint32_t kGrows = kWrite | kDenyOom;
-
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStringsSpecs[] = {
     {.name = "delifeq",
      .arity = 3,
      .flags = kWrite | kFast,
@@ -260,7 +258,7 @@ constexpr CommandSpec kCommands[] = {
      .key_notes = "The key is written only when its expiry changes"},
     {.name = "getset",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = getset_command,
      .group = "string",
@@ -286,7 +284,7 @@ constexpr CommandSpec kCommands[] = {
      .join = ReplyJoin::kPlaces},
     {.name = "mset",
      .arity = -3,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, -1, 2, "OW update"},
      .handler = mset_command,
      .group = "string",
@@ -299,7 +297,7 @@ constexpr CommandSpec kCommands[] = {
      .join = ReplyJoin::kAllOk},
     {.name = "msetex",
      .arity = -4,
-     .flags = kGrows | kMovableKeys,
+     .flags = kWrite | kDenyOom | kMovableKeys,
      .keys = {.flags = "OW update", .count_at = 1, .count_step = 2},
      .handler = msetex_command,
      .group = "string",
@@ -311,7 +309,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @slow"},
     {.name = "msetnx",
      .arity = -3,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, -1, 2, "OW insert"},
      .handler = msetnx_command,
      .group = "string",
@@ -323,7 +321,7 @@ constexpr CommandSpec kCommands[] = {
      .tips = "request_policy:multi_shard response_policy:agg_min"},
     {.name = "psetex",
      .arity = 4,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "OW update"},
      .handler = psetex_command,
      .group = "string",
@@ -334,7 +332,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @slow"},
     {.name = "set",
      .arity = -3,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "RW access update variable_flags"},
      .handler = set_command,
      .group = "string",
@@ -347,7 +345,7 @@ constexpr CommandSpec kCommands[] = {
      .key_notes = "The key is read only when GET or IFEQ is given"},
     {.name = "setex",
      .arity = 4,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "OW update"},
      .handler = setex_command,
      .group = "string",
@@ -358,7 +356,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @slow"},
     {.name = "setnx",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "OW insert"},
      .handler = setnx_command,
      .group = "string",
@@ -371,6 +369,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> string_commands() { return kCommands; }
+std::span<const CommandSpec> string_commands() { return kStringsSpecs; }
 
 }  // namespace syntropy

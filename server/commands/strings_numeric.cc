@@ -62,12 +62,10 @@ void incrbyfloat_command(Call& call) {
   call.reply.bulk(shown);
 }
 
-constexpr uint32_t kGrows = kWrite | kDenyOom;
-
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStringsNumericSpecs[] = {
     {.name = "decr",
      .arity = 2,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = decr_command,
      .group = "string",
@@ -78,7 +76,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @fast"},
     {.name = "decrby",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = decrby_command,
      .group = "string",
@@ -89,7 +87,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @fast"},
     {.name = "incr",
      .arity = 2,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = incr_command,
      .group = "string",
@@ -100,7 +98,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @fast"},
     {.name = "incrby",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = incrby_command,
      .group = "string",
@@ -111,7 +109,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@write @string @fast"},
     {.name = "incrbyfloat",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = incrbyfloat_command,
      .group = "string",
@@ -124,6 +122,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> number_commands() { return kCommands; }
+std::span<const CommandSpec> number_commands() { return kStringsNumericSpecs; }
 
 }  // namespace syntropy

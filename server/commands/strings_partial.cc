@@ -61,12 +61,10 @@ void getrange_command(Call& call) {
   reply_range(call, string, static_cast<uint64_t>(from), static_cast<uint64_t>(to - from + 1));
 }
 
-constexpr uint32_t kGrows = kWrite | kDenyOom;
-
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStringsPartialSpecs[] = {
     {.name = "append",
      .arity = 3,
-     .flags = kGrows | kFast,
+     .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW insert"},
      .handler = append_command,
      .group = "string",
@@ -88,7 +86,7 @@ constexpr CommandSpec kCommands[] = {
      .categories = "@read @string @slow"},
     {.name = "setrange",
      .arity = 4,
-     .flags = kGrows,
+     .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "RW update"},
      .handler = setrange_command,
      .group = "string",
@@ -125,6 +123,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> string_part_commands() { return kCommands; }
+std::span<const CommandSpec> string_part_commands() { return kStringsPartialSpecs; }
 
 }  // namespace syntropy

@@ -338,7 +338,7 @@ constexpr CommandSpec command(std::string_view name, int arity, uint32_t flags,
   return spec;
 }
 
-constexpr CommandSpec kSpecs[] = {
+constexpr CommandSpec kSyncSpecs[] = {
     command("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
             "Sends a replica what it has missed, or a dump, and then all writes.",
             "O(N) where N is the number of keys", "replicationid offset"),
@@ -352,6 +352,6 @@ constexpr CommandSpec kSpecs[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sync_commands() { return kSpecs; }
+std::span<const CommandSpec> sync_commands() { return kSyncSpecs; }
 
 }  // namespace syntropy

@@ -63,7 +63,7 @@ void unwatch(Call& call) {
 
 constexpr uint32_t kFlags = kNoScript | kLoading | kStale | kFast | kAllowBusy;
 
-constexpr std::array<CommandSpec, 5> kCommands = {{
+constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
     {"multi",
      1,
      kFlags | kNoRows,
@@ -155,7 +155,7 @@ void client_watch_at_command(Call& call) {
   call.reply.ok();
 }
 
-std::span<const CommandSpec> transaction_commands() { return kCommands; }
+std::span<const CommandSpec> transaction_commands() { return kTransactionsSpecs; }
 
 bool is_exec(const CommandSpec& spec) { return spec.handler == exec; }
 

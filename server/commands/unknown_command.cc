@@ -16,9 +16,7 @@ struct Lack {
 };
 
 constexpr std::array kLacks = {
-    Lack{"no streams yet",
-         " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup "
-         "xrevrange xsetid xtrim "},
+
     Lack{"no commands that debug HyperLogLogs", " pfdebug pfselftest "},
     Lack{"only the user 'default', whose password is 'requirepass'",
          " acl|load acl|save acl|setuser "},

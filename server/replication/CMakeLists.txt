@@ -11,3 +11,4 @@ syntropy_library(
           tree_sessions.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
        syntropy::lzf)
+syntropy_lump(syntropy_replication 8)

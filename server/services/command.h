@@ -70,6 +70,10 @@ enum CommandFlag : uint32_t {
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
 };
 
+/// The flags and categories of most commands for administrators.
+inline constexpr uint32_t kAdminFlags = kAdmin | kNoScript | kLoading | kStale | kNoRows;
+inline constexpr std::string_view kDangerous = "@admin @slow @dangerous";
+
 /// Where a command's keys are, as COMMAND INFO reports it. first 0: no keys, or count_at says.
 struct KeySpec {
   int first = 0;

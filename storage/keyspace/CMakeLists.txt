@@ -29,10 +29,10 @@ syntropy_library(
           row_merger_parts.cc
           row_merger_purge.cc
           shared_state.cc
-          stream_merge.cc
           size_census.cc
           size_changes.cc
           size_ledger.cc
+          stream_merge.cc
           string_pieces.cc
           tick.cc
           tick_commit.cc

@@ -13,7 +13,7 @@ syntropy_test(
     tree_problems_test.cc
     ${PROJECT_SOURCE_DIR}/tests/trees/tree_node.cc
   LINK syntropy_cli syntropy::jemalloc
-  EACH)
+  ALONE endpoint_test.cc)
 
 # The binary itself, against nodes of its own.
 find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)

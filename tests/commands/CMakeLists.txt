@@ -31,4 +31,4 @@ syntropy_test(
     ../support/fake_cluster.cc
     ../support/test_services.cc
   LINK syntropy_commands syntropy_services
-  EACH)
+  ALONE client_test.cc cluster_view_test.cc server_test.cc)

@@ -1,16 +1,13 @@
 // BITFIELD and BITFIELD_RO as redis-server 7.0.15 answers them.
 #include "tests/commands/command_fixture.h"
+#include "tests/commands/error_replies.h"
 
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
 constexpr std::string_view kBadType =
     "-ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 "
     "is.\r\n";
-constexpr std::string_view kBadOffset = "-ERR bit offset is not an integer or out of range\r\n";
-constexpr std::string_view kWrongKind =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
 class BitfieldTest : public CommandFixture {
  protected:

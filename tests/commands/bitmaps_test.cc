@@ -1,15 +1,11 @@
 // SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP as redis-server 7.0.15 answers them.
 #include "tests/commands/command_fixture.h"
+#include "tests/commands/error_replies.h"
 
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
-constexpr std::string_view kNotAnInteger = "-ERR value is not an integer or out of range\r\n";
-constexpr std::string_view kBadOffset = "-ERR bit offset is not an integer or out of range\r\n";
 constexpr std::string_view kBadBit = "-ERR bit is not an integer or out of range\r\n";
-constexpr std::string_view kWrongKind =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
 class BitmapsTest : public CommandFixture {};
 

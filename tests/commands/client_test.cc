@@ -47,8 +47,8 @@ TEST_F(ClientTest, AuthWithoutAPasswordSet) {
   EXPECT_EQ(run("AUTH pw"),
             error("ERR AUTH <password> called without any password configured for the default "
                   "user. Are you sure your configuration is correct?"));
-  EXPECT_EQ(run("AUTH default whatever"), kOk);
-  EXPECT_EQ(run("AUTH default \"\""), kOk);
+  EXPECT_EQ(run("AUTH default whatever"), kOkReply);
+  EXPECT_EQ(run("AUTH default \"\""), kOkReply);
   EXPECT_EQ(run("AUTH somebody whatever"), error(kWrongPass));
   EXPECT_EQ(run("AUTH a b c"), error(kSyntax));
 }
@@ -61,10 +61,10 @@ TEST_F(ClientTest, AuthChecksThePassword) {
     EXPECT_FALSE(client_.authenticated);
   }
   EXPECT_EQ(run("AUTH other secret"), error(kWrongPass));
-  EXPECT_EQ(run("AUTH secret"), kOk);
+  EXPECT_EQ(run("AUTH secret"), kOkReply);
   EXPECT_TRUE(client_.authenticated);
   client_.authenticated = false;
-  EXPECT_EQ(run("AUTH default secret"), kOk);
+  EXPECT_EQ(run("AUTH default secret"), kOkReply);
   EXPECT_TRUE(client_.authenticated);
 }
 
@@ -110,12 +110,12 @@ TEST_F(ClientTest, PingAndEchoAnswer) {
 }
 
 TEST_F(ClientTest, QuitClosesAfterTheReply) {
-  EXPECT_EQ(run("QUIT"), kOk);
+  EXPECT_EQ(run("QUIT"), kOkReply);
   EXPECT_TRUE(client_.close_after_reply);
 }
 
 TEST_F(ClientTest, SelectChoosesTheDatabase) {
-  EXPECT_EQ(run("SELECT 15"), kOk);
+  EXPECT_EQ(run("SELECT 15"), kOkReply);
   EXPECT_EQ(client_.db, 15);
   EXPECT_EQ(client_.shared.db, 15u);
   EXPECT_EQ(run("SELECT 16"), error("ERR DB index is out of range"));
@@ -156,18 +156,18 @@ TEST_F(ClientTest, ResetForgetsTheStateOfTheConnection) {
 
 TEST_F(ClientTest, NamesAreWordsOfPrintableCharacters) {
   EXPECT_EQ(run("CLIENT GETNAME"), kNull);
-  EXPECT_EQ(run("CLIENT SETNAME me"), kOk);
+  EXPECT_EQ(run("CLIENT SETNAME me"), kOkReply);
   EXPECT_EQ(run("CLIENT GETNAME"), bulk("me"));
   EXPECT_EQ(run_args({"CLIENT", "SETNAME", "a b"}), error(kBadName));
   EXPECT_EQ(run_args({"CLIENT", "SETNAME", "a\n"}), error(kBadName));
   EXPECT_EQ(run("CLIENT GETNAME"), bulk("me"));
-  EXPECT_EQ(run("CLIENT SETNAME \"\""), kOk);
+  EXPECT_EQ(run("CLIENT SETNAME \"\""), kOkReply);
   EXPECT_EQ(run("CLIENT GETNAME"), kNull);
 }
 
 TEST_F(ClientTest, SetInfoNotesTheLibrary) {
-  EXPECT_EQ(run("CLIENT SETINFO lib-name redis-py"), kOk);
-  EXPECT_EQ(run("CLIENT SETINFO LIB-VER 5.0"), kOk);
+  EXPECT_EQ(run("CLIENT SETINFO lib-name redis-py"), kOkReply);
+  EXPECT_EQ(run("CLIENT SETINFO LIB-VER 5.0"), kOkReply);
   EXPECT_THAT(run("CLIENT INFO"), HasSubstr(" lib-name=redis-py lib-ver=5.0 "));
   EXPECT_EQ(run("CLIENT SETINFO lib-os linux"), error("ERR Unrecognized option 'lib-os'"));
   EXPECT_EQ(run("CLIENT SETINFO lib-name \"a b\""),
@@ -227,10 +227,10 @@ TEST_F(ClientTest, ListChoosesByTypeAndId) {
 TEST_F(ClientTest, KillByAddressMayMeanOneself) {
   const auto other = connect("10.0.0.1:1");
   EXPECT_EQ(run("CLIENT KILL 10.0.0.9:9"), error("ERR No such client"));
-  EXPECT_EQ(run("CLIENT KILL 10.0.0.1:1"), kOk);
+  EXPECT_EQ(run("CLIENT KILL 10.0.0.1:1"), kOkReply);
   EXPECT_TRUE(other->shared.closing);
   EXPECT_FALSE(client_.close_after_reply);
-  EXPECT_EQ(run("CLIENT KILL 127.0.0.1:40000"), kOk);
+  EXPECT_EQ(run("CLIENT KILL 127.0.0.1:40000"), kOkReply);
   EXPECT_TRUE(client_.close_after_reply);
 }
 
@@ -265,19 +265,19 @@ TEST_F(ClientTest, ReplyModesHaveNoReplyOfTheirOwn) {
   EXPECT_EQ(client_.reply_mode, Client::ReplyMode::kOff);
   EXPECT_EQ(run("CLIENT REPLY SKIP"), "");
   EXPECT_EQ(client_.reply_mode, Client::ReplyMode::kOff);
-  EXPECT_EQ(run("CLIENT REPLY ON"), kOk);
+  EXPECT_EQ(run("CLIENT REPLY ON"), kOkReply);
   EXPECT_EQ(client_.reply_mode, Client::ReplyMode::kOn);
   EXPECT_EQ(run("CLIENT REPLY x"), error(kSyntax));
 }
 
 TEST_F(ClientTest, PauseHoldsUntilUnpause) {
   const PauseState& pause = server().pause;
-  EXPECT_EQ(run("CLIENT PAUSE 500 WRITE"), kOk);
+  EXPECT_EQ(run("CLIENT PAUSE 500 WRITE"), kOkReply);
   EXPECT_TRUE(pause.holds(now_ms() + 499, true));
   EXPECT_FALSE(pause.holds(now_ms() + 499, false));
-  EXPECT_EQ(run("CLIENT PAUSE 100"), kOk);
+  EXPECT_EQ(run("CLIENT PAUSE 100"), kOkReply);
   EXPECT_TRUE(pause.holds(now_ms(), false));
-  EXPECT_EQ(run("CLIENT UNPAUSE"), kOk);
+  EXPECT_EQ(run("CLIENT UNPAUSE"), kOkReply);
   EXPECT_FALSE(pause.holds(now_ms(), true));
   EXPECT_EQ(run("CLIENT PAUSE x"), error("ERR timeout is not an integer or out of range"));
   EXPECT_EQ(run("CLIENT PAUSE -1"), error("ERR timeout is negative"));
@@ -290,9 +290,9 @@ TEST_F(ClientTest, PauseHoldsUntilUnpause) {
 }
 
 TEST_F(ClientTest, FlagsAreOnOrOff) {
-  EXPECT_EQ(run("CLIENT NO-EVICT ON"), kOk);
+  EXPECT_EQ(run("CLIENT NO-EVICT ON"), kOkReply);
   EXPECT_TRUE(client_.shared.no_evict);
-  EXPECT_EQ(run("CLIENT NO-EVICT off"), kOk);
+  EXPECT_EQ(run("CLIENT NO-EVICT off"), kOkReply);
   EXPECT_FALSE(client_.shared.no_evict);
   EXPECT_EQ(run("CLIENT NO-EVICT x"), error(kSyntax));
   EXPECT_EQ(run("CLIENT NO-TOUCH x"), error(kSyntax));

@@ -175,7 +175,7 @@ TEST_F(ClusterTest, HelpListsTheSubcommands) {
 
 TEST_F(ClusterTest, AddslotsClaimsWhatIsFree) {
   join_alone();
-  EXPECT_EQ(run("CLUSTER ADDSLOTS 16383 0 5"), kOk);
+  EXPECT_EQ(run("CLUSTER ADDSLOTS 16383 0 5"), kOkReply);
   EXPECT_EQ(membership().epochs().slots, (SlotRanges{{0, 0}, {5, 5}, {16383, 16383}}));
   EXPECT_EQ(run("CLUSTER ADDSLOTS 6 5"), error("ERR Slot 5 is already busy"));
   EXPECT_EQ(run("CLUSTER ADDSLOTS 7 7"), error("ERR Slot 7 specified multiple times"));
@@ -187,7 +187,7 @@ TEST_F(ClusterTest, AddslotsClaimsWhatIsFree) {
 
 TEST_F(ClusterTest, AddslotsrangeClaimsRanges) {
   join_alone();
-  EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 10 20 30 30"), kOk);
+  EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 10 20 30 30"), kOkReply);
   EXPECT_EQ(membership().epochs().slots, (SlotRanges{{10, 20}, {30, 30}}));
   EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 20 25"), error("ERR Slot 20 is already busy"));
   EXPECT_EQ(run("CLUSTER ADDSLOTSRANGE 5 4"),
@@ -211,13 +211,13 @@ TEST_F(ClusterTest, DelslotsTakesSlotsBack) {
   join_three();
   EXPECT_EQ(run("CLUSTER DELSLOTS 16001"), error("ERR Slot 16001 is already unassigned"));
   EXPECT_EQ(run("CLUSTER DELSLOTS 1 1"), error("ERR Slot 1 specified multiple times"));
-  EXPECT_EQ(run("CLUSTER DELSLOTS 1 9000"), kOk);
+  EXPECT_EQ(run("CLUSTER DELSLOTS 1 9000"), kOkReply);
   EXPECT_FALSE(membership().epochs().slots.contains(1));
   EXPECT_EQ(cluster().current_routing().owner_of(1), nullptr);
   EXPECT_EQ(cluster().current_routing().owner_of(9000), nullptr);
   EXPECT_EQ(run("CLUSTER DELSLOTSRANGE 10 9"),
             error("ERR start slot number 10 is greater than end slot number 9"));
-  EXPECT_EQ(run("CLUSTER DELSLOTSRANGE 10 20"), kOk);
+  EXPECT_EQ(run("CLUSTER DELSLOTSRANGE 10 20"), kOkReply);
   EXPECT_EQ(cluster().current_routing().owner_of(15), nullptr);
 }
 
@@ -227,18 +227,18 @@ TEST_F(ClusterTest, FlushslotsNeedsAnEmptyDatabase) {
   EXPECT_EQ(run("CLUSTER FLUSHSLOTS"),
             error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
   run("DEL key");
-  EXPECT_EQ(run("CLUSTER FLUSHSLOTS"), kOk);
+  EXPECT_EQ(run("CLUSTER FLUSHSLOTS"), kOkReply);
   EXPECT_TRUE(membership().epochs().slots.empty());
 }
 
 TEST_F(ClusterTest, SetslotMarksSlotsOnTheirWay) {
   join_three();
-  EXPECT_EQ(run("CLUSTER SETSLOT 5 MIGRATING " + hex('2')), kOk);
-  EXPECT_EQ(run("CLUSTER SETSLOT 9000 importing " + hex('2')), kOk);
+  EXPECT_EQ(run("CLUSTER SETSLOT 5 MIGRATING " + hex('2')), kOkReply);
+  EXPECT_EQ(run("CLUSTER SETSLOT 9000 importing " + hex('2')), kOkReply);
   EXPECT_THAT(run("CLUSTER NODES"),
               HasSubstr(" [5->-" + hex('2') + "] [9000-<-" + hex('2') + "]\n"));
-  EXPECT_EQ(run("CLUSTER SETSLOT 5 STABLE"), kOk);
-  EXPECT_EQ(run("CLUSTER SETSLOT 9000 STABLE"), kOk);
+  EXPECT_EQ(run("CLUSTER SETSLOT 5 STABLE"), kOkReply);
+  EXPECT_EQ(run("CLUSTER SETSLOT 9000 STABLE"), kOkReply);
   EXPECT_TRUE(membership().epochs().migrating.empty());
   EXPECT_TRUE(membership().epochs().importing.empty());
 }
@@ -273,10 +273,10 @@ TEST_F(ClusterTest, SetslotNodeGivesASlotAwayOnceItIsEmpty) {
   EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('2')),
             error("ERR Can't assign hashslot 3300 to a different node while I still hold keys for "
                   "this hash slot."));
-  EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('1')), kOk);
-  EXPECT_EQ(run("CLUSTER SETSLOT 3301 NODE " + hex('2')), kOk);
+  EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('1')), kOkReply);
+  EXPECT_EQ(run("CLUSTER SETSLOT 3301 NODE " + hex('2')), kOkReply);
   run("DEL b");
-  EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('2')), kOk);
+  EXPECT_EQ(run("CLUSTER SETSLOT 3300 NODE " + hex('2')), kOkReply);
   EXPECT_EQ(cluster().current_routing().owner_of(3300)->id, node_id('2'));
   EXPECT_FALSE(membership().epochs().slots.contains(3300));
 }
@@ -348,11 +348,11 @@ TEST_F(ClusterTest, KeysOfASlotAreCountedAndListed) {
 
 TEST_F(ClusterTest, MeetSendsAnIntroduction) {
   join_alone();
-  EXPECT_EQ(run("CLUSTER MEET 10.0.0.9 7000"), kOk);
+  EXPECT_EQ(run("CLUSTER MEET 10.0.0.9 7000"), kOkReply);
   ASSERT_EQ(cluster().last_ready.meets.size(), 1u);
   EXPECT_EQ(cluster().last_ready.meets[0].host, "10.0.0.9");
   EXPECT_EQ(cluster().last_ready.meets[0].bus_port, 17000);
-  EXPECT_EQ(run("CLUSTER MEET 0:0:0:0:0:0:0:1 7000 7001"), kOk);
+  EXPECT_EQ(run("CLUSTER MEET 0:0:0:0:0:0:0:1 7000 7001"), kOkReply);
   ASSERT_EQ(cluster().last_ready.meets.size(), 1u);
   EXPECT_EQ(cluster().last_ready.meets[0].host, "::1");
   EXPECT_EQ(cluster().last_ready.meets[0].bus_port, 7001);
@@ -361,8 +361,8 @@ TEST_F(ClusterTest, MeetSendsAnIntroduction) {
 TEST_F(ClusterTest, WhoDoesNotAnswerAMeetIsInHandshakeUntilItIsGivenUp) {
   join_alone();
   const std::string alone = run("CLUSTER NODES");
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(run("CLUSTER MEET 10.0.0.9 7000"), kOk);
-  EXPECT_EQ(run("CLUSTER MEET 10.0.0.8 7000 7001"), kOk);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(run("CLUSTER MEET 10.0.0.9 7000"), kOkReply);
+  EXPECT_EQ(run("CLUSTER MEET 10.0.0.8 7000 7001"), kOkReply);
   const std::string nodes = run("CLUSTER NODES");
   EXPECT_THAT(nodes,
               ContainsRegex("\n[0-9a-f]{40} 10.0.0.9:7000@17000 handshake - 0 0 0 disconnected"
@@ -392,9 +392,9 @@ TEST_F(ClusterTest, MeetWantsAnAddress) {
 
 TEST_F(ClusterTest, ForgetRemovesANodeAndMayBeSaidTwice) {
   join_three();
-  EXPECT_EQ(run("CLUSTER FORGET " + hex('3')), kOk);
+  EXPECT_EQ(run("CLUSTER FORGET " + hex('3')), kOkReply);
   EXPECT_FALSE(membership().member(node_id('3')).has_value());
-  EXPECT_EQ(run("CLUSTER FORGET " + hex('3')), kOk);
+  EXPECT_EQ(run("CLUSTER FORGET " + hex('3')), kOkReply);
   EXPECT_EQ(run("CLUSTER FORGET " + hex('9')), error("ERR Unknown node " + hex('9')));
   EXPECT_EQ(run("CLUSTER FORGET xyz"), error("ERR Unknown node xyz"));
   EXPECT_EQ(run("CLUSTER FORGET " + hex('1')),
@@ -413,7 +413,7 @@ TEST_F(ClusterTest, ReplicateMakesAnEmptyNodeAReplica) {
   EXPECT_EQ(run("CLUSTER REPLICATE " + hex('1')),
             error("ERR To set a master the node must be empty and without assigned slots."));
   run("DEL key");
-  EXPECT_EQ(run("CLUSTER REPLICATE " + hex('1')), kOk);
+  EXPECT_EQ(run("CLUSTER REPLICATE " + hex('1')), kOkReply);
   EXPECT_EQ(membership().primary(), node_id('1'));
   EXPECT_EQ(cluster().last_ready.follow, node_id('1'));
 }
@@ -437,14 +437,14 @@ TEST_F(ClusterTest, FailoverIsForReplicas) {
 
 TEST_F(ClusterTest, TakeoverNeedsNobody) {
   join_as_replica();
-  EXPECT_EQ(run("CLUSTER FAILOVER TAKEOVER"), kOk);
+  EXPECT_EQ(run("CLUSTER FAILOVER TAKEOVER"), kOkReply);
   EXPECT_FALSE(membership().primary());
   EXPECT_EQ(membership().epochs().slots, (SlotRanges{{8001, 16000}}));
 }
 
 TEST_F(ClusterTest, AFailoverBeginsWithAWordToThePrimary) {
   join_as_replica();
-  EXPECT_EQ(run("CLUSTER FAILOVER"), kOk);
+  EXPECT_EQ(run("CLUSTER FAILOVER"), kOkReply);
   const auto& sends = cluster().last_ready.sends;
   EXPECT_TRUE(std::any_of(sends.begin(), sends.end(), [](const MembershipSend& send) {
     return send.to == node_id('2') && std::holds_alternative<ElectionMessage>(send.message);
@@ -457,20 +457,20 @@ TEST_F(ClusterTest, ResetIsNotForPrimariesWithKeys) {
   EXPECT_EQ(run("CLUSTER RESET HARD x"),
             error("ERR unknown subcommand or wrong number of arguments for 'RESET'. Try CLUSTER "
                   "HELP."));
-  EXPECT_EQ(run("CLUSTER RESET"), kOk);
-  EXPECT_EQ(run("CLUSTER RESET soft"), kOk);
-  EXPECT_EQ(run("CLUSTER RESET hard"), kOk);
+  EXPECT_EQ(run("CLUSTER RESET"), kOkReply);
+  EXPECT_EQ(run("CLUSTER RESET soft"), kOkReply);
+  EXPECT_EQ(run("CLUSTER RESET hard"), kOkReply);
   EXPECT_EQ(cluster().resets, (std::vector<bool>{false, false, true}));
   run("SET key value");
   EXPECT_EQ(run("CLUSTER RESET"),
             error("ERR CLUSTER RESET can't be called with master nodes containing keys"));
   join_as_replica();
-  EXPECT_EQ(run("CLUSTER RESET"), kOk);
+  EXPECT_EQ(run("CLUSTER RESET"), kOkReply);
 }
 
 TEST_F(ClusterTest, SaveconfigStores) {
   join_alone();
-  EXPECT_EQ(run("CLUSTER SAVECONFIG"), kOk);
+  EXPECT_EQ(run("CLUSTER SAVECONFIG"), kOkReply);
   EXPECT_EQ(cluster().stores, 1);
   cluster().store_result = Status::io_error("no room");
   EXPECT_EQ(run("CLUSTER SAVECONFIG"), error("ERR error saving the cluster node config: no room"));
@@ -482,8 +482,8 @@ TEST_F(ClusterTest, AConfigEpochIsSetOnceByANodeThatIsAlone) {
   join_alone();
   EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH x"), error(kNotInteger));
   EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH -1"), error("ERR Invalid config epoch specified: -1"));
-  EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH 0"), kOk);
-  EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH 5"), kOk);
+  EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH 0"), kOkReply);
+  EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH 5"), kOkReply);
   EXPECT_EQ(membership().epochs().config_epoch, 5u);
   EXPECT_EQ(run("CLUSTER SET-CONFIG-EPOCH 6"), error("ERR Node config epoch is already non-zero"));
   join_three();
@@ -502,10 +502,10 @@ TEST_F(ClusterTest, BumpepochTakesANewOneUnlessItIsTheHighest) {
 
 TEST_F(ClusterTest, ReadonlyIsSeenInTheListOfClients) {
   join_as_replica();
-  EXPECT_EQ(run("READONLY"), kOk);
+  EXPECT_EQ(run("READONLY"), kOkReply);
   EXPECT_TRUE(client_.shared.readonly);
   EXPECT_THAT(run("CLIENT INFO"), HasSubstr(" flags=r "));
-  EXPECT_EQ(run("READWRITE"), kOk);
+  EXPECT_EQ(run("READWRITE"), kOkReply);
   EXPECT_FALSE(client_.shared.readonly);
 }
 
@@ -514,15 +514,15 @@ TEST_F(ClusterTest, WriteAcksIsSetPerConnection) {
   EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("1"));
   set_config("cluster-write-acks", "majority");
   EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("majority"));
-  EXPECT_EQ(run("CLIENT WRITE-ACKS all"), kOk);
+  EXPECT_EQ(run("CLIENT WRITE-ACKS all"), kOkReply);
   EXPECT_EQ(client_.write_acks, WriteAcks::kAll);
   EXPECT_EQ(run("CLIENT WRITE-ACKS"), bulk("all"));
-  EXPECT_EQ(run("CLIENT WRITE-ACKS 1"), kOk);
+  EXPECT_EQ(run("CLIENT WRITE-ACKS 1"), kOkReply);
   EXPECT_EQ(client_.write_acks, WriteAcks::kOne);
-  EXPECT_EQ(run("CLIENT WRITE-ACKS ONE"), kOk);
-  EXPECT_EQ(run("CLIENT WRITE-ACKS majority"), kOk);
+  EXPECT_EQ(run("CLIENT WRITE-ACKS ONE"), kOkReply);
+  EXPECT_EQ(run("CLIENT WRITE-ACKS majority"), kOkReply);
   EXPECT_EQ(client_.write_acks, WriteAcks::kMajority);
-  EXPECT_EQ(run("CLIENT WRITE-ACKS default"), kOk);
+  EXPECT_EQ(run("CLIENT WRITE-ACKS default"), kOkReply);
   EXPECT_FALSE(client_.write_acks.has_value());
   EXPECT_EQ(run("CLIENT WRITE-ACKS 2"),
             error("ERR the guarantee must be 1, MAJORITY, ALL or DEFAULT"));
@@ -552,7 +552,7 @@ TEST_F(ClusterTest, HelloTellsModeAndRole) {
 
 TEST_F(ClusterTest, ThereIsOneDatabase) {
   join_three();
-  EXPECT_EQ(run("SELECT 0"), kOk);
+  EXPECT_EQ(run("SELECT 0"), kOkReply);
   EXPECT_EQ(run("SELECT 1"), error("ERR SELECT is not allowed in cluster mode"));
   EXPECT_EQ(run("SELECT 100"), error("ERR SELECT is not allowed in cluster mode"));
   EXPECT_EQ(run("SWAPDB 0 0"), error("ERR SWAPDB is not allowed in cluster mode"));

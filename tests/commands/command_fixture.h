@@ -23,7 +23,7 @@
 namespace syntropy {
 
 // RESP as tests write it.
-inline constexpr std::string_view kOk = "+OK\r\n";
+inline constexpr std::string_view kOkReply = "+OK\r\n";
 inline constexpr std::string_view kNull = "$-1\r\n";  // RESP2
 std::string integer(int64_t value);
 std::string bulk(std::string_view text);

@@ -40,10 +40,10 @@ TEST_F(DumpTest, DumpsWhatRedisDumps) {
 }
 
 TEST_F(DumpTest, RestoresWhatRedisDumped) {
-  EXPECT_EQ(restore(kHello), kOk);
+  EXPECT_EQ(restore(kHello), kOkReply);
   EXPECT_EQ(run("GET a"), bulk("hello"));
   EXPECT_EQ(ttl_ms("a"), -1);
-  EXPECT_EQ(restore(kOne, {"REPLACE"}), kOk);
+  EXPECT_EQ(restore(kOne, {"REPLACE"}), kOkReply);
   EXPECT_EQ(run("GET a"), bulk("1"));
 }
 
@@ -53,7 +53,7 @@ TEST_F(DumpTest, LongValuesSurviveTheRoundTrip) {
   const std::string dumped = run("DUMP b");
   const size_t start = dumped.find('\n') + 1;
   EXPECT_LT(dumped.size(), 4000u);  // compressed
-  EXPECT_EQ(restore(dumped.substr(start, dumped.size() - start - 2)), kOk);
+  EXPECT_EQ(restore(dumped.substr(start, dumped.size() - start - 2)), kOkReply);
   EXPECT_EQ(run("GET a"), bulk(value));
 }
 
@@ -68,12 +68,12 @@ TEST_F(DumpTest, TtlIsRelativeOrAbsolute) {
 
 TEST_F(DumpTest, AnAbsoluteTtlThatHasPassedLeavesNoKey) {
   run("SET a old");
-  EXPECT_EQ(restore(kHello, {"REPLACE", "ABSTTL"}, "1"), kOk);
+  EXPECT_EQ(restore(kHello, {"REPLACE", "ABSTTL"}, "1"), kOkReply);
   EXPECT_EQ(run("EXISTS a"), integer(0));
 }
 
 TEST_F(DumpTest, TheGreatestTtlLastsTheLongest) {
-  EXPECT_EQ(restore(kHello, {}, "9223372036854775807"), kOk);
+  EXPECT_EQ(restore(kHello, {}, "9223372036854775807"), kOkReply);
   EXPECT_EQ(run("PEXPIRETIME a"), integer(9223372036854775807));
 }
 
@@ -101,8 +101,8 @@ TEST_F(DumpTest, IdletimeAndFreqAreCheckedAndExcludeEachOther) {
             error("ERR Invalid FREQ value, must be >= 0 and <= 255"));
   EXPECT_EQ(restore(kHello, {"FREQ", "1", "IDLETIME", "1"}), error(kSyntaxError));
   EXPECT_EQ(restore(kHello, {"IDLETIME", "1", "FREQ", "1"}), error(kSyntaxError));
-  EXPECT_EQ(restore(kHello, {"IDLETIME", "1000", "IDLETIME", "1"}), kOk);
-  EXPECT_EQ(restore(kHello, {"FREQ", "255", "REPLACE"}), kOk);
+  EXPECT_EQ(restore(kHello, {"IDLETIME", "1000", "IDLETIME", "1"}), kOkReply);
+  EXPECT_EQ(restore(kHello, {"FREQ", "255", "REPLACE"}), kOkReply);
 }
 
 TEST_F(DumpTest, AFlippedBitIsNoticed) {
@@ -117,24 +117,24 @@ TEST_F(DumpTest, AFlippedBitIsNoticed) {
 }
 
 TEST_F(DumpTest, HashesAndSetsGoBothWays) {
-  EXPECT_EQ(restore(kHash, {}, "1500"), kOk);
+  EXPECT_EQ(restore(kHash, {}, "1500"), kOkReply);
   EXPECT_EQ(run("HGETALL a"), array({bulk("f"), bulk("v")}));
   EXPECT_EQ(ttl_ms("a"), 1500);
-  EXPECT_EQ(restore(kSet, {"REPLACE"}), kOk);
+  EXPECT_EQ(restore(kSet, {"REPLACE"}), kOkReply);
   EXPECT_EQ(run("SMEMBERS a"), array({bulk("1"), bulk("x")}));
   run("HSET h a 1 b 2");
   run("HPEXPIRE h 500 FIELDS 1 b");
   const std::string dumped = run("DUMP h");
   const size_t start = dumped.find('\n') + 1;
-  EXPECT_EQ(restore(dumped.substr(start, dumped.size() - start - 2), {"REPLACE"}), kOk);
+  EXPECT_EQ(restore(dumped.substr(start, dumped.size() - start - 2), {"REPLACE"}), kOkReply);
   EXPECT_EQ(run("HGETALL a"), run("HGETALL h"));
   EXPECT_EQ(run("HPTTL a FIELDS 2 a b"), array({integer(-1), integer(500)}));
 }
 
 TEST_F(DumpTest, RestoresListsAndSortedSets) {
-  EXPECT_EQ(restore(kList), kOk);
+  EXPECT_EQ(restore(kList), kOkReply);
   EXPECT_EQ(run("LPOP a"), bulk("x"));
-  EXPECT_EQ(restore(kSortedSet), kOk);
+  EXPECT_EQ(restore(kSortedSet), kOkReply);
   EXPECT_EQ(run("ZSCORE a m"), bulk("1"));
 }
 

@@ -181,7 +181,7 @@ TEST_F(ExpiryTest, NothingLeavesTheCountsWhileClientsArePaused) {
   run("SET b 1");
   for (const std::string mode : {"WRITE", "ALL"}) {
     run("SET a 1 PX 10");
-    EXPECT_EQ(run("CLIENT PAUSE 1000 " + mode), kOk);
+    EXPECT_EQ(run("CLIENT PAUSE 1000 " + mode), kOkReply);
     advance_ms(10);
     EXPECT_EQ(run("GET a"), kNull);
     EXPECT_EQ(run("EXISTS a"), integer(0));

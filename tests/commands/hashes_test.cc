@@ -69,7 +69,7 @@ TEST_F(HashesTest, CopiesStandForThemselves) {
   run("HSET h a 9");
   EXPECT_EQ(run("HGETALL copy"), array({bulk("a"), bulk("2"), bulk("b"), bulk("2")}));
   EXPECT_EQ(run("PTTL copy"), integer(5000));
-  EXPECT_EQ(run("RENAME copy moved"), kOk);
+  EXPECT_EQ(run("RENAME copy moved"), kOkReply);
   EXPECT_EQ(run("HGET moved b"), bulk("2"));
   EXPECT_EQ(run("EXISTS copy"), integer(0));
 }

@@ -194,7 +194,7 @@ TEST_F(InfoTest, ResetstatStartsCountsAgain) {
   server().stats.record_error(server().stats.slot(0), "ERR x");
   server().stats.slot(0).add(kKeyspaceHits, 7);
   EXPECT_EQ(fields_of("INFO stats")["keyspace_hits"], "7");
-  EXPECT_EQ(run("CONFIG RESETSTAT"), kOk);
+  EXPECT_EQ(run("CONFIG RESETSTAT"), kOkReply);
   EXPECT_EQ(fields_of("INFO stats")["keyspace_hits"], "0");
   EXPECT_EQ(fields_of("INFO stats")["total_commands_processed"], "0");
   EXPECT_TRUE(fields_of("INFO commandstats").empty());

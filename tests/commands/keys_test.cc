@@ -78,7 +78,7 @@ TEST_F(KeysTest, ExpiredKeysAreGoneForEachCommand) {
 TEST_F(KeysTest, RenameKeepsValueAndExpiryAndReplacesTheTarget) {
   run("SET a value PX 5000");
   run("SET b other");
-  EXPECT_EQ(run("RENAME a b"), kOk);
+  EXPECT_EQ(run("RENAME a b"), kOkReply);
   EXPECT_EQ(run("GET b"), bulk("value"));
   EXPECT_EQ(ttl_ms("b"), 5000);
   EXPECT_EQ(run("EXISTS a"), integer(0));
@@ -87,7 +87,7 @@ TEST_F(KeysTest, RenameKeepsValueAndExpiryAndReplacesTheTarget) {
 TEST_F(KeysTest, RenameToItselfIsFineWhenTheKeyExists) {
   run("SET a 1");
   const uint64_t before = fingerprint("a");
-  EXPECT_EQ(run("RENAME a a"), kOk);
+  EXPECT_EQ(run("RENAME a a"), kOkReply);
   EXPECT_EQ(run("RENAMENX a a"), integer(0));
   EXPECT_EQ(fingerprint("a"), before);
   EXPECT_EQ(run("RENAME nosuch nosuch"), error("ERR no such key"));
@@ -108,7 +108,7 @@ TEST_F(KeysTest, ACopiedCounterIsAStringOfItsValue) {
   EXPECT_EQ(run("COPY n m"), integer(1));
   EXPECT_EQ(kind_of("m"), RowKind::kString);
   EXPECT_EQ(run("GET m"), bulk("41"));
-  EXPECT_EQ(run("RENAME n k"), kOk);
+  EXPECT_EQ(run("RENAME n k"), kOkReply);
   EXPECT_EQ(kind_of("k"), RowKind::kString);
   EXPECT_EQ(run("INCR k"), integer(42));
   EXPECT_EQ(run("INCR n"), integer(1));
@@ -183,13 +183,13 @@ TEST_F(KeysTest, SwapdbExchangesDatabases) {
   run("SET a zero");
   select(1);
   run("MSET a one b one");
-  EXPECT_EQ(run("SWAPDB 0 1"), kOk);
+  EXPECT_EQ(run("SWAPDB 0 1"), kOkReply);
   EXPECT_EQ(run("GET a"), bulk("zero"));
   EXPECT_EQ(run("DBSIZE"), integer(1));
   select(0);
   EXPECT_EQ(run("GET a"), bulk("one"));
   EXPECT_EQ(run("DBSIZE"), integer(2));
-  EXPECT_EQ(run("SWAPDB 0 0"), kOk);
+  EXPECT_EQ(run("SWAPDB 0 0"), kOkReply);
   EXPECT_EQ(run("GET a"), bulk("one"));
 }
 
@@ -206,11 +206,11 @@ TEST_F(KeysTest, FlushdbEmptiesOneDatabase) {
   run("MSET a 1 b 2");
   select(5);
   run("SET c 3");
-  EXPECT_EQ(run("FLUSHDB"), kOk);
+  EXPECT_EQ(run("FLUSHDB"), kOkReply);
   EXPECT_EQ(run("DBSIZE"), integer(0));
   select(0);
   EXPECT_EQ(run("DBSIZE"), integer(2));
-  EXPECT_EQ(run("FLUSHDB async"), kOk);
+  EXPECT_EQ(run("FLUSHDB async"), kOkReply);
   EXPECT_EQ(run("EXISTS a b"), integer(0));
   run("SET a 3");
   EXPECT_EQ(run("DBSIZE"), integer(1));
@@ -221,7 +221,7 @@ TEST_F(KeysTest, FlushallEmptiesAllDatabases) {
     select(db);
     run("SET a 1");
   }
-  EXPECT_EQ(run("FLUSHALL SYNC"), kOk);
+  EXPECT_EQ(run("FLUSHALL SYNC"), kOkReply);
   for (uint16_t db = 0; db < 16; ++db) {
     select(db);
     EXPECT_EQ(run("EXISTS a"), integer(0)) << db;

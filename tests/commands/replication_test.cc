@@ -150,10 +150,10 @@ class FakeFollower final : public Follower {
 TEST_F(ReplicationCommandTest, ReplicaofFollowsARedisServer) {
   FakeFollower follower;
   server().follower = &follower;
-  EXPECT_EQ(run("REPLICAOF NO ONE"), kOk);
+  EXPECT_EQ(run("REPLICAOF NO ONE"), kOkReply);
   EXPECT_EQ(run("REPLICAOF 127.0.0.1 x"), error(kNotInteger));
   EXPECT_EQ(run("REPLICAOF 127.0.0.1 65536"), error("ERR Invalid master port"));
-  EXPECT_EQ(run("REPLICAOF 10.0.0.9 6379"), kOk);
+  EXPECT_EQ(run("REPLICAOF 10.0.0.9 6379"), kOkReply);
   follower.now.link = Follower::Link::kFollowing;
   follower.now.offset = 77;
   follower.now.left_out["hash"] = 3;
@@ -174,7 +174,7 @@ TEST_F(ReplicationCommandTest, ReplicaofFollowsARedisServer) {
   follower.refusal = Status();
   EXPECT_EQ(run_args({"REPLICAOF", "10.0.0.9\nrole:master", "6379"}),
             error("ERR Invalid master host"));
-  EXPECT_EQ(run("SLAVEOF no one"), kOk);
+  EXPECT_EQ(run("SLAVEOF no one"), kOkReply);
   EXPECT_THAT(run("INFO replication"), HasSubstr("role:master\r\n"));
   server().follower = nullptr;
 }
@@ -231,7 +231,7 @@ TEST_F(ReplicationCommandTest, ReplicaofIsNotForNodesOfACluster) {
 }
 
 TEST_F(ReplicationCommandTest, DatabasesOfAStoreWithALogAreNotExchanged) {
-  EXPECT_EQ(run("SWAPDB 0 1"), kOk);
+  EXPECT_EQ(run("SWAPDB 0 1"), kOkReply);
   write_log();
   EXPECT_EQ(run("SWAPDB 0 1"),
             error("ERR SWAPDB is not possible once a node has been part of a cluster"));

@@ -55,7 +55,7 @@ TEST_F(ServerCommandTest, DebugIsOffByDefault) {
 }
 
 TEST_F(ServerCommandTest, MonitorListsTheClientOnce) {
-  EXPECT_EQ(run("MONITOR"), kOk);
+  EXPECT_EQ(run("MONITOR"), kOkReply);
   EXPECT_TRUE(server().clients.has_monitors());
   EXPECT_EQ(run("MONITOR"), "");
   EXPECT_EQ(server().clients.monitors().size(), 1u);
@@ -77,7 +77,7 @@ TEST_F(ServerCommandTest, SaveMakesASnapshot) {
   ASSERT_TRUE(server().snapshots.start().ok());
   run("SET a 1");
   advance_ms(5000);
-  EXPECT_EQ(run("SAVE"), kOk);
+  EXPECT_EQ(run("SAVE"), kOkReply);
   EXPECT_EQ(run("LASTSAVE"), integer(1'700'000'005));
   EXPECT_EQ(run("BGSAVE"), "+Background saving started\r\n");
   server().snapshots.wait();
@@ -108,7 +108,7 @@ TEST_F(ServerCommandTest, MemoryReportsAreReal) {
   EXPECT_THAT(run("MEMORY STATS"), HasSubstr("total.allocated\r\n:"));
   EXPECT_THAT(run("MEMORY DOCTOR"), StartsWith("$"));
   EXPECT_GT(run("MEMORY MALLOC-STATS").size(), 100u);
-  EXPECT_EQ(run("MEMORY PURGE"), kOk);
+  EXPECT_EQ(run("MEMORY PURGE"), kOkReply);
   client_.protocol = 3;
   EXPECT_THAT(run("MEMORY STATS"), StartsWith("%"));
 }
@@ -121,7 +121,7 @@ TEST_F(ServerCommandTest, ConfigGetIsAMap) {
 }
 
 TEST_F(ServerCommandTest, ConfigSetSetsAllOrNothing) {
-  EXPECT_EQ(run("CONFIG SET timeout 5 slowlog-max-len 7"), kOk);
+  EXPECT_EQ(run("CONFIG SET timeout 5 slowlog-max-len 7"), kOkReply);
   EXPECT_EQ(server().config.current()->clients.timeout_s, 5);
   EXPECT_EQ(run("CONFIG SET timeout 6 slowlog-max-len x"),
             error("ERR CONFIG SET failed (possibly related to argument 'slowlog-max-len') - "
@@ -139,11 +139,11 @@ TEST_F(ServerCommandTest, ConfigRewriteNeedsAFile) {
 // --- SYNC, FUNCTION ------------------------------------------------------------------------------
 
 TEST_F(ServerCommandTest, SyncIsNoReplicationForRedis) {
-  EXPECT_EQ(run("REPLCONF listening-port 1 ip-address 10.0.0.1"), kOk);
+  EXPECT_EQ(run("REPLCONF listening-port 1 ip-address 10.0.0.1"), kOkReply);
   EXPECT_THAT(run("SYNC"), StartsWith("-NOMASTERLINK "));
-  EXPECT_EQ(run("REPLCONF capa eof capa psync2"), kOk);
+  EXPECT_EQ(run("REPLCONF capa eof capa psync2"), kOkReply);
   EXPECT_EQ(run("REPLCONF rdb-only x"), error("ERR value is not an integer or out of range"));
-  EXPECT_EQ(run("REPLCONF rdb-filter-only functions"), kOk);
+  EXPECT_EQ(run("REPLCONF rdb-filter-only functions"), kOkReply);
   EXPECT_EQ(run("REPLCONF nosuch 1"), error("ERR Unrecognized REPLCONF option: nosuch"));
   EXPECT_EQ(run("REPLCONF rdb-only"), error("ERR syntax error"));
   EXPECT_THAT(run("PSYNC ? -1"), StartsWith("-NOMASTERLINK "));
@@ -161,8 +161,8 @@ TEST_F(ServerCommandTest, ThereAreNoFunctionsAtFirst) {
   const std::string dumped = run("FUNCTION DUMP");
   EXPECT_EQ(dumped.substr(0, 7), "$10\r\n" + payload.substr(0, 2));
   const std::string ours = dumped.substr(5, 10);
-  EXPECT_EQ(run_args({"FUNCTION", "RESTORE", ours}), kOk);
-  EXPECT_EQ(run_args({"FUNCTION", "RESTORE", ours, "FLUSH"}), kOk);
+  EXPECT_EQ(run_args({"FUNCTION", "RESTORE", ours}), kOkReply);
+  EXPECT_EQ(run_args({"FUNCTION", "RESTORE", ours, "FLUSH"}), kOkReply);
   EXPECT_THAT(run_args({"FUNCTION", "RESTORE", ours, "MERGE"}),
               StartsWith("-ERR Wrong restore policy given"));
   EXPECT_EQ(run_args({"FUNCTION", "RESTORE", ours, "FLUSH", "x"}),

@@ -44,7 +44,7 @@ TEST_F(SlowlogTest, GetRefusesBadCounts) {
 
 TEST_F(SlowlogTest, ResetEmptiesTheLog) {
   enter(10'000);
-  EXPECT_EQ(run("SLOWLOG RESET"), kOk);
+  EXPECT_EQ(run("SLOWLOG RESET"), kOkReply);
   EXPECT_EQ(run("SLOWLOG LEN"), integer(0));
   enter(10'000);
   EXPECT_EQ(run("SLOWLOG GET"), array({entry(1, 10'000)}));

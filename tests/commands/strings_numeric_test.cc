@@ -1,14 +1,12 @@
 // INCR and its kin: counters that merge, and INCRBYFLOAT.
 #include "tests/commands/command_fixture.h"
+#include "tests/commands/error_replies.h"
 
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kNotAnInteger = "-ERR value is not an integer or out of range\r\n";
 constexpr std::string_view kNoFloat = "-ERR value is not a valid float\r\n";
 constexpr std::string_view kWouldOverflow = "-ERR increment or decrement would overflow\r\n";
-constexpr std::string_view kWrongKind =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
 class StringsNumericTest : public CommandFixture {};
 
@@ -35,7 +33,7 @@ TEST_F(StringsNumericTest, CountsOnFromAStringAndKeepsTheExpiry) {
 TEST_F(StringsNumericTest, RefusesWhatIsNoInteger) {
   for (const char* text : {"\"\"", "a", "1.0", "01", "+1", " 1", "1 ", "-0", "-", "0x1",
                            "9223372036854775808", "-9223372036854775809"}) {
-    ASSERT_EQ(run_args({"SET", "n", text == std::string_view("\"\"") ? "" : text}), kOk);
+    ASSERT_EQ(run_args({"SET", "n", text == std::string_view("\"\"") ? "" : text}), kOkReply);
     EXPECT_EQ(run("INCR n"), kNotAnInteger) << text;
     EXPECT_EQ(run_args({"INCRBY", "m", text == std::string_view("\"\"") ? "" : text}),
               kNotAnInteger)
@@ -75,7 +73,7 @@ TEST_F(StringsNumericTest, CounterBegunAfterAFlushIsFlushedAgain) {
 TEST_F(StringsNumericTest, DamagedCounterIsAnErrorUntilItIsReplaced) {
   put_row("n", RowKind::kCounter, "junk");
   EXPECT_TRUE(read_error("n").is(StatusCode::kCorruption));
-  EXPECT_EQ(run("SET n 4"), kOk);
+  EXPECT_EQ(run("SET n 4"), kOkReply);
   EXPECT_EQ(run("INCR n"), integer(5));
 }
 
@@ -118,7 +116,7 @@ TEST_F(StringsNumericTest, FloatKeepsTheExpiryAndWritesAString) {
 TEST_F(StringsNumericTest, FloatRefusesWhatIsNoNumber) {
   for (const char* text : {"", " ", "a", " 1", "1 ", "1a", "nan", "1e5000", "1e-5000"}) {
     EXPECT_EQ(run_args({"INCRBYFLOAT", "f", text}), kNoFloat) << text;
-    ASSERT_EQ(run_args({"SET", "g", text}), kOk);
+    ASSERT_EQ(run_args({"SET", "g", text}), kOkReply);
     EXPECT_EQ(run("INCRBYFLOAT g 1"), kNoFloat) << text;
   }
   EXPECT_EQ(run_args({"INCRBYFLOAT", "f", std::string("1\0", 2)}), kNoFloat);

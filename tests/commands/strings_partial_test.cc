@@ -1,14 +1,12 @@
 // Commands that read or write parts of a string.
 #include "tests/commands/command_fixture.h"
+#include "tests/commands/error_replies.h"
 
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kNotAnInteger = "-ERR value is not an integer or out of range\r\n";
 constexpr std::string_view kTooLong =
     "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n";
-constexpr std::string_view kWrongKind =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
 class StringsPartialTest : public CommandFixture {};
 

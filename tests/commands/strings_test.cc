@@ -2,24 +2,20 @@
 // them, and what stays in the row.
 #include "server/services/command.h"
 #include "tests/commands/command_fixture.h"
+#include "tests/commands/error_replies.h"
 
 namespace syntropy {
 namespace {
-
-constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
-constexpr std::string_view kNotAnInteger = "-ERR value is not an integer or out of range\r\n";
-constexpr std::string_view kWrongKind =
-    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
 class StringsTest : public CommandFixture {};
 
 TEST_F(StringsTest, SetThenGet) {
   EXPECT_EQ(run("GET k"), kNull);
-  EXPECT_EQ(run("SET k value"), kOk);
+  EXPECT_EQ(run("SET k value"), kOkReply);
   EXPECT_EQ(run("get k"), bulk("value"));
-  EXPECT_EQ(run_args({"SET", "", std::string("a\0\r\n", 4)}), kOk);
+  EXPECT_EQ(run_args({"SET", "", std::string("a\0\r\n", 4)}), kOkReply);
   EXPECT_EQ(run_args({"GET", ""}), bulk(std::string("a\0\r\n", 4)));
-  EXPECT_EQ(run("SET empty \"\""), kOk);
+  EXPECT_EQ(run("SET empty \"\""), kOkReply);
   EXPECT_EQ(run("GET empty"), bulk(""));
 }
 
@@ -37,7 +33,7 @@ TEST_F(StringsTest, SetDropsTheExpiryUnlessKeepttl) {
   EXPECT_EQ(ttl_ms("k"), 100'000);
   run("SET k w");
   EXPECT_EQ(ttl_ms("k"), -1);
-  EXPECT_EQ(run("SET absent v KEEPTTL"), kOk);
+  EXPECT_EQ(run("SET absent v KEEPTTL"), kOkReply);
   EXPECT_EQ(ttl_ms("absent"), -1);
 }
 
@@ -50,7 +46,7 @@ TEST_F(StringsTest, SetTakesAnExpiryInFourForms) {
   EXPECT_EQ(ttl_ms("k"), 9000);
   run("SET k v PXAT " + std::to_string(now_ms() + 11));
   EXPECT_EQ(ttl_ms("k"), 11);
-  EXPECT_EQ(run("SET k v EX 5 EX 6"), kOk);
+  EXPECT_EQ(run("SET k v EX 5 EX 6"), kOkReply);
   EXPECT_EQ(ttl_ms("k"), 6000);
 }
 
@@ -65,16 +61,16 @@ TEST_F(StringsTest, ExpiredKeyReadsAsAbsent) {
 
 TEST_F(StringsTest, SetWithAPastTimeLeavesNoKey) {
   run("SET k v");
-  EXPECT_EQ(run("SET k w PXAT 1"), kOk);
+  EXPECT_EQ(run("SET k w PXAT 1"), kOkReply);
   EXPECT_EQ(run("GET k"), kNull);
 }
 
 TEST_F(StringsTest, SetConditions) {
   EXPECT_EQ(run("SET k v XX"), kNull);
-  EXPECT_EQ(run("SET k v NX"), kOk);
+  EXPECT_EQ(run("SET k v NX"), kOkReply);
   EXPECT_EQ(run("SET k w NX"), kNull);
   EXPECT_EQ(run("GET k"), bulk("v"));
-  EXPECT_EQ(run("SET k w XX"), kOk);
+  EXPECT_EQ(run("SET k w XX"), kOkReply);
   EXPECT_EQ(run("GET k"), bulk("w"));
 }
 
@@ -94,7 +90,7 @@ TEST_F(StringsTest, SetGetRefusesOtherTypesAndPlainSetReplacesThem) {
   EXPECT_EQ(run("SET h v GET"), kWrongKind);
   EXPECT_EQ(kind_of("h"), RowKind::kHash);
   EXPECT_EQ(run("SET h v NX"), kNull);
-  EXPECT_EQ(run("SET h v"), kOk);
+  EXPECT_EQ(run("SET h v"), kOkReply);
   EXPECT_EQ(run("GET h"), bulk("v"));
 }
 
@@ -116,13 +112,13 @@ TEST_F(StringsTest, SetRefusesBadExpiries) {
   for (const char* number : {"x", "1.5", "\"\"", "01", "+1", "9223372036854775808"}) {
     EXPECT_EQ(run("SET k v PX " + std::string(number)), kNotAnInteger) << number;
   }
-  EXPECT_EQ(run("SET k v PXAT 9223372036854775807"), kOk);
+  EXPECT_EQ(run("SET k v PXAT 9223372036854775807"), kOkReply);
 }
 
 TEST_F(StringsTest, SetexAndPsetex) {
-  EXPECT_EQ(run("SETEX k 3 v"), kOk);
+  EXPECT_EQ(run("SETEX k 3 v"), kOkReply);
   EXPECT_EQ(ttl_ms("k"), 3000);
-  EXPECT_EQ(run("PSETEX k 3 w"), kOk);
+  EXPECT_EQ(run("PSETEX k 3 w"), kOkReply);
   EXPECT_EQ(ttl_ms("k"), 3);
   EXPECT_EQ(run("GET k"), bulk("w"));
   EXPECT_EQ(run("SETEX k 0 v"), error("ERR invalid expire time in 'setex' command"));
@@ -186,7 +182,7 @@ TEST_F(StringsTest, SetnxLeavesWhatIsThere) {
 
 TEST_F(StringsTest, MsetAndMget) {
   run("SET a old EX 10");
-  EXPECT_EQ(run("MSET a 1 b 2 a 3"), kOk);
+  EXPECT_EQ(run("MSET a 1 b 2 a 3"), kOkReply);
   EXPECT_EQ(ttl_ms("a"), -1);
   put_hash("h");
   EXPECT_EQ(run("MGET a b none h a"),
@@ -225,7 +221,7 @@ TEST_F(StringsTest, SetIfeqAndDelifeqCompareTheValue) {
   run("INCR k");
   EXPECT_EQ(run("SET k v IFEQ 2"), kNull);
   EXPECT_EQ(run("SET k v IFEQ 2 GET"), bulk("1"));
-  EXPECT_EQ(run("SET k v IFEQ 1 PX 500"), kOk);
+  EXPECT_EQ(run("SET k v IFEQ 1 PX 500"), kOkReply);
   EXPECT_EQ(run("SET k w GET KEEPTTL IFEQ v"), bulk("v"));
   EXPECT_EQ(ttl_ms("k"), 500);
   EXPECT_EQ(run("DELIFEQ k v"), integer(0));

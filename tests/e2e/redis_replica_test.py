@@ -114,17 +114,19 @@ class RedisReplica(CompareCase):
         self.assert_syncs(2, 0)
 
     def test_redis_cli_shows_the_changes(self):
-        with subprocess.Popen(["stdbuf", "-oL", "redis-cli", "-p", str(self.server.port), "--replica"],
+        with subprocess.Popen(["timeout", str(TIMEOUT_S), "stdbuf", "-oL", "redis-cli", "-p",
+                               str(self.server.port), "--replica"],
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as tool:
             try:
                 wait_until(lambda: "state=online" in self.ours.text("INFO"), TIMEOUT_S, "it listens")
                 self.ours.call("INCRBY", "n", 5)
                 self.ours.call("XADD", "s", 1, "a", "b")
-                lines = (line.replace('"', "").strip() for line in tool.stdout if "PING" not in line)
-                self.assertEqual([next(lines) for _ in range(3)],
-                                 ["SELECT,0", "SET,n,5", "XADD,s,1-0,a,b"])
+                # It takes the first command for the reply to its acknowledgement.
+                lines = (line.replace('"', "").strip() for line in tool.stdout
+                         if "PING" not in line and "SELECT" not in line)
+                self.assertEqual([next(lines), next(lines)], ["SET,n,5", "XADD,s,1-0,a,b"])
             finally:
-                tool.kill()
+                tool.terminate()
 
     def test_it_follows_a_replica_of_a_cluster(self):
         primary, replica = Cluster(self, 2, node_timeout_ms=60_000).create(1)

@@ -2,13 +2,17 @@
 # other makes <name>_smoke, which runs the seeds and fixed mutations of them as a test of ctest.
 # Seeds: corpus/<name>.
 
+if(NOT SYNTROPY_BUILD_FUZZERS)
+  syntropy_library(fuzz_smoke_main SOURCES smoke_main.cc)
+endif()
+
 function(syntropy_fuzz_target name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "LINK")
   if(SYNTROPY_BUILD_FUZZERS)
     syntropy_fuzzer(${name}_fuzz SOURCES ${name}_fuzz.cc LINK ${ARG_LINK})
     return()
   endif()
-  syntropy_executable(${name}_smoke SOURCES ${name}_fuzz.cc smoke_main.cc LINK ${ARG_LINK})
+  syntropy_executable(${name}_smoke SOURCES ${name}_fuzz.cc LINK fuzz_smoke_main ${ARG_LINK})
   add_test(NAME fuzz_smoke.${name} COMMAND ${name}_smoke
                                            ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
   set_tests_properties(fuzz_smoke.${name} PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS fuzz)

@@ -13,5 +13,5 @@ foreach(check format python types tidy)
                                       ${check} ${PROJECT_BINARY_DIR})
   set_tests_properties(lint.${check} PROPERTIES TIMEOUT 120 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
-# It uses all cores, and starts early, beside end-to-end tests that wait.
-set_tests_properties(lint.tidy PROPERTIES TIMEOUT 900 PROCESSORS 2 COST 900)
+# It starts first, and takes the time that the other tests leave.
+set_tests_properties(lint.tidy PROPERTIES TIMEOUT 1500 COST 900)

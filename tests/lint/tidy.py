@@ -18,7 +18,7 @@ import tempfile
 
 from source import blank
 
-LUMP = 12
+LUMP = 20
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.
@@ -123,7 +123,8 @@ class Tidy:
             with open(lump, "w", encoding="utf-8") as file:
                 file.writelines(f'#include "{os.path.join(self.top, path)}"\n' for path in paths)
             done = subprocess.run(
-                [self.tool, "--quiet", f"--config-file={self.top}/.clang-tidy",
+                ["nice", "-n", "19", self.tool, "--quiet",
+                 f"--config-file={self.top}/.clang-tidy",
                  "--checks=-bugprone-suspicious-include", "--header-filter=.*",
                  f"--line-filter={only}", lump, "--", *self.options, *ANALYZER],
                 cwd=self.top, capture_output=True, text=True, check=False)

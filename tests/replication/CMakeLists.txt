@@ -14,4 +14,4 @@ syntropy_test(
           stream_test.cc
           unheard_rows_test.cc
   LINK syntropy_replication
-  EACH)
+  ALONE follow_plan_test.cc hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)

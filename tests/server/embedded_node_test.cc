@@ -454,6 +454,51 @@ TEST_F(EmbeddedNodeTest, WritesNeedAsManyReplicasAsThoseOfClients) {
   EXPECT_EQ(count_of(node), 1u);
 }
 
+TEST_F(EmbeddedNodeTest, AnEntryIsPendingUntilItIsAcknowledged) {
+  Node node = open();
+  EXPECT_TRUE(node.read_group("s", "g", "a", 1).status().is(StatusCode::kNotFound));
+  EXPECT_TRUE(*node.create_group("s", "g"));
+  const StreamEntry::Fields fields = {{"name", "value"}, {"empty", ""}};
+  const std::string id = *node.add_entry("s", fields);
+  EXPECT_EQ(node.read_group("s", "g", "a", 9)->at(0).fields, fields);
+  EXPECT_TRUE(node.read_group("s", "g", "a", 9)->empty());
+  EXPECT_TRUE(node.claim("s", "g", "b", std::chrono::hours(1), 9)->empty());
+  EXPECT_EQ(node.claim("s", "g", "b", {}, 9)->at(0).id, id);
+  EXPECT_TRUE(*node.acknowledge("s", "g", id));
+  EXPECT_TRUE(node.claim("s", "g", "b", {}, 9)->empty());
+}
+
+TEST_F(EmbeddedNodeTest, EntriesAreTrimmedAndErased) {
+  Node node = open();
+  ASSERT_TRUE(node.add_entry("s", {{"n", "1"}}).ok());
+  const std::string id = *node.add_entry("s", {{"n", "2"}}, /*max_length=*/1);
+  EXPECT_EQ(node.entries("s")->at(0).id, id);
+  EXPECT_TRUE(node.entries("s", id)->empty());
+  EXPECT_TRUE(node.erase_entry("s", "x").status().is(StatusCode::kInvalidArgument));
+  EXPECT_TRUE(*node.erase_entry("s", id));
+  EXPECT_TRUE(node.entries("s")->empty());
+}
+
+TEST_F(EmbeddedNodeTest, AnEntryWakesAWaitingClient) {
+  const std::string path = dir_ / "node.sock";
+  Node node = open({{"unixsocket", path}});
+  RespPeer reader(path);
+  RespPeer other(path);
+  std::thread writer([&] {
+    while (other.call("INFO clients").find("blocked_clients:1") == std::string::npos) {
+    }
+    EXPECT_TRUE(node.add_entry("s", {{"n", "1"}}).ok());
+  });
+  EXPECT_TRUE(reader.call("XREAD BLOCK 9000 STREAMS s 0").starts_with("*1"));
+  writer.join();
+}
+
+TEST_F(EmbeddedNodeTest, CountsDistinctItems) {
+  Node node = open();
+  for (const char* item : {"a", "b", "a"}) ASSERT_TRUE(node.observe("h", item).ok());
+  EXPECT_EQ(*node.count_observed("h"), 2u);
+}
+
 TEST_F(EmbeddedNodeTest, ClosingDisconnectsClients) {
   const std::string path = dir_ / "node.sock";
   Node node = open({{"unixsocket", path}});
