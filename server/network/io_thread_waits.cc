@@ -42,10 +42,10 @@ struct FeedWait {
   void operator()() {
     constexpr uint64_t kLongestPauseMs = 100;
     const uint64_t replicas = server.feed == nullptr ? 0 : server.feed->replicas_at(offset);
-    const uint64_t now_ms = server.clock.monotonic_us() / 1000;
-    if (pause_ms != 0 && (replicas >= wanted || now_ms >= deadline_ms)) return answer(replicas);
-    pause_ms =
-        std::min({pause_ms + 1, kLongestPauseMs, std::max(deadline_ms, now_ms + 1) - now_ms});
+
+    if (pause_ms != 0 && (replicas >= wanted || left_ms == 0)) return answer(replicas);
+    pause_ms = std::min({pause_ms + 1, kLongestPauseMs, left_ms});
+    left_ms -= pause_ms;
     if (!connection.expired()) loop.post_after(std::chrono::milliseconds(pause_ms), *this);
   }
 
@@ -55,7 +55,7 @@ struct FeedWait {
   std::function<void(uint64_t replicas)> answer;
   uint64_t wanted;
   uint64_t offset;
-  uint64_t deadline_ms;  // monotonic
+  uint64_t left_ms;
   uint64_t pause_ms = 0;
 };
 
@@ -85,14 +85,13 @@ void IoThread::start_replica_wait(const ConnectionPtr& connection) {
       loop_.post([answer, replicas] { answer(replicas); });
     });
   }
-  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   FeedWait{server_,
            loop_,
            connection,
            answer,
            wait.replicas,
            server_.feed == nullptr ? 0 : server_.feed->request_acknowledgements(),
-           wait.timeout_ms == 0 ? UINT64_MAX : now_ms + wait.timeout_ms + 1}();
+           wait.timeout_ms == 0 ? UINT64_MAX : wait.timeout_ms}();
 }
 
 void IoThread::start_wait(const ConnectionPtr& connection) {

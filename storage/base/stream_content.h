@@ -17,6 +17,8 @@ struct StreamDelivery {
   std::string consumer;
   uint64_t time_ms = 0;  // Unix time
   uint64_t count = 1;    // with the earlier ones
+  /// In a store: a stamp. Older acknowledgements were for an earlier round, and don't count in a merge.
+  uint64_t since = 0;
 };
 
 /// How many entries a group has read, if that isn't known.

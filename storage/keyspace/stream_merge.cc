@@ -29,8 +29,7 @@ class StreamMerge {
         if (!is_alive(ours) && is_alive(theirs)) entry_came(element.entry);
         break;
       case StreamSection::kPending:
-        if (is_acknowledgement(element.group, ours) || is_acknowledgement(element.group, theirs))
-          bury(name);
+        if (acknowledges(ours, theirs) || acknowledges(theirs, ours)) bury(name);
         review_late(element, /*was_late=*/false);
         break;
       case StreamSection::kLate:
@@ -64,8 +63,9 @@ class StreamMerge {
            row.version.stamp >= decode_stream_group(read(group_name(group)).payload).base;
   }
 
-  bool is_acknowledgement(std::string_view group, const RowView& pending) const {
-    return pending.kind == RowKind::kTombstone && belongs_to(group, pending);
+  bool acknowledges(const RowView& row, const RowView& delivery) const {
+    return row.kind == RowKind::kTombstone && row.version > parts_.summary().floor &&
+           row.version.stamp >= decode_delivery(delivery.payload).since;
   }
 
   bool was_delivered(std::string_view group, TaggedId entry) const {

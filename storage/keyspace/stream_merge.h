@@ -4,7 +4,7 @@
 //   1. A group, and the meta element, keep the value that is ahead, even if the other one is newer.
 //   2. If a group has passed an entry, and nothing shows that it was delivered, the entry is *late*.
 //      XREADGROUP hands out late entries first.
-//   3. An acknowledgement wins over a newer delivery, unless the group was set anew in between.
+//   3. An acknowledgement wins over a newer delivery, unless the group was set anew in between, or XCLAIM forced it.
 //
 // Rows come in any order, so each rule is applied by whichever of its rows comes last. It is done at once,
 // because the tombstones that show acknowledgements are purged later. What is written has the version of

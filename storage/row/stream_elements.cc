@@ -110,14 +110,14 @@ StreamGroup decode_stream_group(std::string_view value) {
 
 std::string encode_delivery(const StreamDelivery& delivery) {
   std::string value;
-  put_words(&value, {delivery.time_ms, delivery.count});
+  put_words(&value, {delivery.time_ms, delivery.count, delivery.since});
   value.append(delivery.consumer);
   return value;
 }
 
 StreamDelivery decode_delivery(std::string_view value) {
-  return {std::string(value.substr(std::min(2 * kWordBytes, value.size()))), word_at(value, 0),
-          word_at(value, 1)};
+  return {std::string(value.substr(std::min(3 * kWordBytes, value.size()))), word_at(value, 0),
+          word_at(value, 1), word_at(value, 2)};
 }
 
 std::string encode_seen_time(uint64_t seen_ms) {

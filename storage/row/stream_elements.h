@@ -6,7 +6,7 @@
 //   group     'g' group_name         base:u64 last:id entries_read:i64 start:id reader:u64 settled:u64
 //   late      'l' group entry        none
 //   meta      'm'                    base:u64 last:id removed:u64 max_deleted:id
-//   pending   'p' group entry        time_ms:u64 count:u64 consumer
+//   pending   'p' group entry        time_ms:u64 count:u64 since:u64 consumer
 //   entry     'x' entry              (bytes:varint32 text)+      names and values in turn
 //
 //   group := bytes:varint32 group_name        entry := id tag:u64        id := ms:u64 sequence:u64

@@ -69,7 +69,7 @@ void Stream::add(EntryId id, std::span<const std::string_view> fields) {
   if (tick_.store().shared().has_copies()) {
     // A group may have come from another node ahead of the entries that it has read there.
     for (const auto& [name, state] : groups()) {
-      if (state.has_passed(id))
+      if (state.has_passed(id) && state.reader != now().writer)
         staged_.push_back({entry_name(StreamSection::kLate, name, entry), ""});
     }
   }

@@ -72,7 +72,9 @@ std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) 
 
 uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
                          const EntryVisitor& visit) {
-  const std::string delivery = encode_delivery({std::string(consumer.name), consumer.now_ms});
+  StreamGroup state = group(consumer.group).value_or(StreamGroup{});
+  const std::string delivery =
+      encode_delivery({std::string(consumer.name), consumer.now_ms, 1, state.base});
   uint64_t delivered = 0;
   const auto hand_out = [&](TaggedId entry, std::string_view fields) {
     if (needs_ack)
@@ -80,7 +82,7 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
     visit(entry, fields);
     ++delivered;
   };
-  StreamGroup state = group(consumer.group).value_or(StreamGroup{});
+
   elements().walk_names(ranks(StreamSection::kLate, consumer.group),
                         [&](std::string_view name, std::string_view) {
                           const TaggedId entry = StreamName(name).entry;
@@ -110,8 +112,9 @@ uint64_t Stream::deliver_again(const StreamConsumer& consumer, IdRange ids, uint
     if (last.consumer != consumer.name) return true;
     const std::string_view found = fields(entry);
     if (!found.empty()) {
-      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry),
-                         encode_delivery({last.consumer, consumer.now_ms, last.count + 1})});
+      staged_.push_back(
+          {entry_name(StreamSection::kPending, consumer.group, entry),
+           encode_delivery({last.consumer, consumer.now_ms, last.count + 1, last.since})});
     }
     visit(entry, found);
     last_id = entry.id;
@@ -153,8 +156,8 @@ bool Stream::stage_claim(const StreamConsumer& consumer, TaggedId entry,
   if (!found.empty()) {
     if (last && idle_ms(last->time_ms, consumer.now_ms) < claim.min_idle_ms) return false;
     const uint64_t count = (last ? last->count : 1) + (claim.just_id ? 0 : 1);
-    change.value =
-        encode_delivery({std::string(consumer.name), claim.time_ms, claim.count.value_or(count)});
+    change.value = encode_delivery({std::string(consumer.name), claim.time_ms,
+                                    claim.count.value_or(count), last ? last->since : now().stamp});
   }
   staged_.push_back(std::move(change));
   visit(entry, found);

@@ -181,7 +181,7 @@ TEST(KeyPositions, AreNoneWhenTheArityIsWrong) {
 const std::set<std::string_view> kGroups = {"generic", "string",      "bitmap",     "server",
                                             "hash",    "set",         "connection", "transactions",
                                             "cluster", "pubsub",      "list",       "sorted-set",
-                                            "geo",     "hyperloglog", "scripting"};
+                                            "geo",     "hyperloglog", "scripting",  "stream"};
 
 TEST(CommandTable, EveryCommandIsDescribedInFull) {
   for_each_spec([](const CommandSpec& spec) {
@@ -209,7 +209,7 @@ TEST(CommandTable, ArityAgreesWithContainersAndKeys) {
     if (spec.keys.first == 0) {
       EXPECT_EQ(spec.keys.last, 0);
       EXPECT_EQ(spec.keys.step, 0);
-      EXPECT_EQ(spec.keys.flags.empty(), spec.keys.count_at == 0);
+      EXPECT_EQ(spec.keys.flags.empty(), spec.keys.count_at + spec.keys.streams_from == 0);
       return;
     }
     EXPECT_LT(spec.keys.last, least);

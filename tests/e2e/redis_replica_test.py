@@ -35,8 +35,9 @@ def state(connection):
 class RedisReplica(CompareCase):
     def setUp(self):
         self.server = self.start_server()
-        self.redis = self.start_server("--enable-debug-command", "yes", "--repl-diskless-sync-delay",
-                                       0, "--propagation-error-behavior", "panic",
+        self.redis = self.start_server("--enable-debug-command", "yes",
+                                       "--repl-diskless-sync-delay", 0,
+                                       "--propagation-error-behavior", "panic",
                                        "--sanitize-dump-payload", "yes", binary=find_redis_server())
         self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 
@@ -76,7 +77,7 @@ class RedisReplica(CompareCase):
                 self.assert_same(seed)
         self.ours.pipeline([["FLUSHALL"], ["SET", "k", "v", "PX", 50], ["SET", "stays", "v"]])
         self.catch_up()
-        wait_until(lambda: self.theirs.integer("DBSIZE") == 1, TIMEOUT_S, "it is told of the expiry")
+        wait_until(lambda: self.theirs.integer("DBSIZE") == 1, TIMEOUT_S, "it hears of the expiry")
         self.assert_syncs(1, 0)
 
     def test_it_joins_under_load_resumes_and_hands_the_data_back(self):
@@ -89,11 +90,12 @@ class RedisReplica(CompareCase):
             try:
                 self.follow()
                 self.assertEqual(self.ours.integer("CLIENT", "KILL", "TYPE", "replica"), 1)
-                self.ours.pipeline([["FUNCTION", "FLUSH"], ["FUNCTION", "LOAD", LIBRARY % ("new", 2)]])
+                self.ours.pipeline([["FUNCTION", "FLUSH"],
+                                    ["FUNCTION", "LOAD", LIBRARY % ("new", 2)]])
                 self.catch_up()
             finally:
                 load.kill()
-        wait_until(lambda: "connected_clients:2\r" in self.ours.text("INFO"), TIMEOUT_S, "it is quiet")
+        wait_until(lambda: "connected_clients:2\r" in self.ours.text("INFO"), TIMEOUT_S, "quiet")
         self.assert_same()
         self.assert_syncs(1, 1)
         self.assert_equal(f"redis://{node(self.redis)}", node(self.server))
@@ -103,7 +105,7 @@ class RedisReplica(CompareCase):
         self.assertEqual(self.theirs.integer("FCALL", "f", 0), 2)
         self.ours.text("FLUSHALL")
         self.ours.text("REPLICAOF", "127.0.0.1", self.redis.port)
-        wait_until(lambda: "master_link_status:up" in self.ours.text("INFO"), TIMEOUT_S, "it follows")
+        wait_until(lambda: "master_link_status:up" in self.ours.text("INFO"), TIMEOUT_S, "a link")
         self.assertTrue(state(self.ours) == expected)
 
     def test_a_change_above_the_output_limit_brings_a_new_dump(self):
@@ -118,7 +120,7 @@ class RedisReplica(CompareCase):
                                str(self.server.port), "--replica"],
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as tool:
             try:
-                wait_until(lambda: "state=online" in self.ours.text("INFO"), TIMEOUT_S, "it listens")
+                wait_until(lambda: "state=online" in self.ours.text("INFO"), TIMEOUT_S, "a link")
                 self.ours.call("INCRBY", "n", 5)
                 self.ours.call("XADD", "s", 1, "a", "b")
                 # It takes the first command for the reply to its acknowledgement.

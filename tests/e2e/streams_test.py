@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Streams: waiting readers, restarts, clusters. ordered_types_test.py compares replies with Redis."""
+"""Streams: waiting readers, restarts, clusters. ordered_types_test.py checks the replies."""
 
 from harness.case import main, wait_until
 from harness.cli import cli
@@ -40,7 +40,8 @@ class Alone(WaitingCase):
     def test_a_consumer_stops_waiting_when_its_group_or_key_goes(self):
         for command in ("XGROUP DESTROY s g", "DEL s", "SET s v", "FLUSHALL", "SWAPDB 0 1",
                         "RENAME s t", "PEXPIRE s 1"):
-            consumer, reader = self.waiters(self.server, GROUP_READ, "XREAD BLOCK 99000 STREAMS s $")
+            consumer, reader = self.waiters(self.server, GROUP_READ,
+                                            "XREAD BLOCK 99000 STREAMS s $")
             run(self.client, command)
             self.assertRegex(plain(consumer.read()),
                              "^NOGROUP " if "XGROUP" in command else "^UNBLOCKED ", command)

@@ -5,7 +5,7 @@ import concurrent.futures
 
 from harness.case import main, wait_until
 from harness.cli import node
-from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.cluster import Cluster
 from harness.waiting import WaitingCase, plain
 
 

@@ -32,10 +32,10 @@ std::string request(const std::vector<std::string>& args) {
 }
 
 /// A dump with the string k=v, and a stream if it is to have one.
-std::string dump(bool with_stream = false) {
+std::string dump(bool with_module = false) {
   std::string file = "REDIS0010";
   file += std::string("\x00\x01k\x01v", 5);
-  if (with_stream) file += std::string("\x0F\x01l\0\0\0\0\0", 8);
+  if (with_module) file += std::string("\x07\x01l\0\0", 5);
   file += "\xFF";
   put_fixed64_le(&file, rdb_crc64(file));
   return file;
@@ -135,7 +135,7 @@ TEST(RedisUpstream, ADumpAndCommandsInPiecesOfEverySize) {
       other.greet();
       other.say(copy + set + del, piece);
       ASSERT_THAT(other.events,
-                  ElementsAre("copy", "k=v", "stream l", "copied",
+                  ElementsAre("copy", "k=v", "module value l", "copied",
                               "SET a 1 " + std::to_string(100 + set.size()),
                               "DEL a " + std::to_string(100 + set.size() + del.size())))
           << "in pieces of " << piece;

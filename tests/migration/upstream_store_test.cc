@@ -47,10 +47,10 @@ class UpstreamStoreTest : public ::testing::Test {
     entry.type = "string";
     return entry;
   }
-  static RdbReader::Entry stream() {
+  static RdbReader::Entry module_value() {
     RdbReader::Entry entry;
     entry.key = "l";
-    entry.type = "stream";
+    entry.type = "module value";
     return entry;
   }
   void commit() { EXPECT_TRUE(store_->commit().ok()); }
@@ -148,32 +148,33 @@ TEST_F(UpstreamStoreTest, HashesAndSetsComeAsTheyAre) {
 
 TEST_F(UpstreamStoreTest, WhatHasNoPlaceEndsIt) {
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(stream());
+  store_->pass_over(module_value());
   EXPECT_TRUE(store_->put(entry(0, "a", "1")).ok());
-  store_->pass_over(stream());
+  store_->pass_over(module_value());
   const Status ended = store_->end_copy();
   EXPECT_TRUE(ended.is(StatusCode::kInvalidArgument));
-  EXPECT_THAT(std::string(ended.message()), HasSubstr("2 stream"));
+  EXPECT_THAT(std::string(ended.message()), HasSubstr("2 module value"));
   EXPECT_EQ(get("a"), std::nullopt);
-  const Status command = apply({"XADD", "l", "f"});
+  const Status command = apply({"BF.ADD", "l", "f"});
   EXPECT_TRUE(command.is(StatusCode::kInvalidArgument));
-  EXPECT_THAT(std::string(command.message()), HasSubstr("'xadd'"));
+  EXPECT_THAT(std::string(command.message()), HasSubstr("'bf.add'"));
 }
 
 TEST_F(UpstreamStoreTest, OrIsLeftOut) {
   leave_out();
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(stream());
+  store_->pass_over(module_value());
   EXPECT_TRUE(store_->put(entry(0, "s", "1")).ok());
   EXPECT_TRUE(store_->end_copy().ok());
-  expect_applied({"XADD", "l", "f"});
-  expect_applied({"XADD", "l", "g"});
-  // There "s" is a stream now.
+  expect_applied({"BF.ADD", "l", "f"});
+  expect_applied({"BF.ADD", "l", "g"});
+  // There "s" is a module's value now.
   expect_applied({"RENAME", "l", "s"});
   commit();
   EXPECT_EQ(get("s"), std::nullopt);
   EXPECT_EQ(store_->counts().failed, 1u);
-  EXPECT_THAT(store_->counts().left_out, UnorderedElementsAre(Pair("stream", 1), Pair("xadd", 2)));
+  EXPECT_THAT(store_->counts().left_out,
+              UnorderedElementsAre(Pair("module value", 1), Pair("bf.add", 2)));
 }
 
 TEST_F(UpstreamStoreTest, WhatFailsHereEndsItAndTakesNothingWithIt) {

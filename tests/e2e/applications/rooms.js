@@ -15,8 +15,9 @@ async function serve() {
   const redis = process.env.CLUSTER ? new Redis.Cluster([address]) : new Redis(address);
   const web = http.createServer().listen(0, '127.0.0.1');
   await Promise.all([once(web, 'listening'), once(redis, 'ready')]);
-  return new Server(web, {adapter: createAdapter(redis), connectionStateRecovery: {}})
-      .on('connection', (socket) => socket.join('room'));
+  const server = new Server(web, {adapter: createAdapter(redis), connectionStateRecovery: {}});
+  server.on('connection', (socket) => socket.join('room'));
+  return server;
 }
 
 async function until(condition) {

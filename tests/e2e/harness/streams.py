@@ -1,6 +1,7 @@
 """Replies about streams, without what depends on the moment or on the server's insides."""
 
-UNSTEADY = {("$", name) for name in (b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes")}
+UNSTEADY = {("$", name)
+            for name in (b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes")}
 
 
 def steady(reply):
@@ -20,8 +21,10 @@ def whole_stream(connection, key):
 def load_stream(connection, key, entries=500):
     """With deleted entries, groups, and pending entries of which one is deleted."""
     connection.pipeline([["XADD", key, f"{1 + n // 3 * 200}-*", "n", -n,
-                          *(["long", "x" * 40 * n] if n % 70 == 0 else [])] for n in range(entries)])
-    for command in ("XGROUP CREATE {} g 0", "XGROUP CREATE {} idle $", "XGROUP CREATECONSUMER {} g z",
+                          *(["long", "x" * 40 * n] if n % 70 == 0 else [])]
+                         for n in range(entries)])
+    for command in ("XGROUP CREATE {} g 0", "XGROUP CREATE {} idle $",
+                    "XGROUP CREATECONSUMER {} g z",
                     "XREADGROUP GROUP g a COUNT 150 STREAMS {} >", "XACK {} g 1-1",
                     "XREADGROUP GROUP g b COUNT 5 STREAMS {} >", "XDEL {} 201-0"):
         assert connection.call(*command.format(key).split())[0] != "-", command
