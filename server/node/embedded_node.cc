@@ -158,7 +158,7 @@ Status Node::put(std::string_view key, std::string_view value, std::chrono::mill
 Result<bool> Node::erase(std::string_view key) {
   if (!state_) return closed();
   bool erased = false;
-  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     erased = tick.erase(kDatabase, key);
     return Status();
   });
@@ -283,7 +283,7 @@ Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t st
 Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end) {
   if (!state_) return closed();
   std::optional<std::string> value;
-  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     List list(tick, kDatabase, key);
     if (list.is_other_type()) return other_type(RowKind::kList);
     for (NamedValue& element : list.pop(1, from_end)) value = std::move(element.value);
@@ -296,7 +296,7 @@ Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end
 Result<bool> Node::observe(std::string_view key, std::string_view element) {
   if (!state_) return closed();
   Result<bool> changed = false;
-  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
     changed = observe_elements(tick, kDatabase, key, {&element, 1});
     return changed.status();

@@ -96,7 +96,7 @@ struct Node::State {
   Status read(std::string_view key, const Body& body) {
     const ServerContext& context = server->context();
     return run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
-      const Status refused = refusal(tick, std::initializer_list{key}, /*writes=*/false);
+      const Status refused = refusal(tick, std::array{key}, /*writes=*/false);
       return refused.ok() ? body(tick) : refused;
     });
   }

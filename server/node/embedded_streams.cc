@@ -35,7 +35,7 @@ template <class T, class Change>
 Result<T> Node::change_stream(std::string_view key, const Change& change) {
   if (!state_) return embedded::closed();
   Result<T> result = T();
-  const Status done = state_->commit(std::initializer_list{key}, [&](Tick& tick) {
+  const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     Stream stream(tick, embedded::kDatabase, key);
     if (stream.is_other_type()) return embedded::other_type(RowKind::kStream);
     result = change(stream, tick.now_ms());

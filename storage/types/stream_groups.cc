@@ -87,6 +87,8 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
                         [&](std::string_view name, std::string_view) {
                           const TaggedId entry = StreamName(name).entry;
                           staged_.push_back({std::string(name)});
+                          // If the mark has come ahead of its group, the entry is still to be read.
+                          if (entry.id > state.last_id) return true;
                           if (const std::string_view late = fields(entry); !late.empty())
                             hand_out(entry, late);
                           return delivered < count && tick_.store().rows().ok();

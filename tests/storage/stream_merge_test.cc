@@ -180,7 +180,7 @@ void run_stream_history(uint64_t seed) {
 }
 
 TEST(StreamHistories, EveryEntryReachesTheGroupAndAcknowledgedOnesStaySo) {
-  for (uint64_t seed = 1; seed <= soak_rounds(300) && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= soak_rounds(500) && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     run_stream_history(seed);
   }
