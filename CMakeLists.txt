@@ -39,6 +39,7 @@ foreach(
   server/resp
   server/lua
   server/config
+  server/access
   server/trees
   server/replication
   server/cluster

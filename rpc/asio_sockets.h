@@ -45,6 +45,9 @@ class AsioSockets final : public Wire {
   void set_reading(ConnectionId id, bool reading) override;
   void close(ConnectionId id) override;
 
+  /// For new connections.
+  void set_tls(std::unique_ptr<boost::asio::ssl::context> tls) { tls_ = std::move(tls); }
+
  private:
   struct Connection;
   struct Door;

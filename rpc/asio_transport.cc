@@ -63,6 +63,8 @@ Result<TlsContext> make_tls(const TlsFiles& files) {
         "extendedKeyUsage, if it has one, must include serverAuth, and its keyUsage "
         "digitalSignature");
   }
+  tls->set_password_callback([password = files.key_password](size_t, auto) { return password; },
+                             error);
   tls->use_private_key_file(files.key, asio::ssl::context::pem, error);
   if (error) return failed("cluster-tls-key-file", files.key, error);
   tls->set_verify_mode(asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert, error);
@@ -100,6 +102,13 @@ AsioTransport::AsioTransport(const BusOptions& options, std::unique_ptr<Loop> lo
     : Bus(options, loop->sockets), loop_(std::move(loop)) {}
 
 AsioTransport::~AsioTransport() { stop(); }
+
+Status AsioTransport::reload_tls(const TlsFiles& tls) {
+  const auto context = std::make_shared<Result<TlsContext>>(make_tls(tls));
+  if (!context->ok()) return context->status();
+  if (**context) post([this, context] { loop_->sockets.set_tls(std::move(**context)); });
+  return Status();
+}
 
 Status AsioTransport::listen(const PeerAddress& address) { return loop_->sockets.listen(address); }
 uint16_t AsioTransport::port() const { return loop_->sockets.port(); }

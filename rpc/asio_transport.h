@@ -19,6 +19,7 @@ struct TlsFiles {
   std::string certificate;  // with its chain: cluster-tls-cert-file
   std::string key;          // cluster-tls-key-file
   std::string authority;    // who issues the certificates of all nodes: cluster-tls-ca-cert-file
+  std::string key_password = {};
   bool any() const { return !certificate.empty() || !key.empty() || !authority.empty(); }
 };
 
@@ -28,6 +29,9 @@ class AsioTransport final : public Bus {
   static Result<std::unique_ptr<AsioTransport>> make(const BusOptions& options,
                                                      const TlsFiles& tls = {});
   ~AsioTransport() override;
+
+  /// For new connections. Any thread. Errors as make(); the old files then stay in use.
+  Status reload_tls(const TlsFiles& tls);
 
   Status listen(const PeerAddress& address) override;
   uint16_t port() const override;

@@ -40,6 +40,9 @@ struct BusOptions {
 
 class Bus : public Transport {
  public:
+  /// For new connections. On the loop.
+  void set_key(const ClusterKey& key) { config_.key = key; }
+
   ~Bus() override;
 
   TimeMs now() const override { return wire_.now(); }

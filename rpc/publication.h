@@ -14,6 +14,8 @@ namespace syntropy {
 
 /// Type of its frame, beside those of rpc/codec.h. Part of the wire format.
 inline constexpr uint8_t kPublicationType = 48;
+/// The same for messages about users, whose form is in server/access/access_control.h.
+inline constexpr uint8_t kUsersType = 49;
 
 struct Publication {
   std::string channel;

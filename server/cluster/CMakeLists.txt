@@ -8,6 +8,7 @@ syntropy_library(
 syntropy_library(
   syntropy_cluster
   SOURCES cluster_node.cc
+ cluster_node_relay.cc
           cluster_node_address.cc
           cluster_node_pauses.cc
           cluster_node_unheard.cc

@@ -21,6 +21,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -84,9 +85,15 @@ class Cluster {
   ClusterGate& gate() { return gate_; }
   const ClusterGate& gate() const { return gate_; }
   /// Any thread. Lets nodes in on the port for clients; null: the cluster has no secret.
-  const NodeLogin* node_login() const { return node_login_.get(); }
-  /// Before anybody asks for it.
-  void set_node_login(std::unique_ptr<const NodeLogin> login) { node_login_ = std::move(login); }
+  std::shared_ptr<const NodeLogin> node_login() const {
+    const std::lock_guard lock(login_mutex_);
+    return node_login_;
+  }
+  /// Any thread.
+  void set_node_login(std::shared_ptr<const NodeLogin> login) {
+    const std::lock_guard lock(login_mutex_);
+    node_login_ = std::move(login);
+  }
 
   /// Runs `ask` on the loop and waits for what it returns. From any thread but the loop, and not
   /// from an I/O thread, which must not wait: commands that use it carry kWorker.
@@ -143,7 +150,8 @@ class Cluster {
 
  private:
   ClusterGate gate_;
-  std::unique_ptr<const NodeLogin> node_login_;
+  mutable std::mutex login_mutex_;
+  std::shared_ptr<const NodeLogin> node_login_;
 };
 
 }  // namespace syntropy

@@ -73,6 +73,8 @@ struct ClusterNodeOptions {
   std::function<void()> resume_clients;
   /// Something was published at another node (Pub/Sub).
   std::function<void(const Publication&)> published;
+  /// Another node has sent a message about users. Returns the answers.
+  std::function<Result<std::vector<std::string>>(std::string_view)> hear_users;
   /// Called after clients have been told of another Routing.
   std::function<void(const Membership&, const Routing&)> rerouted;
   /// Asked once in a while.
@@ -115,6 +117,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
   ReplicationStatus replication() const override;
   bool publish(std::string channel, std::string message, bool to_shard) override;
+  /// Any thread. Sends a message about users to all other nodes, or to the one whose `turn` it is.
+  void tell_users(std::string message, std::optional<uint64_t> turn = {});
   std::vector<LinkInfo> links() const override { return transport_.links(); }
   TransportStats traffic() const override { return transport_.stats(); }
   Membership& membership() override { return *membership_; }
@@ -131,6 +135,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
  private:
   // TransportHandler
   Status on_message(const Remote& from, uint8_t type, std::string_view payload) override;
+  Status on_users(const NodeId& from, std::string_view payload);
   Status on_publication(const NodeId& from, std::string_view payload);
   void on_unreachable(const Peer& peer, Unreachable kind, const Status& why) override;
   void on_twin(const PeerAddress& address, bool later) override;
@@ -185,8 +190,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ReplicationDriver replication_;
   SlotMover mover_;
 
-  StateStore::Keep joining_;  // until the log has changed its role
-  NodeId shard_;              // when the role changed last
+  StateStore::Keep joining_;          // until the log has changed its role
+  NodeId shard_;                      // when the role changed last
   std::vector<NodeId> known_others_;  // others_of_shard(), when that could be told last
   MembershipReady ready_;
   bool lead_due_ = false;  // a primary since the start, that hasn't served yet
@@ -203,10 +208,10 @@ class ClusterNode final : public Cluster, private TransportHandler {
   TimeMs fence_held_at_ = Transport::kNoAlarm;
   TimeMs fence_held_by_ = 0;  // then, even if requests are still judged by what was before
   std::vector<std::weak_ptr<const Routing>> outdated_;  // those before, while somebody has them
-  SlotRanges told_given_;    // to those who serve clients
-  uint64_t generation_ = 0;  // Routing::generation
-  uint64_t fenced_ = 0;      // nothing older is executed
-  bool deposed_ = false;     // and that is to be fenced off with the next routing
+  SlotRanges told_given_;                               // to those who serve clients
+  uint64_t generation_ = 0;                             // Routing::generation
+  uint64_t fenced_ = 0;                                 // nothing older is executed
+  bool deposed_ = false;  // and that is to be fenced off with the next routing
   TimeMs pause_log_at_ = Transport::kNoAlarm;
   TimeMs load_due_ = 0;
   std::optional<TimeMs> stranger_logged_at_;

@@ -2,6 +2,7 @@ syntropy_library(
   syntropy_commands
   SOURCES
     about.cc
+    access_checks.cc
     acl.cc
     arguments.cc
     bitfield.cc
@@ -56,6 +57,7 @@ syntropy_library(
     pubsub.cc
     reconcile.cc
     replication.cc
+    requested_keys.cc
     scan.cc
     scan_arguments.cc
     script_loading.cc

@@ -1,12 +1,12 @@
-// ACL, for the one user there is: `default`, who may do everything, with the password of `requirepass`.
+// ACL: users and what they may do (server/access).
 #include <fmt/format.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
-#include <array>
 #include <string>
 
 #include "rpc/crypto.h"
+#include "server/access/user_files.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/diagnosis.h"
 #include "server/commands/help.h"
@@ -19,20 +19,10 @@
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kDefaultUser = "default";
-constexpr std::string_view kAclCategories =
-    "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
-    "fast slow blocking dangerous connection transaction scripting";
-
-// In hex digits; empty: there is no password.
-std::string password_hash(const Call& call) {
-  const std::string password = call.server.config.current()->security.require_pass;
-  if (password.empty()) return {};
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  ::SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), digest.data());
-  std::string hex;
-  for (const unsigned char byte : digest) hex += fmt::format("{:02x}", byte);
-  return hex;
+void reply_acl_change(Call& call, const Status& changed) {
+  if (!changed.ok()) return call.reply.error(fmt::format("ERR {}", changed.message()));
+  close_revoked_clients(call.server, &call.client);
+  call.reply.ok();
 }
 
 // The words of `categories` may begin with '@'.
@@ -67,18 +57,31 @@ void acl_cat_command(Call& call) {
 }
 
 void acl_deluser_command(Call& call) {
-  if (std::ranges::count(call.args.subspan(2), kDefaultUser) == 0) return call.reply.integer(0);
-  call.reply.error("ERR The 'default' user cannot be removed");
+  const Result<size_t> deleted = call.server.access->delete_users(call.args.subspan(2));
+  if (!deleted.ok()) return reply_acl_change(call, deleted.status());
+  close_revoked_clients(call.server, &call.client);
+  call.reply.integer(static_cast<int64_t>(*deleted));
+}
+
+std::string_view reason_name(Denial::Reason reason) {
+  constexpr std::string_view kReasons[] = {"", "command", "key", "channel", "auth"};
+  return kReasons[static_cast<size_t>(reason)];
 }
 
 void acl_dryrun_command(Call& call) {
-  if (call.args[2] != kDefaultUser)
-    return call.reply.error(fmt::format("ERR User '{}' not found", call.args[2]));
+  const UserPtr user = call.server.access->find(call.args[2]);
+  if (!user) return call.reply.error(fmt::format("ERR User '{}' not found", call.args[2]));
   const CommandSpec* const spec = find_called(call.args.subspan(3));
   if (spec == nullptr)
     return call.reply.error(fmt::format("ERR Command '{}' not found", call.args[3]));
-  if (arity_allows(*spec, call.argc() - 3)) return call.reply.ok();
-  call.reply.error(fmt::format("ERR wrong number of arguments for '{}' command", full_name(*spec)));
+  if (!arity_allows(*spec, call.argc() - 3))
+    return call.reply.error(
+        fmt::format("ERR wrong number of arguments for '{}' command", full_name(*spec)));
+  const Denial denial = check_access(*user, *spec, call.args.subspan(3));
+  if (!denial) return call.reply.ok();
+  call.reply.bulk(fmt::format("This user has no permissions to {} the '{}' {}",
+                              denial.reason == Denial::Reason::kCommand ? "run" : "access",
+                              denial.object, reason_name(denial.reason)));
 }
 
 void acl_genpass_command(Call& call) {
@@ -96,34 +99,79 @@ void acl_genpass_command(Call& call) {
   call.reply.bulk(password);
 }
 
+void reply_selector(ReplyWriter& reply, const Selector& selector) {
+  reply.bulk("commands");
+  reply.bulk(selector.commands_text());
+  reply.bulk("keys");
+  reply.bulk(selector.keys_text());
+  reply.bulk("channels");
+  reply.bulk(selector.channels_text());
+}
+
 void acl_getuser_command(Call& call) {
-  if (call.args[2] != kDefaultUser) return call.reply.null();
-  const std::string hash = password_hash(call);
+  const UserPtr user = call.server.access->find(call.args[2]);
+  if (!user) return call.reply.null();
   call.reply.map(6);
   call.reply.bulk("flags");
-  call.reply.set(hash.empty() ? 2 : 1);
-  call.reply.bulk("on");
-  if (hash.empty()) call.reply.bulk("nopass");
+  call.reply.set(user->flags().size());
+  for (const std::string_view flag : user->flags()) call.reply.bulk(flag);
   call.reply.bulk("passwords");
-  call.reply.array(hash.empty() ? 0 : 1);
-  if (!hash.empty()) call.reply.bulk(hash);
-  for (const char* word : {"commands", "+@all", "keys", "~*", "channels", "&*", "selectors"})
-    call.reply.bulk(word);
-  call.reply.array(0);
+  call.reply.array(user->password_hashes().size());
+  for (const std::string& hash : user->password_hashes()) call.reply.bulk(hash);
+  reply_selector(call.reply, user->selectors().front());
+  call.reply.bulk("selectors");
+  call.reply.array(user->selectors().size() - 1);
+  for (const Selector& selector : std::span(user->selectors()).subspan(1)) {
+    call.reply.map(3);
+    reply_selector(call.reply, selector);
+  }
 }
 
 void acl_list_command(Call& call) {
-  const std::string hash = password_hash(call);
-  call.reply.array(1);
-  call.reply.bulk("user default on " + (hash.empty() ? "nopass" : "#" + hash) + " ~* &* +@all");
+  const Users users = call.server.access->users();
+  call.reply.array(users.size());
+  for (const auto& [name, user] : users) call.reply.bulk(user_line(*user));
 }
 
 void acl_users_command(Call& call) {
-  call.reply.array(1);
-  call.reply.bulk(kDefaultUser);
+  const Users users = call.server.access->users();
+  call.reply.array(users.size());
+  for (const auto& [name, user] : users) call.reply.bulk(name);
 }
 
-void acl_whoami_command(Call& call) { call.reply.bulk(kDefaultUser); }
+void acl_log_command(Call& call) {
+  if (call.argc() > 3) return reply_bad_subcommand(call);
+  DenialLog& log = call.server.access->denials();
+  if (call.argc() == 3 && equals_ignoring_case(call.args[2], "reset")) {
+    log.clear();
+    return call.reply.ok();
+  }
+  const std::optional<int64_t> count = call.argc() == 3 ? int64_argument(call, 2) : 10;
+  if (!count) return;
+  const std::vector<DenialLog::Entry> entries =
+      log.newest(static_cast<size_t>(std::max<int64_t>(*count, 0)));
+  call.reply.array(entries.size());
+  for (const DenialLog::Entry& entry : entries) {
+    call.reply.map(7);
+    call.reply.bulk("count");
+    call.reply.integer(static_cast<int64_t>(entry.count));
+    for (const auto text : std::initializer_list<std::string_view>{
+             "reason", reason_name(entry.reason), "context", entry.context, "object", entry.object,
+             "username", entry.user, "age-seconds"})
+      call.reply.bulk(text);
+    call.reply.double_value(static_cast<double>(std::max(call.now_ms, entry.at_ms) - entry.at_ms) /
+                            1000);
+    call.reply.bulk("client-info");
+    call.reply.bulk(entry.client);
+  }
+}
+
+void acl_setuser_command(Call& call) {
+  reply_acl_change(call, call.server.access->set_user(call.args[2], call.args.subspan(3)));
+}
+void acl_load_command(Call& call) { reply_acl_change(call, call.server.access->load_file()); }
+void acl_save_command(Call& call) { reply_acl_change(call, call.server.access->save_file()); }
+void acl_whoami_command(Call& call) { call.reply.bulk(call.client.shared.copy_user()); }
 
 constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
                                CommandHandler handler, std::string_view syntax,
@@ -145,7 +193,7 @@ constexpr CommandSpec kAclSubcommands[] = {
     acl_spec("cat", -2, kNoScript, acl_cat_command, "[categoryname]",
              "Lists the categories of commands, or the commands in one."),
     acl_spec("deluser", -3, kAdmin | kNoScript, acl_deluser_command, "username [username ...]",
-             "Answers that no user was deleted: the only one has to stay."),
+             "Deletes users and closes their connections."),
     acl_spec("dryrun", -4, kAdmin | kNoScript, acl_dryrun_command,
              "username command [arg [arg ...]]", "Tells whether a user may run a command."),
     acl_spec("genpass", -2, kNoScript, acl_genpass_command, "[bits]",
@@ -155,6 +203,13 @@ constexpr CommandSpec kAclSubcommands[] = {
     acl_spec("help", 2, 0, help_command, "", "Lists the subcommands."),
     acl_spec("list", 2, kAdmin | kNoScript, acl_list_command, "",
              "Lists the users with their rules."),
+    acl_spec("load", 2, kAdmin | kNoScript, acl_load_command, "",
+             "Replaces the users with those in aclfile."),
+    acl_spec("log", -2, kAdmin | kNoScript, acl_log_command, "[count|RESET]",
+             "Lists the latest denials and wrong passwords."),
+    acl_spec("save", 2, kAdmin | kNoScript, acl_save_command, "", "Writes the users to aclfile."),
+    acl_spec("setuser", -3, kAdmin | kNoScript, acl_setuser_command, "username [rule [rule ...]]",
+             "Creates a user, or adds rules to one."),
     acl_spec("users", 2, kAdmin | kNoScript, acl_users_command, "",
              "Lists the names of the users."),
     acl_spec("whoami", 2, kNoScript, acl_whoami_command, "", "Names the user of this connection."),

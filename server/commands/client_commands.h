@@ -39,6 +39,7 @@ void client_info_command(Call& call);
 void client_kill_command(Call& call);
 void client_list_command(Call& call);
 void client_node_login_command(Call& call);
+void client_script_user_command(Call& call);
 void client_routing_command(Call& call);
 void client_write_acks_command(Call& call);
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/pubsub.h"
@@ -57,9 +58,11 @@ struct KillFilter {
   std::optional<ClientType> type;
   std::optional<std::string_view> address;
   std::optional<std::string_view> local_address;
+  std::optional<std::string_view> user;
   bool skip_me = true;
 
-  bool matches(const Client& client, const Client& me) const {
+  bool matches(Client& client, const Client& me) const {
+    if (user && client.shared.copy_user() != *user) return false;
     if (id && client.id != *id) return false;
     if (type && *type != type_of(client)) return false;
     if (address && client.address != *address) return false;
@@ -86,7 +89,8 @@ bool read_kill_option(Call& call, std::string_view option, std::string_view valu
   } else if (equals_ignoring_case(option, "laddr")) {
     filter->local_address = value;
   } else if (equals_ignoring_case(option, "user")) {
-    if (value != "default") {
+    filter->user = value;
+    if (!call.server.access->find(value)) {
       call.reply.error(fmt::format("ERR No such user '{}'", value));
       return false;
     }
@@ -156,7 +160,7 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
   return fmt::format(
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl={} oll=0 "
-      "omem={} tot-mem={} events={} cmd={} user=default redir={} resp={} lib-name={} lib-ver={} "
+      "omem={} tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={} "
       "tot-net-in={} tot-net-out={}",
       client.id, client.address, client.local_address, client.fd, name,
       seconds_since(client.connected_ms, monotonic_ms),
@@ -165,7 +169,7 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
       value(shared.listening[2]), value(shared.queued), value(shared.watched),
       value(shared.query_bytes), value(shared.transaction_bytes), output, output,
       sizeof(Client) + held_bytes(client), output > 0 ? "rw" : "r",
-      command != nullptr ? full_name(*command) : "NULL", value(shared.redirect),
+      command != nullptr ? full_name(*command) : "NULL", shared.copy_user(), value(shared.redirect),
       value(shared.protocol), lib_name, lib_version, value(shared.total_in),
       value(shared.total_out));
 }

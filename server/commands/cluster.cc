@@ -81,6 +81,17 @@ void readwrite_command(Call& call) {
   call.reply.ok();
 }
 
+void cluster_secret_command(Call& call) {
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  if (!call.server.cluster_secret)
+    return call.reply.error("ERR This instance has cluster support disabled");
+  const Result<std::string> secret =
+      call.server.cluster_secret(call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt);
+  if (!secret.ok()) return call.reply.error("ERR " + std::string(secret.status().message()));
+  if (call.argc() == 3) return call.reply.ok();
+  call.reply.bulk(*secret);
+}
+
 void asking_command(Call& call) {
   if (cluster_of(call) == nullptr) return;
   call.client.asking = 2;
@@ -188,6 +199,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
                "O(N) where N is the number of known nodes", "[HARD|SOFT]"),
     subcommand("saveconfig", 2, kChange, cluster_saveconfig_command, "3.0.0",
                "Stores what this node must remember of the cluster.", "O(1)"),
+    subcommand(
+        "secret", -2, kChange, cluster_secret_command, "7.0.0",
+        "Returns the stored secret of the cluster, or sets it on a node that knows no others.",
+        "O(1)", "[secret]"),
     subcommand("set-config-epoch", 3, kChange, cluster_set_config_epoch_command, "3.0.0",
                "Sets the config epoch of a node that knows no others.", "O(1)", "config-epoch"),
     subcommand("setslot", -4, kChange, cluster_setslot_command, "3.0.0",

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/help.h"
 #include "server/commands/replication.h"
@@ -59,10 +60,18 @@ void config_set_command(Call& call) {
   for (size_t i = 2; i < call.argc(); i += 2) {
     pairs.emplace_back(call.args[i], call.args[i + 1]);
   }
-  reply_status(call, call.server.config.set(pairs));
+  const Status set = call.server.config.set(pairs);
+  // The same path may hold a new certificate.
+  const bool reloads = set.ok() && call.server.reload_certificates &&
+                       std::ranges::any_of(pairs, [](const auto& pair) {
+                         return glob_match("tls-*", pair.first, /*nocase=*/true);
+                       });
+  reply_status(call, reloads ? call.server.reload_certificates() : set);
 }
 
-void config_rewrite_command(Call& call) { reply_status(call, call.server.config.rewrite()); }
+void config_rewrite_command(Call& call) {
+  reply_status(call, call.server.access->rewrite_config());
+}
 
 void config_resetstat_command(Call& call) {
   call.server.stats.reset(call.server.keyspace.stats().expired_keys);

@@ -1,6 +1,4 @@
 // AUTH, HELLO, PING, ECHO, QUIT, RESET and SELECT.
-//
-// There is one user, "default", with the password of the option requirepass or none.
 
 #include "server/commands/connection.h"
 
@@ -8,6 +6,7 @@
 #include <string>
 
 #include "server/cluster/cluster.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/client_commands.h"
 #include "server/commands/pubsub.h"
@@ -30,39 +29,23 @@ constexpr std::string_view kTooManyLogins =
     "ERR the password wasn't looked at: too many from this address were wrong. Try again in a "
     "second";
 
-/// Takes the same time wherever the two differ, so that a password can't be found byte by byte.
-bool equal_secrets(std::string_view given, std::string_view secret) {
-  unsigned difference = given.size() == secret.size() ? 0 : 1;
-  for (size_t i = 0; i < given.size(); ++i) {
-    const char expected = secret.empty() ? '\0' : secret[i % secret.size()];
-    difference |= static_cast<unsigned char>(given[i] ^ expected);
-  }
-  return difference == 0;
-}
-
-std::string required_password(const Call& call) {
-  return call.server.config.current()->security.require_pass;
-}
-
 /// False after replying that user or password are wrong, or weren't looked at.
 bool authenticate(Call& call, std::string_view user, std::string_view password) {
-  const std::string secret = required_password(call);
   LoginThrottle& logins = *call.server.logins;
   const uint64_t now_ms = call.server.clock.monotonic_us() / 1000;
   // The dispatcher has made a transaction wait until one may be wrong.
-  if (call.client.in_transaction && call.client.login_failed && !secret.empty() &&
+  if (call.client.in_transaction && call.client.login_failed &&
       !logins.may_fail(call.client.network, now_ms)) {
     call.reply.error(kTooManyLogins);
     return false;
   }
-  call.client.login_failed =
-      user != "default" || (!secret.empty() && !equal_secrets(password, secret));
+  call.client.login_failed = !log_in(call.server, call.client, user, password);
   if (call.client.login_failed) {
-    if (!secret.empty()) logins.failed(call.client.network, now_ms);
+    logins.failed(call.client.network, now_ms);
     call.reply.error(kWrongPass);
     return false;
   }
-  call.client.authenticated = true;
+
   return true;
 }
 
@@ -72,7 +55,7 @@ void auth_command(Call& call) {
     if (authenticate(call, call.args[1], call.args[2])) call.reply.ok();
     return;
   }
-  if (required_password(call).empty()) {
+  if (call.server.access->default_user()->needs_no_password()) {
     return call.reply.error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
@@ -192,7 +175,7 @@ void reset_command(Call& call) {
   client.asking = 0;
   client.write_acks.reset();
   client.reply_mode = Client::ReplyMode::kOn;
-  client.authenticated = required_password(call).empty();
+  log_out(call.server, client);
   client.stranger_since_ms = call.server.clock.monotonic_us() / 1000;
   set_db(client, 0);
   set_protocol(call, 2);

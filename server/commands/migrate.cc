@@ -7,6 +7,8 @@
 #include <sys/time.h>
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <limits>
 #include <memory>
 #include <optional>
@@ -84,37 +86,41 @@ bool parse(Call& call, Request* request) {
 
 class Target {
  public:
-  static std::unique_ptr<Target> connect(const Request& request) {
+  static std::unique_ptr<Target> connect(const Request& request, const TlsContext& tls) {
     const timeval timeout{static_cast<time_t>(request.timeout_ms / 1000),
                           static_cast<suseconds_t>(request.timeout_ms % 1000 * 1000)};
     Context context(redisConnectWithTimeout(request.host.c_str(), request.port, timeout));
-    if (!context || context->err != 0 || redisSetTimeout(context.get(), timeout) != REDIS_OK) {
+    if (!context || context->err != 0) {
       return nullptr;
     }
-    return std::unique_ptr<Target>(new Target(std::move(context)));
+    return std::unique_ptr<Target>(new Target(std::move(context), tls, request.timeout_ms));
   }
 
   void append(const std::vector<std::string>& words) {
-    std::vector<const char*> starts;
-    std::vector<size_t> sizes;
-    for (const std::string& word : words) {
-      starts.push_back(word.data());
-      sizes.push_back(word.size());
-    }
-    redisAppendCommandArgv(context_.get(), static_cast<int>(words.size()), starts.data(),
-                           sizes.data());
+    ReplyWriter request(&output_, 2);
+    request.array(words.size());
+    for (const std::string& word : words) request.bulk(word);
   }
   bool flush() {
-    int done = 0;
-    while (done == 0) {
-      if (redisBufferWrite(context_.get(), &done) != REDIS_OK) return false;
+    const std::string output = std::exchange(output_, {});
+    for (std::string_view left = output; !left.empty();) {
+      const Result<size_t> taken = stream_.write_some(left);
+      if (!taken.ok() || (*taken == 0 && !stream_.wait(timeout_ms_))) return false;
+      left.remove_prefix(*taken);
     }
     return true;
   }
   /// The next reply: nothing: the connection is lost. Else the error in it, or an empty text.
   std::optional<std::string> error_of_next() {
     void* reply = nullptr;
-    if (redisGetReply(context_.get(), &reply) != REDIS_OK || reply == nullptr) return std::nullopt;
+    if (!flush()) return std::nullopt;
+    while (redisReaderGetReply(context_->reader, &reply) == REDIS_OK && reply == nullptr) {
+      std::array<char, 4096> buffer;
+      const Result<size_t> got = stream_.read_some(buffer);
+      if (!got.ok() || (*got == 0 && !stream_.wait(timeout_ms_))) break;
+      redisReaderFeed(context_->reader, buffer.data(), *got);
+    }
+    if (reply == nullptr) return std::nullopt;
     const Reply owned(static_cast<redisReply*>(reply));
     if (owned->type != REDIS_REPLY_ERROR) return std::string();
     return std::string(owned->str, owned->len);
@@ -130,9 +136,15 @@ class Target {
   using Context = std::unique_ptr<redisContext, FreeContext>;
   using Reply = std::unique_ptr<redisReply, FreeReply>;
 
-  explicit Target(Context context) : context_(std::move(context)) {}
+  Target(Context context, const TlsContext& tls, int64_t timeout_ms)
+      : context_(std::move(context)),
+        stream_(context_->fd, tls),
+        timeout_ms_(static_cast<int>(std::min<int64_t>(timeout_ms, INT_MAX))) {}
 
-  Context context_;
+  Context context_;  // connects, and parses replies
+  SocketStream stream_;
+  const int timeout_ms_;
+  std::string output_;
 };
 
 /// A key as it was sent.
@@ -214,7 +226,7 @@ class Migration {
 
   bool begin() {
     if (target_) return true;
-    target_ = Target::connect(request_);
+    target_ = Target::connect(request_, call_.server.tls->current().nodes);
     if (!target_) return false;
     if (!request_.auth.empty()) target_->append(request_.auth);
     select_ = request_.db != 0 || call_.server.cluster == nullptr;

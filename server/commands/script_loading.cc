@@ -48,7 +48,7 @@ class Loading final : public ScriptHost {
 
  private:
   bool call(std::span<const std::string_view>, int, std::string*) override { return false; }
-  bool knows(std::span<const std::string_view>) override { return false; }
+  std::optional<bool> may_call(std::span<const std::string_view>) override { return false; }
   void log(ScriptLogLevel level, std::string_view message) override {
     if (is_first_) write_script_log(level, message);
   }

@@ -3,6 +3,7 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
 #include "server/cluster/redirect.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/script_loading.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
@@ -101,6 +102,10 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
   if ((spec.flags & (kNoScript | kNoMulti | kAsksLoop | kStaysWhereItMoves)) != 0) {
     return "ERR This Redis command is not allowed from script";
   }
+  if (std::string denied =
+          access_refusal(call_.server, call_.client, spec, args, AccessPath::kScript);
+      !denied.empty())
+    return denied;
   const bool read_only = (flags_ & kScriptNoWrites) != 0 || (call_.spec.flags & kReadOnly) != 0;
   if (read_only && counts_as_write(spec)) {
     return "ERR Write commands are not allowed from read-only scripts.";

@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include "server/commands/access_checks.h"
 #include "server/commands/script_loading.h"
 #include "server/commands/script_rules.h"
 #include "server/commands/table.h"
@@ -99,8 +100,10 @@ class ScriptRun final : public ScriptHost {
     return !is_given_up(call_.tick) && fits_into_memory();
   }
 
-  bool knows(std::span<const std::string_view> args) override {
-    return find_called(args) != nullptr;
+  std::optional<bool> may_call(std::span<const std::string_view> args) override {
+    const CommandSpec* const spec = find_called(args);
+    if (spec == nullptr) return std::nullopt;
+    return !check_access(call_.server, call_.client, *spec, args);
   }
 
   void log(ScriptLogLevel level, std::string_view message) override {

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <vector>
 
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
 #include "server/services/context.h"
@@ -33,6 +34,8 @@ struct SortQuery {
 std::optional<SortQuery> parse_sort_query(Call& call) {
   SortQuery query;
   const bool in_cluster = call.server.cluster != nullptr;
+  const bool reads_all =
+      !check_access(call.server, call.client, call.spec, call.args, /*reads_any_key=*/true);
   for (size_t i = 2; i < call.argc(); ++i) {
     const auto is = [&](std::string_view name, size_t values = 0) {
       return i + values < call.argc() && equals_ignoring_case(call.args[i], name);
@@ -54,9 +57,13 @@ std::optional<SortQuery> parse_sort_query(Call& call) {
       const bool has_star = query.by->find('*') != std::string_view::npos;
       if (has_star && in_cluster)
         return refuse(call, "ERR BY option of SORT denied in Cluster mode.");
+      if (has_star && !reads_all)
+        return refuse(call, "ERR BY option of SORT denied due to insufficient ACL permissions.");
       query.sorts &= has_star;
     } else if (is("get", 1)) {
       if (in_cluster) return refuse(call, "ERR GET option of SORT denied in Cluster mode.");
+      if (!reads_all)
+        return refuse(call, "ERR GET option of SORT denied due to insufficient ACL permissions.");
       query.gets.push_back(call.args[++i]);
     } else {
       return refuse(call, kSyntaxError);

@@ -188,6 +188,7 @@ class Table {
 
   const NameIndex& index() const { return index_; }
   std::span<const CommandSpec* const> by_name() const { return by_name_; }
+  const CommandSpec& at(size_t index) const { return specs_[index]; }
   size_t size() const { return specs_.size(); }
   const CommandSpec* container(size_t i) const { return containers_[i]; }
   std::string_view full_name(size_t i) const { return full_names_[i]; }
@@ -256,6 +257,8 @@ const CommandSpec* container_of(const CommandSpec& spec) {
 std::span<const CommandSpec* const> all_commands() { return table().by_name(); }
 
 size_t command_index(const CommandSpec& spec) { return table().index_of(spec); }
+
+const CommandSpec& command_at(size_t index) { return table().at(index); }
 
 size_t command_count() { return table().size(); }
 

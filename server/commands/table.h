@@ -29,6 +29,8 @@ std::span<const CommandSpec* const> all_commands();
 size_t command_index(const CommandSpec& spec);
 /// Commands and subcommands, also those that were removed by rename_command().
 size_t command_count();
+/// The reverse of command_index().
+const CommandSpec& command_at(size_t index);
 /// "get", or "client|list" for a subcommand: the names before any renaming, as in Redis.
 std::string_view full_name(const CommandSpec& spec);
 

@@ -18,9 +18,7 @@ struct Lack {
 constexpr std::array kLacks = {
 
     Lack{"no commands that debug HyperLogLogs", " pfdebug pfselftest "},
-    Lack{"only the user 'default', whose password is 'requirepass'",
-         " acl|load acl|save acl|setuser "},
-    Lack{"no ACL log; INFO errorstats counts wrong passwords", " acl|log "},
+
     Lack{"no commands that crash it; use SHUTDOWN or a signal",
          " debug|assert debug|crash-and-recover debug|leak debug|oom debug|panic debug|restart "
          "debug|segfault "},

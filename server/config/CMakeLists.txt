@@ -11,6 +11,7 @@ syntropy_library(syntropy_config
     nearest.cc
     option_builders.cc
     option_table.cc
+    option_table_access.cc
     option_table_cluster.cc
     option_table_redis.cc
     options.cc

@@ -51,8 +51,8 @@ std::uint64_t Config::stored_bytes_limit() const {
 }
 
 int Config::effective_cluster_port() const {
-  if (cluster.port != 0 || network.port == 0) return cluster.port;
-  return network.port + kClusterPortDistance;
+  if (cluster.port != 0 || client_port() == 0) return cluster.port;
+  return client_port() + kClusterPortDistance;
 }
 
 }  // namespace syntropy

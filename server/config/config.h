@@ -24,6 +24,7 @@
 
 #include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
+#include "server/system/tls_settings.h"
 #include "storage/engine/rocks_options.h"  // WalRecovery
 
 namespace syntropy {
@@ -88,12 +89,28 @@ struct NetworkConfig {
 struct SecurityConfig {
   std::string require_pass;  // empty = no password
   std::string require_pass_file;
-  /// A `user` line names the password by its hash, so that require_pass has to be set as well.
-  bool needs_require_pass = false;
+  std::vector<std::vector<std::string>> users;  // the `user` lines: a name, then rules
+  std::string acl_file;                         // empty = none
+  std::uint64_t acl_log_max_len = 128;          // entries
+  bool acl_all_channels = false;                // a new user has them
   /// (name, new name) in the order given; an empty new name removes the command.
   std::vector<std::pair<std::string, std::string>> rename_command;
   DebugCommand enable_debug_command = DebugCommand::kNo;
   bool operator==(const SecurityConfig&) const = default;
+};
+
+struct TlsConfig {
+  int port = 0;           // 0 = no TLS listener
+  int announce_port = 0;  // 0 = port
+  bool only = false;      // no TCP connection without TLS, in or out
+  bool cluster = false;
+  bool replication = false;
+  TlsSettings server;
+  TlsIdentity client;  // for outgoing connections; empty = that of `server`
+
+  bool between_nodes() const { return only || cluster; }
+  bool to_upstream() const { return only || replication; }
+  bool operator==(const TlsConfig&) const = default;
 };
 
 struct ClientConfig {
@@ -275,6 +292,7 @@ inline constexpr int kClusterPortDistance = 10000;
 struct Config {
   NetworkConfig network;
   SecurityConfig security;
+  TlsConfig tls;
   ClientConfig clients;
   GeneralConfig general;
   ScriptConfig scripts;
@@ -288,6 +306,8 @@ struct Config {
   /// CONFIG GET and REWRITE.
   std::map<std::string, std::string, std::less<>> without_effect;
 
+  /// The port to which other nodes send clients; 0 = none.
+  int client_port() const { return tls.between_nodes() && tls.port != 0 ? tls.port : network.port; }
   /// The bus' port; 0 = any free one. Above 65535 when the client port leaves no room for it.
   int effective_cluster_port() const;
   /// `max-stored-bytes` if it is set; else `maxmemory` if the policy evicts. 0 = no limit.

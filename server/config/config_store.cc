@@ -101,12 +101,14 @@ Status ConfigStore::set(const std::vector<Pair>& pairs) {
   return {};
 }
 
-Status ConfigStore::rewrite() {
+Status ConfigStore::rewrite(const std::function<void(Config&)>& amend) {
   if (file_.empty()) {
     return Status::unavailable("The server is running without a config file");
   }
   const std::lock_guard lock(write_mutex_);
-  const Status status = rewrite_config_file(file_, *current());
+  Config config = *current();
+  if (amend) amend(config);
+  const Status status = rewrite_config_file(file_, config);
   if (status.ok()) return status;
   return Status(status.code(), fmt::format("Rewriting config file: {}", status.message()));
 }

@@ -52,7 +52,8 @@ class ConfigStore {
 
   /// Writes the current values into the configuration file: see server/config/rewrite.h. The
   /// message of a failure is the complete error text without its `ERR ` prefix.
-  Status rewrite();
+  /// `amend` adds what is kept elsewhere at run time.
+  Status rewrite(const std::function<void(Config&)>& amend = {});
 
   /// Adds a listener for the life of the store; the owner of what it captures outlives the store.
   void on_change(Listener listener);

@@ -32,9 +32,12 @@ void add_of_cluster(const Config& config, std::vector<std::string>* found) {
 std::vector<std::string> contradictions(const Config& config) {
   std::vector<std::string> found;
   if (config.cluster.enabled) add_of_cluster(config, &found);
-  if (config.security.needs_require_pass && config.security.require_pass.empty()) {
+  if (!config.security.users.empty() && !config.security.acl_file.empty()) {
     found.emplace_back(
-        "'user default' names a password by its hash: set 'requirepass' to the password itself");
+        "users are defined by 'user' lines and by 'aclfile': keep only one of the two");
+  }
+  if (config.tls.port == 0 && (config.tls.only || (config.tls.cluster && config.cluster.enabled))) {
+    found.emplace_back("'tls-only' and 'tls-cluster' need a 'tls-port'");
   }
   return found;
 }

@@ -99,6 +99,8 @@ class TableBuilder {
   std::vector<Option> options_;
 };
 
+/// Users and TLS (option_table_access.cc).
+void add_access_options(TableBuilder& table);
 /// Replication and cluster (option_table_cluster.cc).
 void add_cluster_options(TableBuilder& table);
 /// What Redis has and Syntropy hasn't (option_table_redis.cc).

@@ -86,6 +86,7 @@ void add_security(TableBuilder& table) {
                         {{"no", number(DebugCommand::kNo)},
                          {"yes", number(DebugCommand::kYes)},
                          {"local", number(DebugCommand::kLocal)}}));
+  add_access_options(table);
 }
 
 void add_clients(TableBuilder& table) {

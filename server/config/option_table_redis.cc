@@ -24,7 +24,6 @@ namespace {
 
 constexpr auto kAtStart = TableBuilder::kAtStart;
 constexpr auto kChangeable = TableBuilder::kChangeable;
-constexpr auto kSensitive = TableBuilder::kSensitive;
 constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::int64_t>::max();
 
 using Words = Option::Arguments;
@@ -57,71 +56,9 @@ Result<std::string> as_name(const Words& words) {
 
 // --- one value -----------------------------------------------------------------------------------
 
-void add_tls(TableBuilder& table) {
-  const auto fixed = [&table](std::string_view name, std::string_view value, std::string_view help,
-                              std::string_view reason, Parse parse) {
-    table.add(name, kChangeable, help, fixed_option(value, value, reason, parse));
-  };
-  fixed("tls-port", "0", "Clients are not served over TLS.",
-        "argument must be 0: clients are not served over TLS; put a proxy that speaks it, such as "
-        "stunnel, before 'port', and bind that to this machine",
-        as_integer);
-  fixed("tls-cluster", "no", "Nodes use TLS once cluster-tls-cert-file is set.",
-        "argument must be 'no': set cluster-tls-cert-file, cluster-tls-key-file and "
-        "cluster-tls-ca-cert-file for TLS between nodes",
-        as_bool);
-  fixed(
-      "tls-replication", "no", "REPLICAOF follows a redis-server without TLS.",
-      "argument must be 'no': a redis-server is followed without TLS; between nodes of a cluster, "
-      "cluster-tls-cert-file turns it on",
-      as_bool);
-  fixed("cluster-announce-tls-port", "0", "Clients are not served over TLS.",
-        "argument must be 0: clients are not served over TLS", as_integer);
-}
-
-/// Lines that CONFIG REWRITE of Redis writes for the default user; any other user is refused.
-Option user_option() {
-  Option option;
-  option.argument = "default on ... ~* &* +@all";
-  option.many_arguments = true;
-  option.file_only = true;
-  option.set = [](Config& config, const Words& words) {
-    const Status refused = Status::invalid_argument(
-        "access control lists are not supported: remove the line, set requirepass for all clients, "
-        "and take commands away with rename-command");
-    const auto says = [&words](std::string_view word) {
-      return std::find(words.begin() + 1, words.end(), word) != words.end();
-    };
-    const bool may_all = (says("~*") || says("allkeys")) && (says("+@all") || says("allcommands"));
-    if (words.front() != "default" || !says("on") || !may_all) return refused;
-    bool hashed = false;
-    for (std::size_t i = 1; i < words.size(); ++i) {
-      const std::string& word = words[i];
-      const bool known = word == "on" || word == "nopass" || word == "~*" || word == "allkeys" ||
-                         word == "&*" || word == "allchannels" || word == "+@all" ||
-                         word == "allcommands" || word.ends_with("sanitize-payload");
-      hashed = hashed || word.starts_with('#');
-      if (!known && !word.starts_with('#')) return refused;
-    }
-    config.security.needs_require_pass = hashed;
-    return Status();
-  };
-  option.get = [](const Config&) { return std::string(); };
-  option.lines = [](const Config&) { return std::vector<Words>(); };
-  return option;
-}
-
 void add_fixed(TableBuilder& table) {
   table.begin(OptionGroup::kFixed);
-  table.add("aclfile", kAtStart, "There are no access control lists.",
-            fixed_option("", "\"\"",
-                         "argument must be \"\": access control lists are not supported; set "
-                         "requirepass, and take commands away with rename-command",
-                         as_text));
-  table.add("user", kAtStart | kSensitive,
-            "The line that CONFIG REWRITE of Redis writes for the default user, who may do all.",
-            user_option());
-  add_tls(table);
+
   Option& upstream = table.add(
       "replicaof", kAtStart, "REPLICAOF follows a redis-server, over restarts too.",
       fixed_option("", "\"\"",
@@ -258,22 +195,7 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"lua-replicate-commands", "", as_bool, "yes", "", kAtStart},
     {"enable-module-command", "", as_name, "no", "no yes local", kAtStart},
     {"enable-protected-configs", "", as_name, "no", "no yes local", kAtStart},
-    {"acllog-max-len", "", as_integer, "128"},
-    {"acl-pubsub-default", "", as_name, "resetchannels", "allchannels resetchannels"},
-    {"tls-cert-file", "", as_text, ""},
-    {"tls-key-file", "", as_text, ""},
-    {"tls-key-file-pass", "", as_text, "", "", kChangeable | kSensitive},
-    {"tls-client-cert-file", "", as_text, ""},
-    {"tls-client-key-file", "", as_text, ""},
-    {"tls-client-key-file-pass", "", as_text, "", "", kChangeable | kSensitive},
     {"tls-dh-params-file", "", as_text, ""},
-    {"tls-ca-cert-file", "", as_text, ""},
-    {"tls-ca-cert-dir", "", as_text, ""},
-    {"tls-auth-clients", "", as_name, "yes", "no yes optional"},
-    {"tls-protocols", "", as_text, ""},
-    {"tls-ciphers", "", as_text, ""},
-    {"tls-ciphersuites", "", as_text, ""},
-    {"tls-prefer-server-ciphers", "", as_bool, "no"},
     {"tls-session-caching", "", as_bool, "yes"},
     {"tls-session-cache-size", "", as_integer, "20480"},
     {"tls-session-cache-timeout", "", as_integer, "300"},

@@ -175,6 +175,8 @@ int sync_folder(const std::string& folder) {
   return error;
 }
 
+}  // namespace
+
 Status replace_file(const std::string& path, std::string_view text) {
   const std::string folder = std::filesystem::path(path).parent_path().string();
   std::string temporary = path + ".XXXXXX";
@@ -191,8 +193,6 @@ Status replace_file(const std::string& path, std::string_view text) {
   error = sync_folder(folder.empty() ? "." : folder);
   return error == 0 ? Status() : failed(error);
 }
-
-}  // namespace
 
 Result<std::string> rewritten_config_text(std::string_view text, const std::string& path,
                                           const Config& config) {

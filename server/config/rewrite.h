@@ -20,6 +20,9 @@
 
 namespace syntropy {
 
+/// Writes a file atomically and durably. It keeps its mode; a new one is for its owner alone. kIoError has the reason.
+Status replace_file(const std::string& path, std::string_view text);
+
 /// The new content of the file at `path` that now holds `text`. Reads the files that it includes.
 Result<std::string> rewritten_config_text(std::string_view text, const std::string& path,
                                           const Config& config);

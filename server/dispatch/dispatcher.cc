@@ -6,6 +6,7 @@
 
 #include "server/cluster/good_replicas.h"
 #include "server/cluster/redirect.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/arguments.h"
 #include "server/commands/connection.h"
 #include "server/commands/key_events.h"
@@ -55,7 +56,7 @@ void use_up_prefixes(Client& client) {
 
 }  // namespace
 
-std::string Dispatcher::refusal(const Client& client, Request& request, Turn& turn) const {
+std::string Dispatcher::refusal(Client& client, Request& request, Turn& turn) const {
   const CommandSpec* spec = find_command(request.args[0]);
   if (spec == nullptr) return unknown_command(request.args);
   if (!spec->subcommands.empty() && request.args.size() > 1) {
@@ -71,6 +72,10 @@ std::string Dispatcher::refusal(const Client& client, Request& request, Turn& tu
   }
   if (!client.authenticated && (spec->flags & kNoAuth) == 0)
     return "NOAUTH Authentication required.";
+  if (std::string denied =
+          access_refusal(server_, client, *spec, request.args, AccessPath::kRequest);
+      !denied.empty())
+    return denied;
   if (client.is_extra && (spec->flags & (kReadOnly | kWrite | kPubSub | kRunsScript)) != 0 &&
       server_.clients.size() > turn.config.clients.max_clients) {
     return std::string(kTooManyClients);
@@ -138,7 +143,10 @@ bool Dispatcher::is_light(const Client& client, const Request& request, const Tu
 }
 
 bool Dispatcher::login_must_wait(Client& client, const Request& request) const {
-  if (client.authenticated && !client.login_failed) return false;  // who knew it knows it still
+  if ((request.spec->flags & kNoAuth) == 0 && !client.in_multi) return false;
+  // A client that may do everything has no reason to guess.
+  if (client.authenticated && !client.login_failed && restricted_user(server_, client) == nullptr)
+    return false;
   const bool tries = is_exec(*request.spec)
                          ? std::any_of(client.queue.begin(), client.queue.end(),
                                        [](const QueuedCommand& queued) {
@@ -397,7 +405,13 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
     std::string one;  // accounted for by itself
     ReplyWriter writer(&one, client.protocol);
     turn.tick.next_in_command();
-    call(client, request, writer, turn);
+    const std::string denied =
+        access_refusal(server_, client, *queued.spec, args, AccessPath::kExec);
+    if (denied.empty()) {
+      call(client, request, writer, turn);
+    } else {
+      writer.error(denied);
+    }
     account(client, request, one, turn);
     reply.raw(one);
     reply.set_protocol(client.protocol);

@@ -123,7 +123,7 @@ class Dispatcher {
   };
 
   /// The error reply that refuses the request; empty: it may run, unless it is undecided.
-  std::string refusal(const Client& client, Request& request, Turn& turn) const;
+  std::string refusal(Client& client, Request& request, Turn& turn) const;
   /// Cluster mode (dispatcher_cluster.cc).
   std::string redirection(const Client& client, Request& request, Turn& turn) const;
   void look_up_moving(const Client& client, Request& request, RequestKeys* keys, Turn& turn) const;
@@ -170,7 +170,7 @@ class Dispatcher {
   Session::Wait try_scripts(Session& session, const Request& request, Turn& turn);
   /// On a worker. False, with nothing done, if the request would no longer be admitted.
   bool finish_scripts(Client& client, const Request& request, std::string* output, Turn& turn);
-  bool is_still_admitted(const Client& client, const Request& request, Turn& turn) const;
+  bool is_still_admitted(Client& client, const Request& request, Turn& turn) const;
   void begin_attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, Turn& turn);
   /// As answer(). If true, ScriptAttempt::finish() is next.
   bool attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, Request request,

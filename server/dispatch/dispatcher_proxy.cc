@@ -1,5 +1,6 @@
 // The dispatcher for clients that know no cluster: what of their requests goes to other nodes.
 #include "server/cluster/cluster.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/pubsub.h"
 #include "server/commands/table.h"
 #include "server/commands/transactions.h"
@@ -19,6 +20,14 @@ const CommandSpec* find_spec(std::span<const std::string_view> args) {
   return good ? spec : nullptr;
 }
 
+/// Whether the user may no longer run one of the commands that it has queued.
+bool lost_right(const ServerContext& server, const Client& client) {
+  return std::ranges::any_of(client.queue, [&](const QueuedCommand& queued) {
+    const std::vector<std::string_view> args(queued.args.begin(), queued.args.end());
+    return static_cast<bool>(check_access(server, client, *queued.spec, args));
+  });
+}
+
 }  // namespace
 
 std::optional<Session::Wait> Dispatcher::forward(Session& session,
@@ -29,13 +38,20 @@ std::optional<Session::Wait> Dispatcher::forward(Session& session,
   ProxyPlan plan;
   plan.local = true;
   const bool may = spec != nullptr && client.authenticated && !only_listens(client) &&
-                   (!client.in_multi || is_exec(*spec));
+                   (!client.in_multi || is_exec(*spec)) &&
+                   !check_access(server_, client, *spec, args);
   if (may) {
     if (turn.routing == nullptr) turn.routing = server_.cluster->gate().routing();
     if (!is_exec(*spec)) {
       plan = plan_proxy(*turn.routing, *spec, args, even_here || !session.forwards_elsewhere_);
     } else if (client.in_multi && !client.exec_aborted) {
       plan = plan_transaction(*turn.routing, client);
+      if (!plan.local && lost_right(server_, client)) {
+        plan = {};
+        plan.error =
+            "-EXECABORT Transaction discarded because of: NOPERM the rights of this user have "
+            "changed\r\n";
+      }
     }
   }
   // What may wait is alone on its way: it holds up no earlier reply, and no later request passes it.
@@ -57,6 +73,10 @@ std::optional<Session::Wait> Dispatcher::forward(Session& session,
   session.unserved_since_ms_ = 0;
   server_.stats.record_command(turn.stats, command_index(*spec), {}, Outcome::kOk);
   client.shared.last_command.store(spec, std::memory_order_relaxed);
+  if (const User* const user = restricted_user(server_, client);
+      user != nullptr && (is_exec(*spec) || (spec->flags & kRunsScript) != 0)) {
+    for (ProxyPart& part : plan.parts) part = with_script_user(part, *user);
+  }
   if (is_exec(*spec)) discard_transaction(client);
   const bool silent = is_silent(client);
   if (client.reply_mode == Client::ReplyMode::kSkipThis) {

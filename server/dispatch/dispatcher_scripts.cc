@@ -171,7 +171,7 @@ Session::Wait Dispatcher::try_scripts(Session& session, const Request& request, 
   return Session::Wait::kWorker;
 }
 
-bool Dispatcher::is_still_admitted(const Client& client, const Request& request, Turn& turn) const {
+bool Dispatcher::is_still_admitted(Client& client, const Request& request, Turn& turn) const {
   turn.now_ms = server_.clock.wall_ms();
   turn.last = Turn::Clock::now();
   turn.routing = nullptr;

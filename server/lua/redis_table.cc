@@ -67,14 +67,14 @@ int pcall_command(lua_State* lua) {
   return 1;
 }
 
-// The one user may run every command.
 int acl_check_command(lua_State* lua) {
   LuaContext& context = context_of(lua);
   if (!take_command(lua, context)) return lua_error(lua);
-  if (!context.host->knows(context.args)) {
+  const std::optional<bool> may = context.host->may_call(context.args);
+  if (!may) {
     return raise_error(lua, "Invalid command passed to redis.acl_check_cmd()");
   }
-  lua_pushboolean(lua, 1);
+  lua_pushboolean(lua, *may ? 1 : 0);
   return 1;
 }
 

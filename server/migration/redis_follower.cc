@@ -32,6 +32,7 @@ constexpr size_t kReadBytes = size_t{1} << 18;
 std::string record_key() { return meta_key("redis/upstream"); }
 
 Status broken(const std::string& what) { return Status::io_error(what); }
+Status broken(const Status& why) { return broken(std::string(why.message())); }
 Status broken(const std::string& what, int error) { return broken(what + ": " + strerror(error)); }
 
 struct Addresses {
@@ -46,7 +47,8 @@ class Socket {
  public:
   /// `go_on` is asked again and again.
   template <class GoOn>
-  static Result<Socket> connect(const std::string& host, uint16_t port, const GoOn& go_on) {
+  static Result<Socket> connect(const std::string& host, uint16_t port, const TlsContext& tls,
+                                const GoOn& go_on) {
     Addresses addresses;
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
@@ -57,6 +59,7 @@ class Socket {
     for (const addrinfo* at = addresses.first; at != nullptr && go_on(); at = at->ai_next) {
       Socket socket(::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
       failed = socket.dial(*at, go_on);
+      if (failed.ok()) failed = socket.shake_hands(tls, go_on);
       if (failed.ok()) return socket;
     }
     return failed;
@@ -64,28 +67,20 @@ class Socket {
 
   Status send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const ssize_t sent = ::send(descriptor_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
-      if (sent > 0) {
-        bytes.remove_prefix(static_cast<size_t>(sent));
-      } else if (errno == EAGAIN) {
-        pollfd wait{descriptor_.get(), POLLOUT, 0};
-        if (::poll(&wait, 1, kPollMs) == 0) return broken("it doesn't read what it is told");
-      } else if (errno != EINTR) {
-        return broken("the connection broke", errno);
-      }
+      const Result<size_t> sent = stream_.write_some(bytes);
+      if (!sent.ok()) return broken(sent.status());
+      if (*sent == 0 && !stream_.wait(kPollMs)) return broken("it doesn't read what it is told");
+      bytes.remove_prefix(*sent);
     }
     return Status();
   }
 
   /// Empty: nothing came within kPollMs.
   Result<std::string_view> receive(std::string* buffer) {
-    pollfd wait{descriptor_.get(), POLLIN, 0};
-    if (::poll(&wait, 1, kPollMs) <= 0) return std::string_view();
-    const ssize_t got = ::recv(descriptor_.get(), buffer->data(), buffer->size(), 0);
-    if (got > 0) return std::string_view(*buffer).substr(0, static_cast<size_t>(got));
-    if (got == 0) return broken("it closed the connection");
-    if (errno == EAGAIN || errno == EINTR) return std::string_view();
-    return broken("the connection broke", errno);
+    Result<size_t> got = stream_.read_some(*buffer);
+    if (got.ok() && *got == 0 && stream_.wait(kPollMs)) got = stream_.read_some(*buffer);
+    if (!got.ok()) return broken(got.status());
+    return std::string_view(*buffer).substr(0, *got);
   }
 
  private:
@@ -110,7 +105,20 @@ class Socket {
     return broken("it can't be reached: it doesn't answer");
   }
 
+  template <class GoOn>
+  Status shake_hands(const TlsContext& tls, const GoOn& go_on) {
+    stream_ = SocketStream(descriptor_.get(), tls);
+    do {
+      const Result<bool> complete = stream_.handshake();
+      if (!complete.ok()) return broken(complete.status());
+      if (*complete) return {};
+      stream_.wait(kPollMs);
+    } while (go_on());
+    return broken("the TLS handshake timed out");
+  }
+
   Descriptor descriptor_;
+  SocketStream stream_;
 };
 
 uint64_t monotonic_ms(const ServerContext& server) { return server.clock.monotonic_us() / 1000; }
@@ -253,9 +261,9 @@ Status RedisFollower::serve() {
   const auto config = server_.config.current();
   const uint64_t timeout_ms = static_cast<uint64_t>(config->replication.timeout_s) * 1000;
   const uint64_t begun_ms = monotonic_ms(server_);
-  Result<Socket> socket = Socket::connect(target.host, target.port, [&] {
-    return !stopping_ && monotonic_ms(server_) - begun_ms < timeout_ms;
-  });
+  Result<Socket> socket =
+      Socket::connect(target.host, target.port, server_.tls->current().upstream,
+                      [&] { return !stopping_ && monotonic_ms(server_) - begun_ms < timeout_ms; });
   if (!socket.ok()) return socket.status();
   set_link(Link::kHandshake);
   RedisUpstream::Options options;

@@ -12,6 +12,7 @@
 
 #include "server/dispatch/session.h"
 #include "server/system/descriptor.h"
+#include "server/system/tls.h"
 
 namespace syntropy {
 
@@ -22,6 +23,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
       : socket(std::move(connected)), session(std::move(client), limits) {}
 
   Descriptor socket;
+  SocketStream stream{socket.get()};
   Session session;
   std::atomic<IoThread*> home{nullptr};
 

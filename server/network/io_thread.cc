@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <ctime>
 
+#include "server/access/access_control.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
@@ -34,6 +35,7 @@ constexpr auto kPauseInterval = std::chrono::milliseconds(2);
 
 /// A connection that waits isn't read from; a wait that may last for ever has to look.
 bool has_hung_up(Connection& connection) {
+  if (connection.stream.is_tls()) return connection.ended;
   char byte = 0;
   return ::recv(connection.socket.get(), &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
@@ -206,13 +208,14 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
 
 // False when the connection is at its end.
 bool IoThread::receive(Connection& connection, std::span<char> room, std::string_view* fresh) {
-  const ssize_t got = ::recv(connection.socket.get(), room.data(), room.size(), MSG_DONTWAIT);
-  if (got < 0) {
+  const Result<size_t> got = connection.stream.read_some(room);
+  if (!got.ok() && !connection.stream.is_established())
+    spdlog::debug("client {}: {}", connection.session.client().address, got.status().message());
+  if (!got.ok() || *got == 0) {
     connection.readable = connection.urgent = false;
-    return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
+    return got.ok();
   }
-  if (got == 0) return false;
-  const auto bytes = static_cast<size_t>(got);
+  const size_t bytes = *got;
   // Then there may be more.
   connection.readable = bytes == room.size() || connection.ended || connection.urgent;
   *fresh = {room.data(), bytes};
@@ -283,7 +286,8 @@ void IoThread::make_ready(const ConnectionPtr& connection) {
 void IoThread::on_socket(Connection& connection, EventLoop::SocketEvent event) {
   if (connection.closed) return;
   const ConnectionPtr alive = connection.shared_from_this();
-  if (event.readable) {
+  // A TLS handshake writes while it reads.
+  if (event.readable || !connection.stream.is_established()) {
     connection.readable = true;
     connection.ended = connection.ended || event.ended;
     connection.urgent = connection.urgent || event.urgent;
@@ -315,14 +319,16 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
     // Another thread may be about to send: the descriptor must not become another connection's.
     ::shutdown(connection->socket.get(), SHUT_RDWR);
   } else {
+    connection->stream.finish();
     connection->socket.close();
   }
 }
 
-void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client) {
+void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
   const RequestLimits limits{
       static_cast<int64_t>(server_.config.current()->clients.proto_max_bulk_len)};
   auto connection = std::make_shared<Connection>(std::move(socket), client, limits);
+  connection->stream = SocketStream(connection->socket.get(), tls);
   connection->home = this;
   const std::weak_ptr<Connection> weak = connection;
   client->request_close = [weak] {
@@ -548,7 +554,7 @@ void IoThread::resume_logins() {
 // How long a client may go without logging in; 0: for ever. Not long when places run short: who has
 // no password must not be able to take them all.
 uint64_t IoThread::login_time_ms() const {
-  if (config_->security.require_pass.empty()) return 0;
+  if (server_.access->default_user()->is_open()) return 0;
   const auto time_ms = static_cast<uint64_t>(config_->clients.authentication_timeout_s) * 1000;
   const bool crowded = server_.clients.size() * 10 >= size_t{config_->clients.max_clients} * 9;
   return crowded ? std::min(time_ms, kShortLoginMs) : time_ms;
@@ -563,6 +569,8 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const Session::Wait wait = connection.session.wait();
   if (wait == Session::Wait::kReplicas && has_hung_up(connection)) return kClientClosed;
   const Client& client = connection.session.client();
+  if (!connection.stream.is_established() && now_ms > client.connected_ms + kShortLoginMs)
+    return "the TLS handshake timed out";
   if (login_time_ms != 0 && !client.authenticated &&
       now_ms - client.stranger_since_ms > login_time_ms) {
     return "it hasn't logged in within 'authentication-timeout'";

@@ -50,7 +50,7 @@ class IoThread {
   void stop();
 
   /// Takes over a connected socket that doesn't block, whose client isn't registered yet.
-  void adopt(Descriptor socket, std::shared_ptr<Client> client);
+  void adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls = {});
   /// Runs `call` on the thread.
   void post(std::function<void()> call) { loop_.post(std::move(call)); }
 

@@ -13,6 +13,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "server/access/access_control.h"
+#include "server/commands/access_checks.h"
 #include "server/config/bind_host.h"
 #include "server/config/config_store.h"
 #include "storage/base/clock.h"
@@ -82,11 +84,10 @@ Descriptor spare_descriptor() { return Descriptor(::open("/dev/null", O_RDONLY |
 
 template <class Protocol>
 struct Listener::Door {
-  Door(asio::io_context& context, bool only_proxied)
-      : acceptor(context), pause(context), proxied(only_proxied) {}
+  Door(asio::io_context& context, Port of) : acceptor(context), pause(context), port(of) {}
   typename Protocol::acceptor acceptor;
   asio::steady_timer pause;
-  const bool proxied;  // its clients know no cluster, whatever cluster-routing says
+  const Port port;
 };
 
 Listener::Listener(asio::io_context& context, ServerContext& server, ThreadStats& stats,
@@ -120,22 +121,21 @@ void Listener::close_ports() {
 }
 
 Status Listener::open_ports(const Config& config) {
-  if (config.network.port != 0) {
-    const Status opened = open_all(config, config.network.port, /*proxied=*/false);
-    if (!opened.ok()) return opened;
+  for (const Port port : {Port{config.tls.only ? 0 : config.network.port},
+                          Port{.number = config.tls.port, .tls = true},
+                          Port{config.cluster.enabled ? config.cluster.proxy_port : 0, true,
+                               config.tls.between_nodes()}}) {
+    if (port.number == 0) continue;
+    if (const Status opened = open_all(config, port); !opened.ok()) return opened;
   }
-  if (config.cluster.enabled && config.cluster.proxy_port != 0) {
-    const Status opened = open_all(config, config.cluster.proxy_port, /*proxied=*/true);
-    if (!opened.ok()) return opened;
-  }
-  port_ = static_cast<uint16_t>(config.network.port);
+  port_ = static_cast<uint16_t>(config.client_port());
   return Status();
 }
 
-Status Listener::open_all(const Config& config, int port, bool proxied) {
+Status Listener::open_all(const Config& config, Port port) {
   const size_t before = tcp_.size();
   for (const BindAddress& address : config.network.bind) {
-    const Status opened = open_tcp(address, config, port, proxied);
+    const Status opened = open_tcp(address, config, port);
     if (!opened.ok()) return opened;
   }
   if (tcp_.size() > before) return Status();
@@ -143,15 +143,15 @@ Status Listener::open_all(const Config& config, int port, bool proxied) {
       "none of the addresses in 'bind' could be bound: name one that this machine has");
 }
 
-Status Listener::open_tcp(const BindAddress& address, const Config& config, int port,
-                          bool proxied) {
+Status Listener::open_tcp(const BindAddress& address, const Config& config, Port port) {
   const Result<std::string> host = bind_host(address);
   if (!host.ok()) return address.optional ? Status() : host.status();
-  const std::string name = address.address + " port " + std::to_string(port);
+  const std::string name = address.address + " port " + std::to_string(port.number);
   error_code error;
-  const tcp::endpoint endpoint(asio::ip::make_address(*host, error), static_cast<uint16_t>(port));
+  const tcp::endpoint endpoint(asio::ip::make_address(*host, error),
+                               static_cast<uint16_t>(port.number));
   if (error) return Status::invalid_argument("bind: not an IP address: " + *host);
-  auto door = std::make_shared<Door<tcp>>(context_, proxied);
+  auto door = std::make_shared<Door<tcp>>(context_, port);
   door->acceptor.open(endpoint.protocol(), error);
   if (!error) door->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error && endpoint.address().is_v6()) {
@@ -175,7 +175,7 @@ Status Listener::open_unix(const Config& config) {
   const std::string& path = config.network.unix_socket;
   ::unlink(path.c_str());  // what a killed process left; another file makes bind() fail
   error_code error;
-  auto door = std::make_shared<Door<unix_stream>>(context_, false);
+  auto door = std::make_shared<Door<unix_stream>>(context_, Port{});
   door->acceptor.open(unix_stream(), error);
   if (!error) door->acceptor.bind(unix_stream::endpoint(path), error);
   if (!error) door->acceptor.listen(config.network.tcp_backlog, error);
@@ -228,7 +228,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
     }
     auto client = std::make_shared<Client>();
     const bool proxies = server_.config.current()->cluster.routing == ClusterRouting::kProxy;
-    client->proxied = server_.cluster != nullptr && (door->proxied || proxies);
+    client->proxied = server_.cluster != nullptr && (door->port.proxied || proxies);
     error_code ignored;
     bool loopback = true;
     if constexpr (std::is_same_v<Protocol, tcp>) {
@@ -245,7 +245,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
     }
     socket.non_blocking(true, ignored);
     const int descriptor = socket.release(ignored);
-    if (!ignored) admit(Descriptor(descriptor), std::move(client), loopback);
+    if (!ignored) admit(Descriptor(descriptor), std::move(client), loopback, door->port.tls);
     accept(door);
   });
 }
@@ -271,27 +271,32 @@ std::string Listener::refusal(const Config& config, bool loopback) const {
   if (server_.clients.size() >= config.clients.max_clients + reserved) {
     return std::string(kTooManyClients);
   }
-  if (config.network.protected_mode && config.security.require_pass.empty() && !loopback) {
+  if (config.network.protected_mode && server_.access->default_user()->is_open() && !loopback) {
     return std::string(kProtectedMode);
   }
   return {};
 }
 
-void Listener::admit(Descriptor socket, std::shared_ptr<Client> client, bool loopback) {
+void Listener::admit(Descriptor socket, std::shared_ptr<Client> client, bool loopback, bool tls) {
   const auto config = server_.config.current();
   stats_.add(kConnectionsReceived);
   const std::string refused = refusal(*config, loopback);
   if (!refused.empty()) {
     stats_.add(kConnectionsRejected);
-    return refuse(socket.get(), refused);
+    if (!tls) return refuse(socket.get(), refused);
+    // A handshake is too much work for a client that is turned away.
+    return spdlog::info("TLS client {} is refused by '{}'", client->address,
+                        refused == kProtectedMode ? "protected-mode" : "maxclients");
   }
+  const TlsContext context = tls ? server_.tls->current().clients : TlsContext();
+  if (tls && !context) return;  // the port is just being opened or closed
   client->fd = socket.get();
   client->connected_ms = server_.clock.monotonic_us() / 1000;
   client->shared.last_active_ms.store(client->connected_ms, std::memory_order_relaxed);
-  client->authenticated = config->security.require_pass.empty();
+  log_out(server_, *client);
   client->stranger_since_ms = client->connected_ms;
   client->is_extra = server_.clients.size() >= config->clients.max_clients;
-  threads_.next().adopt(std::move(socket), std::move(client));
+  threads_.next().adopt(std::move(socket), std::move(client), context);
 }
 
 }  // namespace syntropy

@@ -32,7 +32,7 @@ class Listener {
 
   /// Binds and listens on everything that the configuration names. The errors name the address.
   Status open(const Config& config);
-  /// Listens where `port` and `bind` of `next` say. Clients stay connected. On an error it listens as
+  /// Listens where `port`, `tls-port` and `bind` of `next` say. Clients stay connected. On an error it listens as
   /// `previous` says again. kUnavailable after close().
   Status move(const Config& previous, const Config& next);
   /// Stops accepting; removes the unix socket.
@@ -41,18 +41,23 @@ class Listener {
   uint16_t port() const { return port_; }
 
  private:
+  struct Port {
+    int number = 0;
+    bool proxied = false;  // its clients know no cluster, whatever cluster-routing says
+    bool tls = false;
+  };
   template <class Protocol>
   struct Door;
 
   Status open_ports(const Config& config);
   void close_ports();
-  Status open_all(const Config& config, int port, bool proxied);
-  Status open_tcp(const BindAddress& address, const Config& config, int port, bool proxied);
+  Status open_all(const Config& config, Port port);
+  Status open_tcp(const BindAddress& address, const Config& config, Port port);
   Status open_unix(const Config& config);
   template <class Protocol>
   void accept(const std::shared_ptr<Door<Protocol>>& door);
   bool turn_away(int acceptor);
-  void admit(Descriptor socket, std::shared_ptr<Client> client, bool loopback);
+  void admit(Descriptor socket, std::shared_ptr<Client> client, bool loopback, bool tls);
   std::string refusal(const Config& config, bool loopback) const;
 
   boost::asio::io_context& context_;

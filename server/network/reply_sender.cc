@@ -25,15 +25,13 @@ constexpr size_t kKeptOutput = 64 * 1024;  // an output buffer that was larger g
 // Who has yet to log in is told only that, and reads it. As much as redis-server lets pile up.
 constexpr OutputLimit kUnauthenticatedLimit{16 * kKiB, 0, 0};
 
-/// Offers the kernel all that is unsent. The bytes that it took; negative: errno says why none.
-ssize_t send_some(Connection& connection) {
-  const ssize_t taken =
-      ::send(connection.socket.get(), connection.session.output().data() + connection.sent,
-             connection.unsent(), MSG_DONTWAIT | MSG_NOSIGNAL);
-  if (taken > 0) {
-    connection.sent += static_cast<size_t>(taken);
-    connection.session.client().shared.total_out.fetch_add(static_cast<uint64_t>(taken),
-                                                           std::memory_order_relaxed);
+/// Offers the kernel all that is unsent. Returns the bytes that it took.
+Result<size_t> send_some(Connection& connection) {
+  Result<size_t> taken = connection.stream.write_some(
+      {connection.session.output().data() + connection.sent, connection.unsent()});
+  if (taken.ok()) {
+    connection.sent += *taken;
+    connection.session.client().shared.total_out.fetch_add(*taken, std::memory_order_relaxed);
   }
   return taken;
 }
@@ -81,7 +79,8 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
 void ReplySender::hold(Held tick, Durability::Point point) {
   for (const ConnectionPtr& connection : tick.connections) {
     connection->held = true;
-    connection->sendable = !connection->writing;
+    // A TLS session belongs to one thread.
+    connection->sendable = !connection->writing && !connection->stream.is_tls();
   }
   const size_t replies = tick.connections.size();
   auto held = std::make_shared<Held>(std::move(tick));
@@ -140,9 +139,9 @@ void ReplySender::send_held(Held& held) {
   for (const ConnectionPtr& connection : held.connections) {
     if (!connection->sendable || connection->unsent() == 0) continue;
     // What the kernel doesn't take now, release() sends; it also meets the errors.
-    const ssize_t taken = send_some(*connection);
-    if (taken <= 0) continue;
-    held.bytes += static_cast<uint64_t>(taken);
+    const Result<size_t> taken = send_some(*connection);
+    if (!taken.ok() || *taken == 0) continue;
+    held.bytes += *taken;
     ++held.sends;
   }
 }
@@ -171,17 +170,12 @@ void ReplySender::release(Held& held, std::string_view error) {
 }
 
 void ReplySender::flush(const ConnectionPtr& connection) {
-  if (connection->held) return;
+  if (connection->held || connection->closed) return;
   while (connection->unsent() > 0) {
-    const ssize_t taken = send_some(*connection);
-    if (taken < 0) {
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN && errno != EWOULDBLOCK) {
-        return events_.close(connection, std::strerror(errno));
-      }
-      break;
-    }
-    stats_.add(kOutputBytes, static_cast<uint64_t>(taken));
+    const Result<size_t> taken = send_some(*connection);
+    if (!taken.ok()) return events_.close(connection, taken.status().message());
+    if (*taken == 0) break;
+    stats_.add(kOutputBytes, *taken);
     stats_.add(kWrites);
   }
   std::string& output = connection->session.output();

@@ -2,15 +2,17 @@
 syntropy_library(
   syntropy_node
   SOURCES
-    cluster_service.cc
+    certificates.cc
+          cluster_service.cc
     embedded_node.cc embedded_streams.cc
     log.cc
     peer_rows.cc
     server.cc
+          server_access.cc
     store_threads.cc
   LINK syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_node 3)
+syntropy_lump(syntropy_node 5)
 
 # Public headers include each other as an installation has them: "syntropy/status.h".
 target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/public)

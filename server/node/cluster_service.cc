@@ -3,10 +3,15 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <utility>
 
+#include "server/access/selector.h"
 #include "server/config/bind_host.h"
+#include "server/config/rewrite.h"
+#include "server/config/secrets.h"
+#include "server/node/certificates.h"
 #include "server/services/pubsub.h"
 #include "server/services/version.h"
 #include "storage/base/slot.h"
@@ -32,6 +37,24 @@ MembershipOptions membership_options(const Config& config) {
   options.allow_replica_migration = config.cluster.allow_replica_migration;
   options.software = server_version();
   return options;
+}
+
+std::string secret_path(const Config& config) { return config.storage.dir + "/cluster-secret"; }
+
+// Empty: there is none.
+Result<std::string> stored_secret(const Config& config) {
+  std::error_code error;
+  if (!std::filesystem::exists(secret_path(config), error) && !error) return std::string();
+  Result<std::string> secret = read_secret_file(secret_path(config));
+  if (secret.ok()) return secret;
+  return Status::io_error(fmt::format("{}: {}", secret_path(config), secret.status().message()));
+}
+
+Status store_secret(const Config& config, std::string_view secret) {
+  if (!secret.empty()) return replace_file(secret_path(config), secret);
+  std::error_code error;
+  std::filesystem::remove(secret_path(config), error);
+  return error ? Status::io_error(error.message()) : Status();
 }
 
 CompareRate compare_rate(const Config& config) {
@@ -74,10 +97,12 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
   if (!stored.ok()) return stored.status();
   BusOptions bus;
   bus.self = stored->membership.id;
-  bus.key = ClusterKey::derive(config.cluster.secret);
-  const TlsFiles tls{config.cluster.tls.cert_file, config.cluster.tls.key_file,
-                     config.cluster.tls.ca_cert_file};
-  Result<std::unique_ptr<AsioTransport>> transport = AsioTransport::make(bus, tls);
+  const Result<std::string> secret =
+      config.cluster.secret.empty() ? stored_secret(config) : config.cluster.secret;
+  if (!secret.ok()) return secret.status();
+  bus.key = ClusterKey::derive(*secret);
+  Result<std::unique_ptr<AsioTransport>> transport =
+      AsioTransport::make(bus, bus_certificates(config));
   if (!transport.ok()) return transport.status();
   service->transport_ = std::move(*transport);
   if (bus.key) service->login_ = std::make_unique<NodeLogin>(bus.key);
@@ -95,7 +120,8 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   AddressFact& address = options.address;
   address.host = config.cluster.announce_ip;
   address.hostname = config.cluster.announce_hostname;
-  const int port = config.cluster.announce_port;
+  const int port =
+      config.tls.between_nodes() ? config.tls.announce_port : config.cluster.announce_port;
   const int bus_port = config.cluster.announce_bus_port;
   address.port = port != 0 ? static_cast<uint16_t>(port) : client_port_;
   address.bus_port = bus_port != 0 ? static_cast<uint16_t>(bus_port) : transport_->port();
@@ -116,6 +142,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
     rerouted(membership, routing, name);
   };
   options.load = parts_.load;
+  options.hear_users = parts_.hear_users;
   return options;
 }
 
@@ -174,13 +201,38 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
   return Status();
 }
 
+Result<std::string> ClusterService::secret(const Config& config,
+                                           std::optional<std::string_view> next) {
+  constexpr size_t kMostSecretBytes = 1024;
+  if (!config.cluster.secret.empty())
+    return Status::invalid_argument(
+        "the secret of this node is set by the option 'cluster-secret'");
+  if (!next) return stored_secret(config);
+  if (!is_one_word(*next) || next->size() > kMostSecretBytes)
+    return Status::invalid_argument("a secret has at most 1024 bytes, and no white space");
+  const ClusterKey key = ClusterKey::derive(*next);
+  return node_->call([&](Cluster& cluster) -> Result<std::string> {
+    if (cluster.membership().members().size() > 1)
+      return Status::invalid_argument("the secret can be set only on a node that knows no others");
+    if (const Status stored = store_secret(config, *next); !stored.ok())
+      return Status::io_error(fmt::format("{}: {}", secret_path(config), stored.message()));
+    transport_->set_key(key);
+    cluster.set_node_login(key ? std::make_shared<NodeLogin>(key) : nullptr);
+    return std::string(*next);
+  });
+}
+
+Status ClusterService::reload_certificates(const Config& config) {
+  return transport_->reload_tls(bus_certificates(config));
+}
+
 void ClusterService::stop() {
   if (std::exchange(started_, false)) node_->stop();
   if (work_) work_->stop();
 }
 
 void ClusterService::apply(const Config& config) {
-  client_port_ = static_cast<uint16_t>(config.network.port);
+  client_port_ = static_cast<uint16_t>(config.client_port());
   if (started_) node_->set_options(options(config));
 }
 

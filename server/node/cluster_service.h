@@ -35,6 +35,7 @@ class ClusterService {
     PubSub& pubsub;
     ClientRegistry& clients;
     std::function<LoadFact()> load;
+    decltype(ClusterNodeOptions::hear_users) hear_users;
   };
 
   /// The keyspace must be replicated. Errors name the option and say what can be done.
@@ -48,6 +49,15 @@ class ClusterService {
   void stop();
   /// CONFIG SET.
   void apply(const Config& config);
+
+  /// CLUSTER SECRET, on a worker. kInvalidArgument if the secret is an option, or if `next` is given and the node knows others.
+  Result<std::string> secret(const Config& config, std::optional<std::string_view> next);
+  /// For new links of the bus.
+  Status reload_certificates(const Config& config);
+  /// As in ClusterNode. Before start(), nothing is sent.
+  void tell_users(std::string message, std::optional<uint64_t> turn = {}) {
+    if (started_) node_->tell_users(std::move(message), turn);
+  }
 
   /// After start().
   Cluster& cluster() { return *node_; }

@@ -11,11 +11,14 @@
 #include <string>
 #include <vector>
 
+#include "server/access/user_files.h"
+#include "server/commands/access_checks.h"
 #include "server/commands/table.h"
 #include "server/config/help.h"
 #include "server/config/load.h"
 #include "server/config/options.h"
 #include "server/config/secrets.h"
+#include "server/node/certificates.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
 #include "server/node/server.h"
@@ -117,6 +120,10 @@ int serve(const Invocation& invocation) {
 int check(const Invocation& invocation) {
   const Status renamed = rename_commands(invocation.config.security.rename_command);
   if (!renamed.ok()) return fail(renamed);
+  if (const auto users = read_users(invocation.config.security, command_catalog()); !users.ok())
+    return fail(users.status());
+  if (const auto tls = load_certificates(invocation.config.tls); !tls.ok())
+    return fail(tls.status());
   if (!invocation.without_effect.empty()) {
     fmt::print("options of Redis that have no effect here: {}\n",
                fmt::join(invocation.without_effect, ", "));

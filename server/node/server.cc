@@ -125,6 +125,7 @@ Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::st
   const Status opened = server->open_store();
   if (!opened.ok()) return opened;
   server->make_services();
+  if (const Status guarded = server->open_access(); !guarded.ok()) return guarded;
   const Status clustered = server->open_cluster();
   if (!clustered.ok()) return clustered;
   const Status started = server->snapshots_->start();
@@ -223,7 +224,7 @@ void Server::make_services() {
       random_hex(40),
       config_.file(),
       own_path(),
-      static_cast<uint16_t>(config->network.port),
+      static_cast<uint16_t>(config->client_port()),
       clock_.wall_ms(),
       io_threads,
       [this](ShutdownRequest request) { shutdown(request); },
@@ -256,7 +257,7 @@ Status Server::apply(const Config& previous, const Config& next) {
         "The operating system is not able to handle the specified number of clients, try with " +
         std::to_string(descriptors_.clients));
   }
-  if (const Status moved = move_listener(previous, next); !moved.ok()) return moved;
+  if (const Status moved = apply_access(previous, next); !moved.ok()) return moved;
   durability_->set_policy(sync_policy(next.storage.append_fsync));
   slowlog_.configure(next.monitor.slowlog_log_slower_than_us, next.monitor.slowlog_max_len);
   if (previous.log.level != next.log.level) set_log_level(next.log.level);
@@ -275,24 +276,6 @@ Status Server::apply(const Config& previous, const Config& next) {
   return Status();
 }
 
-Status Server::move_listener(const Config& previous, const Config& next) {
-  const int port = next.network.port;
-  const bool same_port = port == previous.network.port;
-  if (!listener_ || (same_port && next.network.bind == previous.network.bind)) return Status();
-  if (cluster_ && !same_port && (port == 0 || next.effective_cluster_port() > UINT16_MAX)) {
-    return Status::invalid_argument(
-        "a node of a cluster needs a port, up to 55535 unless 'cluster-port' is set");
-  }
-  if (const Status moved = listener_->move(previous, next); !moved.ok()) {
-    spdlog::warn("CONFIG SET: {}", moved.message());
-    return Status::invalid_argument(same_port
-                                        ? "Failed to bind to specified addresses."
-                                        : "Unable to listen on this port. Check server logs.");
-  }
-  context_->port.store(listener_->port());
-  return Status();
-}
-
 Status Server::open_cluster() {
   const auto config = config_.current();
   if (!config->cluster.enabled) return Status();
@@ -308,9 +291,10 @@ Status Server::open_cluster() {
         "a node of a cluster finds by its trees what it lacks: 'merkle-trees no' is for nodes on "
         "their own");
   }
-  Result<std::unique_ptr<ClusterService>> cluster =
-      ClusterService::open(*config, {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_,
-                                     clients_, [this] { return load(); }});
+  Result<std::unique_ptr<ClusterService>> cluster = ClusterService::open(
+      *config, {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
+                [this] { return load(); },
+                [this](std::string_view message) { return hear_users(message); }});
   if (!cluster.ok()) return cluster.status();
   cluster_ = std::move(*cluster);
   return Status();
@@ -369,6 +353,8 @@ void Server::await_signal() {
     if (number == SIGHUP) {
       const Status opened = reopen_log();
       spdlog::info("received SIGHUP: {}", opened.ok() ? "the log is open anew" : opened.message());
+      if (const Status read = context_->reload_certificates(); !read.ok())
+        spdlog::warn("the old certificates stay in use: {}", read.message());
       return await_signal();
     }
     spdlog::warn("received {}: shutting down", number == SIGTERM ? "SIGTERM" : "SIGINT");
@@ -411,6 +397,7 @@ void Server::stop() {
   if (context_) context_->follower = nullptr;
   follower_.reset();
   if (cluster_) cluster_->stop();
+  compare_users();  // stores what was heard last
   if (snapshots_) snapshots_->wait();
   if (durability_ && config_.current()->storage.append_fsync != FsyncPolicy::kNever) {
     ended_ = durability_->sync_now();
@@ -455,6 +442,7 @@ void Server::on_timer() {
   memory_->tend();
   mender_->tend();
   feed_->tend();
+  compare_users();
   settle_purge();
 }
 

@@ -54,7 +54,7 @@ class Server {
 
   /// Starts the I/O threads and listens as configured. kIoError when an address is taken.
   Status listen();
-  /// Also ends on SIGTERM and SIGINT, and opens the log anew on SIGHUP.
+  /// Also ends on SIGTERM and SIGINT, and opens the log and the certificates again on SIGHUP.
   void handle_signals();
   /// Serves until shutdown(); then closes all connections and makes everything durable.
   Status run();
@@ -79,7 +79,15 @@ class Server {
   Status start_follower();
   LoadFact load();
   Status apply(const Config& previous, const Config& next);
+
+  // server_access.cc
+  Status open_access();
+  Status apply_access(const Config& previous, const Config& next);
   Status move_listener(const Config& previous, const Config& next);
+  Status use_certificates(const Config& config);
+  Result<std::vector<std::string>> hear_users(std::string_view message);
+  void compare_users();
+
   void await_signal();
   void start_timer();
   void on_timer();

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 
+#include "server/access/user.h"
 #include "server/cluster/redirect.h"
 #include "server/commands/arguments.h"
 #include "server/commands/table.h"
@@ -89,7 +90,7 @@ ProxyPlan to_slot(const Routing& routing, uint16_t slot, std::string requests, b
 ProxyPlan split_by_slot(const Routing& routing, const CommandSpec& spec,
                         std::span<const std::string_view> args) {
   const auto step = static_cast<size_t>(spec.keys.step);  // arguments for each key
-  std::map<uint16_t, std::vector<size_t>> keys;  // by slot: the numbers of the keys
+  std::map<uint16_t, std::vector<size_t>> keys;           // by slot: the numbers of the keys
   const size_t count = (args.size() - 1) / step;
   for (size_t i = 0; i < count; ++i) keys[slot_of(args[1 + i * step])].push_back(i);
   ProxyPlan plan;
@@ -264,6 +265,14 @@ std::string scanned(const ProxyPlan& plan, const std::string& reply) {
   return fmt::format("*2\r\n${}\r\n{}\r\n*{}\r\n", position.size(), position, count) + told;
 }
 
+ProxyPart enclosed(ProxyPart part, const std::vector<std::string_view>& before,
+                   const std::vector<std::string_view>& after) {
+  part.requests = request_of(before) + part.requests + request_of(after);
+  part.replies += 2;
+  ++part.counts;
+  return part;
+}
+
 }  // namespace
 
 ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
@@ -316,6 +325,11 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   if (here && watches_here) return local();
   for (const WatchedKey& key : client.watched) keys.add(key.key);
   if (keys.crosses_slots()) return refused(kCrossSlot);
+  // They would change a connection that other clients share.
+  if (std::ranges::any_of(client.queue, [](const QueuedCommand& queued) {
+        return (queued.spec->flags & kNoAuth) != 0;
+      }))
+    return refused("-ERR AUTH and HELLO can't be part of a transaction for another node\r\n");
   append_request(&requests, std::vector<std::string_view>{"EXEC"});
   ProxyPlan plan = to_slot(routing, keys.slot(), std::move(requests), reads);
   if (plan.forwards()) {
@@ -354,13 +368,12 @@ ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks) {
   const std::string_view level = acks == WriteAcks::kOne        ? "1"
                                  : acks == WriteAcks::kMajority ? "MAJORITY"
                                                                 : "ALL";
-  using Words = std::vector<std::string_view>;
-  ProxyPart wrapped = part;
-  wrapped.requests = request_of(Words{"CLIENT", "WRITE-ACKS", level}) + part.requests +
-                     request_of(Words{"CLIENT", "WRITE-ACKS", "DEFAULT"});
-  wrapped.replies += 2;
-  ++wrapped.counts;
-  return wrapped;
+  return enclosed(part, {"CLIENT", "WRITE-ACKS", level}, {"CLIENT", "WRITE-ACKS", "DEFAULT"});
+}
+
+ProxyPart with_script_user(const ProxyPart& part, const User& user) {
+  return enclosed(part, {"CLIENT", "SCRIPT-USER", user.name(), user.rights_text()},
+                  {"CLIENT", "SCRIPT-USER"});
 }
 
 std::string join_replies(const ProxyPlan& plan, std::vector<std::string> replies) {

@@ -82,6 +82,9 @@ ProxyPart asking(const ProxyPart& part);
 /// The part, held by as many nodes as the client wants (CLIENT WRITE-ACKS).
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks);
 
+/// The part, whose scripts have only the rights of the user (CLIENT SCRIPT-USER).
+ProxyPart with_script_user(const ProxyPart& part, const User& user);
+
 /// The reply tells what `keys` are, which the client watches from now on. Returns the reply to its
 /// WATCH.
 std::string take_watched(const std::vector<std::string>& keys, std::string reply, Client* client);

@@ -8,7 +8,6 @@
 #include <boost/asio/connect.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/write.hpp>
 #include <deque>
 #include <optional>
 
@@ -68,15 +67,17 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
     if (error || colon == std::string::npos) return close("its address is '" + address_ + "'");
     const auto port =
         static_cast<uint16_t>(std::strtoul(address_.c_str() + colon + 1, nullptr, 10));
-    socket_.async_connect(Tcp::endpoint(ip, port),
-                          [self = shared_from_this()](const Error& failed) {
-                            if (self->closed_) return;
-                            if (failed) return self->close(failed.message());
-                            Error ignored;
-                            (void)self->socket_.set_option(Tcp::no_delay(true), ignored);
-                            self->log_in();
-                            self->read();
-                          });
+    socket_.async_connect(
+        Tcp::endpoint(ip, port), [self = shared_from_this()](const Error& failed) {
+          if (self->closed_) return;
+          if (failed) return self->close(failed.message());
+          Error ignored;
+          (void)self->socket_.set_option(Tcp::no_delay(true), ignored);
+          self->stream_ =
+              SocketStream(self->socket_.native_handle(), self->pool_.server_.tls->current().nodes);
+          self->log_in();
+          self->read();
+        });
   }
 
   void send(ProxyPool::Errand errand) {
@@ -139,8 +140,9 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
                                    [this](const Routing::Node& node) {
                                      return fmt::format("{}:{}", node.host, node.port) == address_;
                                    });
-    if (cluster.node_login() == nullptr || peer == routing->nodes.end()) return greet(password());
-    login_.emplace(cluster.node_login()->dial(routing->self, peer->id));
+    const auto login = cluster.node_login();
+    if (login == nullptr || peer == routing->nodes.end()) return greet(password());
+    login_.emplace(login->dial(routing->self, peer->id));
     hello_ = login_->take_output();
     say({"CLIENT", "NODE-LOGIN", hello_});
   }
@@ -183,27 +185,38 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
   }
 
   void write() {
-    if (writing_ || unwritten_.empty()) return;
-    writing_ = true;
-    being_written_ = std::exchange(unwritten_, {});
-    written_ += being_written_.size();
-    asio::async_write(socket_, asio::buffer(being_written_),
-                      [self = shared_from_this()](const Error& failed, size_t) {
-                        self->writing_ = false;
-                        if (self->closed_) return;
-                        if (failed) return self->close(failed.message());
-                        self->write();
-                      });
+    if (writing_ || closed_) return;
+    const Result<size_t> taken = stream_.write_some(std::string_view(unwritten_).substr(taken_));
+    if (taken.ok()) taken_ += *taken;
+    // TLS may have sent some of what it doesn't report as taken.
+    written_ = queued_;
+    if (!taken.ok()) {
+      // Not at once: the caller may be about to add requests.
+      return asio::post(pool_.loop_, [self = shared_from_this(), taken] {
+        self->close(std::string(taken.status().message()));
+      });
+    }
+    if (taken_ > unwritten_.size() / 2) unwritten_ = unwritten_.substr(std::exchange(taken_, 0));
+    if (unwritten_.empty()) unwritten_.shrink_to_fit();
+    writing_ = !unwritten_.empty() && stream_.is_full();
+    if (!writing_) return;
+    socket_.async_wait(Tcp::socket::wait_write, [self = shared_from_this()](const Error&) {
+      self->writing_ = false;
+      self->write();
+    });
   }
 
   void read() {
-    socket_.async_read_some(asio::buffer(buffer_),
-                            [self = shared_from_this()](const Error& failed, size_t got) {
-                              if (self->closed_) return;
-                              if (failed) return self->close(failed.message());
-                              self->input_.append(self->buffer_.data(), got);
-                              if (self->take()) self->read();
-                            });
+    if (closed_) return;
+    const Result<size_t> got = stream_.read_some(buffer_);
+    if (!got.ok()) return close(std::string(got.status().message()));
+    input_.append(buffer_.data(), *got);
+    if (!take()) return;
+    write();  // it may have waited for the handshake
+    if (*got == buffer_.size())
+      return asio::post(pool_.loop_, [self = shared_from_this()] { self->read(); });
+    socket_.async_wait(Tcp::socket::wait_read,
+                       [self = shared_from_this()](const Error&) { self->read(); });
   }
 
   bool take() {
@@ -247,6 +260,7 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
   const uint64_t client_;
   const int protocol_;
   Tcp::socket socket_;
+  SocketStream stream_;
   std::optional<Handshake> login_;  // under way
   std::string hello_;               // its first frame
   bool greeted_ = false;
@@ -255,7 +269,7 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
   bool writing_ = false;
   bool write_posted_ = false;
   std::string unwritten_;
-  std::string being_written_;
+  size_t taken_ = 0;      // of unwritten_
   uint64_t queued_ = 0;   // bytes of all that was to be written so far
   uint64_t written_ = 0;  // of these, given to the kernel
   std::deque<Awaited> awaited_;

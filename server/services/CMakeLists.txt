@@ -27,7 +27,7 @@ syntropy_library(
     tracking.cc
     version.cc
     waiters.cc
-  LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_config fmt::fmt
+  LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog
   PRECOMPILED precompiled_logging)
 set_property(

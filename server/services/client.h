@@ -20,6 +20,7 @@
 namespace syntropy {
 
 struct CommandSpec;
+class User;
 struct Waiter;
 
 /// CLIENT TRACKING.
@@ -59,9 +60,14 @@ struct ClientShared {
 
   std::mutex mutex;  // guards the strings
   std::string name;
+  std::string user = "default";
   std::string lib_name;
   std::string lib_version;
 
+  std::string copy_user() {
+    std::lock_guard lock(mutex);
+    return user;
+  }
   std::string copy_name() {
     std::lock_guard lock(mutex);
     return name;
@@ -99,6 +105,11 @@ struct Client {
   bool is_extra = false;     // let in although there were 'maxclients', to administer the node
   bool is_upstream = false;  // it stands for the redis-server that this node follows
   bool authenticated = false;
+  /// Null: it is this node or another one, and may do everything (server/commands/access_checks.h).
+  mutable std::shared_ptr<const User> user;
+  mutable uint64_t user_generation = 0;  // when `user` was looked up
+  /// Further limits its scripts, when a node forwards those for a client. Mostly null.
+  std::shared_ptr<const User> script_user;
   uint64_t stranger_since_ms = 0;  // monotonic; while it isn't authenticated
   uint64_t login_ticket = 0;       // not 0: its password is yet to be looked at (login_throttle.h)
   bool login_failed = false;       // its last password was wrong

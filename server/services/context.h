@@ -9,12 +9,15 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "server/services/login_throttle.h"
+#include "server/system/tls.h"
 
 namespace syntropy {
 
+class AccessControl;
 class Clock;
 class ConfigStore;
 class Durability;
@@ -77,6 +80,9 @@ std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace);
 /// See server/services/store_rewriter.h.
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
 
+/// See server/access/access_control.h.
+std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock);
+
 /// An atomic that can be copied while the context is being made.
 template <class T>
 struct ContextAtomic : std::atomic<T> {
@@ -117,6 +123,14 @@ struct ServerContext {
   std::unique_ptr<LoginThrottle> logins = std::make_unique<LoginThrottle>();
   /// Never null.
   std::shared_ptr<Scripting> scripting = make_scripting();
+  /// Never null.
+  std::shared_ptr<AccessControl> access = make_access_control(config, clock);
+  /// Never null.
+  std::shared_ptr<TlsContexts> tls = std::make_shared<TlsContexts>();
+  /// Reads the files of TLS again. On an error the old certificates stay in use.
+  std::function<Status()> reload_certificates = {};
+  /// In a cluster: CLUSTER SECRET. Sets the secret if one is given, and returns it.
+  std::function<Result<std::string>(std::optional<std::string_view>)> cluster_secret = {};
   /// Null unless the node is part of a cluster (cluster-enabled).
   Cluster* cluster = nullptr;
   /// Null unless in a cluster: what clients that know none have for others goes by it.

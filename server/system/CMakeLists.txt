@@ -6,4 +6,5 @@ syntropy_library(
     process_limits.cc
     process_stats.cc
     sd_notify.cc
-  LINK syntropy_storage_base fmt::fmt)
+    tls.cc
+  LINK syntropy_storage_base fmt::fmt OpenSSL::SSL)

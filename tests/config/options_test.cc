@@ -251,9 +251,7 @@ TEST(OptionValues, Percentiles) {
 TEST(OptionValues, FixedOptionsAcceptTheTruthAndExplainTheRest) {
   EXPECT_EQ(set_and_get("maxmemory-policy", "NoEviction"), "noeviction");
   EXPECT_THAT(set_and_get("maxmemory-policy", "lru"), HasSubstr("allkeys-lru"));
-  EXPECT_THAT(set_and_get("aclfile", "/etc/redis/users.acl"), HasSubstr("requirepass"));
-  EXPECT_EQ(set_and_get("tls-port", "0"), "0");
-  EXPECT_THAT(set_and_get("tls-port", "6380"), HasSubstr("stunnel"));
+
   EXPECT_THAT(set_and_get("slaveof", "10.0.0.1 6379"), HasSubstr("REPLICAOF"));
 }
 
@@ -274,23 +272,6 @@ TEST(OptionValues, OptionsWithoutEffectAnswerWhatWasSet) {
   EXPECT_EQ(set_and_get("repl-diskless-load", "x"),
             "error: argument(s) must be one of the following: disabled, on-empty-db, swapdb");
   EXPECT_EQ(set_and_get("oom-score-adj-values", "0 100 200"), "0 100 200");
-}
-
-TEST(OptionValues, DefaultUserOfRedisMayStandThereAndNoOther) {
-  const Option* user = find_option("user");
-  ASSERT_NE(user, nullptr);
-  Config config;
-  EXPECT_TRUE(user->set(config, {"default", "on", "nopass", "~*", "&*", "+@all"}).ok());
-  EXPECT_FALSE(config.security.needs_require_pass);
-  EXPECT_TRUE(user->set(config, {"default", "on", "#2c26b46b", "~*", "&*", "+@all"}).ok());
-  EXPECT_TRUE(config.security.needs_require_pass);
-  for (const Option::Arguments& words :
-       {Option::Arguments{"alice", "on", "nopass", "~*", "+@all"},
-        Option::Arguments{"default", "on", "nopass", "~cache:*", "+@all"},
-        Option::Arguments{"default", "on", "nopass", "~*", "+@all", "-flushall"},
-        Option::Arguments{"default", "off", "nopass", "~*", "+@all"}}) {
-    EXPECT_THAT(std::string(user->set(config, words).message()), HasSubstr("requirepass"));
-  }
 }
 
 // What a node tells others of itself ends up in texts whose fields are separated by blanks.

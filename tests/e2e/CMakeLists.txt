@@ -70,6 +70,8 @@ SYNTROPY_E2E_POWER_CUT=$<TARGET_FILE:syntropy_power_cut>;\
 PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
+syntropy_e2e_test(acl)
+syntropy_e2e_test(tls)
 syntropy_e2e_test(administration)
 syntropy_e2e_test(applications TIMEOUT 600)
 syntropy_e2e_test(clients_hiredis)

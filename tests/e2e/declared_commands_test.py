@@ -24,13 +24,12 @@ from harness.node import install
 
 FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "declared")
 # docs/commands.md says why.
-MISSING = set("""acl|load acl|log acl|save acl|setuser module|load module|loadex module|unload
-    pfdebug pfselftest""".split())
+MISSING = set("module|load module|loadex module|unload pfdebug pfselftest".split())
 # These change the connection or the node, or need more than one call. Other tests have them.
 ELSEWHERE = set("""asking cluster command|docs config|rewrite discard exec failover function|kill
     function|restore latency|graph memory|stats migrate monitor multi psubscribe psync punsubscribe
     quit replconf reset restore restore-asking script|debug script|kill shutdown ssubscribe
-    subscribe sunsubscribe sync unsubscribe""".split())
+    subscribe sunsubscribe sync unsubscribe acl|load acl|log acl|save acl|setuser""".split())
 
 
 def read_calls(mode):

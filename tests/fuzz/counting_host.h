@@ -15,7 +15,7 @@ class CountingHost final : public ScriptHost {
     for (const std::string_view arg : args) writer.bulk(arg);
     return true;
   }
-  bool knows(std::span<const std::string_view>) override { return true; }
+  std::optional<bool> may_call(std::span<const std::string_view>) override { return true; }
   void log(ScriptLogLevel, std::string_view) override {}
   bool goes_on() override { return ++polls_ < 20; }
 

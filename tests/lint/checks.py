@@ -12,8 +12,9 @@ MAX_README_LINES = 30
 
 # From the lowest to the highest: a layer includes itself and those before it.
 STORAGE_LAYERS = ("base", "row", "engine", "log", "keyspace", "types")
-SERVER_LAYERS = ("system", "resp", "lua", "config", "trees", "replication", "cluster", "services",
-                 "execution", "commands", "proxy", "migration", "dispatch", "network", "node")
+SERVER_LAYERS = ("system", "resp", "lua", "config", "access", "trees", "replication", "cluster",
+                 "services", "execution", "commands", "proxy", "migration", "dispatch", "network",
+                 "node")
 BELOW_SERVER = ("storage/", "merkle/", "membership/", "rpc/")
 
 

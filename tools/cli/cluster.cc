@@ -197,12 +197,13 @@ Status check_new(const NodeAddress& address) {
   if (!text.ok()) return text.status();
   const auto members = parse_cluster_nodes(*text);
   if (!members.ok()) return members.status();
-  const auto keys = ClusterClient::ask(address, {"DBSIZE"});
+  const auto keys = ClusterClient::ask(address, {"INFO", "keyspace"});  // DBSIZE may be forwarded
   if (!keys.ok()) return keys.status();
   if (members->size() != 1 || !members->front().slots.empty()) {
     return Status::invalid_argument(address.text() + " is part of a cluster already");
   }
-  if (*keys != "0") return Status::invalid_argument(address.text() + " holds keys");
+  if (keys->find("keys=") != keys->npos)
+    return Status::invalid_argument(address.text() + " holds keys");
   return {};
 }
 
@@ -259,6 +260,11 @@ Status make_cluster(const ClusterClient& cluster, const PlannedCluster& plan) {
     }
   }
   for (const auto& [replica, primary] : replicas) all.push_back(replica);
+  const Result<bool> generated = give_new_secret(all);
+  if (!generated.ok()) return generated.status();
+  std::puts(*generated
+                ? "generated a secret; each node keeps it in <dir>/cluster-secret"
+                : "generated no secret: a node has the option cluster-secret, or is too old");
   for (size_t i = 1; i < all.size(); ++i) {
     const Status met = meet(all.front(), all[i]);
     if (!met.ok()) return met;
@@ -299,6 +305,7 @@ Status add_node(ClusterClient& cluster, const std::vector<ClusterMember>& member
                 const NodeAddress& added, const ClusterMember* primary) {
   const auto entry = std::find_if(members.begin(), members.end(),
                                   [](const ClusterMember& member) { return member.myself; });
+  if (const Status copied = copy_secret(cluster.at(*entry), added); !copied.ok()) return copied;
   const Status met = meet(cluster.at(*entry), added);
   if (!met.ok()) return met;
   std::vector<NodeAddress> all = {added};
@@ -316,7 +323,8 @@ Status add_node(ClusterClient& cluster, const std::vector<ClusterMember>& member
       wait_until("it serves", [&] { return agreed({added}, members.size() + 1, true); });
   if (!serves.ok() || primary != nullptr) return serves;
   // Each shard has its own functions.
-  const Result<std::string> functions = ClusterClient::ask(cluster.at(*entry), {"FUNCTION", "DUMP"});
+  const Result<std::string> functions =
+      ClusterClient::ask(cluster.at(*entry), {"FUNCTION", "DUMP"});
   if (!functions.ok()) return functions.status();
   if (*functions == seal_dump_payload({})) return {};
   return ClusterClient::tell(added, {"FUNCTION", "RESTORE", *functions, "REPLACE"});

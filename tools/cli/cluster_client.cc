@@ -1,5 +1,7 @@
 #include "tools/cli/cluster_client.h"
 
+#include "rpc/crypto.h"
+
 namespace syntropy {
 
 Result<std::vector<ClusterMember>> ClusterClient::members() const {
@@ -36,6 +38,43 @@ Result<std::string> ClusterClient::ask(const NodeAddress& address,
   const Result<std::string> text = node->call_text(words);
   if (text.ok()) return text;
   return Status::unavailable(address.text() + ": " + std::string(text.status().message()));
+}
+
+namespace {
+
+// nullopt: the node stores none.
+Result<std::optional<std::string>> secret_at(const NodeAddress& node) {
+  const Result<std::string> secret = ClusterClient::ask(node, {"CLUSTER", "SECRET"});
+  if (secret.ok()) return std::optional(*secret);
+  for (const std::string_view reason : {"'cluster-secret'", "unknown subcommand"}) {
+    if (secret.status().message().find(reason) != reason.npos) return std::optional<std::string>();
+  }
+  return secret.status();
+}
+
+}  // namespace
+
+Result<bool> give_new_secret(const std::vector<NodeAddress>& nodes) {
+  for (const NodeAddress& node : nodes) {
+    const auto present = secret_at(node);
+    if (!present.ok()) return present.status();
+    if (!*present) return false;
+  }
+  std::string secret(64, ' ');
+  secure_random(secret.data(), secret.size());
+  for (char& digit : secret) digit = "0123456789abcdef"[digit & 15];
+  for (const NodeAddress& node : nodes) {
+    if (const Status set = ClusterClient::tell(node, {"CLUSTER", "SECRET", secret}); !set.ok())
+      return set;
+  }
+  return true;
+}
+
+Status copy_secret(const NodeAddress& member, const NodeAddress& added) {
+  const auto secret = secret_at(member);
+  const auto present = secret.ok() ? secret_at(added) : secret.status();
+  if (!present.ok() || !*present || !*secret) return present.status();
+  return ClusterClient::tell(added, {"CLUSTER", "SECRET", **secret});
 }
 
 }  // namespace syntropy

@@ -37,4 +37,10 @@ class ClusterClient {
   const NodeAddress entry_;
 };
 
+/// Generates a secret and stores it on these nodes, which know no others. False if one of them can't take it: it has the option
+/// `cluster-secret`, or is too old. Then none is changed.
+Result<bool> give_new_secret(const std::vector<NodeAddress>& nodes);
+/// Stores the member's secret on a new node. Does nothing if the secret is an option on one of the two.
+Status copy_secret(const NodeAddress& member, const NodeAddress& added);
+
 }  // namespace syntropy

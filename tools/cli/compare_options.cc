@@ -28,18 +28,6 @@ void add_selection_options(CLI::App& command, CompareOptions* options) {
       ->capture_default_str();
 }
 
-void add_tls_options(CLI::App& command, TlsOptions* tls) {
-  command.add_option("--cacert", tls->ca_cert, "Certificates to trust, of rediss:// endpoints")
-      ->check(CLI::ExistingFile);
-  CLI::Option* const cert =
-      command.add_option("--cert", tls->cert, "Certificate to show them")->check(CLI::ExistingFile);
-  CLI::Option* const key = command.add_option("--key", tls->key, "Private key of the certificate")
-                               ->check(CLI::ExistingFile);
-  cert->needs(key);
-  key->needs(cert);
-  command.add_flag("--insecure", tls->insecure, "Don't check their certificates");
-}
-
 /// The first option that asks for something that only keys have; empty: none.
 std::string_view option_of_keys(const CompareOptions& options) {
   if (!options.scan.match.empty()) return "--match";

@@ -58,7 +58,7 @@ Result<Endpoint> endpoint_of(const CompareOptions::Side& side, const CompareOpti
   address.timeout_s = options.timeout_s;
   const bool tls = address.tls.enabled;
   address.tls = options.tls;
-  address.tls.enabled = tls;
+  address.tls.enabled |= tls;
   return endpoint;
 }
 

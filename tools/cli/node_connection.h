@@ -33,7 +33,9 @@ struct NodeAddress {
   std::string text() const;
 };
 
-/// Declares the options that name a node: -h, -p, -s, those of its password, --user, --timeout.
+/// Declares --tls, --cacert, --cert, --key and --insecure.
+void add_tls_options(CLI::App& command, TlsOptions* tls);
+/// Declares the options that name a node: -h, -p, -s, those of its password and of TLS, --user, --timeout.
 void add_address_options(CLI::App& command, NodeAddress* address);
 
 class NodeConnection {

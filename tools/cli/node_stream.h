@@ -5,14 +5,11 @@
 #pragma once
 
 #include <cstddef>
-#include <memory>
 #include <string>
 #include <string_view>
 
+#include "server/system/tls.h"
 #include "storage/base/status.h"
-
-struct ssl_ctx_st;
-struct ssl_st;
 
 namespace syntropy {
 
@@ -27,36 +24,23 @@ struct TlsOptions {
 
 class NodeStream {
  public:
-  /// Over a connected socket, which stays the caller's and becomes non-blocking. With TLS, makes
+  /// Over a connected socket, which stays the caller's. With TLS, makes
   /// the handshake: the certificate has to be valid for `host`, a name or an address. kUnavailable
   /// when that fails or takes longer than `timeout_s`, kInvalidArgument when a file is unusable.
   static Result<NodeStream> open(int socket, const TlsOptions& tls, const std::string& host,
                                  double timeout_s);
 
   /// Sends what can be sent now; the count, 0 when nothing can.
-  Result<size_t> write_some(std::string_view bytes);
+  Result<size_t> write_some(std::string_view bytes) { return stream_.write_some(bytes); }
   /// Receives what is there, up to `size`; 0 when nothing is. kUnavailable at the end of the
   /// stream.
-  Result<size_t> read_some(char* buffer, size_t size);
+  Result<size_t> read_some(char* buffer, size_t size) { return stream_.read_some({buffer, size}); }
   /// Until there may be something to read or, with `to_write`, room to write. kUnavailable after
   /// `timeout_s`.
   Status wait(bool to_write, double timeout_s);
 
  private:
-  struct FreeTls {
-    void operator()(ssl_ctx_st* context) const;
-    void operator()(ssl_st* session) const;
-  };
-  explicit NodeStream(int socket) : socket_(socket) {}
-
-  Status start_tls(const TlsOptions& tls, const std::string& host, double timeout_s);
-  /// What a call of the TLS library that returned `result` means: nothing now, or an error.
-  Result<size_t> tls_outcome(int result, std::string_view what);
-
-  int socket_;
-  std::unique_ptr<ssl_ctx_st, FreeTls> context_;
-  std::unique_ptr<ssl_st, FreeTls> session_;  // null: no TLS
-  bool tls_wants_to_write_ = false;           // before it can go on reading
+  SocketStream stream_;
 };
 
 }  // namespace syntropy

@@ -26,6 +26,7 @@ struct VerifyOptions {
   // Of a node.
   std::string user;
   std::string password;
+  TlsOptions tls;
   double timeout_s = 60;
 };
 
@@ -203,6 +204,7 @@ int verify(const VerifyOptions& options) {
     NodeAddress address = of.address;
     address.user = options.user;
     address.password = options.password;
+    address.tls = options.tls;
     address.timeout_s = options.timeout_s;
     return address;
   };
@@ -235,6 +237,7 @@ void add_verify_command(CLI::App& app, int* exit_code) {
   command->add_option("--max-problems", options->max_problems, "Name at most so many bad records")
       ->capture_default_str();
   add_password_options(*command, &options->password);
+  add_tls_options(*command, &options->tls);
   command->add_option("--user", options->user, "User to authenticate as");
   command->add_option("--timeout", options->timeout_s, "Seconds to wait for the node's answers")
       ->capture_default_str()

@@ -39,9 +39,11 @@ def is_error(reply):
 class Connection:
     """One client. Not thread-safe."""
 
-    def __init__(self, port, timeout_s=DEFAULT_TIMEOUT_S, host="127.0.0.1"):
+    def __init__(self, port, timeout_s=DEFAULT_TIMEOUT_S, host="127.0.0.1", tls=None):
         self.socket = socket.create_connection((host, port), timeout=timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.buffer = b""
         self.position = 0
 

@@ -1,0 +1,20 @@
+// The users that the configuration defines: by `aclfile` or `user` lines, and by `requirepass`.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include "server/access/user.h"
+#include "server/config/config.h"
+
+namespace syntropy {
+
+/// The result has "default". An error names the file and the line, or the user.
+Result<Users> read_users(const SecurityConfig& security, const CommandCatalog& catalog);
+
+/// "user name rules", as in ACL LIST and `aclfile`.
+std::string user_line(const User& user);
+
+/// Changes `user` lines and `requirepass` so that read_users() gives these users.
+void express_users(const Users& users, SecurityConfig* security);
+
+}  // namespace syntropy

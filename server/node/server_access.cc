@@ -1,0 +1,80 @@
+// Server (server.h): who gets in, and where: users, certificates and ports.
+#include <spdlog/spdlog.h>
+
+#include "server/commands/access_checks.h"
+#include "server/node/certificates.h"
+#include "server/node/server.h"
+#include "storage/base/random.h"
+
+namespace syntropy {
+
+Status Server::open_access() {
+  const auto config = config_.current();
+  context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
+  std::function<void(std::string)> broadcast;
+  if (config->cluster.enabled) {
+    broadcast = [this](std::string message) {
+      if (cluster_) cluster_->tell_users(std::move(message));
+    };
+    context_->cluster_secret = [this](std::optional<std::string_view> next) {
+      return cluster_->secret(*config_.current(), next);
+    };
+  }
+  const Status opened = context_->access->open(command_catalog(), broadcast);
+  return opened.ok() ? use_certificates(*config) : opened;
+}
+
+Status Server::use_certificates(const Config& config) {
+  Result<TlsContexts::Set> loaded = load_certificates(config.tls);
+  const Status usable =
+      loaded.ok() && cluster_ ? cluster_->reload_certificates(config) : loaded.status();
+  if (usable.ok()) context_->tls->replace(std::move(*loaded));
+  return usable;
+}
+
+Status Server::apply_access(const Config& previous, const Config& next) {
+  if (previous.tls == next.tls) return move_listener(previous, next);
+  if (cluster_ && previous.tls.between_nodes() != next.tls.between_nodes())
+    return Status::invalid_argument("in a cluster, 'tls-cluster' needs a restart of all nodes");
+  if (const Status used = use_certificates(next); !used.ok()) return used;
+  const Status moved = move_listener(previous, next);
+  if (moved.ok()) return moved;
+  if (const Status back = use_certificates(previous); !back.ok())
+    spdlog::error("{}", back.message());
+  return moved;
+}
+
+Status Server::move_listener(const Config& previous, const Config& next) {
+  const int port = next.client_port();
+  const bool same_port =
+      next.network.port == previous.network.port && next.tls.port == previous.tls.port;
+  if (!listener_ || (same_port && next.network.bind == previous.network.bind)) return Status();
+  if (cluster_ && !same_port &&
+      ((next.tls.between_nodes() ? next.tls.port : port) == 0 ||
+       next.effective_cluster_port() > UINT16_MAX)) {
+    return Status::invalid_argument(
+        "a node of a cluster needs a port, up to 55535 unless 'cluster-port' is set");
+  }
+  if (const Status moved = listener_->move(previous, next); !moved.ok()) {
+    spdlog::warn("CONFIG SET: {}", moved.message());
+    return Status::invalid_argument(same_port
+                                        ? "Failed to bind to specified addresses."
+                                        : "Unable to listen on this port. Check server logs.");
+  }
+  context_->port.store(listener_->port());
+  return Status();
+}
+
+Result<std::vector<std::string>> Server::hear_users(std::string_view message) {
+  const uint64_t generation = context_->access->generation();
+  Result<std::vector<std::string>> answers = context_->access->hear(message);
+  if (context_->access->generation() != generation) close_revoked_clients(*context_);
+  return answers;
+}
+
+void Server::compare_users() {
+  std::string probe = cluster_ ? context_->access->probe() : "";
+  if (!probe.empty()) cluster_->tell_users(std::move(probe), system_seed());
+}
+
+}  // namespace syntropy

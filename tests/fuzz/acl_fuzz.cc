@@ -1,0 +1,30 @@
+// Rules of a user, one on each line; and the changes of users that nodes exchange. What is accepted must mean the same when it has been written and read again.
+#include <cassert>
+#include <sstream>
+
+#include "server/access/user.h"
+#include "server/access/user_changes.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace syntropy;
+  const std::string input(reinterpret_cast<const char*>(data), size);
+  if (const auto changes = UserChanges::parse(input); changes.ok())
+    assert(UserChanges::parse(changes->text())->by_name == changes->by_name);
+  const CommandCatalog catalog{
+      {{"get", "@read"}, {"set", "@write"}, {"config", "@slow"}, {"config|get", "@admin"}}};
+  User user("ann");
+  std::istringstream lines(input);
+  for (std::string rule; std::getline(lines, rule);) {
+    if (const Result<User> next = user.with(std::vector<std::string_view>{rule}, catalog);
+        next.ok())
+      user = *next;
+  }
+  const Result<User> again = User("ann").with(split_words(user.text()), catalog);
+  assert(again.ok() && again->text() == user.text());
+  AccessRequest request;
+  request.first_argument = "x";
+  request.keys = {{"a", kReadsKey}};
+  for (; request.command < catalog.commands.size(); ++request.command)
+    assert(user.check(request) == again->check(request));
+  return 0;
+}
