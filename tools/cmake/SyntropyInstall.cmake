@@ -42,3 +42,7 @@ install(
         ${PROJECT_SOURCE_DIR}/tools/cmake/SyntropyFindParts.cmake
   DESTINATION ${syntropy_package_dir}
   COMPONENT library)
+
+if(PROJECT_IS_TOP_LEVEL AND SYNTROPY_BUILD_PROGRAMS)
+  include(SyntropyPackages)
+endif()

@@ -1,0 +1,25 @@
+# What the Debian packages hold. `cmake --install` leaves the components `server` and `tools` out:
+# they write to /etc and /lib, whatever the prefix is. tools/package runs CPack on them.
+
+set(syntropy_support ${PROJECT_SOURCE_DIR}/tools/package_support)
+set(syntropy_units ${PROJECT_BINARY_DIR}/package/systemd)
+
+# Both units come from one text, so that they are hardened alike.
+function(syntropy_unit file description config_name folder_name)
+  configure_file(${syntropy_support}/syntropy.service.in ${syntropy_units}/${file} @ONLY)
+  install(FILES ${syntropy_units}/${file} DESTINATION /lib/systemd/system
+          COMPONENT server EXCLUDE_FROM_ALL)
+endfunction()
+syntropy_unit(syntropy.service "Syntropy key-value store" syntropy syntropy)
+syntropy_unit(syntropy@.service "Syntropy key-value store (%i)" %i syntropy-%i)
+
+install(TARGETS syntropy RUNTIME DESTINATION bin COMPONENT tools EXCLUDE_FROM_ALL)
+install(TARGETS syntropyd RUNTIME DESTINATION bin COMPONENT server EXCLUDE_FROM_ALL)
+install(FILES ${syntropy_support}/syntropy.conf DESTINATION /etc/syntropy
+        COMPONENT server EXCLUDE_FROM_ALL)
+install(FILES ${syntropy_support}/logrotate.conf DESTINATION /etc/logrotate.d
+        RENAME syntropy-server COMPONENT server EXCLUDE_FROM_ALL)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/syntropy-server/manual
+        COMPONENT server EXCLUDE_FROM_ALL)
+
+configure_file(${syntropy_support}/CPackConfig.cmake.in ${PROJECT_BINARY_DIR}/CPackConfig.cmake @ONLY)

@@ -1,0 +1,1 @@
+"""What tools/package puts into the Debian packages."""
