@@ -57,3 +57,15 @@ foreach(file CMakeLists.txt main.cc)
                    ${PROJECT_SOURCE_DIR}/docs/examples/embedded/${file})
   set_tests_properties(package.shown.${file} PROPERTIES FIXTURES_REQUIRED package LABELS package)
 endforeach()
+
+add_test(NAME package.help COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/help_test.py
+                                   ${PROJECT_BINARY_DIR})
+set_tests_properties(package.help PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
+
+if(NOT SYNTROPY_SANITIZE)
+  add_test(NAME package.debian
+           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py
+                   ${PROJECT_BINARY_DIR})
+  set_tests_properties(package.debian PROPERTIES TIMEOUT 900 COST 60 LABELS "package;soak"
+                                                 SKIP_RETURN_CODE 77)
+endif()

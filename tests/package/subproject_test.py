@@ -24,8 +24,8 @@ add_subdirectory(program)
 PROGRAM = """add_executable(other %s/docs/examples/embedded/main.cc)
 target_link_libraries(other PRIVATE syntropy::syntropy)
 """
-FETCHED = f"""include(FetchContent)
-FetchContent_Declare(syntropy SOURCE_DIR {TOP})
+FETCHED = """include(FetchContent)
+FetchContent_Declare(syntropy GIT_REPOSITORY "file://%s" GIT_TAG main)
 FetchContent_MakeAvailable(syntropy)"""
 ADDED = f"add_subdirectory({TOP} syntropy)"
 
@@ -48,8 +48,20 @@ class Subproject(unittest.TestCase):
         self.run_in(folder, "cmake", "-G", "Ninja", "-B", "build")
         return os.path.join(folder, "build")
 
+    def repository(self):
+        """A git repository of the sources as they are now, whether they are committed or not."""
+        folder = tempfile.mkdtemp()
+        self.addCleanup(shutil.rmtree, folder)
+        self.run_in(folder, "git", "init", "--initial-branch=main")
+        git = ("git", f"--git-dir={folder}/.git", f"--work-tree={TOP}", "-c", "user.name=test",
+               "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false")
+        self.run_in(TOP, *git, "add", "CMakeLists.txt", "storage", "merkle", "membership", "rpc",
+                    "server", "tools", "docs")
+        self.run_in(TOP, *git, "commit", "--message=sources")
+        return folder
+
     def test_fetched_it_is_the_library_and_no_more(self):
-        build = self.configure(FETCHED)
+        build = self.configure(FETCHED % self.repository())
         commands = self.run_in(build, "ninja", "-t", "commands").splitlines()
         self.assertTrue(any("storage/keyspace/keyspace.cc" in line for line in commands))
         self.assertFalse([line for line in commands if "-Werror" in line][:1])
