@@ -1,9 +1,21 @@
 // Stream (stream.h): groups, consumers and pending entries.
 #include <algorithm>
 
+#include "storage/keyspace/parts.h"
 #include "storage/types/stream.h"
 
 namespace syntropy {
+namespace {
+
+// Another node's acknowledgement may have come ahead of the group's position.
+bool is_acknowledged_elsewhere(const Parts& parts, std::string_view pending, HlcStamp base,
+                               WriterId self) {
+  const RowPlace at = parts.find(pending);
+  const RowView row = parts.row_at(at).value_or(RowView{});
+  return row.kind == RowKind::kTombstone && row.version.stamp >= base && row.version.writer != self;
+}
+
+}  // namespace
 
 void Stream::stage_group(std::string_view name, StreamGroup group) {
   group.reader = tick_.store().shared().versions.writer();
@@ -76,9 +88,15 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   const std::string delivery =
       encode_delivery({std::string(consumer.name), consumer.now_ms, 1, state.base});
   uint64_t delivered = 0;
+  TickStore& store = tick_.store_to_write();
+  std::optional<Parts> parts;
+  if (store.shared().has_copies())
+    parts.emplace(store, PartOwner{store.locate(db_, key_).db, key_, RowKind::kStream});
   const auto hand_out = [&](TaggedId entry, std::string_view fields) {
-    if (needs_ack)
-      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry), delivery});
+    std::string name = entry_name(StreamSection::kPending, consumer.group, entry);
+    if (needs_ack && !(parts && is_acknowledged_elsewhere(*parts, name, state.base,
+                                                          store.shared().versions.writer())))
+      staged_.push_back({std::move(name), delivery});
     visit(entry, fields);
     ++delivered;
   };

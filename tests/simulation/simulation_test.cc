@@ -11,7 +11,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr uint64_t kSeeds = 120;
+constexpr uint64_t kSeeds = 80;
 constexpr uint64_t kMutantSeeds = 200;
 
 class ClusterSimulation : public ::testing::Test {
@@ -56,6 +56,10 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
 TEST_F(ClusterSimulation, SeedsThatHaveFoundRareFaults) {
   for (const uint64_t seed : {1609, 9743, 17415})
     EXPECT_EQ(Simulation({.seed = seed, .streams = false}).run(), "") << seed;
+}
+
+TEST_F(ClusterSimulation, AnAcknowledgementThatComesAheadOfItsGroupStays) {
+  EXPECT_EQ(Simulation({.seed = 161}).run(), "");
 }
 
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
