@@ -88,6 +88,8 @@ syntropy_library(
     transactions.cc
     unknown_command.cc
     values.cc
+    backup.cc
+    backup_session.cc
   LINK syntropy_execution syntropy_services syntropy_types syntropy_resp syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis
        OpenSSL::Crypto

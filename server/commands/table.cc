@@ -9,6 +9,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "server/commands/backup_session.h"
 #include "server/commands/unknown_command.h"
 #include "storage/row/counter.h"
 
@@ -152,6 +153,7 @@ std::vector<CommandSpec> collect_specs() {
                           pubsub_commands(),
                           sentinel_commands(),
                           sync_commands(),
+                          backup_commands(),
                           function_commands(),
                           migrate_commands(),
                           script_commands()}) {

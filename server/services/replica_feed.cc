@@ -41,7 +41,7 @@ ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
     SeededRandom random(system_seed());
     position_.id = LineageId::random(random).hex();
     pinged_ms_ = now_ms();
-    interest_.observer = this;
+    update_interest();
   }
   selected_.reset();
   add(client).acknowledges = acknowledges;
@@ -123,33 +123,64 @@ void ReplicaFeed::append(std::string_view bytes) {
 
 void ReplicaFeed::end_stream() {
   for (const auto& [id, replica] : std::exchange(replicas_, {})) replica.client->request_close();
-  interest_.observer = nullptr;
   position_.id.clear();
   backlog_ = std::deque<char>();
+  update_interest();
+}
+
+void ReplicaFeed::break_stream() {
+  if (position_.id.empty()) return;
+  spdlog::warn(
+      "a change is too large for client-output-buffer-limit, or can't be told in commands; Redis "
+      "replicas get a new dump");
+  end_stream();
+}
+
+void ReplicaFeed::update_interest() {
+  interest_.observer = position_.id.empty() && taps_.empty() ? nullptr : this;
+}
+
+void ReplicaFeed::set_tap(const std::shared_ptr<Client>& client,
+                          std::shared_ptr<CommitObserver> tap) {
+  const std::lock_guard lock(mutex_);
+  taps_[client->id] = {client, std::move(tap)};
+  update_interest();
+}
+
+std::shared_ptr<CommitObserver> ReplicaFeed::tap_of(uint64_t client) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = taps_.find(client);
+  return found == taps_.end() ? nullptr : found->second.observer;
 }
 
 void ReplicaFeed::committing(Tick& tick) {
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, tap] : taps_) tap.observer->committing(tick);
+    if (position_.id.empty()) return;
+  }
   staged_ = translate_(tick, &selected_, most_unsent_bytes());
 }
 
 void ReplicaFeed::committed(bool written) {
   const std::optional<std::string> commands = std::exchange(staged_, std::nullopt);
-  if (!written) return selected_.reset();
-  if (!commands) return lost_track();
   const std::lock_guard lock(mutex_);
+  for (const auto& [id, tap] : taps_) tap.observer->committed(written);
+  if (!written) return selected_.reset();
+  if (!commands) return break_stream();
   append(*commands);
 }
 
 void ReplicaFeed::lost_track() {
-  spdlog::warn(
-      "a change is too large for client-output-buffer-limit, or can't be told in commands; Redis "
-      "replicas get a new dump");
   const std::lock_guard lock(mutex_);
-  end_stream();
+  for (const auto& [id, tap] : taps_) tap.observer->lost_track();
+  break_stream();
 }
 
 void ReplicaFeed::tend() {
   const std::lock_guard lock(mutex_);
+  std::erase_if(taps_, [](const auto& tap) { return tap.second.client->shared.closing.load(); });
+  update_interest();
   const auto config = config_.current();
   const uint64_t now = now_ms();
   std::erase_if(replicas_, [&](const auto& entry) {

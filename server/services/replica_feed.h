@@ -4,6 +4,8 @@
 // id and offsets of its own. It begins with the first replica, and ends some minutes after the last one
 // has left. Without it, commits cost nothing more.
 //
+// A keyspace has one observer of its commits. So the feed passes them on to the *taps* of backups.
+//
 // Invariants
 //   1. A replica gets every byte from its offset on, or is disconnected.
 //   2. If a change can't be told, the stream ends. All replicas then come back for a dump.
@@ -75,6 +77,12 @@ class ReplicaFeed final : public CommitObserver {
   uint64_t request_acknowledgements();
   uint64_t replicas_at(uint64_t offset) const;
 
+  /// Tells `tap` of all later commits, until the client is gone or sets another one. Called under the
+  /// keyspace's lock.
+  void set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<CommitObserver> tap);
+  /// Null if the client has none.
+  std::shared_ptr<CommitObserver> tap_of(uint64_t client) const;
+
   /// Pings, and drops who has gone. Call it about once a second.
   void tend();
   View view() const;
@@ -92,6 +100,11 @@ class ReplicaFeed final : public CommitObserver {
     std::string held = {};                  // until it is online
   };
 
+  struct Tap {
+    std::shared_ptr<Client> client;
+    std::shared_ptr<CommitObserver> observer;
+  };
+
   uint64_t now_ms() const;
   uint64_t most_unsent_bytes() const;
   // With the mutex held.
@@ -99,6 +112,8 @@ class ReplicaFeed final : public CommitObserver {
   static void go_online(Replica& replica);
   void append(std::string_view bytes);
   void end_stream();
+  void break_stream();
+  void update_interest();
 
   KeyInterest& interest_;
   ConfigStore& config_;
@@ -113,6 +128,7 @@ class ReplicaFeed final : public CommitObserver {
   Position position_;
   std::deque<char> backlog_;
   std::map<uint64_t, Replica> replicas_;  // by client
+  std::map<uint64_t, Tap> taps_;          // the same
   uint64_t pinged_ms_ = 0;                // monotonic
   uint64_t followed_ms_ = 0;              // the same: when there last was a replica
   uint64_t full_syncs_ = 0;

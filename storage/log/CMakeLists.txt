@@ -1,6 +1,6 @@
 syntropy_library(
   syntropy_log
-  SOURCES lineage.cc
+  SOURCES backup_item.cc lineage.cc
           log_record.cc
           replication_log.cc
   LINK syntropy_engine)

@@ -1,0 +1,49 @@
+// Backup items: what a node sends to `syntropy backup`, and what the files of a backup hold.
+// docs/backup-format.md has the bytes and a check vector.
+//
+// Thread safety: pure functions and values.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/coding.h"
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+/// Owns nothing. Fields that a kind doesn't name are 0 or empty.
+struct BackupItem {
+  enum class Kind : uint8_t {
+    kRow = 1,        // key, value: an encoded row. An empty value removes the row
+    kFlush = 2,      // key: a physical database, u16. Its rows up to the stamp `number` are dead
+    kDatabases = 3,  // value: for each physical database the number that clients use, u16
+    kTime = 4,       // what follows was committed at `number`, Unix time in ms
+    kShard = 5,      // what follows is of the shard with the index `number`
+  };
+  Kind kind = Kind::kRow;
+  uint64_t number = 0;
+  std::string_view key = {};
+  std::string_view value = {};
+};
+
+/// Appends the item to `out`.
+void put_backup_item(std::string* out, const BackupItem& item);
+inline void put_backup_row(std::string* out, std::string_view key, std::string_view value) {
+  put_backup_item(out, {BackupItem::Kind::kRow, 0, key, value});
+}
+
+/// The items point into `bytes`. kCorruption: these are not whole items. Rows aren't decoded, but each
+/// row key has a valid slot and a database.
+Result<std::vector<BackupItem>> parse_backup_items(std::string_view bytes);
+
+/// Tells whether a backup has this row already. The sum over all rows is the backup's digest.
+uint64_t backup_row_hash(std::string_view key, std::string_view value);
+
+/// Bytes behind their length, a varint. Reading returns false if they are cut short.
+void put_sized_bytes(std::string* out, std::string_view bytes);
+bool read_sized_bytes(ByteReader* in, std::string_view* bytes);
+
+}  // namespace syntropy
