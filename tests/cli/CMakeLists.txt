@@ -12,7 +12,8 @@ syntropy_test(
     store_check_test.cc
     tree_problems_test.cc
     ${PROJECT_SOURCE_DIR}/tests/trees/tree_node.cc
-  LINK syntropy_cli syntropy::jemalloc
+    backup_catalog_test.cc
+  LINK syntropy_backup syntropy_cli syntropy::jemalloc
   ALONE endpoint_test.cc)
 
 # The binary itself, against nodes of its own.

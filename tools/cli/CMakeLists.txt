@@ -30,6 +30,20 @@ target_link_libraries(
 syntropy_use_precompiled(syntropy_cli precompiled_cli)
 syntropy_lump(syntropy_cli 10)
 
+add_library(
+  syntropy_backup STATIC
+  backup_catalog.cc
+  backup_file.cc
+  backup_folder.cc
+  backup_reader.cc
+  backup_run.cc
+  backup_source.cc
+  restore_state.cc
+  restore_target.cc)
+target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy_types syntropy::lzf syntropy::xxhash)
+syntropy_use_precompiled(syntropy_backup precompiled_cli)
+syntropy_lump(syntropy_backup 8)
+
 syntropy_executable(
   syntropy
   SOURCES
@@ -47,6 +61,8 @@ syntropy_executable(
     verify.cc
     verify_node.cc
     version.cc
-  LINK syntropy_cli syntropy_cluster syntropy_simulate syntropy::jemalloc
+    backup.cc
+    restore.cc
+  LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
 syntropy_lump(syntropy 6)

@@ -8,6 +8,7 @@
 
 #include "server/config/nearest.h"
 #include "server/services/version.h"
+#include "tools/cli/backup.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/password_options.h"
 
@@ -19,6 +20,7 @@ constexpr char kExamples[] =
     "  syntropy status                          is the node on 127.0.0.1:7379 well?\n"
     "  syntropy status -h db1 -p 7400 --json    the same of another one, for a program\n"
     "  syntropy snapshot                        make a snapshot of it, print where it is\n"
+    "  syntropy backup create backups           back up all shards; 'restore' brings them back\n"
     "  syntropy verify ./data                   check the data of a node that is not running\n"
     "  syntropy verify 127.0.0.1:7379           of one that is: its rows, against its trees\n"
     "  syntropy salvage ./data                  it doesn't start any more: keep what is left\n"
@@ -61,10 +63,12 @@ int run(int argc, char** argv) {
   app.footer(kExamples);
   int exit_code = kExitOk;
   add_status_command(app, &exit_code);
+  add_backup_command(app, &exit_code);
   add_cluster_command(app, &exit_code);
   add_compare_command(app, &exit_code);
   add_import_command(app, &exit_code);
   add_repair_command(app, &exit_code);
+  add_restore_command(app, &exit_code);
   add_salvage_command(app, &exit_code);
   add_simulate_command(app, &exit_code);
   add_snapshot_command(app, &exit_code);

@@ -1,0 +1,20 @@
+// The subcommands `backup` and `restore` (docs/backup.md), and what they share.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include "tools/cli/backup_reader.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/progress.h"
+
+namespace syntropy {
+
+/// As those of tools/cli/commands.h.
+void add_backup_command(CLI::App& app, int* exit_code);
+void add_restore_command(CLI::App& app, int* exit_code);
+
+/// Shows progress on `line`, which must outlive the result. It fails with kUnavailable after SIGINT or
+/// SIGTERM. A second signal ends the process.
+BackupPulse pulse_until_signal(Progress& line);
+
+}  // namespace syntropy

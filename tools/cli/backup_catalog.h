@@ -1,0 +1,77 @@
+// The catalog of a backup folder, and what follows from it: which backup has a given moment, which
+// others it needs, which can go. No I/O. Times are Unix time in ms.
+//
+// Thread safety: pure functions and values. Results point into the catalog.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/slot_ranges.h"
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+struct BackupShard {
+  std::string address;  // of its primary
+  SlotRanges slots;
+  std::string items;  // the numbers of its databases, and its libraries of functions
+};
+
+struct Backup {
+  uint64_t number = 0;     // from 1 on
+  uint64_t id = 0;         // random; the seed of its checksums
+  uint64_t parent_id = 0;  // of the backup before it, to which it adds; 0: it is a full one
+  uint64_t time_ms = 0;
+  uint64_t keys = 0;    // with those that it shares with its parent
+  uint64_t digest = 0;  // the sum of backup_row_hash(), likewise
+  uint64_t rows_bytes = 0;
+  std::vector<BackupShard> shards;  // each slot is in exactly one
+  Status damage;                    // of its manifest; if set, only `number` is known
+
+  uint64_t archived_ms = 0;  // all changes up to then are archived; 0: none are
+  uint64_t changes_bytes = 0;
+  Status archive_damage;  // if set, these two are unknown
+
+  uint64_t last_ms() const { return archived_ms > time_ms ? archived_ms : time_ms; }
+};
+
+/// By number.
+using BackupCatalog = std::map<uint64_t, Backup>;
+
+std::string encode_manifest(const Backup& backup);
+/// kCorruption; kInvalidArgument if a newer version wrote it.
+Result<Backup> decode_manifest(std::string_view bytes);
+/// Whether each slot is in exactly one shard.
+bool covers_each_slot_once(const std::vector<BackupShard>& shards);
+
+/// The backup and those that it adds to, newest first. Fails if one is missing or damaged.
+Result<std::vector<const Backup*>> chain_of(const BackupCatalog& catalog, const Backup& backup);
+/// The backup to which the next one should add. Null: it should be a full one.
+const Backup* next_parent(const BackupCatalog& catalog);
+/// Backups below this number aren't needed to restore any moment from `since_ms` on.
+uint64_t first_needed(const BackupCatalog& catalog, uint64_t since_ms);
+
+struct RestorePoint {
+  const Backup* backup = nullptr;
+  std::optional<uint64_t> changes_until_ms =
+      {};  // inclusive; nullopt: the backup without its changes
+
+  uint64_t time_ms() const { return changes_until_ms.value_or(backup->time_ms); }
+};
+/// The backup of that number, or else that moment, or else the newest moment. Never takes another
+/// moment instead: kNotFound names the nearest ones.
+Result<RestorePoint> find_restore_point(const BackupCatalog& catalog,
+                                        std::optional<uint64_t> number,
+                                        std::optional<uint64_t> time_ms);
+
+/// "2026-01-31 23:59:59.250 UTC".
+std::string moment_text(uint64_t time_ms);
+/// Reads that form, RFC 3339, or "@" and Unix seconds. The fraction is optional, the zone is not.
+Result<uint64_t> parse_moment(const std::string& text);
+
+}  // namespace syntropy

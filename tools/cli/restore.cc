@@ -1,0 +1,191 @@
+// `syntropy restore`: writes the keys of a backup to a running node or cluster.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+
+#include "server/resp/quoting.h"
+#include "tools/cli/backup.h"
+#include "tools/cli/restore_state.h"
+#include "tools/cli/restore_target.h"
+
+namespace syntropy {
+namespace {
+
+struct RestoreRequest {
+  NodeAddress address;
+  std::string folder;
+  std::optional<uint64_t> number;
+  std::optional<std::string> moment;
+  RestoreSelection selection;
+  std::optional<std::string> new_name;
+  std::string temp_dir = "/var/tmp";
+  bool replace = false;
+  bool dry_run = false;
+};
+
+Result<RestorePoint> requested_point(const RestoreRequest& request, const BackupCatalog& catalog) {
+  if (!request.moment) return find_restore_point(catalog, request.number, {});
+  const Result<uint64_t> time_ms = parse_moment(*request.moment);
+  return time_ms.ok() ? find_restore_point(catalog, {}, *time_ms) : time_ms.status();
+}
+
+Status check_restore_target(const RestoreRequest& request, const RestoreState::Survey& survey,
+                            RestoreTarget& target) {
+  for (const auto& [db, keys] : survey.keys) {
+    const Result<uint64_t> present = target.key_count(db);
+    if (!present.ok()) {
+      return Status::invalid_argument(fmt::format(
+          "cannot restore database {}: {}. Nothing was written. --db restores one database", db,
+          present.status().message()));
+    }
+    if (*present != 0 && !request.replace && !request.selection.slot) {
+      return Status::invalid_argument(
+          fmt::format("database {} at {} is not empty. Nothing was written. Empty it, or use "
+                      "--replace to overwrite the keys that the backup has",
+                      db, request.address.text()));
+    }
+  }
+  return {};
+}
+
+Status write_restored(const RestoreRequest& request, RestoreState& state, RestoreTarget& target) {
+  if (!request.selection.slot) {
+    for (const std::string& code : state.libraries()) {
+      if (Status loaded = target.load_library(code); !loaded.ok()) return loaded;
+    }
+  }
+  const Status written = state.for_each([&](uint16_t db, Tick& tick, const StoredValue& value) {
+    return target.write(db, request.new_name.value_or(std::string(value.key)), tick, value);
+  });
+  return written.ok() ? target.flush() : written;
+}
+
+void print_restore_count(std::string_view what, uint64_t count) {
+  if (count != 0) fmt::print("  {}: {}\n", what, with_separators(count));
+}
+
+int report_restored(const RestoreRequest& request, const RestoreTarget::Counts& counts) {
+  fmt::print("keys restored: {}\n", with_separators(counts.written));
+  print_restore_count("left as they are, because they exist (--replace overwrites them)",
+                      counts.kept);
+  print_restore_count("failed", counts.failed);
+  for (const std::string& failure : counts.failures) fmt::print("    {}\n", failure);
+  const bool lacks_key = request.selection.key && counts.written == 0;
+  return counts.kept + counts.failed != 0 || lacks_key ? kExitUnhealthy : kExitOk;
+}
+
+uint64_t vanished_keys(const RestoreState::Survey& survey, const RestoreTarget::Counts& counts) {
+  uint64_t found = 0;
+  for (const auto& [db, keys] : survey.keys) found += keys;
+  return found - std::min(found, counts.written + counts.kept + counts.failed);
+}
+
+// The exit code.
+Result<int> restore_backup(const RestoreRequest& request) {
+  const Result<BackupFolder> folder = BackupFolder::open(request.folder);
+  const Result<RestorePoint> point =
+      folder.ok() ? requested_point(request, folder->catalog()) : folder.status();
+  if (!point.ok()) return point.status();
+  // A wrong address shows before the long reading. This connection would be idle during it.
+  if (Status reached = RestoreTarget(request.address, false).key_count(0).status(); !reached.ok())
+    return reached;
+  fmt::print("state of {}, from backup {}{}\n", moment_text(point->time_ms()),
+             point->backup->number, point->changes_until_ms ? " and its archive" : "");
+  std::fflush(stdout);
+  Progress line;
+  RestoreState state(*folder, *point, request.selection, pulse_until_signal(line));
+  const Status loaded = state.load(request.temp_dir);
+  const Result<RestoreState::Survey> survey = loaded.ok() ? state.survey() : loaded;
+  line.clear();
+  if (!survey.ok())
+    return Status::unavailable(fmt::format("{}. Nothing was written", survey.status().message()));
+  for (const auto& [db, keys] : survey->keys)
+    print_restore_count(fmt::format("keys in database {}", db), keys);
+  print_restore_count("keys that have expired since", survey->expired);
+  if (!request.selection.slot)
+    print_restore_count("libraries of functions", state.libraries().size());
+  if (request.selection.key && survey->keys.empty()) {
+    if (survey->expired == 0)
+      fmt::print("database {} had no key {} then\n", *request.selection.db,
+                 quote_arg(*request.selection.key));
+    return kExitUnhealthy;
+  }
+  RestoreTarget target(request.address, request.replace);
+  if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
+  if (request.dry_run) return kExitOk;
+  const Status written = write_restored(request, state, target);
+  line.clear();
+  const int exit_code = report_restored(request, target.counts());
+  if (written.ok()) {
+    print_restore_count("had no elements, or expired during the restore",
+                        vanished_keys(*survey, target.counts()));
+    return exit_code;
+  }
+  return Status::unavailable(
+      fmt::format("{}. The restore is incomplete: run it again with --at '{}' --replace",
+                  written.message(), moment_text(point->time_ms())));
+}
+
+// An empty argument is a value too. It must not select everything.
+CLI::Option* add_optional_text(CLI::App& command, const std::string& name,
+                               std::optional<std::string>* text, const std::string& help) {
+  return command.add_option_function<std::string>(
+      name, [text](const std::string& given) { *text = given; }, help);
+}
+
+}  // namespace
+
+void add_restore_command(CLI::App& app, int* exit_code) {
+  const auto request = std::make_shared<RestoreRequest>();
+  request->address.timeout_s = 60;
+  CLI::App* const command =
+      app.add_subcommand("restore", "Write the keys of a backup to a node or a cluster");
+  command->add_option("folder", request->folder, "Folder of the backups")->required();
+  add_address_options(*command, &request->address);
+  command->add_option("--backup", request->number, "Restore the backup with this number")
+      ->check(CLI::Range(1, INT32_MAX));
+  add_optional_text(*command, "--at", &request->moment,
+                    "Restore this moment, such as '2026-01-31 23:59:59 UTC'")
+      ->excludes("--backup");
+  command
+      ->add_option("--db", request->selection.db,
+                   "Restore only this database (with --only-key: default 0)")
+      ->check(CLI::Range(0, UINT16_MAX));
+  command->add_option("--only-slot", request->selection.slot, "Restore only the keys of this slot")
+      ->check(CLI::Range(0, int{kSlotCount} - 1));
+  add_optional_text(*command, "--only-key", &request->selection.key, "Restore only this key")
+      ->excludes("--only-slot");
+  add_optional_text(*command, "--as", &request->new_name, "Give that key another name")
+      ->needs("--only-key");
+  command->add_flag("--replace", request->replace, "Overwrite keys and functions that exist");
+  command->add_flag("--dry-run", request->dry_run,
+                    "Check the backup and the target, and write nothing");
+  command
+      ->add_option("--temp-dir", request->temp_dir, "Folder for sorting changes and large values")
+      ->envname("TMPDIR")
+      ->capture_default_str();
+  command->footer(
+      "Without --backup or --at, the newest moment is restored. The target may have any number of\n"
+      "shards. If the backup is damaged or lacks the moment, nothing is written. Keys keep their\n"
+      "expiry times. Keys that are only in the target are never deleted.\n"
+      "\n"
+      "Exit code: 0 restored; 1 some keys were not restored; 2 failed.\n"
+      "\n"
+      "Examples:\n"
+      "  syntropy restore backups -h new1\n"
+      "  syntropy restore backups -h new1 --at '2026-01-31 23:59:59 UTC'\n"
+      "  syntropy restore backups --backup 1 --only-key cart:7 --as cart:7:old");
+  command->callback([request, exit_code] {
+    if (RestoreSelection& selection = request->selection; selection.key) {
+      selection.slot = slot_of(*selection.key);
+      selection.db = selection.db.value_or(0);
+    }
+    const Result<int> done = restore_backup(*request);
+    std::fflush(stdout);
+    *exit_code = done.ok() ? *done : report_failure(done.status());
+  });
+}
+
+}  // namespace syntropy

@@ -1,0 +1,60 @@
+// RestoreTarget: writes restored keys to a node or cluster, by ordinary commands.
+//
+// A key is written by one RESTORE. A large hash, set, sorted set or list then gets its further elements
+// in steps, so its size has no limit.
+//
+// Errors are those of RespRouter. A key that a node refuses is counted, and is no error.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "server/resp/rdb_value.h"
+#include "storage/types/stored_value.h"
+#include "tools/cli/resp_router.h"
+
+namespace syntropy {
+
+class RestoreTarget {
+ public:
+  struct Counts {
+    uint64_t written = 0;
+    uint64_t kept = 0;                  // existed, and were not replaced
+    uint64_t failed = 0;                // keys and libraries
+    std::vector<std::string> failures;  // the first ten, with their reasons
+  };
+
+  /// `replaces`: existing keys and libraries are overwritten.
+  RestoreTarget(NodeAddress address, bool replaces)
+      : address_(std::move(address)), replaces_(replaces) {}
+
+  /// How many keys the database has on all primaries. kInvalidArgument if there is no such database.
+  Result<uint64_t> key_count(uint16_t db);
+  /// Loads it on every primary.
+  Status load_library(const std::string& code);
+  /// Writes the value at `key`, at the latest in flush().
+  Status write(uint16_t db, const std::string& key, Tick& tick, const StoredValue& value);
+  Status flush();
+  const Counts& counts() const { return counts_; }
+
+ private:
+  Result<RespRouter*> router(uint16_t db);
+  RespCommand restore_command(const std::string& key, const RdbValue& value,
+                              uint64_t expires_at_ms) const;
+  Result<bool> send_step(uint16_t db, const std::vector<RespCommand>& commands);
+  bool was_taken(const std::string& key, const RespReply& reply);
+  void note_failure(const std::string& name, std::string_view why);
+
+  const NodeAddress address_;
+  const bool replaces_;
+  std::map<uint16_t, RespRouter> routers_;                // by database
+  std::map<uint16_t, std::vector<RespCommand>> batches_;  // the same
+  size_t batched_bytes_ = 0;
+  Counts counts_;
+};
+
+}  // namespace syntropy
