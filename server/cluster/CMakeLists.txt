@@ -1,7 +1,7 @@
-# Where a request may run; for the dispatcher, without the rest of the cluster.
+# Where a request may run, and where slots should go. It is used without the rest of the cluster.
 syntropy_library(
   syntropy_routing
-  SOURCES primary_watch.cc redirect.cc
+  SOURCES cluster_plan.cc primary_watch.cc redirect.cc slot_choice.cc
   LINK syntropy_membership syntropy_storage_base fmt::fmt)
 
 # A node's part in a cluster.

@@ -7,6 +7,7 @@
 
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
+#include "server/cluster/node_name.h"
 
 namespace syntropy {
 namespace {
@@ -57,6 +58,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       replication_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.random,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
+                    .name = [this](const NodeId& node) { return node_name(*membership_, node); },
                     .others_of_shard = [this] { return others_of_shard(); },
                     .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
@@ -396,13 +398,16 @@ void ClusterNode::on_settled() {
 }
 
 void ClusterNode::log_events(const MembershipReady& ready) const {
-  for (const NodeId& node : ready.failed) spdlog::warn("cluster: node {} is FAIL", node.hex());
-  for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", node.hex());
-  for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", node.hex());
+  const auto name = [this](const NodeId& id) {
+    return node_name(*membership_, id, gate().routing().get());
+  };
+  for (const NodeId& node : ready.failed) spdlog::warn("cluster: node {} is FAIL", name(node));
+  for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", name(node));
+  for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", name(node));
   if (ready.promoted_over) {
-    spdlog::warn("cluster: this node is primary in the place of {}", ready.promoted_over.hex());
+    spdlog::warn("cluster: this node is primary in the place of {}", name(ready.promoted_over));
   } else if (ready.follow && *ready.follow) {
-    spdlog::warn("cluster: this node is a replica of {}", ready.follow->hex());
+    spdlog::warn("cluster: this node is a replica of {}", name(*ready.follow));
   }
   if (ready.kept_epoch != 0) {
     spdlog::warn(

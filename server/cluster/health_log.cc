@@ -11,7 +11,8 @@ std::string uncovered(const Routing& routing) {
   for (size_t slot = 0; slot < routing.owner.size(); ++slot) {
     const Routing::Node* const owner = routing.owner_of(static_cast<uint16_t>(slot));
     if (owner == nullptr) return fmt::format("slot {} has no owner", slot);
-    if (owner->failed) return fmt::format("{}, which owns slot {}, is FAIL", owner->id.hex(), slot);
+    if (owner->failed)
+      return fmt::format("{}:{}, which owns slot {}, is FAIL", owner->host, owner->port, slot);
   }
   return "a slot had no living owner a moment ago";
 }

@@ -326,7 +326,8 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
     if (ready.close) {
       replica.close_at = now + kLingerMs;
       if (!replica.unserved || now >= log_unserved_at_) {
-        spdlog::info("replica {}: {}", replica.node.hex(), replica.session->closed_because());
+        spdlog::info("replica {}: {}", events_.name(replica.node),
+                     replica.session->closed_because());
         if (replica.unserved) log_unserved_at_ = now + kUnservedLogMs;
       }
     }
@@ -336,12 +337,12 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
     replica.mended_rows += mended;
     mended_rows_ += mended;
     spdlog::warn("replica {} differed in {} rows though its log is this node's; they are mended",
-                 replica.node.hex(), mended);
+                 events_.name(replica.node), mended);
   }
   if (replica.session->following() && !std::exchange(replica.counted, true)) {
     const bool copied = replica.session->copied();
     ++(copied ? full_syncs_ : partial_syncs_);
-    spdlog::info("replica {} {} offset {}", replica.node.hex(),
+    spdlog::info("replica {} {} offset {}", events_.name(replica.node),
                  copied ? "was compared and follows from" : "goes on from",
                  replica.session->acknowledged());
   }

@@ -64,6 +64,8 @@ class ReplicationDriver {
   struct Events {
     /// Where that node is.
     std::function<Peer(const NodeId&)> locate;
+    /// What the log calls that node.
+    std::function<std::string(const NodeId&)> name = [](const NodeId& id) { return id.hex(); };
     /// The other nodes of this primary's shard, whether they can be reached or not; nullopt: that
     /// can't be told now.
     std::function<std::optional<std::vector<NodeId>>()> others_of_shard;

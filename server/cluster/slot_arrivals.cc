@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/node_name.h"
 #include "server/cluster/slot_mover.h"
 #include "storage/keyspace/purge_scan.h"
 
@@ -60,7 +61,7 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   migration.target = membership.self();
   migration.state = "importing";
   import.number = add(std::move(migration));
-  spdlog::info("slots {} come from {}", slots.text(), import.from.hex());
+  spdlog::info("slots {} come from {}", slots.text(), node_name(this->membership(), import.from));
 }
 
 // False: the session is over.
@@ -111,8 +112,8 @@ void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   const bool had = membership().epochs().slots.contains(grant.slots);
   const Status taken = membership().take_slots(grant.slots, from, grant.epoch, transport_.now());
   if (!taken.ok()) {
-    spdlog::warn("slots {} were granted by {} and not taken: {}", grant.slots.text(), from.hex(),
-                 taken.message());
+    spdlog::warn("slots {} were granted by {} and not taken: {}", grant.slots.text(),
+                 node_name(this->membership(), from), taken.message());
     return;
   }
   (void)events_.persist();

@@ -1,4 +1,4 @@
-#include "tools/cli/cluster_plan.h"
+#include "server/cluster/cluster_plan.h"
 
 #include <gtest/gtest.h>
 
@@ -147,7 +147,7 @@ TEST(ClusterPlan, LeavesASlotThatWeighsTooMuchAndThoseThatWeighNothing) {
     EXPECT_FALSE(move.slots.contains(last));
     moved += move.slots.count();
   }
-  EXPECT_EQ(moved, 30u);
+  EXPECT_EQ(moved, 59u) << "one range, with the idle slots in between";
 }
 
 TEST(ClusterPlan, TakesAllSlotsWhereTheWeightIsNothing) {

@@ -10,9 +10,9 @@
 #include <optional>
 #include <thread>
 
+#include "server/cluster/cluster_plan.h"
 #include "server/resp/rdb_string.h"
 #include "tools/cli/cluster_client.h"
-#include "tools/cli/cluster_plan.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/endpoint.h"
 #include "tools/cli/node_connection.h"
@@ -46,7 +46,8 @@ Status wait_until(const std::string& what, const std::function<Result<bool>()>& 
     const Result<bool> now = done();
     if (now.ok() && *now) return {};
     if (SteadyClock::now() > give_up) {
-      return now.ok() ? Status::unavailable(what + ": not so after a minute") : now.status();
+      return now.ok() ? Status::unavailable("timed out after 60 s while waiting until " + what)
+                      : now.status();
     }
     progress.show("waiting until " + what, 0, 0);
     std::this_thread::sleep_for(kPoll);
@@ -122,13 +123,7 @@ Status run_move(ClusterClient& cluster, const std::vector<ClusterMember>& member
   if (!from.ok()) return from.status();
   Result<NodeConnection> source = NodeConnection::open(cluster.at(**from));
   if (!source.ok()) return source.status();
-  std::vector<std::string> words = {"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"};
-  for (const SlotRange& range : move.slots.ranges()) {
-    words.push_back(std::to_string(range.first));
-    words.push_back(std::to_string(range.last));
-  }
-  words.insert(words.end(), {"NODE", move.to});
-  const Status begun = source->call(words).status();
+  const Status begun = source->call(move_command(move)).status();
   if (!begun.ok()) return begun;
   Progress progress;
   while (true) {
@@ -355,20 +350,11 @@ int add_to_cluster(const ClusterOptions& options) {
   return *yes ? end(add_node(cluster, *members, *added, primary)) : stopped();
 }
 
-// Another node than the one that is asked to go.
-const ClusterMember* witness(const std::vector<ClusterMember>& members,
-                             const ClusterMember& leaving) {
-  const auto other = std::find_if(members.begin(), members.end(), [&](const ClusterMember& member) {
-    return member.id != leaving.id && !member.failed && member.is_primary();
-  });
-  return other == members.end() ? nullptr : &*other;
-}
-
 Status remove_node(ClusterClient& cluster, const std::vector<ClusterMember>& members,
                    const ClusterMember& leaving, const std::vector<PlannedMove>& moves) {
   const Status moved = run_moves(cluster, members, moves);
   if (!moved.ok()) return moved;
-  const ClusterMember* const other = witness(members, leaving);
+  const ClusterMember* const other = other_primary(members, leaving);
   if (other == nullptr) return Status::invalid_argument("no other primary would be left");
   const Status forgotten = wait_until("it can be forgotten", [&]() -> Result<bool> {
     const Status told = ClusterClient::tell(cluster.at(*other), {"CLUSTER", "FORGET", leaving.id});
@@ -386,27 +372,13 @@ int remove_from_cluster(const ClusterOptions& options) {
   const auto found = find_member(*members, options.nodes.front());
   if (!found.ok()) return report_failure(found.status());
   const ClusterMember& leaving = **found;
-  std::vector<PlannedMove> moves;
-  if (!leaving.slots.empty()) {
-    // Its share goes to the others; what these have among them stays as it is.
-    std::vector<ClusterMember> receivers = *members;
-    std::map<std::string, double> weights = {{leaving.id, 0}};
-    const auto planned = plan_rebalance(receivers, weights, 0);
-    if (!planned.ok()) return report_failure(planned.status());
-    for (const PlannedMove& move : *planned) {
-      if (move.from == leaving.id) moves.push_back(move);
-    }
-    // The rest, if the others weren't even.
-    SlotRanges rest = leaving.slots;
-    for (const PlannedMove& move : moves) rest.remove(move.slots);
-    const ClusterMember* const other = witness(*members, leaving);
-    if (!rest.empty() && other != nullptr) moves.push_back({leaving.id, other->id, rest});
-  }
-  print_moves(*members, moves);
+  const auto moves = plan_removal(*members, leaving);
+  if (!moves.ok()) return report_failure(moves.status());
+  print_moves(*members, *moves);
   std::printf("remove %s\n", leaving.address().c_str());
   const auto yes = confirmed(options);
   if (!yes.ok()) return report_failure(yes.status());
-  return *yes ? end(remove_node(cluster, *members, leaving, moves)) : stopped();
+  return *yes ? end(remove_node(cluster, *members, leaving, *moves)) : stopped();
 }
 
 Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMember>& members,
@@ -427,34 +399,20 @@ Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMemb
   return weights;
 }
 
-Result<std::vector<double>> slot_loads(ClusterClient& cluster,
-                                       const std::vector<ClusterMember>& members, SlotLoad load) {
-  std::vector<double> loads(kSlotCount);
-  for (const ClusterMember& member : members) {
-    if (!member.is_primary() || member.slots.empty()) continue;
-    Result<NodeConnection> node = NodeConnection::open(cluster.at(member));
-    if (!node.ok()) return node.status();
-    const auto told = node->call({"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", "16383"});
-    if (!told.ok()) return told.status();
-    const Status added = add_slot_loads(*told, load, &loads);
-    if (added.is(StatusCode::kUnavailable)) {
-      return Status::unavailable(
-          member.address() +
-          " doesn't count what its slots cost: CONFIG SET cluster-slot-stats-enabled yes at every "
-          "primary, and come back when there was traffic");
-    }
-    if (!added.ok()) return added;
-  }
-  return loads;
-}
-
 Result<std::vector<PlannedMove>> plan_moves(ClusterClient& cluster,
                                             const std::vector<ClusterMember>& members,
                                             const ClusterOptions& options) {
   const auto weights = read_weights(members, options.weights);
   if (!weights.ok()) return weights.status();
   if (options.by == SlotLoad::kCount) return plan_rebalance(members, *weights, options.threshold);
-  const auto loads = slot_loads(cluster, members, options.by);
+  const auto ask = [&cluster](
+                       const ClusterMember& member,
+                       const std::vector<std::string>& words) -> Result<std::vector<std::string>> {
+    Result<NodeConnection> node = NodeConnection::open(cluster.at(member));
+    if (!node.ok()) return node.status();
+    return node->call(words);
+  };
+  const auto loads = gather_slot_loads(members, options.by, ask);
   if (!loads.ok()) return loads.status();
   return plan_rebalance_of(*loads, members, *weights, options.threshold);
 }
@@ -519,9 +477,8 @@ void add_load_option(CLI::App& command, SlotLoad* by) {
                                                  {"traffic", SlotLoad::kTraffic}};
   command
       .add_option("--by", *by,
-                  "What is shared: the number of slots, their keys, their bytes on disk, or the "
-                  "bytes that clients sent and got (cluster-slot-stats-enabled). By slots where "
-                  "nothing is said")
+                  "What to balance: the number of slots (the default), their keys, their bytes on "
+                  "disk, or their traffic in the last minutes (needs cluster-slot-stats-enabled)")
       ->transform(CLI::CheckedTransformer(loads).description("slots|keys|bytes|traffic"));
 }
 

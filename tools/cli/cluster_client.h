@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "server/cluster/cluster_plan.h"
 #include "storage/base/status.h"
-#include "tools/cli/cluster_plan.h"
 #include "tools/cli/endpoint.h"
 #include "tools/cli/node_connection.h"
 

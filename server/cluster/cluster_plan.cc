@@ -1,9 +1,11 @@
-#include "tools/cli/cluster_plan.h"
+#include "server/cluster/cluster_plan.h"
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <utility>
+
+#include "server/cluster/slot_choice.h"
 
 namespace syntropy {
 namespace {
@@ -66,22 +68,59 @@ SlotRanges take_last(SlotRanges* slots, uint32_t count) {
   return taken;
 }
 
-// Slots of about that load, from the last one on, taken off; those that weigh too much are left.
-SlotRanges take_load(SlotRanges* slots, const std::vector<double>& loads, double load,
-                     double* taken) {
-  SlotRanges chosen;
-  const SlotRanges all = *slots;
-  for (auto range = all.ranges().rbegin(); range != all.ranges().rend(); ++range) {
-    for (int slot = range->last; slot >= range->first; --slot) {
-      const double one = loads[static_cast<size_t>(slot)];
-      // It brings the sum nearer to what is wanted.
-      if (one <= 0 || *taken + one / 2 > load) continue;
-      *taken += one;
-      chosen.add({static_cast<uint16_t>(slot), static_cast<uint16_t>(slot)});
+// A primary without slots that is down can't be given any.
+bool gets_share(const ClusterMember& member) {
+  return member.is_primary() && !(member.failed && member.slots.empty());
+}
+
+// For how long the primaries have measured the traffic of their slots.
+struct Observation {
+  static constexpr uint64_t kEnoughS = 30;
+
+  uint64_t shortest_s = UINT64_MAX;
+  uint64_t longest_s = 0;
+  std::string newest;  // the primary with the shortest
+
+  void add(const ClusterMember& member, const std::vector<std::string>& words) {
+    for (size_t i = 0; i + 1 < words.size(); ++i) {
+      uint64_t seconds = 0;
+      if (words[i] != "observed-seconds" || !parse_number(words[i + 1], &seconds)) continue;
+      if (seconds < shortest_s) newest = member.address();
+      shortest_s = std::min(shortest_s, seconds);
+      longest_s = std::max(longest_s, seconds);
     }
   }
-  slots->remove(chosen);
-  return chosen;
+  // Clients need a moment to find a new owner, so its first rates are too low.
+  Status check() const {
+    if (shortest_s >= kEnoughS || longest_s < shortest_s + kEnoughS) return {};
+    return Status::unavailable(newest +
+                               " has only just begun to measure some of its slots: try again in " +
+                               std::to_string(kEnoughS - shortest_s) + " s");
+  }
+};
+
+Result<std::vector<double>> ask_slot_loads(const std::vector<ClusterMember>& members, SlotLoad load,
+                                           bool recent, const AskMember& ask) {
+  std::vector<std::string> command = {"CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", "16383"};
+  if (recent) command.emplace_back("RECENT");
+  std::vector<double> loads(kSlotCount);
+  Observation observation;
+  for (const ClusterMember& member : members) {
+    if (!member.is_primary() || member.slots.empty()) continue;
+    const auto told = ask(member, command);
+    if (!told.ok()) return told.status();
+    const Status added = add_slot_loads(*told, load, &loads);
+    if (added.is(StatusCode::kUnavailable)) {
+      return Status::unavailable(
+          member.address() +
+          " doesn't count the traffic of its slots: run CONFIG SET cluster-slot-stats-enabled yes "
+          "on every node, and try again after some traffic");
+    }
+    if (!added.ok()) return added;
+    observation.add(member, *told);
+  }
+  if (const Status enough = observation.check(); !enough.ok()) return enough;
+  return loads;
 }
 
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
@@ -164,7 +203,7 @@ Result<std::vector<PlannedMove>> plan_rebalance(const std::vector<ClusterMember>
   uint32_t total = 0;
   double sum = 0;
   for (const ClusterMember& member : members) {
-    if (!member.is_primary()) continue;
+    if (!gets_share(member)) continue;
     const auto weight = weights.find(member.id);
     shares.push_back({&member, member.slots, weight == weights.end() ? 1 : weight->second, 0});
     sum += shares.back().exact;
@@ -196,7 +235,9 @@ Result<std::vector<PlannedMove>> plan_rebalance(const std::vector<ClusterMember>
 
 Status add_slot_loads(const std::vector<std::string>& words, SlotLoad load,
                       std::vector<double>* loads) {
-  const auto counts = [load](std::string_view name) {
+  constexpr std::string_view kRate = "network-bytes-per-hour";
+  const bool rates = std::find(words.begin(), words.end(), kRate) != words.end();
+  const auto counts = [&](std::string_view name) {
     switch (load) {
       case SlotLoad::kCount:
         break;
@@ -205,6 +246,7 @@ Status add_slot_loads(const std::vector<std::string>& words, SlotLoad load,
       case SlotLoad::kBytes:
         return name == "disk-bytes";
       case SlotLoad::kTraffic:
+        if (rates) return name == kRate;
         return name == "network-bytes-in" || name == "network-bytes-out";
     }
     return false;
@@ -247,7 +289,7 @@ Result<std::vector<PlannedMove>> plan_rebalance_of(const std::vector<double>& lo
   double weight_sum = 0;
   bool keeps_too_much = false;  // whoever is to have nothing
   for (const ClusterMember& member : members) {
-    if (!member.is_primary()) continue;
+    if (!gets_share(member)) continue;
     Part part{&member, member.slots};
     if (const auto weight = weights.find(member.id); weight != weights.end()) {
       part.weight = weight->second;
@@ -274,9 +316,10 @@ Result<std::vector<PlannedMove>> plan_rebalance_of(const std::vector<double>& lo
     for (Part& to : parts) {
       const double most = std::min(from.load - from.wanted, to.wanted - to.load);
       if (most <= 0) continue;
-      double taken = 0;
-      PlannedMove move{from.member->id, to.member->id, take_load(&from.slots, loads, most, &taken)};
-      if (move.slots.empty()) continue;
+      const auto [slots, taken] = choose_slots(from.slots, to.slots, loads, most);
+      if (slots.empty()) continue;
+      PlannedMove move{from.member->id, to.member->id, slots};
+      from.slots.remove(slots);
       from.load -= taken;
       to.load += taken;
       to.slots.add(move.slots);
@@ -291,6 +334,46 @@ Result<std::vector<PlannedMove>> plan_rebalance_of(const std::vector<double>& lo
     if (from.weight != 0 || from.slots.empty()) continue;
     moves.push_back({from.member->id, least->member->id, std::exchange(from.slots, {})});
   }
+  return moves;
+}
+
+Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& members,
+                                              SlotLoad load, const AskMember& ask) {
+  auto loads = ask_slot_loads(members, load, /*recent=*/load == SlotLoad::kTraffic, ask);
+  if (loads.status().message().find("wrong number of arguments") == std::string_view::npos)
+    return loads;
+  return ask_slot_loads(members, load, /*recent=*/false, ask);
+}
+
+std::vector<std::string> move_command(const PlannedMove& move) {
+  std::vector<std::string> words = {"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"};
+  for (const SlotRange& range : move.slots.ranges()) {
+    words.push_back(std::to_string(range.first));
+    words.push_back(std::to_string(range.last));
+  }
+  words.insert(words.end(), {"NODE", move.to});
+  return words;
+}
+
+const ClusterMember* other_primary(const std::vector<ClusterMember>& members,
+                                   const ClusterMember& leaving) {
+  const auto other = std::find_if(members.begin(), members.end(), [&](const ClusterMember& member) {
+    return member.id != leaving.id && !member.failed && member.is_primary();
+  });
+  return other == members.end() ? nullptr : &*other;
+}
+
+Result<std::vector<PlannedMove>> plan_removal(const std::vector<ClusterMember>& members,
+                                              const ClusterMember& leaving) {
+  if (leaving.slots.empty()) return std::vector<PlannedMove>();
+  auto moves = plan_rebalance(members, {{leaving.id, 0}}, 0);
+  if (!moves.ok()) return moves;
+  std::erase_if(*moves, [&](const PlannedMove& move) { return move.from != leaving.id; });
+  // The rest, if the others weren't even.
+  SlotRanges rest = leaving.slots;
+  for (const PlannedMove& move : *moves) rest.remove(move.slots);
+  const ClusterMember* const other = other_primary(members, leaving);
+  if (!rest.empty() && other != nullptr) moves->push_back({leaving.id, other->id, rest});
   return moves;
 }
 

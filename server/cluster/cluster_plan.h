@@ -1,9 +1,10 @@
-// ClusterPlan: what `syntropy cluster` knows of a cluster, and which slots it would move.
+// ClusterPlan: what `syntropy cluster` and the dashboard know of a cluster, and which slots they would move.
 //
 // Thread safety: values and pure functions.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -61,8 +62,26 @@ enum class SlotLoad : uint8_t { kCount, kKeys, kBytes, kTraffic };
 Status add_slot_loads(const std::vector<std::string>& words, SlotLoad load,
                       std::vector<double>* loads);
 
-/// As plan_rebalance(), of shares of the load, as near as slots allow. `loads` is by slot. Slots
-/// without a load stay, but where the weight is 0.
+/// Sends a command to a member, and returns the flattened reply.
+using AskMember = std::function<Result<std::vector<std::string>>(const ClusterMember&,
+                                                                 const std::vector<std::string>&)>;
+
+/// Asks the primaries for the load of each slot. Traffic is the recent rate. If a primary is too old to know rates, it is the total of every primary. kUnavailable: a primary doesn't count traffic, or has only just got its slots.
+Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& members,
+                                              SlotLoad load, const AskMember& ask);
+
+/// The CLUSTER MIGRATESLOTS for the source of a move.
+std::vector<std::string> move_command(const PlannedMove& move);
+
+/// A live primary other than `leaving`; null if there is none.
+const ClusterMember* other_primary(const std::vector<ClusterMember>& members,
+                                   const ClusterMember& leaving);
+
+/// Moves that take all slots from `leaving` and none from others. Errors as plan_rebalance().
+Result<std::vector<PlannedMove>> plan_removal(const std::vector<ClusterMember>& members,
+                                              const ClusterMember& leaving);
+
+/// As plan_rebalance(), of shares of the load, in contiguous ranges (slot_choice.h). `loads` is by slot.
 Result<std::vector<PlannedMove>> plan_rebalance_of(const std::vector<double>& loads,
                                                    const std::vector<ClusterMember>& members,
                                                    const std::map<std::string, double>& weights,
