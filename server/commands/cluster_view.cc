@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <string_view>
 #include <utility>
 
@@ -209,6 +210,20 @@ std::vector<const ClusterView::Member*> ClusterView::replicas_of(const NodeId& p
   return replicas;
 }
 
+NodeId ClusterView::leader_of(const Member& member) const {
+  const Member* const primary = member.primary ? find(member.primary) : &member;
+  if (primary == nullptr) return member.primary;
+  const auto leads = [](const Member& one) {
+    return !one.primary && !one.contact &&
+           (one.liveness != Liveness::kFailed || !one.slots.empty());
+  };
+  if (leads(*primary) || !primary->shard) return primary->id;
+  const auto successor = std::find_if(members.begin(), members.end(), [&](const Member& other) {
+    return other.shard == primary->shard && leads(other);
+  });
+  return successor == members.end() ? primary->id : successor->id;
+}
+
 ClusterView view_cluster(const Membership& membership, TimeMs now) {
   ClusterView view;
   view.self = membership.self();
@@ -322,8 +337,13 @@ void reply_slots(const ClusterView& view, ReplyWriter& reply) {
 void reply_shards(const ClusterView& view, ReplyWriter& reply) {
   const size_t mark = reply.size();
   size_t count = 0;
+  std::map<NodeId, std::vector<const ClusterView::Member*>> followers;
+  for (const ClusterView::Member& member : view.members) {
+    const NodeId leader = view.leader_of(member);
+    if (leader != member.id && !member.contact) followers[leader].push_back(&member);
+  }
   for (const ClusterView::Member& primary : view.members) {
-    if (primary.primary || primary.contact) continue;
+    if (primary.contact || view.leader_of(primary) != primary.id) continue;
     ++count;
     reply.map(2);
     reply.bulk("slots");
@@ -332,7 +352,7 @@ void reply_shards(const ClusterView& view, ReplyWriter& reply) {
       reply.integer(range.first);
       reply.integer(range.last);
     }
-    const std::vector<const ClusterView::Member*> replicas = view.replicas_of(primary.id);
+    const std::vector<const ClusterView::Member*>& replicas = followers[primary.id];
     reply.bulk("nodes");
     reply.array(1 + replicas.size());
     reply_shard_node(primary, reply);

@@ -51,6 +51,8 @@ struct ClusterView {
 
   /// Null when it isn't known.
   const Member* find(const NodeId& id) const;
+  /// The primary of the member's shard. A failed primary that was replaced still calls itself a primary; it and its replicas belong to its successor.
+  NodeId leader_of(const Member& member) const;
   /// In the order of ids.
   std::vector<const Member*> replicas_of(const NodeId& primary) const;
 };
