@@ -43,6 +43,7 @@ foreach(
   server/trees
   server/replication
   server/cluster
+  server/health
   server/services
   server/execution
   server/commands
@@ -56,7 +57,7 @@ endforeach()
 
 include(SyntropyLibrary)
 if(SYNTROPY_BUILD_PROGRAMS)
-  foreach(folder tools/simulate tools/cli tools/bench_support)
+  foreach(folder server/dashboard tools/simulate tools/cli tools/bench_support)
     add_subdirectory(${folder})
   endforeach()
 endif()

@@ -79,6 +79,7 @@ foreach(
   resp
   config
   services
+  health
   commands
   cluster
   replication

@@ -220,7 +220,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     subcommand("slot-stats", -4, kStale | kWorker | kAsksLoop, cluster_slot_stats_command, "8.0.0",
                "Tells what slots of this shard hold and cost.",
                "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
-               "<SLOTSRANGE start-slot end-slot|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
+               "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
     deprecated(tipped(subcommand("slots", 2, kAsk, cluster_slots_command, "3.0.0",
                                  "Lists ranges of slots with the nodes that serve them.", kPerNode),
                       "nondeterministic_output"),

@@ -9,7 +9,9 @@
 #include "server/commands/cluster_commands.h"
 #include "server/commands/counting.h"
 #include "server/config/config_store.h"
+#include "server/health/health_board.h"
 #include "server/services/context.h"
+#include "server/services/health_facts.h"
 #include "server/services/stats.h"
 #include "storage/engine/engine.h"
 #include "storage/row/local_keys.h"
@@ -68,24 +70,36 @@ std::optional<std::vector<SlotStats>> gather(Call& call, const SlotRanges& asked
   return all;
 }
 
-void reply_stats(Call& call, const std::vector<SlotStats>& all) {
+void reply_slot_rate(Call& call, uint16_t slot) {
+  const SlotRates::Rate rate = call.server.health->slot_rates().rate(slot);
+  call.reply.bulk("network-bytes-per-hour");
+  call.reply.integer(static_cast<int64_t>(rate.bytes_per_s * 3600));
+  call.reply.bulk("observed-seconds");
+  call.reply.integer(static_cast<int64_t>(rate.observed_s));
+}
+
+void reply_stats(Call& call, const std::vector<SlotStats>& all, bool recent = false) {
   const bool counted = counts_slots(call);
+  const bool rates = recent && counted;
+  if (rates) sample_slot_rates(call.server);
   const auto told = [counted](const Metric& metric) { return counted || !metric.counted; };
   call.reply.array(all.size());
   for (const SlotStats& stats : all) {
     call.reply.array(2);
     call.reply.integer(stats.slot);
     call.reply.map(
-        static_cast<size_t>(std::count_if(std::begin(kMetrics), std::end(kMetrics), told)));
+        static_cast<size_t>(std::count_if(std::begin(kMetrics), std::end(kMetrics), told)) +
+        (rates ? 2 : 0));
     for (const Metric& metric : kMetrics) {
       if (!told(metric)) continue;
       call.reply.bulk(metric.name);
       call.reply.integer(static_cast<int64_t>(metric.value(stats)));
     }
+    if (rates) reply_slot_rate(call, stats.slot);
   }
 }
 
-void of_range(Call& call) {
+void of_range(Call& call, bool recent) {
   const std::optional<uint16_t> first = slot_argument(call, call.args[3]);
   if (!first) return;
   const std::optional<uint16_t> last = slot_argument(call, call.args[4]);
@@ -94,7 +108,7 @@ void of_range(Call& call) {
     return call.reply.error("ERR Start slot number " + std::to_string(*first) +
                             " is greater than end slot number " + std::to_string(*last));
   }
-  if (const auto all = gather(call, {{*first, *last}})) reply_stats(call, *all);
+  if (const auto all = gather(call, {{*first, *last}})) reply_stats(call, *all, recent);
 }
 
 struct Order {
@@ -160,7 +174,10 @@ void in_order(Call& call) {
 
 void cluster_slot_stats_command(Call& call) {
   if (cluster_of(call) == nullptr) return;
-  if (call.argc() == 5 && equals_ignoring_case(call.args[2], "slotsrange")) return of_range(call);
+  const bool recent = call.argc() == 6 && equals_ignoring_case(call.args[5], "recent");
+  if ((call.argc() == 5 || recent) && equals_ignoring_case(call.args[2], "slotsrange")) {
+    return of_range(call, recent);
+  }
   if (call.argc() >= 4 && equals_ignoring_case(call.args[2], "orderby")) return in_order(call);
   call.reply.error(
       "ERR unknown subcommand or wrong number of arguments for 'SLOT-STATS'. Try CLUSTER HELP.");

@@ -2,6 +2,7 @@
 
 #include "server/commands/info.h"
 
+#include <algorithm>
 #include <array>
 
 #include "server/commands/arguments.h"
@@ -19,7 +20,7 @@ struct Section {
 };
 
 // In the order in which they are written, whatever the order of the arguments.
-constexpr std::array<Section, 15> kSections = {{
+constexpr std::array<Section, 17> kSections = {{
     {"server", "Server", info_server},
     {"clients", "Clients", info_clients},
     {"memory", "Memory", info_memory},
@@ -35,6 +36,8 @@ constexpr std::array<Section, 15> kSections = {{
     {"latencystats", "Latencystats", info_latencystats, false},
     {"cluster", "Cluster", info_cluster},
     {"keyspace", "Keyspace", info_keyspace},
+    {"problems", "Problems", info_problems, false, false},
+    {"recent", "Recent", info_recent, false, false},
 }};
 
 bool is_wanted(const Section& section, std::span<const std::string_view> names) {
@@ -62,6 +65,13 @@ void info_command(Call& call) {
 }
 
 }  // namespace
+
+void InfoSection::text(std::string_view name, std::string_view value) {
+  std::string line(value);
+  std::replace_if(
+      line.begin(), line.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  field(name, line);
+}
 
 void InfoSection::bytes(std::string_view name, uint64_t value) {
   field(name, value);

@@ -22,6 +22,8 @@ class InfoSection {
   void field(std::string_view name, const Value& value) {
     out_ += fmt::format("{}:{}\r\n", name, value);
   }
+  /// For any text: line ends become blanks.
+  void text(std::string_view name, std::string_view value);
   void flag(std::string_view name, bool value) { field(name, value ? 1 : 0); }
   /// With so many decimals.
   void decimal(std::string_view name, double value, int decimals = 2) {
@@ -52,6 +54,8 @@ void info_commandstats(const Call& call, InfoSection& out);
 void info_errorstats(const Call& call, InfoSection& out);
 void info_latencystats(const Call& call, InfoSection& out);
 void info_cluster(const Call& call, InfoSection& out);
+void info_problems(const Call& call, InfoSection& out);
+void info_recent(const Call& call, InfoSection& out);
 void info_keyspace(const Call& call, InfoSection& out);
 
 }  // namespace syntropy

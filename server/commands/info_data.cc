@@ -11,8 +11,11 @@
 #include "server/commands/replication.h"
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
+#include "server/execution/execution.h"
+#include "server/health/health_board.h"
 #include "server/services/context.h"
 #include "server/services/evictor.h"
+#include "server/services/health_facts.h"
 #include "server/services/key_watch.h"
 #include "server/services/scripting.h"
 #include "server/services/snapshots.h"
@@ -25,14 +28,6 @@
 
 namespace syntropy {
 namespace {
-
-/// Error texts may come from the system; a line's end in them would end the field.
-std::string on_one_line(std::string_view text) {
-  std::string line(text);
-  std::replace_if(
-      line.begin(), line.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
-  return line;
-}
 
 /// Calls `visit` with each command and subcommand.
 template <class Visit>
@@ -77,13 +72,14 @@ void info_persistence(const Call& call, InfoSection& out) {
 void info_storage(const Call& call, InfoSection& out) {
   const Status health = call.server.engine.health();
   out.field("storage_status", health.ok() ? "ok" : "degraded");
-  if (!health.ok()) out.field("storage_error", on_one_line(health.message()));
+  if (!health.ok()) out.text("storage_error", health.message());
   // The first word says which policy it is; the rest explains it for the log.
   const std::string purge = call.server.purge.describe();
   out.field("storage_purge", purge.substr(0, purge.find(':')));
   const EngineStats engine = call.server.engine.stats();
   out.field("storage_live_bytes", engine.live_bytes);
   out.field("storage_disk_bytes", engine.disk_bytes);
+  if (const auto room = free_disk_bytes(call.server)) out.field("storage_free_bytes", *room);
   out.field("storage_files", engine.files);
   out.field("storage_memtable_bytes", engine.memtable_bytes);
   out.field("storage_block_cache_bytes", engine.block_cache_bytes);
@@ -91,7 +87,7 @@ void info_storage(const Call& call, InfoSection& out) {
   out.field("storage_table_reader_bytes", engine.table_reader_bytes);
   out.field("storage_pending_compaction_bytes", engine.pending_compaction_bytes);
   out.flag("storage_write_stalled", engine.write_stalled);
-  for (const auto& [name, value] : engine.more) out.field("storage_" + name, on_one_line(value));
+  for (const auto& [name, value] : engine.more) out.text("storage_" + name, value);
   const KeyspaceStats keyspace = call.server.keyspace.stats();
   out.field("row_cache_rows", keyspace.row_cache.rows);
   out.field("row_cache_bytes", keyspace.row_cache.bytes);
@@ -202,6 +198,36 @@ void info_keyspace(const Call& call, InfoSection& out) {
     out.field(fmt::format("db{}", db),
               fmt::format("keys={},expires={},avg_ttl=0", keys,
                           call.server.keyspace.expiring_count(static_cast<uint16_t>(db))));
+  }
+}
+
+void info_problems(const Call& call, InfoSection& out) {
+  const HealthFacts facts =
+      health_facts(call.server, write_refusal(call.server, *call.server.config.current()));
+  const std::vector<HealthProblem> problems = find_problems(facts);
+  out.flag("serving", facts.serving());
+  out.flag("healthy", problems.empty() || problems.front().level != Severity::kCritical);
+  out.field("problems", problems.size());
+  for (size_t i = 0; i < problems.size(); ++i) {
+    const HealthProblem& problem = problems[i];
+    const std::string name = fmt::format("problem{}", i);
+    const uint64_t since_ms = call.server.health->since_ms(problem);
+    out.text(name, fmt::format("level={},kind={},node={},since_ms={}", severity_name(problem.level),
+                               problem.kind, problem.node, since_ms != 0 ? since_ms : call.now_ms));
+    out.text(name + "_title", problem.title);
+    out.text(name + "_advice", problem.advice);
+  }
+}
+
+void info_recent(const Call& call, InfoSection& out) {
+  const HealthBoard::Recent recent = call.server.health->recent();
+  out.field("recent_step_seconds", HealthBoard::kSampleMs / 1000);
+  out.field("recent_ops_per_sec", fmt::format("{}", fmt::join(recent.ops_per_s, " ")));
+  for (size_t i = 0; i < recent.events.size(); ++i) {
+    const HealthEvent& event = recent.events[i];
+    const std::string name = fmt::format("event{}", i);
+    out.field(name, fmt::format("level={},at_ms={}", severity_name(event.level), event.at_ms));
+    out.text(name + "_text", event.text);
   }
 }
 

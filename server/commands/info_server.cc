@@ -107,6 +107,7 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("config_file", call.server.config_file);
   out.flag("io_threads_active", call.server.active_io_threads() > 1);
   out.field("io_threads", call.server.io_threads);
+  out.field("dashboard_port", config->monitor.dashboard_port);
 }
 
 void info_clients(const Call& call, InfoSection& out) {

@@ -229,6 +229,9 @@ struct MonitorConfig {
   std::uint64_t tracking_table_max_keys = 1'000'000;  // 0: no limit
   bool latency_tracking = true;
   std::vector<double> latency_tracking_percentiles = {50, 99, 99.9};  // 0..100 each
+  int dashboard_port = 0;                                             // 0 = off
+  std::string dashboard_bind = "127.0.0.1";
+  bool dashboard_read_only = false;
   bool operator==(const MonitorConfig&) const = default;
 };
 

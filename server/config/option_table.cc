@@ -359,6 +359,14 @@ void add_files(TableBuilder& table) {
 
 void add_monitoring(TableBuilder& table) {
   table.begin(OptionGroup::kMonitoring);
+  table.add("dashboard-port", kAtStart,
+            "TCP port of the dashboard, /metrics and /healthz; 0 is off.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.dashboard_port), "port", 0, 65535));
+  table.add("dashboard-bind", kAtStart,
+            "Address of the dashboard. If it is not a loopback address, tls-cert-file is required.",
+            string_option(SYNTROPY_FIELD(std::string, monitor.dashboard_bind), "<address>"));
+  table.add("dashboard-read-only", kChangeable, "Refuse all actions on the dashboard.",
+            bool_option(SYNTROPY_FIELD(bool, monitor.dashboard_read_only)));
   table.add("slowlog-log-slower-than", kChangeable,
             "Commands that take longer are noted in SLOWLOG; 0 notes all, -1 none.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),

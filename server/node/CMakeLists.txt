@@ -5,6 +5,7 @@ syntropy_library(
     certificates.cc
           cluster_service.cc
     embedded_node.cc embedded_streams.cc
+    health_watch.cc
     log.cc
     peer_rows.cc
     server.cc
@@ -20,5 +21,5 @@ target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/pub
 syntropy_executable(
   syntropyd
   SOURCES daemon.cc main.cc
-  LINK syntropy_node syntropy_crc32c syntropy::jemalloc
+  LINK syntropy_dashboard syntropy_node syntropy_crc32c syntropy::jemalloc
   PRECOMPILED precompiled_logging)

@@ -48,6 +48,9 @@ Result<Config> config_of(const NodeOptions& options) {
   std::istream no_input(nullptr);
   Result<Invocation> invocation = load_config(arguments, no_input);
   if (!invocation.ok()) return invocation.status();
+  if (invocation->config.monitor.dashboard_port != 0) {
+    return Status::invalid_argument("an embedded node has no dashboard: remove 'dashboard-port'");
+  }
   return std::move(invocation->config);
 }
 

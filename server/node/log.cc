@@ -110,7 +110,7 @@ Status open_log(const LogConfig& config) {
     if (!opened.ok()) return opened;
     spdlog::set_default_logger(std::make_shared<spdlog::logger>("syntropy", log_file()));
   }
-  spdlog::set_pattern("%P %d %b %Y %H:%M:%S.%e %^%l%$ %v");
+  spdlog::set_pattern("%P %d %b %Y %H:%M:%S.%e%z %^%l%$ %v");
   if (config.syslog) {
     // The system's log has its own time and level.
     spdlog::default_logger()->sinks().push_back(std::make_shared<spdlog::sinks::syslog_sink_mt>(

@@ -18,6 +18,7 @@
 #include "server/config/load.h"
 #include "server/config/options.h"
 #include "server/config/secrets.h"
+#include "server/dashboard/dashboard.h"
 #include "server/node/certificates.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
@@ -107,12 +108,14 @@ int serve(const Invocation& invocation) {
   (*server)->handle_signals();
   ready = (*server)->listen();
   if (!ready.ok()) return log_and_fail(ready);
+  Result<std::unique_ptr<Dashboard>> dashboard = Dashboard::open((*server)->context());
+  if (!dashboard.ok()) return log_and_fail(dashboard.status());
   const std::string& pid_file = config.general.pid_file;
   const PidFile written(daemonize && pid_file.empty() ? kDaemonPidFile : pid_file);
   spdlog::info("ready to accept connections on port {}", (*server)->port());
   daemon.ready();
   tell_supervisor(supervised_by);
-  const Status ended = (*server)->run();
+  const Status ended = (*server)->run([&dashboard] { dashboard->reset(); });
   spdlog::info("bye");
   return ended.ok() ? 0 : 1;
 }

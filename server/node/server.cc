@@ -10,6 +10,7 @@
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/migration/commit_commands.h"
+#include "server/node/health_watch.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
 #include "server/services/evictor.h"
@@ -195,9 +196,9 @@ void Server::make_services() {
   };
   events.health_changed = [](const Status& status) {
     if (status.ok()) {
-      spdlog::warn("the disk is well again: writes are accepted");
+      spdlog::warn("the disk has recovered; writes are accepted again");
     } else {
-      spdlog::error("writes are refused until the disk is well again: {}", status.message());
+      spdlog::error("writes are refused until the disk recovers: {}", status.message());
     }
   };
   durability_ = std::make_unique<Durability>(*engine_, clock_,
@@ -362,10 +363,11 @@ void Server::await_signal() {
   });
 }
 
-Status Server::run() {
+Status Server::run(const std::function<void()>& before_stop) {
   tend_evictor();
   start_timer();
   loop_.run();
+  if (before_stop) before_stop();
   stop();
   return ended_;
 }
@@ -443,6 +445,7 @@ void Server::on_timer() {
   mender_->tend();
   feed_->tend();
   compare_users();
+  watch_health(*context_);
   settle_purge();
 }
 

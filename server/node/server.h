@@ -57,7 +57,8 @@ class Server {
   /// Also ends on SIGTERM and SIGINT, and opens the log and the certificates again on SIGHUP.
   void handle_signals();
   /// Serves until shutdown(); then closes all connections and makes everything durable.
-  Status run();
+  /// `before_stop` ends whatever else uses the node.
+  Status run(const std::function<void()>& before_stop = {});
   void shutdown(ShutdownRequest request);
   /// After run(): whether everything written is durable.
   const Status& ended() const { return ended_; }

@@ -6,6 +6,7 @@ syntropy_library(
     context.cc
     descriptors.cc
     evictor.cc
+    health_facts.cc
     interpreter_pool.cc
     key_watch.cc
     latency.cc
@@ -28,7 +29,7 @@ syntropy_library(
     version.cc
     waiters.cc
   LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_access fmt::fmt
-       spdlog::spdlog
+       spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)
 set_property(
   SOURCE version.cc

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/access/access_control.h"
+#include "server/health/health_board.h"
 #include "server/services/scripting.h"
 
 namespace syntropy {
@@ -12,6 +13,8 @@ std::shared_ptr<Scripting> make_scripting() { return std::make_shared<Scripting>
 std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock) {
   return std::make_shared<AccessControl>(config, clock);
 }
+
+std::shared_ptr<HealthBoard> make_health_board() { return std::make_shared<HealthBoard>(); }
 
 void PauseState::pause(uint64_t now_ms, uint64_t until_ms, Mode mode) {
   std::lock_guard lock(mutex_);

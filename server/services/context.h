@@ -31,6 +31,7 @@ class RowTrees;
 class Engine;
 class Evictor;
 class Follower;
+class HealthBoard;
 class KeyWatch;
 class Keyspace;
 class LatencyMonitor;
@@ -82,6 +83,8 @@ std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock)
 
 /// See server/access/access_control.h.
 std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock);
+/// See server/health/health_board.h.
+std::shared_ptr<HealthBoard> make_health_board();
 
 /// An atomic that can be copied while the context is being made.
 template <class T>
@@ -147,6 +150,8 @@ struct ServerContext {
   std::shared_ptr<Evictor> evictor = make_evictor(keyspace);
   /// Never null.
   std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
+  /// Never null.
+  std::shared_ptr<HealthBoard> health = make_health_board();
   /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
   ContextAtomic<bool> expires_actively = true;
 };

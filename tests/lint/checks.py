@@ -13,8 +13,8 @@ MAX_README_LINES = 30
 # From the lowest to the highest: a layer includes itself and those before it.
 STORAGE_LAYERS = ("base", "row", "engine", "log", "keyspace", "types")
 SERVER_LAYERS = ("system", "resp", "lua", "config", "access", "trees", "replication", "cluster",
-                 "services", "execution", "commands", "proxy", "migration", "dispatch", "network",
-                 "node")
+                 "health", "services", "execution", "commands", "proxy", "migration", "dispatch",
+                 "network", "dashboard", "node")
 BELOW_SERVER = ("storage/", "merkle/", "membership/", "rpc/")
 
 

@@ -76,21 +76,15 @@ void read_durability(const Reader& info, NodeStatus* status) {
   status->clock_worst_drift_ms = info.number("clock_worst_drift_ms");
 }
 
-}  // namespace
-
-InfoFields parse_info(std::string_view text) {
-  InfoFields fields;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    const size_t colon = line.find(':');
-    if (line.starts_with('#') || colon == line.npos) continue;
-    fields.emplace(line.substr(0, colon), line.substr(colon + 1));
+std::vector<std::string> problem_texts(const std::vector<HealthProblem>& problems, bool critical) {
+  std::vector<std::string> texts;
+  for (const HealthProblem& problem : problems) {
+    if ((problem.level == Severity::kCritical) == critical) texts.push_back(problem.text());
   }
-  return fields;
+  return texts;
 }
+
+}  // namespace
 
 Result<NodeStatus> read_node_status(const InfoFields& fields, std::string_view sync_policy) {
   const Reader info(fields);
@@ -128,10 +122,12 @@ Result<NodeStatus> read_node_status(const InfoFields& fields, std::string_view s
   status.write_stalled = info.flag("storage_write_stalled");
   status.sync_policy = sync_policy;
   read_durability(info, &status);
+  status.listed = read_problems(fields);
   return status;
 }
 
 std::vector<std::string> NodeStatus::problems() const {
+  if (listed) return problem_texts(*listed, /*critical=*/true);
   std::vector<std::string> found;
   if (loading) found.emplace_back("it is still starting");
   if (degraded) {
@@ -147,6 +143,7 @@ std::vector<std::string> NodeStatus::problems() const {
 }
 
 std::vector<std::string> NodeStatus::warnings() const {
+  if (listed) return problem_texts(*listed, /*critical=*/false);
   std::vector<std::string> found;
   if (clock_refusals != 0) {
     found.push_back(fmt::format(

@@ -1,24 +1,20 @@
 // NodeStatus: how a running node is doing, as `syntropy status` tells it. Read from the text of
-// INFO; what is wrong is judged here, so that people and programs hear the same.
+// INFO; the node itself says what is wrong (server/health/problems.h).
 //
 // Thread safety: values and pure functions.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "server/health/problems.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
-
-using InfoFields = std::map<std::string, std::string, std::less<>>;
-
-/// The fields of INFO by name. Headings, empty lines and lines without ':' are left out.
-InfoFields parse_info(std::string_view text);
 
 struct NodeStatus {
   struct Database {
@@ -76,6 +72,9 @@ struct NodeStatus {
 
   uint64_t clock_refusals = 0;  // stamps of others too far ahead to be followed
   uint64_t clock_worst_drift_ms = 0;
+
+  /// Nothing if the node is too old to list its problems. Then they are judged from the fields above.
+  std::optional<std::vector<HealthProblem>> listed;
 
   /// What is wrong, one sentence each. Empty: the node is healthy.
   std::vector<std::string> problems() const;

@@ -1,0 +1,52 @@
+# Alert rules for Prometheus. "page" should wake someone; "ticket" can wait for the morning.
+# They expect the scrape job to be named "syntropy".
+groups:
+- name: syntropy
+  rules:
+  - alert: SyntropyNotServing
+    expr: syntropy_serving == 0 or redis_cluster_slots_fail{job="syntropy"} > 0
+    for: 1m  # longer than a failover
+    labels: {severity: page}
+    annotations: {summary: "{{ $labels.instance }} reports keys that are not served. Run syntropy status."}
+  - alert: SyntropyRequestsRefused
+    expr: syntropy_problem{kind=~"disk-failed|sync-failed|store-full|too-few-replicas|clients-at-limit|slots-unassigned"}
+    for: 1m
+    labels: {severity: page}
+    annotations: {summary: "{{ $labels.instance }} refuses requests: {{ $labels.kind }}."}
+  - alert: SyntropyLastCopy
+    expr: max by (job, node) (syntropy_problem{kind="last-copy"})
+    for: 10m  # longer than a restart
+    labels: {severity: page}
+    annotations: {summary: "A shard has one copy left. Start {{ $labels.node }}."}
+  - alert: SyntropyAllNodesDown
+    expr: max by (job) (up{job="syntropy"}) == 0
+    for: 1m
+    labels: {severity: page}
+    annotations: {summary: "No node answers."}
+  - alert: SyntropyNodeDown
+    expr: up{job="syntropy"} == 0
+    for: 5m
+    labels: {severity: ticket}
+    annotations: {summary: "{{ $labels.instance }} does not answer."}
+  - alert: SyntropyNeedsAttention
+    expr: syntropy_problem{kind=~"disk-low|write-stall|clients-near-limit|not-following|proof-old|snapshot-failed"}
+    for: 10m
+    labels: {severity: ticket}
+    annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}
+  - alert: SyntropyDiskFillsUp
+    expr: predict_linear(syntropy_storage_free_bytes[6h], 86400) < 0
+    for: 1h
+    labels: {severity: ticket}
+    annotations: {summary: "At this rate the disk of {{ $labels.instance }} is full within a day."}
+  - alert: SyntropyRowsRepaired
+    expr: increase(syntropy_rows_repaired_total[1h]) > 0
+    labels: {severity: ticket}
+    annotations: {summary: "{{ $labels.instance }} repaired rows. Check the disks of its shard."}
+  - alert: SyntropySnapshotOld
+    expr: time() - redis_rdb_last_save_timestamp_seconds > 26 * 3600 and syntropy_snapshots > 0
+    labels: {severity: ticket}
+    annotations: {summary: "{{ $labels.instance }} has missed its daily snapshot."}
+  - alert: SyntropyClockWrong
+    expr: increase(syntropy_clock_refused_stamps_total[10m]) > 0
+    labels: {severity: ticket}
+    annotations: {summary: "{{ $labels.instance }} sees a clock that is far ahead. Check NTP."}

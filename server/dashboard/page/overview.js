@@ -1,0 +1,397 @@
+// The first page: is it serving, is data at risk, what should I do? Then the details.
+import {h, number, short, bytes, duration, time, slotsText, plural, sum} from './dom.js';
+import {curve} from './curve.js';
+import {actionButton} from './dialogs.js';
+import {slotMap, colour} from './slots.js';
+
+const kIcons = {good: '✓', notice: 'i', warning: '!', critical: '✕'};
+const icon = (level) => h('span', {class: `icon ${level}`, 'aria-hidden': 'true'}, kIcons[level]);
+const ago = (cluster, ms) => duration((cluster.at_ms - ms) / 1000);
+const problemOf = (cluster, ...kinds) =>
+  cluster.problems.find((problem) => kinds.includes(problem.kind));
+const silentNode = (cluster) =>
+  Object.values(cluster.nodes).find((node) => node.state === 'silent');
+
+function card(question, [level, answer, detail]) {
+  return h(
+    'div',
+    {class: `answer ${level}`},
+    h('h2', {}, question),
+    h('p', {class: 'said'}, icon(level), h('span', {}, answer)),
+    h('p', {class: 'quiet'}, detail),
+  );
+}
+
+function serving(cluster) {
+  const shards = cluster.clustered
+    ? cluster.shards.filter((shard) => shard.count)
+    : [{primary: cluster.nodes.self, count: 16384, served: true}];
+  const served = sum(
+    shards
+      .filter((shard) => shard.served && shard.primary.serving !== 0)
+      .map((shard) => shard.count),
+  );
+  const cause = problemOf(
+    cluster,
+    'shard-down',
+    'no-primary',
+    'slots-unassigned',
+    'cut-off',
+    'loading',
+  );
+  if (served < 16384)
+    return [
+      'critical',
+      served ? 'Only some keys' : 'No',
+      cause ? `${cause.title}.` : 'A primary is not answering.',
+    ];
+  const silent = shards.find((shard) => shard.primary.state === 'silent');
+  if (silent) return ['warning', 'Unknown', `${silent.primary.address} is not answering.`];
+  const refusal = problemOf(
+    cluster,
+    'disk-failed',
+    'store-full',
+    'too-few-replicas',
+    'clients-at-limit',
+  );
+  if (refusal) return ['critical', 'Not every request', `${refusal.title}.`];
+  return [
+    'good',
+    'Yes',
+    cluster.clustered ? 'All 16,384 slots have a primary.' : 'This node has all keys.',
+  ];
+}
+
+function risk(cluster) {
+  const danger = problemOf(cluster, 'disk-failed', 'sync-failed', 'shard-down');
+  if (danger) return ['critical', 'Yes', `${danger.title}.`];
+  const shards = cluster.shards.filter((shard) => shard.count);
+  if (!shards.length)
+    return ['notice', 'One copy', 'No cluster replicates this node. Keep backups elsewhere.'];
+  const weak = shards.filter((shard) => shard.copies < 2);
+  if (weak.length)
+    return [
+      'warning',
+      'At the next failure',
+      `No second copy is in sync for shard ${weak.map((shard) => shard.name).join(', ')}.`,
+    ];
+  const proofs = shards.flatMap((shard) =>
+    shard.replicas.filter((node) => node.following).map((node) => node.equal_seconds_ago),
+  );
+  const proven =
+    proofs.length && !proofs.includes(undefined)
+      ? ` They were proven equal in the last ${duration(Math.max(1, ...proofs))}.`
+      : '';
+  return [
+    'good',
+    'No',
+    `Each key has at least ${Math.min(...shards.map((shard) => shard.copies))} copies.${proven}`,
+  ];
+}
+
+function nextStep(cluster) {
+  // A node that is down causes other problems, so it goes first.
+  const worst = problemOf(cluster, 'shard-down', 'no-primary') ?? cluster.problems[0];
+  if (worst && worst.level !== 'notice')
+    return [worst.level, ...worst.advice.split(/\.(?: |$)(.*)/s)];
+  const silent = silentNode(cluster);
+  if (silent) return ['warning', `Check ${silent.address}`, `${silent.error}.`];
+  return [
+    'good',
+    'Nothing now',
+    worst ? `See ${plural(cluster.problems.length, 'notice')} below.` : 'There are no problems.',
+  ];
+}
+
+function remedy(cluster, {kind, node: address}) {
+  const node =
+    Object.values(cluster.nodes).find((one) => one.address === address) ??
+    cluster.nodes[cluster.self];
+  const shard = cluster.shards.find((one) => one.primary === node || one.replicas.includes(node));
+  const heir = shard?.replicas.find((one) => one.state === 'up');
+  if (kind === 'last-copy' || kind === 'no-replica') return {name: 'add', primary: shard?.id};
+  if (kind === 'no-primary' && heir) return {name: 'failover', node: heir.id, how: 'force'};
+  if (kind === 'shard-down' && !cluster.nodes[cluster.self].serving) return {name: 'serve-rest'};
+  return kind === 'snapshot-failed' ? {name: 'snapshot', node: node.id} : {};
+}
+
+export function answers(cluster) {
+  const item = (problem) =>
+    h(
+      'li',
+      {class: problem.level, 'data-key': `${problem.kind} ${problem.node}`},
+      icon(problem.level),
+      h(
+        'div',
+        {},
+        h('h3', {}, problem.title, h('small', {}, ` for ${ago(cluster, problem.since_ms)}`)),
+        h('p', {}, problem.advice),
+      ),
+      actionButton(cluster, remedy(cluster, problem)),
+    );
+  return [
+    h(
+      'section',
+      {class: 'answers', 'aria-label': 'Summary'},
+      card('Is it serving?', serving(cluster)),
+      card('Is data at risk?', risk(cluster)),
+      card('What should I do?', nextStep(cluster)),
+    ),
+    h(
+      'section',
+      {class: 'problems', 'aria-label': 'Problems', hidden: !cluster.problems.length},
+      h('ul', {}, cluster.problems.map(item)),
+    ),
+  ];
+}
+
+export function actionList(cluster) {
+  const recent = cluster.actions
+    .filter((action) => !action.ended_ms || cluster.at_ms - action.ended_ms < 300000)
+    .reverse();
+  const item = ({plan, name, user, steps, steps_done, ended_ms, error}) => {
+    const step = `step ${steps_done + 1} of ${steps.length}: ${steps[steps_done]}`;
+    const [level, text] = error
+      ? ['critical', `Stopped at ${step} ${error}`]
+      : ended_ms || steps_done === steps.length
+        ? ['good', 'Done.']
+        : ['notice', `Running ${step}`];
+    return h('li', {'data-key': plan}, icon(level), h('b', {}, name), ` by ${user}: ${text}`);
+  };
+  return h(
+    'section',
+    {class: 'actions', hidden: !recent.length},
+    h('h2', {}, 'Actions'),
+    h('ul', {'aria-live': 'polite'}, recent.map(item)),
+  );
+}
+
+const kStates = {
+  up: ['good', 'up'],
+  down: ['critical', 'down'],
+  silent: ['warning', 'no answer'],
+  joining: ['notice', 'joining'],
+};
+
+function copyState(node, shard) {
+  if (node.state !== 'up')
+    return node.state === 'down' ? 'catches up when it returns' : '';
+  if (node.role === 'primary')
+    return node.serving === 0
+      ? 'refuses clients'
+      : shard.count
+        ? 'serves its slots'
+        : 'has no slots yet';
+  if (!node.following) return 'not in sync';
+  const lag = node.lag_bytes > 2 ** 20 ? `, ${bytes(node.lag_bytes)} behind` : '';
+  return (
+    (node.equal_seconds_ago == null
+      ? 'in sync'
+      : `proven equal ${duration(node.equal_seconds_ago)} ago`) + lag
+  );
+}
+
+const kColumns = {
+  State: (node) => [icon(kStates[node.state][0]), kStates[node.state][1]],
+  Role: (node, shard) =>
+    node.role === 'primary' && node !== shard.primary ? 'was primary' : node.role,
+  Copy: copyState,
+  'Commands/s': (node) => short(node.instantaneous_ops_per_sec),
+  Memory: (node) => bytes(node.used_memory_rss),
+  'Free disk': (node) => bytes(node.storage_free_bytes),
+  Clients: (node) => short(node.connected_clients),
+};
+
+function shardRows(shard, index) {
+  const nodes = [shard.primary, ...shard.replicas];
+  return h(
+    'tbody',
+    {'data-key': shard.id},
+    h(
+      'tr',
+      {class: 'shard'},
+      h(
+        'th',
+        {scope: 'rowgroup', colspan: 8},
+        h('i', {class: 'swatch', style: `background:${colour(index)}`}),
+        `Shard ${shard.name}`,
+        h('span', {}, `slots ${slotsText(shard.slots)}`),
+        h('span', {}, `${short(shard.primary.keys)} keys`),
+        h(
+          'span',
+          {class: shard.copies < nodes.length ? 'few' : ''},
+          `${shard.copies} of ${nodes.length} copies`,
+        ),
+      ),
+    ),
+    nodes.map((node) =>
+      h(
+        'tr',
+        {'data-key': node.id},
+        h('th', {scope: 'row'}, h('a', {href: `#node=${node.id}`}, node.address)),
+        Object.entries(kColumns).map(([name, content]) =>
+          h('td', {'data-name': name}, content(node, shard)),
+        ),
+      ),
+    ),
+  );
+}
+
+function shardTable(cluster) {
+  return h(
+    'section',
+    {class: 'shards'},
+    h(
+      'div',
+      {class: 'bar'},
+      h('h2', {}, 'Shards and nodes'),
+      ['add', 'rebalance', 'move'].map((name) => actionButton(cluster, {name})),
+    ),
+    h(
+      'table',
+      {},
+      h(
+        'thead',
+        {},
+        h(
+          'tr',
+          {},
+          ['Node', ...Object.keys(kColumns)].map((text) => h('th', {scope: 'col'}, text)),
+        ),
+      ),
+      cluster.shards.map(shardRows),
+    ),
+  );
+}
+
+function moveList(cluster) {
+  const address = (id) => cluster.nodes[id]?.address ?? id;
+  const item = (move) =>
+    h(
+      'div',
+      {class: 'move', 'data-key': move.name},
+      h(
+        'div',
+        {},
+        h(
+          'p',
+          {},
+          h('b', {}, `Slots ${slotsText(move.slots)}`),
+          ` from ${address(move.source_node)} to ${address(move.target_node)}`,
+        ),
+        h(
+          'p',
+          {class: 'quiet'},
+          `${number(move.rows_moved)} rows copied in ${ago(cluster, move.create_time * 1000)}; ${move.state}`,
+          move.message && `: ${move.message}`,
+        ),
+      ),
+      actionButton(cluster, {name: 'cancel-move', node: move.source_node}),
+    );
+  return h(
+    'section',
+    {hidden: !cluster.moves.length},
+    h('h2', {}, 'Slot moves'),
+    cluster.moves.map(item),
+  );
+}
+
+function repairs(cluster) {
+  const nodes = Object.values(cluster.nodes);
+  const total = (field) => number(sum(nodes.map((node) => node[field] ?? 0)));
+  const down = nodes.filter((node) => node.state === 'down').map((node) => node.address);
+  const interval = cluster.anti_entropy_interval_s;
+  const figure = (name, value, text) =>
+    h(
+      'div',
+      {},
+      h('dt', {}, name),
+      h('dd', {}, h('b', {}, value)),
+      h('dd', {class: 'quiet'}, text),
+    );
+  return h(
+    'section',
+    {class: 'mending'},
+    h('h2', {}, 'Repairs'),
+    h(
+      'dl',
+      {},
+      figure(
+        'Replicas are compared',
+        interval ? `every ${duration(interval)}` : 'never',
+        'by the hashes of all rows',
+      ),
+      figure('Rows repaired', total('merkle_mended_rows'), 'since the nodes started'),
+      figure('Catch-ups by comparison', total('sync_full'), 'of new or returning nodes'),
+      figure(
+        'Deleted rows purged',
+        total('merkle_purged_rows'),
+        down.length ? `waiting for ${down.join(', ')}` : 'once every copy has the deletion',
+      ),
+    ),
+  );
+}
+
+export function eventList({events}) {
+  const item = ({at_ms, level, text}) =>
+    h(
+      'li',
+      {},
+      h('time', {title: new Date(at_ms).toString()}, time(at_ms)),
+      icon(level),
+      h('span', {}, text),
+    );
+  return h(
+    'section',
+    {class: 'events'},
+    h('h2', {}, 'Events'),
+    events.length
+      ? h('ol', {tabindex: 0}, events.map(item))
+      : h('p', {class: 'quiet'}, 'None since the start.'),
+  );
+}
+
+export function loadCurve(cluster) {
+  const nodes = cluster.clustered
+    ? cluster.shards.map((shard) => shard.primary)
+    : [cluster.nodes.self];
+  const series = nodes.map((node) =>
+    node.recent_ops_per_sec ? node.recent_ops_per_sec.split(' ').map(Number) : [],
+  );
+  const length = Math.max(...series.map((values) => values.length));
+  const lines = series.map((values, i) => ({
+    name: nodes[i].address,
+    colour: colour(i),
+    values: Array(length - values.length)
+      .fill(null)
+      .concat(values),
+  }));
+  const marks = cluster.events.filter((event) => ['critical', 'warning'].includes(event.level));
+  return h(
+    'section',
+    {},
+    h('h2', {}, 'Commands per second'),
+    curve({
+      lines,
+      marks,
+      step_s: cluster.nodes[cluster.self].recent_step_seconds,
+      until_ms: cluster.at_ms,
+      unit: '/s',
+    }),
+  );
+}
+
+export function overview({cluster, slots, measure}) {
+  return [
+    moveList(cluster),
+    shardTable(cluster),
+    repairs(cluster),
+    h(
+      'div',
+      {class: 'two'},
+      loadCurve(cluster),
+      h('section', {}, h('h2', {}, 'Slots'), slotMap(cluster, slots, measure)),
+    ),
+    eventList(cluster),
+  ];
+}

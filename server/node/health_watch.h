@@ -1,0 +1,13 @@
+// Keeps the node's HealthBoard up to date.
+//
+// Thread safety: one thread at a time.
+#pragma once
+
+#include "server/services/context.h"
+
+namespace syntropy {
+
+/// Call it once a second. It logs the problems that began or ended.
+void watch_health(const ServerContext& server);
+
+}  // namespace syntropy
