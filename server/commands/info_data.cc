@@ -222,7 +222,9 @@ void info_problems(const Call& call, InfoSection& out) {
 void info_recent(const Call& call, InfoSection& out) {
   const HealthBoard::Recent recent = call.server.health->recent();
   out.field("recent_step_seconds", HealthBoard::kSampleMs / 1000);
-  out.field("recent_ops_per_sec", fmt::format("{}", fmt::join(recent.ops_per_s, " ")));
+  if (!recent.ops_per_s.empty()) {
+    out.field("recent_ops_per_sec", fmt::format("{}", fmt::join(recent.ops_per_s, " ")));
+  }
   for (size_t i = 0; i < recent.events.size(); ++i) {
     const HealthEvent& event = recent.events[i];
     const std::string name = fmt::format("event{}", i);

@@ -35,8 +35,9 @@ void add_store_facts(const ServerContext& server, HealthFacts* facts) {
 }
 
 void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
-  facts->cut_off =
-      !server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
+  // While the node starts, its routing has no nodes.
+  facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
+                                                server.clock.lease_ms(), server.clock.wall_ms());
   facts->covered = routing.covered;
   for (const Routing::Node& node : routing.nodes) {
     const std::string address = known_address(node);

@@ -91,13 +91,13 @@ class LoneNode(DashboardCase):
     def test_a_node_that_refuses_clients_says_so_everywhere(self):
         node = self.start_node(clustered=True)
         title = "16384 slots have no owner"
+        eventually(lambda: title in node.log(), "the log has the problem")
         code, text, _ = cli("status", "-p", node.port)
         self.assertEqual(code, 1)
         self.assertIn("PROBLEM  " + title, text)
         self.assertEqual(node.http("/healthz")[0], 503)
         self.assertIn('kind="slots-unassigned"', node.http("/metrics")[1])
         self.assertIn(title, str(node.overview()["problems"]))
-        eventually(lambda: title in node.log(), "the log has the problem")
         self.assertRegex(node.log(), r"\.\d{3}[+-]\d\d:\d\d warning health")
         node.text("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         eventually(lambda: "Resolved: " + title in node.log(), "the log has its end")
@@ -135,6 +135,7 @@ class InACluster(DashboardCase):
         removal["confirm"] = third.address
         self.assertIn("has changed", first.http("/api/actions", removal)[1]["error"])
         eventually(spare.is_linked, "the new node follows")
+        cluster.wait_ok()
         self.act(first, name="move", slots="3300, 7-9", to=third.address)
         eventually(lambda: plain(third.call("GET", "b")) == "kept", "the key has moved")
         eventually(lambda: all(node.nodes().get(spare.id(), {}).get("primary")
@@ -143,9 +144,12 @@ class InACluster(DashboardCase):
         second.kill()
         problem = f'kind="last-copy",node="{second.address}"'
         eventually(lambda: problem in first.http("/metrics")[1], "the replica takes over")
+        eventually(lambda: "master" in first.nodes()[spare.id()]["flags"], "its role is known")
         ports = [[int(member[3]) for member in shard[3]]
                  for shard in plain(first.call("CLUSTER", "SHARDS"))]
         self.assertCountEqual(ports, [[first.port], [spare.port, second.port], [third.port]])
+        cluster.wait_ok([first, third, spare])
+        eventually(lambda: "master" in third.nodes()[spare.id()]["flags"], "the new role is known")
         self.assertRegex(first.log(), rf"node {second.address} \(\w+\) is FAIL")
 
         self.act(first, name="serve-rest")

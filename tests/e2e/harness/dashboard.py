@@ -6,7 +6,7 @@ import json
 
 from harness.case import E2ETest, wait_until
 from harness.cluster import NODE_TIMEOUT_MS, SETTLE_TIMEOUT_S, Cluster, Node
-from harness.server import free_port
+from harness.server import ServerFailure, free_port
 
 
 def eventually(condition, what):
@@ -52,6 +52,14 @@ class WebNode(Node):
 
 class DashboardCase(E2ETest):
     def start_node(self, *options, clustered=False):
+        try:
+            return self._start_node(options, clustered)
+        except ServerFailure as failure:
+            if "in use" not in str(failure):
+                raise
+            return self._start_node(options, clustered)  # another process took a port
+
+    def _start_node(self, options, clustered):
         web_port, bus_port = free_port(), free_port()
         if clustered:
             options = ("--cluster-enabled", "yes", "--cluster-port", bus_port,
@@ -59,7 +67,10 @@ class DashboardCase(E2ETest):
         node = WebNode(self.start_server("--dashboard-port", web_port, *options), bus_port)
         node.web_port = web_port
         self.addCleanup(node.disconnect)
-        eventually(lambda: "dashboard: serving" in node.log(), "the dashboard listens")
+        eventually(lambda: "dashboard: serving" in node.log() or node.server.process.poll(),
+                   "the dashboard listens")
+        if node.server.process.poll():
+            raise ServerFailure(node.log())
         return node
 
     def start_nodes(self, count, *options):
