@@ -13,7 +13,7 @@
 namespace syntropy {
 namespace {
 
-using Entry = StreamContent::Entry;
+using DumpedEntry = StreamContent::Entry;
 using Group = StreamContent::Group;
 
 constexpr uint64_t kDeleted = 1;
@@ -32,21 +32,21 @@ void append_id(std::string* out, EntryId id) {
   append_rdb_length(out, id.sequence);
 }
 
-bool have_same_names(const Entry& a, const Entry& b) {
+bool have_same_names(const DumpedEntry& a, const DumpedEntry& b) {
   bool same = a.fields.size() == b.fields.size();
   for (size_t i = 0; same && i < a.fields.size(); i += 2) same = a.fields[i] == b.fields[i];
   return same;
 }
 
-std::string pack_node(std::span<const Entry> entries) {
-  const Entry& first = entries.front();
+std::string pack_node(std::span<const DumpedEntry> entries) {
+  const DumpedEntry& first = entries.front();
   ListpackWriter node;
   node.number(entries.size());
   node.number(0);
   node.number(first.fields.size() / 2);
   for (size_t i = 0; i < first.fields.size(); i += 2) node.text(first.fields[i]);
   node.number(0);
-  for (const Entry& entry : entries) {
+  for (const DumpedEntry& entry : entries) {
     const bool same = have_same_names(entry, first);
     const size_t pairs = entry.fields.size() / 2;
     node.number(same ? kSameNames : 0);
@@ -63,10 +63,10 @@ std::string pack_node(std::span<const Entry> entries) {
 }
 
 // As large as Redis makes them. Twins stay together, because a node is found by its first id.
-std::vector<std::span<const Entry>> cut_into_nodes(std::span<const Entry> entries) {
+std::vector<std::span<const DumpedEntry>> cut_into_nodes(std::span<const DumpedEntry> entries) {
   constexpr size_t kNodeEntries = 100;
   constexpr size_t kNodeBytes = 4096;
-  std::vector<std::span<const Entry>> nodes;
+  std::vector<std::span<const DumpedEntry>> nodes;
   while (!entries.empty()) {
     size_t count = 0;
     for (size_t bytes = 0; count < entries.size(); ++count) {
@@ -193,7 +193,7 @@ class StreamParser {
 
   void entry(EntryId first, const std::vector<std::string>& names) {
     const uint64_t flags = number_item();
-    Entry entry{{first.ms + number_item(), first.sequence + number_item()}, {}};
+    DumpedEntry entry{{first.ms + number_item(), first.sequence + number_item()}, {}};
     const bool same = (flags & kSameNames) != 0;
     const uint64_t pairs = same ? names.size() : number_item();
     for (uint64_t i = 0; ok() && i < pairs; ++i) {
@@ -259,9 +259,9 @@ class StreamParser {
 }  // namespace
 
 void append_rdb_stream(std::string* out, const StreamContent& stream) {
-  const std::vector<std::span<const Entry>> nodes = cut_into_nodes(stream.entries);
+  const std::vector<std::span<const DumpedEntry>> nodes = cut_into_nodes(stream.entries);
   append_rdb_length(out, nodes.size());
-  for (const std::span<const Entry> node : nodes) {
+  for (const std::span<const DumpedEntry> node : nodes) {
     append_rdb_string(out, raw_id(node.front().id));
     append_rdb_string(out, pack_node(node));
   }

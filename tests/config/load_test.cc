@@ -121,7 +121,7 @@ TEST(LoadConfig, AllThatIsWrongIsNamedAtOnce) {
   const TempDir dir;
   const std::string inner = dir.write("inner.conf", "hz x\n");
   const std::string file =
-      dir.write("a.conf", "prot 1\ninclude " + inner + "\ninclude /nonexistent/x\ntls-port 1\n");
+      dir.write("a.conf", "prot 1\ninclude " + inner + "\ninclude /nonexistent/x\ntls-port -1\n");
   EXPECT_EQ(
       failure({file, "--timeout", "-1"}),
       file + ":1: 'prot': unknown option; did you mean 'port'?\n" + inner +
@@ -129,8 +129,7 @@ TEST(LoadConfig, AllThatIsWrongIsNamedAtOnce) {
           ":3: 'include /nonexistent/x': cannot read the configuration file /nonexistent/x: No "
           "such file or directory\n" +
           file +
-          ":4: 'tls-port 1': argument must be 0: clients are not served over TLS; put a proxy that "
-          "speaks it, such as stunnel, before 'port', and bind that to this machine\n"
+          ":4: 'tls-port -1': argument must be between 0 and 65535 inclusive\n"
           "command line: '--timeout -1': argument must be between 0 and 2147483647 inclusive");
   std::string nonsense;
   for (int i = 0; i < 100000; ++i) nonsense += "x y\n";

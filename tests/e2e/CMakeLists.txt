@@ -71,6 +71,8 @@ PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
 syntropy_e2e_test(acl)
+syntropy_e2e_test(backup TIMEOUT 300)
+syntropy_e2e_test(dashboard)
 syntropy_e2e_test(tls)
 syntropy_e2e_test(administration)
 syntropy_e2e_test(applications TIMEOUT 600)

@@ -129,6 +129,13 @@ class Tls(E2ETest):
         self.assertIn(b":%d" % servers[2].tls_port, client.call("GET", "a")[1])
         client.text("CLIENT", "ROUTING", "PROXY")
         client.text("SET", "a", LARGE)
+        client.text("ACL", "SETUSER", "saver", *"on >pw +backup +info +cluster|slots".split())
+        for other in map(self.secure, servers):
+            wait_until(lambda: other.call("AUTH", "saver", "pw")[0] == "+", 60, "it knows the user")
+        place = [self.folder + "/backup", "-p", servers[0].tls_port]
+        self.run_cli("backup", "create", *place, "--user", "saver", "-a", "pw")
+        client.text("DEL", "a")
+        self.run_cli("restore", *place)
         # A node with the new certificate can return only if the bus has loaded it too.
         self.own.renew()
         for server in servers[:2]:

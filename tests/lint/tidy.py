@@ -18,7 +18,7 @@ import tempfile
 
 from source import blank
 
-LUMP = 20
+LUMP = 80
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.
@@ -73,7 +73,7 @@ def lumps(texts, size=LUMP):
     """Groups of the paths of `texts` that can be compiled as one: no two define the same name."""
     groups = []
     for path, text in sorted(texts.items()):
-        names = set(DEFINED.findall(blank(text)))
+        names = set() if path.endswith(".h") else set(DEFINED.findall(blank(text)))
         for paths, taken in groups:
             if len(paths) < size and not names & taken:
                 paths.append(path)
@@ -112,8 +112,13 @@ class Tidy:
         if len(paths) == 1:
             return {paths[0]: said}
         found = {}
-        for path in paths:
+        blamed = [path for path in paths if f"/{path}:" in said] or paths
+        for path in blamed:
             found.update(self.complaints([path]))
+        # An error may have hidden what is wrong with the others.
+        others = [path for path in paths if path not in blamed]
+        if others and "error:" in said:
+            found.update(self.complaints(others))
         return found
 
     def run(self, paths):

@@ -2,7 +2,6 @@
 # libsyntropy.a.
 add_library(
   syntropy_cli STATIC
-  cluster_plan.cc
   compare_options.cc
   comparison.cc
   comparison_report.cc
