@@ -17,8 +17,9 @@ constexpr TimeMs kStoreRetryMs = 200;
 constexpr TimeMs kStrangerLogMs = 1000;
 
 Status no_guarantee(std::string_view why) {
-  return Status::unavailable(std::string(why) +
-                             ": the write is here, and may or may not be on its replicas");
+  return Status::unavailable(
+      std::string(why) +
+      ": the write is stored on this node, and may or may not be on its replicas");
 }
 
 // Who was a primary, and had been told before its end that its last slots are another shard's, is that one's
@@ -128,7 +129,8 @@ void ClusterNode::post(std::function<void()> job) { transport_.post(std::move(jo
 // --- what happens --------------------------------------------------------------------------------
 
 Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_view payload) {
-  if (membership_->yields_to_twin()) return Status::unavailable("this node is another process");
+  if (membership_->yields_to_twin())
+    return Status::unavailable("another process has this node's id");
   if (type == kPublicationType) return on_publication(from.id, payload);
   if (type == kUsersType) return on_users(from.id, payload);
   Result<Message> message = decode_message(type, payload);
@@ -168,9 +170,9 @@ std::string ClusterNode::refusal_of(const NodeId& replica) const {
   if (membership_->has_lost_data()) return "the primary has lost its data";
   if (membership_->members().find(replica) != nullptr) return {};
   if (membership_->has_forgotten(replica)) {
-    return "CLUSTER FORGET has removed it from the cluster, and CLUSTER MEET introduces it again";
+    return "CLUSTER FORGET has removed it from the cluster; use CLUSTER MEET to add it again";
   }
-  return "the primary doesn't know it as a member of the cluster: CLUSTER MEET introduces it";
+  return "the primary doesn't know it as a member of the cluster: use CLUSTER MEET to add it";
 }
 
 void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t purpose) {
@@ -242,8 +244,7 @@ void ClusterNode::rearm() {
 void ClusterNode::refresh(TimeMs now) {
   if (const uint64_t lost_ms = clock_watch_.lost_ms(clock_); lost_ms != 0) {
     spdlog::warn(
-        "cluster: the date has jumped ahead by {} ms: in case this machine stood still meanwhile, "
-        "its "
+        "cluster: the date has jumped ahead by {} ms; the machine may have been suspended, so its "
         "leases end that much earlier",
         lost_ms);
     membership_->lose_time(lost_ms, now);
@@ -291,7 +292,7 @@ void ClusterNode::obey(MembershipReady& ready, TimeMs at) {
     unstored_ = !stored.ok();
     if (unstored_) {
       store_retry_at_ = at + kStoreRetryMs;
-      spdlog::error("cluster: what must not be forgotten can't be stored, so nothing is sent: {}",
+      spdlog::error("cluster: cannot store the cluster state, so no messages are sent: {}",
                     stored.message());
     }
   }
@@ -405,17 +406,17 @@ void ClusterNode::log_events(const MembershipReady& ready) const {
   for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", name(node));
   for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", name(node));
   if (ready.promoted_over) {
-    spdlog::warn("cluster: this node is primary in the place of {}", name(ready.promoted_over));
+    spdlog::warn("cluster: this node has replaced {} as primary", name(ready.promoted_over));
   } else if (ready.follow && *ready.follow) {
     spdlog::warn("cluster: this node is a replica of {}", name(*ready.follow));
   }
   if (ready.kept_epoch != 0) {
     spdlog::warn(
-        "cluster: claims its slots anew under epoch {}, as nobody says how an election to "
-        "replace this node ended",
+        "cluster: claiming this node's slots again under epoch {}, because the result of an "
+        "election to replace it is unknown",
         ready.kept_epoch);
   }
-  if (ready.manual_failed) spdlog::warn("cluster: the manual failover came to nothing");
+  if (ready.manual_failed) spdlog::warn("cluster: the manual failover did not complete");
   if (ready.forgotten) spdlog::warn("cluster: the others were told to forget this node");
 }
 

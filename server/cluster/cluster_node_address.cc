@@ -33,7 +33,7 @@ void ClusterNode::found(const PeerAddress& address, bool itself) {
   const bool asked = address.port == membership_->address().bus_port;
   const std::string moved_to = asked ? own_address_.answered(address.host, itself) : std::string();
   if (!moved_to.empty()) {
-    spdlog::warn("cluster: this node isn't reached at {} any more, and is at {} from now on",
+    spdlog::warn("cluster: this node's address has changed from {} to {}",
                  membership_->address().host, moved_to);
     membership_->set_host(moved_to, now());
   }
@@ -65,14 +65,14 @@ void ClusterNode::on_twin(const PeerAddress& address, bool later) {
     twin_logged_at_ = now();
     return spdlog::error(
         "cluster: another process has the id of this node, {}, at {}: its folder is a copy. It was "
-        "started later, and doesn't serve: end it",
+        "started later and does not serve; stop it",
         membership_->self().hex(), address.host);
   }
   if (membership_->yields_to_twin()) return;
   spdlog::error(
       "cluster: this process doesn't serve: another one has the id of this node, {}, at {}, and "
-      "was started first. The folder is a copy. End this process; or end the other one, and start "
-      "this one again",
+      "was started first. The folder is a copy. Stop this process, or stop the other one and "
+      "restart this one",
       membership_->self().hex(), address.host);
   membership_->yield_to_twin();
   mover_.leave_role();

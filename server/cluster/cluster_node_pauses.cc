@@ -74,13 +74,11 @@ void ClusterNode::release_slots() {
   publish();
 }
 
-void ClusterNode::fenced(uint64_t generation) {
-  fenced_ = std::max(fenced_, generation);
-}
+void ClusterNode::fenced(uint64_t generation) { fenced_ = std::max(fenced_, generation); }
 
 void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
-  const Status away =
-      Status::unavailable("a node of this shard is away: wait for it, or forget it");
+  const Status away = Status::unavailable(
+      "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
   const std::optional<std::vector<NodeId>> others = others_of_shard();
   if (!others || !replication_.followed_by(*others)) return done(away);
   if (most_ms == 0) return done(Status());

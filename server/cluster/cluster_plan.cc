@@ -268,7 +268,7 @@ Status add_slot_loads(const std::vector<std::string>& words, SlotLoad load,
       (*loads)[slot] += static_cast<double>(value);
       counted = true;
     }
-    if (!counted) return Status::unavailable("the node doesn't count that");
+    if (!counted) return Status::unavailable("the node does not report that metric");
   }
   return {};
 }

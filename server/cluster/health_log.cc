@@ -14,14 +14,13 @@ std::string uncovered(const Routing& routing) {
     if (owner->failed)
       return fmt::format("{}:{}, which owns slot {}, is FAIL", owner->host, owner->port, slot);
   }
-  return "a slot had no living owner a moment ago";
+  return "a slot had no live owner a moment ago";
 }
 
 std::string cut_off(const Membership& membership) {
   if (membership.yields_to_twin()) return "another process has the id of this node";
-  if (membership.has_lost_data()) return "this node lost what it held";
-  return "those who watch this node haven't answered it for long enough that it may have been "
-         "replaced";
+  if (membership.has_lost_data()) return "this node has lost its data";
+  return "this node's observers have not answered in time, so it may have been replaced";
 }
 
 }  // namespace

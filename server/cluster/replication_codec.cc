@@ -331,11 +331,11 @@ Result<Variant> decode_as(std::string_view payload) {
       read(&in, &message) && in.at_end()) {
     return Variant(std::move(message));
   }
-  return Status::corruption("an ill-formed message of replication");
+  return Status::corruption("malformed replication message");
 }
 
 Status unknown_type(uint8_t type) {
-  return Status::corruption("replication knows no message of type " + std::to_string(type));
+  return Status::corruption("unknown replication message type " + std::to_string(type));
 }
 
 }  // namespace

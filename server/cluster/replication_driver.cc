@@ -115,7 +115,7 @@ void ReplicationDriver::change_role() {
 void ReplicationDriver::role_changed(uint64_t serial, const Status& result) {
   if (serial != role_serial_ || settled_) return;
   if (!result.ok()) {
-    spdlog::error("replication: the change of roles failed: {}", result.message());
+    spdlog::error("replication: the role change failed: {}", result.message());
     role_retry_at_ = transport_.now() + kRoleRetryMs;
     return events_.pumped();
   }
@@ -336,14 +336,14 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
   if (const uint64_t mended = replica.session->mended_rows() - replica.mended_rows; mended > 0) {
     replica.mended_rows += mended;
     mended_rows_ += mended;
-    spdlog::warn("replica {} differed in {} rows though its log is this node's; they are mended",
+    spdlog::warn("replica {} differed in {} rows at the same log offset; they have been repaired",
                  events_.name(replica.node), mended);
   }
   if (replica.session->following() && !std::exchange(replica.counted, true)) {
     const bool copied = replica.session->copied();
     ++(copied ? full_syncs_ : partial_syncs_);
     spdlog::info("replica {} {} offset {}", events_.name(replica.node),
-                 copied ? "was compared and follows from" : "goes on from",
+                 copied ? "was compared and follows from" : "continues from",
                  replica.session->acknowledged());
   }
 }

@@ -30,13 +30,13 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
     const bool leaves =
         own.given.intersects(slots) || (export_ && export_->session->slots().intersects(slots));
     if (leaves || !own.slots.contains(slots)) {
-      return refuse("the rows are another node's to have", true);
+      return refuse("the rows belong to another node", true);
     }
     return import.session.accept(flushed);
   }
   Status whole;
   events_.complete(0, [&whole](const Status& all) { whole = all; });
-  if (!whole.ok()) return refuse("of the target's shard: " + std::string(whole.message()), true);
+  if (!whole.ok()) return refuse("in the target's shard: " + std::string(whole.message()), true);
   if (slots.empty() || own.slots.intersects(slots)) {
     return refuse("the target owns some of the slots already", false);
   }
@@ -61,7 +61,8 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   migration.target = membership.self();
   migration.state = "importing";
   import.number = add(std::move(migration));
-  spdlog::info("slots {} come from {}", slots.text(), node_name(this->membership(), import.from));
+  spdlog::info("receiving slots {} from {}", slots.text(),
+               node_name(this->membership(), import.from));
 }
 
 // False: the session is over.
@@ -118,7 +119,7 @@ void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   }
   (void)events_.persist();
   if (had) return;
-  spdlog::info("slots {} are this node's from now on", grant.slots.text());
+  spdlog::info("this node now owns slots {}", grant.slots.text());
   const std::lock_guard<std::mutex> lock(mutex_);
   for (SlotMigration& migration : log_) {
     if (migration.exports || migration.ended || !grant.slots.contains(migration.slots)) continue;
@@ -159,7 +160,7 @@ void SlotMover::look_for_strays(TimeMs now) {
       strays = strays.difference(own.slots).difference(own.spare).difference(arriving());
       for (const auto& [slot, from] : own.importing) strays.remove({{slot, slot}});
       if (strays.empty()) return events_.pumped();
-      spdlog::info("slots {} are another node's and have rows here", strays.text());
+      spdlog::info("slots {} belong to another node, but still have rows here", strays.text());
       this->membership().add_spare_slots(strays, transport_.now());
       (void)events_.persist();
       events_.pumped();
@@ -176,7 +177,7 @@ void SlotMover::sweep(TimeMs now) {
   if (hand_over_) {
     const SlotRanges owned = this->membership().slots().slots_of(hand_over_->owner);
     if (!owned.contains(hand_over_->session->slots())) {
-      (void)hand_over_->session->cancel("they are another node's by now");
+      (void)hand_over_->session->cancel("they now belong to another node");
     }
     pump_export(*hand_over_, now);
     if (hand_over_->session->ended()) end_hand_over();

@@ -208,11 +208,11 @@ void SlotMover::look_at_claims() {
     session.taken_back();
   } else if (!own.intersects(session.slots())) {
     // By a grant it is the target's, or another has taken them.
-    if (!session.cancel("the slots are another node's by now")) session.taken();
+    if (!session.cancel("the slots now belong to another node")) session.taken();
   } else if (!own.contains(session.slots())) {
-    (void)session.cancel("some of the slots are another node's by now");
+    (void)session.cancel("some of the slots now belong to another node");
   } else if (export_->shard == membership().shard()) {
-    (void)session.cancel("the target belongs to this node's own shard by now");
+    (void)session.cancel("the target is now in this node's shard");
   } else if (!membership().primary_of_shard(export_->shard)) {
     (void)session.cancel("the target isn't a primary any more");
   }
@@ -247,7 +247,7 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
 void SlotMover::end_export() {
   const SlotExport& session = *export_->session;
   if (session.stage() == SlotExport::Stage::kDone) {
-    spdlog::info("slots {} have gone, with {} rows in {} rounds", session.slots().text(),
+    spdlog::info("slots {} have been moved: {} rows in {} rounds", session.slots().text(),
                  session.rows_moved(), session.rounds());
   } else {
     spdlog::warn("slots {} stay: {}", session.slots().text(), session.trouble());
@@ -288,9 +288,8 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   };
   events_.complete(0, [this, told, slots = moving.session->slots()](const Status& all) {
     if (!all.ok()) return transport_.post([told, all] { told(all); });
-    events_.hold(slots, [this, told](const Status& held) {
-      transport_.post([told, held] { told(held); });
-    });
+    events_.hold(
+        slots, [this, told](const Status& held) { transport_.post([told, held] { told(held); }); });
   });
 }
 
@@ -368,7 +367,8 @@ void SlotMover::leave_role() {
     if (last.resume) events_.release();
     const SlotRanges& slots = export_->session->slots();
     if (given && !membership().slots().slots_of(goal_of(*export_)).contains(slots)) {
-      end_note(*export_->number, "failed", "this node was replaced, and who replaced it has them");
+      end_note(*export_->number, "failed",
+               "this node was replaced, and the new primary owns the slots");
     } else {
       describe_export(given || export_->session->stage() == SlotExport::Stage::kFailed ? nullptr
                                                                                        : "failed");

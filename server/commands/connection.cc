@@ -26,7 +26,7 @@ constexpr std::string_view kWrongPass =
     "WRONGPASS invalid username-password pair or user is disabled.";
 
 constexpr std::string_view kTooManyLogins =
-    "ERR the password wasn't looked at: too many from this address were wrong. Try again in a "
+    "ERR the password was not checked: too many failed attempts from this address. Try again in a "
     "second";
 
 /// False after replying that user or password are wrong, or weren't looked at.
@@ -222,7 +222,7 @@ const CommandSpec kConnectionSpecs[] = {
      .handler = echo_command,
      .group = "connection",
      .since = "1.0.0",
-     .summary = "Answers with the argument.",
+     .summary = "Returns the argument.",
      .complexity = "O(1)",
      .syntax = "message",
      .categories = "@fast @connection"},
@@ -244,7 +244,7 @@ const CommandSpec kConnectionSpecs[] = {
      .handler = ping_command,
      .group = "connection",
      .since = "1.0.0",
-     .summary = "Answers PONG, or the argument if there is one.",
+     .summary = "Returns PONG, or the argument if there is one.",
      .complexity = "O(1)",
      .syntax = "[message]",
      .categories = "@fast @connection",
@@ -256,7 +256,7 @@ const CommandSpec kConnectionSpecs[] = {
      .handler = quit_command,
      .group = "connection",
      .since = "1.0.0",
-     .summary = "Closes the connection after the replies that are due.",
+     .summary = "Closes the connection after sending pending replies.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@fast @connection"},
@@ -267,7 +267,7 @@ const CommandSpec kConnectionSpecs[] = {
      .handler = reset_command,
      .group = "connection",
      .since = "6.2.0",
-     .summary = "Puts the connection back into the state of a new one.",
+     .summary = "Resets the connection to its initial state.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@fast @connection"},

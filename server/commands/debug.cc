@@ -123,13 +123,13 @@ struct DebugSubcommand {
 
 constexpr DebugSubcommand kDebugSubcommands[] = {
     {"digest-value", 0, debug_digest_value, "DIGEST-VALUE <key> [<key> ...]",
-     "Answers with a digest of each key's value; zeros: there is none."},
-    {"error", 3, debug_error, "ERROR <text>", "Answers with that error."},
+     "Returns a digest of each key's value; zeros for a missing key."},
+    {"error", 3, debug_error, "ERROR <text>", "Returns the given error."},
     {"help", 2, debug_help, "HELP", "Lists the subcommands."},
     {"log", 3, debug_log, "LOG <text>", "Writes the text to the log."},
     {"object", 3, debug_object, "OBJECT <key>",
-     "Tells the encoding, dump size and idle time of a key."},
-    {"protocol", 3, debug_protocol, "PROTOCOL <type>", "Answers with an example of a RESP3 type."},
+     "Returns the encoding, dump size and idle time of a key."},
+    {"protocol", 3, debug_protocol, "PROTOCOL <type>", "Returns an example of a RESP3 type."},
     {"reload", 2, debug_reload, "RELOAD",
      "Writes all rows to table files and empties the row cache."},
     {"set-active-expire", 3, debug_set_active_expire, "SET-ACTIVE-EXPIRE <0|1>",

@@ -138,7 +138,7 @@ constexpr CommandSpec restore_asking() {
   spec.flags |= kAsking;
   spec.group = "server";
   spec.since = "3.0.0";
-  spec.summary = "Creates a key from the bytes that DUMP returned, in a slot on its way here.";
+  spec.summary = "Like RESTORE, for a slot that this node is importing.";
   return spec;
 }
 

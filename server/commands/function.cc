@@ -208,7 +208,7 @@ constexpr CommandSpec kFunctionSubcommands[] = {
     scripting_spec("help", 2, kLoading | kStale | kNoRows, help_command, kSince,
                    "Lists the subcommands.", "O(1)", ""),
     tipped(scripting_spec("kill", 2, kNoScript | kAllowBusy | kNoRows, kill_script_command<true>,
-                          kSince, "Ends the running function, unless it has written.", "O(1)", ""),
+                          kSince, "Stops the running function, unless it has written.", "O(1)", ""),
            "request_policy:all_shards response_policy:one_succeeded"),
     tipped(scripting_spec("list", -2, kNoScript, list_command, kSince,
                           "Lists the libraries and their functions.", kLinear,

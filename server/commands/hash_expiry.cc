@@ -397,12 +397,12 @@ constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
 }
 
 constexpr CommandSpec kHashExpirySpecs[] = {
-    expiring("hexpire", hexpire_command, "Lets fields expire after a number of seconds.",
+    expiring("hexpire", hexpire_command, "Sets the time to live of fields in seconds.",
              "key seconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
-    expiring("hexpireat", hexpireat_command, "Lets fields expire at a Unix time in seconds.",
+    expiring("hexpireat", hexpireat_command, "Sets the expiry of fields as a Unix time in seconds.",
              "key unix-time-seconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
     telling("hexpiretime", hexpiretime_command,
-            "Tells the Unix times in seconds at which fields expire."),
+            "Returns the Unix times in seconds at which fields expire."),
     {.name = "hgetdel",
      .arity = -5,
      .flags = kWrite | kFast,
@@ -421,7 +421,7 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .handler = hgetex_command,
      .group = "hash",
      .since = "8.0.0",
-     .summary = "Returns the values of fields and may give them another expiry or none.",
+     .summary = "Returns the values of fields, and can set or remove their expiry.",
      .complexity = kCost,
      .syntax = "key [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
                "PXAT unix-time-milliseconds|PERSIST] FIELDS numfields field [field ...]",
@@ -437,13 +437,14 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .complexity = kCost,
      .syntax = "key FIELDS numfields field [field ...]",
      .categories = "@write @hash @fast"},
-    expiring("hpexpire", hpexpire_command, "Lets fields expire after a number of milliseconds.",
+    expiring("hpexpire", hpexpire_command, "Sets the time to live of fields in milliseconds.",
              "key milliseconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
-    expiring("hpexpireat", hpexpireat_command, "Lets fields expire at a Unix time in milliseconds.",
+    expiring("hpexpireat", hpexpireat_command,
+             "Sets the expiry of fields as a Unix time in milliseconds.",
              "key unix-time-milliseconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
     telling("hpexpiretime", hpexpiretime_command,
-            "Tells the Unix times in milliseconds at which fields expire."),
-    telling("hpttl", hpttl_command, "Tells in how many milliseconds fields expire."),
+            "Returns the Unix times in milliseconds at which fields expire."),
+    telling("hpttl", hpttl_command, "Returns the time to live of fields in milliseconds."),
     {.name = "hsetex",
      .arity = -6,
      .flags = kWrite | kDenyOom | kFast,
@@ -451,13 +452,13 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .handler = hsetex_command,
      .group = "hash",
      .since = "8.0.0",
-     .summary = "Sets fields that may expire, all or none of them.",
+     .summary = "Sets fields atomically, with an optional expiry.",
      .complexity = kCost,
      .syntax = "key [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
                "PXAT unix-time-milliseconds|KEEPTTL] FIELDS numfields field value "
                "[field value ...]",
      .categories = "@write @hash @fast"},
-    telling("httl", httl_command, "Tells in how many seconds fields expire."),
+    telling("httl", httl_command, "Returns the time to live of fields in seconds."),
 };
 
 }  // namespace

@@ -95,7 +95,7 @@ CommandSpec info_spec() {
           .handler = info_command,
           .group = "server",
           .since = "1.0.0",
-          .summary = "Answers with figures on the server, by sections.",
+          .summary = "Returns server information and statistics, by section.",
           .complexity = "O(1)",
           .syntax = "[section ...]",
           .categories = "@slow @dangerous",

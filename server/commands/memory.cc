@@ -140,7 +140,7 @@ void memory_doctor_command(Call& call) {
   if (figures.rss > machine_memory() / 10 * 9) {
     text += fmt::format(
         "- The process takes {} of the machine's {}: lower maxmemory before the system swaps or "
-        "kills.\n",
+        "kills it.\n",
         human_bytes(figures.rss), human_bytes(machine_memory()));
   }
   if (figures.rss > kWorthAWord && ratio(figures.rss, figures.allocated) > 1.5) {
@@ -167,7 +167,7 @@ void memory_doctor_command(Call& call) {
         "(total_disk_fetches in INFO stats grows fast), raise maxmemory.\n",
         human_bytes(engine.block_cache_capacity), human_bytes(engine.live_bytes));
   }
-  if (text.empty()) text = "Nothing about the memory in use calls for a change.\n";
+  if (text.empty()) text = "No memory problems were found.\n";
   call.reply.verbatim("txt", text);
 }
 
@@ -189,7 +189,7 @@ const CommandSpec kMemorySubcommands[] = {
      .handler = memory_doctor_command,
      .group = "server",
      .since = "4.0.0",
-     .summary = "Says in words what is unusual about the memory in use.",
+     .summary = "Reports anything unusual about memory use.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@slow",
@@ -212,7 +212,7 @@ const CommandSpec kMemorySubcommands[] = {
      .handler = memory_malloc_stats_command,
      .group = "server",
      .since = "4.0.0",
-     .summary = "Answers with the allocator's own report.",
+     .summary = "Returns the allocator's own report.",
      .complexity = kCostOfAllocator,
      .syntax = "",
      .categories = "@slow",
@@ -236,7 +236,7 @@ const CommandSpec kMemorySubcommands[] = {
      .handler = memory_stats_command,
      .group = "server",
      .since = "4.0.0",
-     .summary = "Answers with figures on the memory in use.",
+     .summary = "Returns memory statistics.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@slow",
@@ -248,7 +248,7 @@ const CommandSpec kMemorySubcommands[] = {
      .handler = memory_usage_command,
      .group = "server",
      .since = "4.0.0",
-     .summary = "Tells how many bytes a key takes with its value.",
+     .summary = "Returns how many bytes a key takes with its value.",
      .complexity = "O(N) where N is the number of samples.",
      .syntax = "key [SAMPLES count]",
      .categories = "@read @slow"},
@@ -264,7 +264,7 @@ CommandSpec memory_spec() {
           .handler = nullptr,
           .group = "server",
           .since = "4.0.0",
-          .summary = "Commands on the memory in use.",
+          .summary = "Memory commands.",
           .complexity = "Depends on subcommand.",
           .syntax = "",
           .categories = "@slow",

@@ -162,7 +162,7 @@ class Migration {
     std::vector<std::string> keys = request_.keys;
     bool found = false;
     for (int tries = 0; !keys.empty(); ++tries) {
-      if (tries == kMostTries) return fail("a key is written to all the time");
+      if (tries == kMostTries) return fail("a key keeps changing");
       const bool replace = request_.replace || tries > 0;
       Result<std::vector<Sent>> sent = send(keys, replace);
       if (!sent.ok()) return fail(sent.status().message());

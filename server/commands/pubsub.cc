@@ -175,19 +175,19 @@ constexpr CommandSpec help() {
 
 constexpr CommandSpec kPubSubSubcommands[] = {
     subcommand("channels", -2, channels_command<Listening::kChannel>, "2.8.0",
-               "Lists the channels that somebody listens to.",
+               "Lists the channels that have subscribers.",
                "O(N) where N is the number of channels", "[pattern]"),
     help(),
     subcommand("numpat", 2, numpat_command, "2.8.0",
-               "Counts the different patterns that clients listen to.", "O(1)", ""),
+               "Counts the distinct patterns that have subscribers.", "O(1)", ""),
     subcommand("numsub", -2, numsub_command<Listening::kChannel>, "2.8.0",
-               "Counts who listens to channels, patterns aside.",
+               "Counts the subscribers of channels, excluding patterns.",
                "O(N) where N is the number of channels asked for", "[channel [channel ...]]"),
     subcommand("shardchannels", -2, channels_command<Listening::kShardChannel>, "7.0.0",
-               "Lists the shard channels that somebody listens to.",
+               "Lists the shard channels that have subscribers.",
                "O(N) where N is the number of shard channels", "[pattern]"),
     subcommand("shardnumsub", -2, numsub_command<Listening::kShardChannel>, "7.0.0",
-               "Counts who listens to shard channels.",
+               "Counts the subscribers of shard channels.",
                "O(N) where N is the number of shard channels asked for",
                "[shardchannel [shardchannel ...]]"),
 };
@@ -220,7 +220,7 @@ constexpr CommandSpec container() {
   spec.arity = -2;
   spec.group = "pubsub";
   spec.since = "2.8.0";
-  spec.summary = "Tells who listens to what.";
+  spec.summary = "Inspects channels and subscriptions.";
   spec.complexity = "Depends on subcommand.";
   spec.categories = "@slow";
   spec.subcommands = kPubSubSubcommands;
@@ -229,33 +229,34 @@ constexpr CommandSpec container() {
 
 constexpr CommandSpec kPubsubSpecs[] = {
     listen("psubscribe", -2, subscribe_command<Listening::kPattern>, "2.0.0",
-           "Listens to all channels whose names match patterns.",
+           "Subscribes to all channels whose names match patterns.",
            "O(N) where N is the number of patterns", "pattern [pattern ...]"),
-    publish("publish", publish_command, "2.0.0", "Sends a message to all who listen to a channel.",
+    publish("publish", publish_command, "2.0.0", "Sends a message to the subscribers of a channel.",
             "O(N+M) where N is the number of listeners and M that of patterns", "channel message"),
     container(),
     listen("punsubscribe", -1, unsubscribe_command<Listening::kPattern>, "2.0.0",
-           "Stops listening to patterns, or to all of them.",
-           "O(N) where N is the number of patterns", "[pattern [pattern ...]]"),
+           "Unsubscribes from some or all patterns.", "O(N) where N is the number of patterns",
+           "[pattern [pattern ...]]"),
     of_slot(publish("spublish", spublish_command, "7.0.0",
-                    "Sends a message to all who listen to a shard channel.",
+                    "Sends a message to the subscribers of a shard channel.",
                     "O(N) where N is the number of listeners", "shardchannel message"),
             1),
     of_slot(
         listen("ssubscribe", -2, subscribe_command<Listening::kShardChannel>, "7.0.0",
-               "Listens to shard channels, which belong to slots.",
+               "Subscribes to shard channels, which belong to slots.",
                "O(N) where N is the number of shard channels", "shardchannel [shardchannel ...]"),
         -1),
-    listen("subscribe", -2, subscribe_command<Listening::kChannel>, "2.0.0", "Listens to channels.",
-           "O(N) where N is the number of channels", "channel [channel ...]"),
+    listen("subscribe", -2, subscribe_command<Listening::kChannel>, "2.0.0",
+           "Subscribes to channels.", "O(N) where N is the number of channels",
+           "channel [channel ...]"),
     of_slot(
         listen("sunsubscribe", -1, unsubscribe_command<Listening::kShardChannel>, "7.0.0",
-               "Stops listening to shard channels, or to all of them.",
+               "Unsubscribes from some or all shard channels.",
                "O(N) where N is the number of shard channels", "[shardchannel [shardchannel ...]]"),
         -1),
     listen("unsubscribe", -1, unsubscribe_command<Listening::kChannel>, "2.0.0",
-           "Stops listening to channels, or to all of them.",
-           "O(N) where N is the number of channels", "[channel [channel ...]]"),
+           "Unsubscribes from some or all channels.", "O(N) where N is the number of channels",
+           "[channel [channel ...]]"),
 };
 
 }  // namespace

@@ -217,7 +217,7 @@ void replicaof_command(Call& call) {
     return call.reply.error("ERR REPLICAOF not allowed in cluster mode.");
   }
   Follower* const follower = call.server.follower;
-  if (follower == nullptr) return call.reply.error("ERR this node is starting, or ending");
+  if (follower == nullptr) return call.reply.error("ERR this node is starting or shutting down");
   const bool to_nobody =
       equals_ignoring_case(call.args[1], "no") && equals_ignoring_case(call.args[2], "one");
   if (to_nobody) return follow_nobody(call, *follower);
@@ -338,7 +338,7 @@ constexpr CommandSpec kReplicaOf = {
     .handler = replicaof_command,
     .group = "server",
     .since = "5.0.0",
-    .summary = "Follows a redis-server, or ends that; nodes of a cluster use CLUSTER REPLICATE.",
+    .summary = "Starts or stops following a redis-server; in a cluster use CLUSTER REPLICATE.",
     .complexity = "O(1)",
     .syntax = "<host port|NO ONE>",
     .categories = "@admin @slow @dangerous"};
@@ -359,7 +359,7 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .handler = role_command,
      .group = "server",
      .since = "2.8.12",
-     .summary = "Says whether the node is a primary or a replica, and of whom.",
+     .summary = "Returns the node's replication role.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@admin @fast @dangerous"},
@@ -371,7 +371,7 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .handler = wait_command,
      .group = "generic",
      .since = "3.0.0",
-     .summary = "Waits until replicas hold what was written, and answers with how many do.",
+     .summary = "Waits for replicas to acknowledge earlier writes, and counts them.",
      .complexity = "O(1)",
      .syntax = "numreplicas timeout",
      .categories = "@slow @connection",

@@ -224,18 +224,18 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
 
 constexpr CommandSpec kSentinelSubcommands[] = {
     subcommand("ckquorum", 3, if_named<ckquorum>, "2.8.4",
-               "Says whether enough nodes are alive to replace a primary.", "master-name"),
+               "Checks whether enough nodes are alive to replace a primary.", "master-name"),
     subcommand("get-master-addr-by-name", 3, if_named<get_master_addr_by_name>, "2.8.4",
-               "Tells the address of a primary.", "master-name"),
+               "Returns the address of a primary.", "master-name"),
     subcommand("help", 2, if_named<help_command>, "6.2.0", "Lists the subcommands.", ""),
     subcommand("master", 3, if_named<master>, "2.8.4", "Describes a primary.", "master-name"),
     subcommand("masters", 2, if_named<masters>, "2.8.4", "Describes all primaries that have slots.",
                ""),
-    subcommand("myid", 2, if_named<myid>, "6.2.0", "Tells the id of this node.", ""),
+    subcommand("myid", 2, if_named<myid>, "6.2.0", "Returns the id of this node.", ""),
     subcommand("replicas", 3, if_named<replicas>, "5.0.0", "Describes the replicas of a primary.",
                "master-name"),
     subcommand("sentinels", 3, if_named<sentinels>, "2.8.4",
-               "Lists the other nodes, each of which can be asked as well.", "master-name"),
+               "Lists the other nodes, which also answer as Sentinels.", "master-name"),
     subcommand("slaves", 3, if_named<replicas>, "2.8.0", "Describes the replicas of a primary.",
                "master-name"),
 };

@@ -72,7 +72,8 @@ void shutdown_command(Call& call) {
   // A shutdown begins at once and waits for no replica, so there is none to abort.
   if (abort) return call.reply.error("ERR No shutdown in progress.");
   if (!call.server.shutdown) {
-    return call.reply.error("ERR this node is part of a program, which alone can end it");
+    return call.reply.error(
+        "ERR this node is embedded in a program; only that program can shut it down");
   }
   // No reply: the connection closes when the server has ended.
   call.server.shutdown(ShutdownRequest{.save = save, .force = force});
@@ -108,7 +109,7 @@ const CommandSpec kServerSpecs[] = {
      .handler = lastsave_command,
      .group = "server",
      .since = "1.0.0",
-     .summary = "Tells when the last snapshot was completed, in Unix time.",
+     .summary = "Returns when the last snapshot was completed, in Unix time.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@admin @fast @dangerous",
@@ -131,7 +132,7 @@ const CommandSpec kServerSpecs[] = {
      .handler = shutdown_command,
      .group = "server",
      .since = "1.0.0",
-     .summary = "Ends the server in good order.",
+     .summary = "Shuts the server down cleanly.",
      .complexity = "O(N) when saving, where N is the total number of keys in all databases when "
                    "saving data, otherwise O(1)",
      .syntax = "[NOSAVE|SAVE] [NOW] [FORCE] [ABORT]",
@@ -143,7 +144,7 @@ const CommandSpec kServerSpecs[] = {
      .handler = time_command,
      .group = "server",
      .since = "2.6.0",
-     .summary = "Tells the server's time in Unix seconds and microseconds.",
+     .summary = "Returns the server's time in Unix seconds and microseconds.",
      .complexity = "O(1)",
      .syntax = "",
      .categories = "@fast",

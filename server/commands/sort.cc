@@ -209,7 +209,7 @@ constexpr CommandSpec kSortCommands[] = {
      .handler = sort_command,
      .group = "generic",
      .since = "1.0.0",
-     .summary = "Returns or stores the elements of a list, set or sorted set in an order.",
+     .summary = "Sorts a list, set or sorted set, and returns or stores the result.",
      .complexity = "O(N log N)",
      .syntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC|DESC] "
                "[ALPHA] [STORE destination]",

@@ -237,12 +237,12 @@ void transfer_dump(Call& call, Transfer transfer) {
   // Each holds a worker as long as its client reads.
   static std::atomic<bool> sending{false};
   if (sending.exchange(true)) {
-    return call.reply.error(fmt::format("{} another dump is being sent: ask again later",
+    return call.reply.error(fmt::format("{} another dump is being sent: try again later",
                                         transfer == Transfer::kPsync ? "LOADING" : "ERR"));
   }
   const bool sent = send_dump(call, transfer);
   sending = false;
-  if (!sent) spdlog::warn("the dump for client {} broke off", call.client.address);
+  if (!sent) spdlog::warn("the dump for client {} was interrupted", call.client.address);
   if (!sent || transfer == Transfer::kDumpOnly || call.client.dump_options.dump_only)
     return call.client.request_close();
   spdlog::info("replica {} has its dump", call.client.address);
@@ -307,7 +307,7 @@ void replconf_command(Call& call) {
       constexpr size_t kLongestHost = 255;
       if (value.size() > kLongestHost ||
           std::ranges::any_of(value, [](char c) { return c <= ' ' || c > '~' || c == ','; })) {
-        return call.reply.error("ERR REPLCONF ip-address is no host name or address");
+        return call.reply.error("ERR REPLCONF ip-address is not a host name or address");
       }
       call.client.dump_options.host = value;
       call.client.dump_options.follows = true;
@@ -343,7 +343,7 @@ constexpr CommandSpec kSyncSpecs[] = {
             "Sends a replica what it has missed, or a dump, and then all writes.",
             "O(N) where N is the number of keys", "replicationid offset"),
     command("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
-            replconf_command, "3.0.0", "Says how a dump is wanted, or how far a replica has come.",
+            replconf_command, "3.0.0", "Sets replication options, or reports a replica's offset.",
             "O(1)", "[option value [option value ...]]"),
     command("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
             "Sends a dump of all keys, and to a replica all later writes.",

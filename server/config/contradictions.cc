@@ -15,14 +15,14 @@ void add_of_cluster(const Config& config, std::vector<std::string>* found) {
   }
   if (!config.storage.merkle_trees) {
     found->push_back(
-        "a node of a cluster finds by its trees what it lacks: 'merkle-trees no' is for nodes on "
-        "their own");
+        "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "
+        "nodes");
   }
   const ClusterTls& tls = config.cluster.tls;
   const bool any = !tls.cert_file.empty() || !tls.key_file.empty() || !tls.ca_cert_file.empty();
   if (any && (tls.cert_file.empty() || tls.key_file.empty() || tls.ca_cert_file.empty())) {
     found->push_back(
-        "TLS between nodes takes all of cluster-tls-cert-file, cluster-tls-key-file and "
+        "TLS between nodes requires all of cluster-tls-cert-file, cluster-tls-key-file and "
         "cluster-tls-ca-cert-file");
   }
 }

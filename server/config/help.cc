@@ -105,26 +105,22 @@ std::string names_in(OptionGroup group, std::string_view before, std::string_vie
 }
 
 constexpr std::string_view kWithoutEffect =
-    "A redis.conf may hold these. They are accepted, shown by CONFIG GET, and do nothing.";
+    "These options are accepted and shown by CONFIG GET, but have no effect.";
 
 }  // namespace
 
 std::string help_text() {
   std::string text =
-      "Usage: syntropyd [--check-config] [file.conf] [--name value [value ...]] ... [-]\n"
-      "\n"
-      "Serves the Redis protocol from one folder on disk.\n"
-      "\n"
+      "Usage: syntropyd [--check-config] [file.conf] [--name value [value ...]] ... [-]\n\n"
+      "Serves the Redis protocol from one folder on disk.\n\n"
       "  file.conf       options, one per line: name value [value ...]\n"
       "  -               reads more such lines from standard input (first or last argument)\n"
       "  --name value    an option; overrides the file and standard input\n"
-      "  --check-config  names all that is wrong with the options, and doesn't start\n"
+      "  --check-config  reports all errors in the options and exits\n"
       "  --help, -h      this text\n"
-      "  --version, -v   the version\n"
-      "\n"
+      "  --version, -v   the version\n\n"
       "Sizes take units: k = 1000, kb = 1024, m, mb, g, gb.\n"
-      "Options marked CONFIG SET can be changed while the server runs.\n"
-      "\n"
+      "Options marked CONFIG SET can be changed while the server runs.\n\n"
       "  syntropyd --port 7400 --dir /var/lib/syntropy --appendfsync always\n";
   for (OptionGroup group : option_groups()) {
     text += fmt::format("\n{}:\n", group_title(group));
@@ -165,7 +161,7 @@ std::string sample_config_file() {
   std::string text =
       "# Configuration of Syntropy: syntropyd /path/to/this/file\n"
       "#\n"
-      "# Every option stands here with its default. Remove the '#' before a name to change it.\n"
+      "# Every option is listed with its default. Remove the '#' before a name to change it.\n"
       "# Sizes take units: k = 1000, kb = 1024, m, mb, g, gb. More: docs/configuration.md\n";
   for (OptionGroup group : option_groups()) {
     if (group == OptionGroup::kWithoutEffect) continue;

@@ -69,8 +69,7 @@ class Reader {
     total_bytes_ += text.size();
     if (total_bytes_ > kMaxTotalBytes) return give_up(too_long(label));
     if (is_utf16(text)) {
-      return refuse(Status::invalid_argument(
-          label + ": the text is UTF-16, as some editors of Windows save it: save it as UTF-8"));
+      return refuse(Status::invalid_argument(label + ": the text is UTF-16: save it as UTF-8"));
     }
     open_files_.push_back(path.empty() ? std::string() : canonical_path(path));
     std::size_t number = 0;
@@ -95,7 +94,7 @@ class Reader {
     if (gave_up_) return;
     errors_.push_back(status);
     if (errors_.size() < kMaxErrors) return;
-    give_up(Status::invalid_argument("more may be wrong: this is where reading was given up"));
+    give_up(Status::invalid_argument("too many errors; the rest was not read"));
   }
 
   /// All that was refused, a line for each.

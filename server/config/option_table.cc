@@ -44,26 +44,26 @@ Status check_socket_path(const std::string& path) {
 void add_network(TableBuilder& table) {
   table.begin(OptionGroup::kNetwork);
   table.add("bind", kChangeable,
-            "Addresses to listen on; '*' is every IPv4 and '::*' every IPv6 interface. An address "
-            "after '-' may be missing on this machine.",
+            "Addresses to listen on; '*' is every IPv4 and '::*' every IPv6 interface. A leading "
+            "'-' makes an address optional.",
             bind_option());
-  table.add("port", kChangeable, "TCP port; 0 listens on no TCP port.",
+  table.add("port", kChangeable, "TCP port; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, network.port), "port", 0, 65535));
   table.add(
       "unixsocket", kAtStart, "Path of a unix socket to listen on as well; none when empty.",
       string_option(SYNTROPY_FIELD(std::string, network.unix_socket), "<path>", check_socket_path));
-  table.add("unixsocketperm", kAtStart,
-            "File mode of the unix socket; 0 leaves what the umask gives.",
+  table.add("unixsocketperm", kAtStart, "File mode of the unix socket; 0 uses the umask.",
             octal_option(SYNTROPY_FIELD(unsigned, network.unix_socket_perm)));
   table.add(
       "tcp-backlog", kAtStart,
-      "Connections that may wait to be accepted; the kernel may allow less.",
+      "Maximum number of connections waiting to be accepted; the kernel may lower it.",
       integer_option(SYNTROPY_FIELD(std::int64_t, network.tcp_backlog), "connections", 1, kMaxInt));
   table.add(
       "tcp-keepalive", kChangeable,
-      "Silence after which a client's connection is probed; 0 never probes.",
+      "Idle time before TCP keepalive probes are sent; 0 disables them.",
       integer_option(SYNTROPY_FIELD(std::int64_t, network.tcp_keepalive_s), "seconds", 0, kMaxInt));
-  table.add("protected-mode", kChangeable, "Without a password, refuse clients of other machines.",
+  table.add("protected-mode", kChangeable,
+            "If no password is set, refuse clients from other machines.",
             bool_option(SYNTROPY_FIELD(bool, network.protected_mode)));
 }
 
@@ -77,8 +77,7 @@ void add_security(TableBuilder& table) {
   table.add("requirepass-file", kAtStart, "File that holds the password, in place of requirepass.",
             secret_file_option(password));
   table.add("rename-command", kAtStart,
-            "Gives a command another name, or removes it with the name \"\". May stand several "
-            "times.",
+            "Renames a command; the name \"\" removes it. May be repeated.",
             rename_command_option());
   table.add("enable-debug-command", kAtStart,
             "Who may use DEBUG: nobody, everybody, or clients on this machine.",
@@ -91,19 +90,18 @@ void add_security(TableBuilder& table) {
 
 void add_clients(TableBuilder& table) {
   table.begin(OptionGroup::kClients);
-  table.add("maxclients", kChangeable, "Clients connected at one time; more are turned away.",
+  table.add("maxclients", kChangeable, "Maximum number of connected clients.",
             integer_option(SYNTROPY_FIELD(std::int64_t, clients.max_clients), "clients", 1,
                            std::numeric_limits<std::uint32_t>::max()));
-  table.add("timeout", kChangeable, "Idle time after which a client is closed; 0 is never.",
+  table.add("timeout", kChangeable, "Idle time after which a client is closed; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, clients.timeout_s), "seconds", 0, kMaxInt));
+  table.add("authentication-timeout", kChangeable,
+            "Time a client has to authenticate; 0 is no limit. If 90% of maxclients are in use, it "
+            "is ten seconds.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, clients.authentication_timeout_s),
+                           "seconds", 0, kMaxInt));
   table.add(
-      "authentication-timeout", kChangeable,
-      "Time after which a client is closed that has yet to give the password; 0 is never. Ten "
-      "seconds when nine tenths of maxclients are taken.",
-      integer_option(SYNTROPY_FIELD(std::int64_t, clients.authentication_timeout_s), "seconds", 0,
-                     kMaxInt));
-  table.add(
-      "proto-max-bulk-len", kChangeable, "Longest single argument or value.",
+      "proto-max-bulk-len", kChangeable, "Maximum size of an argument or value.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, clients.proto_max_bulk_len), kMiB, kMaxBytes));
   table.add(
       "client-query-buffer-limit", kChangeable,
@@ -111,11 +109,11 @@ void add_clients(TableBuilder& table) {
       memory_option(SYNTROPY_FIELD(std::uint64_t, clients.query_buffer_limit), kMiB, kMaxBytes));
   table.add("client-output-buffer-limit", kChangeable,
             "Per class (normal, replica, pubsub): a client whose unread replies exceed <hard>, or "
-            "<soft> for <seconds>, is closed. 0 is no limit. May stand several times.",
+            "<soft> for <seconds>, is closed. 0 is no limit. May be repeated.",
             output_limits_option());
   table.add("maxmemory-clients", kChangeable,
-            "Bound on the buffers of all clients together, in bytes or percent of the memory that "
-            "this process may use; the largest clients are closed first. 0 is no bound.",
+            "Limit on all client buffers together, in bytes or percent of available memory. The "
+            "largest clients are closed first. 0 is no limit.",
             memory_limit_option(SYNTROPY_FIELD(MemoryLimit, clients.max_memory)));
 }
 
@@ -126,35 +124,33 @@ void add_general(TableBuilder& table) {
   include.many_arguments = true;
   include.file_only = true;
   table.add("include", kAtStart,
-            "Reads another file here; '*', '?' and '[' in the path read all that match, none is "
-            "no error. May stand several times.",
+            "Reads another file here. A pattern with '*', '?' or '[' reads all matches, if any. "
+            "May be repeated.",
             std::move(include));
-  table.add("databases", kAtStart, "Databases that SELECT can choose from.",
+  table.add("databases", kAtStart, "Number of databases.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.databases), "count", 1, 65536));
   table.add(
       "io-threads", kAtStart,
-      "Threads that serve clients; auto is as many as the load needs, up to one for each core that "
-      "this process may use.",
+      "Number of threads that serve clients; auto follows the load, up to one per available core.",
       integer_or_auto_option(SYNTROPY_FIELD(std::int64_t, general.io_threads), "count", 128));
   table.add("read-threads", kAtStart,
             "Threads that fetch rows from disk, so that no other client waits for them.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.read_threads), "count", 1, 256));
-  table.add("hz", kChangeable, "Rounds of periodic work, such as checking idle clients.",
+  table.add("hz", kChangeable, "Frequency of periodic work, such as checking idle clients.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.hz), "per second", 1, 500));
   table.add("shutdown-timeout", kChangeable,
-            "How long a shutdown waits for the last replies to leave; 0 does not wait.",
+            "How long a shutdown waits for pending replies; 0 does not wait.",
             integer_option(SYNTROPY_FIELD(std::int64_t, general.shutdown_timeout_s), "seconds", 0,
                            kMaxInt));
   table.add("pidfile", kAtStart,
-            "File that holds the process id while the server runs; when empty, none, or "
-            "/var/run/syntropyd.pid for a daemon.",
+            "File for the process id. If empty, only a daemon writes one: /var/run/syntropyd.pid.",
             string_option(SYNTROPY_FIELD(std::string, general.pid_file), "<path>"));
   table.add("daemonize", kAtStart,
             "Go to the background once the server is ready; has no effect under a supervisor.",
             bool_option(SYNTROPY_FIELD(bool, general.daemonize)));
   table.add("supervised", kAtStart,
-            "Tell systemd (Type=notify) or upstart (expect stop) when the server is ready; auto "
-            "does so when asked to.",
+            "Notify systemd (Type=notify) or upstart (expect stop) when the server is ready; auto "
+            "detects the supervisor.",
             enum_option(SYNTROPY_FIELD(int, general.supervised),
                         {{"no", number(Supervision::kNone)},
                          {"systemd", number(Supervision::kSystemd)},
@@ -172,17 +168,17 @@ void add_scripts(TableBuilder& table) {
             std::move(threshold));
   table.add(
       "script-memory-limit", kChangeable,
-      "A script is rolled back if its interpreter, or what it writes, takes more memory.",
+      "Memory limit for a script's interpreter, and for its writes. A script over it is rolled "
+      "back.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.memory_limit), 8 * kMiB, kMaxBytes));
-  table.add(
-      "script-cache-size", kChangeable,
-      "Source text of the scripts that EVALSHA finds. Those of SCRIPT LOAD are never evicted.",
-      memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
+  table.add("script-cache-size", kChangeable,
+            "Size of the script cache for EVALSHA. Scripts from SCRIPT LOAD are never evicted.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, scripts.cache_size), kMiB, kMaxBytes));
 }
 
 void add_logging(TableBuilder& table) {
   table.begin(OptionGroup::kLogging);
-  table.add("loglevel", kChangeable, "The least important messages that are logged.",
+  table.add("loglevel", kChangeable, "Lowest severity that is logged.",
             enum_option(SYNTROPY_FIELD(int, log.level), {{"debug", number(LogLevel::kDebug)},
                                                          {"verbose", number(LogLevel::kVerbose)},
                                                          {"notice", number(LogLevel::kNotice)},
@@ -190,47 +186,45 @@ void add_logging(TableBuilder& table) {
                                                          {"nothing", number(LogLevel::kNothing)}}));
   table.add(
       "logfile", kAtStart,
-      "File to log to; standard output when empty. A file that was renamed or removed is made "
-      "anew.",
+      "Log file; standard output if empty. If it is renamed or removed, a new one is created.",
       string_option(SYNTROPY_FIELD(std::string, log.file), "<path>"));
-  table.add("syslog-enabled", kAtStart, "Log to the system's log as well.",
+  table.add("syslog-enabled", kAtStart, "Also log to syslog.",
             bool_option(SYNTROPY_FIELD(bool, log.syslog)));
-  table.add("syslog-ident", kAtStart, "Name by which the system's log knows this server.",
+  table.add("syslog-ident", kAtStart, "Program name in syslog.",
             string_option(SYNTROPY_FIELD(std::string, log.syslog_ident), "<name>"));
   std::vector<EnumName> facilities = {{"user", kSyslogUser}};
   constexpr std::string_view kLocal[] = {"local0", "local1", "local2", "local3",
                                          "local4", "local5", "local6", "local7"};
   for (int i = 0; i < 8; ++i) facilities.push_back({kLocal[i], i});
-  table.add("syslog-facility", kAtStart, "Part of the system's log to write to.",
+  table.add("syslog-facility", kAtStart, "Syslog facility.",
             enum_option(SYNTROPY_FIELD(int, log.syslog_facility), std::move(facilities)));
 }
 
 void add_durability(TableBuilder& table) {
   table.begin(OptionGroup::kDurability);
-  table.add("dir", kAtStart, "Folder of the data; created when missing.",
+  table.add("dir", kAtStart, "Data directory; created if missing.",
             string_option(SYNTROPY_FIELD(std::string, storage.dir), "<path>"));
   table.add("appendfsync", kChangeable,
-            "When a write is forced to disk: before its reply, once a second, or when the system "
-            "likes.",
+            "When writes are synced to disk: before the reply, once a second, or when the system "
+            "decides.",
             enum_option(SYNTROPY_FIELD(int, storage.append_fsync),
                         {{"everysec", number(FsyncPolicy::kEverySecond)},
                          {"always", number(FsyncPolicy::kAlways)},
                          {"no", number(FsyncPolicy::kNever)}}));
   table.add("wal-recovery", kAtStart,
-            "At a corrupted record of the log: strict refuses to start, salvage recovers up to the "
+            "If a log record is corrupt, strict refuses to start, and salvage recovers up to the "
             "last intact record.",
             enum_option(SYNTROPY_FIELD(int, storage.wal_recovery),
                         {{"strict", number(WalRecovery::kStrict)},
                          {"salvage", number(WalRecovery::kSalvage)}}));
   table.add("merkle-trees", kAtStart,
-            "Keep the trees by which nodes find the rows in which they differ; without them they "
-            "can't be compared.",
+            "Maintain the Merkle trees that nodes need to compare their rows.",
             bool_option(SYNTROPY_FIELD(bool, storage.merkle_trees)));
-  table.add("max-clock-drift-ms", kAtStart,
-            "How far ahead of ours another node's clock may be before its stamps no longer move "
-            "our clock.",
-            integer_option(SYNTROPY_FIELD(std::int64_t, storage.max_clock_drift_ms), "milliseconds",
-                           1, 86400000));
+  table.add(
+      "max-clock-drift-ms", kAtStart,
+      "If another node's clock is further ahead than this, this node's clock does not follow it.",
+      integer_option(SYNTROPY_FIELD(std::int64_t, storage.max_clock_drift_ms), "milliseconds", 1,
+                     86400000));
 }
 
 std::vector<EnumName> compression_names() {
@@ -256,9 +250,9 @@ void add_memory(TableBuilder& table) {
   using OptionalSize = std::optional<std::uint64_t>;
   table.begin(OptionGroup::kStorage);
   table.add("maxmemory", kChangeable,
-            "Memory for the store: rows and blocks that were used lately, and writes that no data "
-            "file has yet; in bytes or percent of the memory that this process may use, at least "
-            "32mb. 0 is half of it. Limits the data on disk only if maxmemory-policy evicts.",
+            "Memory for the caches and write buffers, in bytes or percent of available memory; at "
+            "least 32mb. 0 is half of available memory. Limits the data on disk only if "
+            "maxmemory-policy evicts.",
             memory_limit_option(SYNTROPY_FIELD(MemoryLimit, storage.max_memory)));
   table.add("block-cache-size", kAtStart,
             "Memory for blocks of the data files; auto is a share of maxmemory.",
@@ -266,13 +260,13 @@ void add_memory(TableBuilder& table) {
                                   kMaxBytes));
   table.add(
       "row-cache-size", kChangeable,
-      "Memory for single rows that were read or written lately; auto is a share of maxmemory, or "
-      "as much as block-cache-size if that alone is set. 0 is none.",
+      "Memory for recently used rows; 0 disables the cache. auto is a share of maxmemory, or "
+      "equals block-cache-size if only that is set.",
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.row_cache_size), 0, kMaxBytes));
   table.add(
       "write-buffer-size", kAtStart,
-      "Writes collected in memory before a data file is made of them; up to three at a time. auto "
-      "is a share of maxmemory, within 4mb..256mb.",
+      "Size of a write buffer; up to three exist at a time. auto is a share of maxmemory, within "
+      "4mb..256mb.",
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.write_buffer_size), kMiB, kGiB));
 }
 
@@ -294,7 +288,7 @@ void add_eviction(TableBuilder& table) {
             "maxmemory-policy evicts, and no limit otherwise.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, eviction.max_stored_bytes), 0, kMaxBytes));
   table.add("maxmemory-samples", kChangeable,
-            "Keys that are looked at for each one that is evicted; more than 64 count as 64.",
+            "Number of keys sampled per eviction; values above 64 count as 64.",
             integer_option(SYNTROPY_FIELD(std::int64_t, eviction.samples), "keys", 1, kMaxInt));
   table.add(
       "lfu-log-factor", kChangeable,
@@ -327,33 +321,34 @@ Option max_open_files_option() {
 
 void add_files(TableBuilder& table) {
   table.add(
-      "max-background-jobs", kAtStart, "Flushes and compactions that run at one time.",
+      "max-background-jobs", kAtStart, "Maximum number of concurrent flushes and compactions.",
       integer_option(SYNTROPY_FIELD(std::int64_t, storage.max_background_jobs), "count", 1, 64));
-  table.add("max-open-files", kAtStart, "Data files held open, at least 64; -1 is all of them.",
+  table.add("max-open-files", kAtStart,
+            "Maximum number of open data files, at least 64; -1 is no limit.",
             max_open_files_option());
   table.add("compression", kAtStart, "How data files are compressed.",
             enum_option(SYNTROPY_FIELD(int, storage.compression), compression_names()));
   auto bottommost = compression_names();
   bottommost.insert(bottommost.begin(), {"auto", -1});
   table.add("bottommost-compression", kAtStart,
-            "How the oldest and largest data files are compressed; auto is as compression says.",
+            "Compression of the oldest and largest data files; auto follows 'compression'.",
             enum_option(bottommost_compression_field(), std::move(bottommost)));
   table.add(
       "bloom-bits-per-key", kAtStart,
-      "Filter bits that spare looking for absent keys; 10 let 1 in 100 through, 0 is none.",
+      "Bloom filter bits per key; 10 gives 1% false positives, 0 disables the filter.",
       integer_option(SYNTROPY_FIELD(std::int64_t, storage.bloom_bits_per_key), "bits", 0, 32));
   table.add("block-size", kAtStart,
-            "Unit of reading and compressing; larger compresses better and reads more.",
+            "Size of a data block. Larger blocks compress better, but each read costs more.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, storage.block_size), kKiB, kMiB));
-  table.add("bytes-per-sync", kAtStart,
-            "Written bytes after which write-back to disk begins, so that it never comes all at "
-            "once; 0 leaves it to the system.",
-            memory_option(SYNTROPY_FIELD(std::uint64_t, storage.bytes_per_sync), 0, kGiB));
+  table.add(
+      "bytes-per-sync", kAtStart,
+      "Start write-back to disk after this many bytes, to avoid bursts; 0 leaves it to the system.",
+      memory_option(SYNTROPY_FIELD(std::uint64_t, storage.bytes_per_sync), 0, kGiB));
   table.add("target-file-size", kAtStart, "Size of a data file of the first sorted level.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, storage.target_file_size), kMiB, kGiB));
   table.add(
       "snapshots-to-keep", kChangeable,
-      "Snapshots that stay when SAVE or BGSAVE makes another one; 0 is all.",
+      "Number of snapshots kept after SAVE or BGSAVE; 0 keeps all.",
       integer_option(SYNTROPY_FIELD(std::int64_t, storage.snapshots_to_keep), "count", 0, kMaxInt));
 }
 
@@ -368,14 +363,14 @@ void add_monitoring(TableBuilder& table) {
   table.add("dashboard-read-only", kChangeable, "Refuse all actions on the dashboard.",
             bool_option(SYNTROPY_FIELD(bool, monitor.dashboard_read_only)));
   table.add("slowlog-log-slower-than", kChangeable,
-            "Commands that take longer are noted in SLOWLOG; 0 notes all, -1 none.",
+            "Slower commands are recorded in SLOWLOG; 0 records all, -1 none.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),
                            "microseconds", -1, kMaxInt64));
-  table.add("slowlog-max-len", kChangeable, "Entries that SLOWLOG keeps.",
+  table.add("slowlog-max-len", kChangeable, "Maximum number of SLOWLOG entries.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_max_len), "entries", 0,
                            kMaxInt64));
   table.add("latency-monitor-threshold", kChangeable,
-            "Events that take at least this long are noted in LATENCY; 0 is off.",
+            "Events that take at least this long are recorded in LATENCY; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.latency_monitor_threshold_ms),
                            "milliseconds", 0, kMaxInt64));
   table.add("latency-tracking", kChangeable,
@@ -384,10 +379,10 @@ void add_monitoring(TableBuilder& table) {
   table.add("latency-tracking-info-percentiles", kChangeable,
             "Percentiles that INFO latencystats shows.",
             percentiles_option("latency-tracking-info-percentiles"));
-  table.add("notify-keyspace-events", kChangeable,
-            "Changes of keys that are published: K or E for the channels, and classes of events, "
-            "such as KEA or Ex.",
-            keyspace_events_option());
+  table.add(
+      "notify-keyspace-events", kChangeable,
+      "Keyspace events to publish: K or E for the channels, then event classes, as in KEA or Ex.",
+      keyspace_events_option());
   table.add("tracking-table-max-keys", kChangeable,
             "Maximum number of keys that CLIENT TRACKING remembers; 0 is no limit.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.tracking_table_max_keys), "keys", 0,

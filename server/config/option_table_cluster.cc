@@ -40,21 +40,21 @@ Status check_announced_address(const std::string& address) {
 void add_replication(TableBuilder& table) {
   table.begin(OptionGroup::kReplication);
   table.add("repl-backlog-size", kChangeable,
-            "Latest writes kept in memory for replicas that come back; one that was away for "
-            "longer is compared with its primary.",
+            "Memory for recent writes that a returning replica needs. A replica that is further "
+            "behind is compared with its primary.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, replication.backlog_size), kLeastBacklog,
                           kMaxBytes));
-  Option& ping =
-      table.add("repl-ping-replica-period", kChangeable,
-                "How often a primary without writes tells its replicas that it is there.",
-                integer_option(SYNTROPY_FIELD(std::int64_t, replication.ping_replica_period_s),
-                               "seconds", 1, kMaxInt));
+  Option& ping = table.add(
+      "repl-ping-replica-period", kChangeable, "How often an idle primary pings its replicas.",
+      integer_option(SYNTROPY_FIELD(std::int64_t, replication.ping_replica_period_s), "seconds", 1,
+                     kMaxInt));
   ping.alias = "repl-ping-slave-period";
   table.add(
-      "repl-timeout", kChangeable, "Silence after which primary and replica connect anew.",
+      "repl-timeout", kChangeable,
+      "If the link between primary and replica is silent this long, they reconnect.",
       integer_option(SYNTROPY_FIELD(std::int64_t, replication.timeout_s), "seconds", 1, kMaxInt));
   table.add("masteruser", kChangeable | kSensitive,
-            "User by whom REPLICAOF follows a redis-server; when empty, the default one.",
+            "User with which REPLICAOF logs in to a redis-server; the default user if empty.",
             string_option(SYNTROPY_FIELD(std::string, replication.master_user), "<name>"));
   const SecretFields password{SYNTROPY_FIELD(std::string, replication.master_auth),
                               SYNTROPY_FIELD(std::string, replication.master_auth_file)};
@@ -63,35 +63,33 @@ void add_replication(TableBuilder& table) {
   table.add("masterauth-file", kAtStart, "File that holds the password, in place of masterauth.",
             secret_file_option(password));
   table.add("replicaof-leave-out", kChangeable,
-            "Follow a redis-server although it has keys of types that aren't here yet, without "
-            "these; else REPLICAOF stops and names them.",
+            "When following a redis-server, skip keys of unsupported types. Otherwise REPLICAOF "
+            "stops and names the types.",
             bool_option(SYNTROPY_FIELD(bool, replication.leave_out)));
   table.add("anti-entropy-interval", kChangeable,
-            "How often a primary and its replica make sure that they hold the same rows, at the "
-            "price of one small message, and mend them if not. 0 is never: then what is deleted "
-            "stays on the disk.",
+            "How often a primary and its replicas check that they hold the same rows, and repair "
+            "them. 0 disables the check; deleted data then stays on disk.",
             integer_option(SYNTROPY_FIELD(std::int64_t, replication.anti_entropy_interval_s),
                            "seconds", 0, kMaxInt));
   table.add(
       "anti-entropy-rate", kChangeable,
-      "Most bytes a second that a primary sends a replica with which it compares rows, as it "
-      "does to catch it up when the backlog has run out, and a node to which slots go; 0 is no "
-      "such bound.",
+      "Maximum bytes per second sent while comparing rows with a replica or moving slots; 0 is no "
+      "limit.",
       memory_option(SYNTROPY_FIELD(std::uint64_t, replication.anti_entropy_rate), 0, kMaxBytes));
   table.add("anti-entropy-row-rate", kChangeable,
-            "Most rows a second that are read for the same; 0 is no such bound.",
+            "Maximum rows per second read for comparisons and slot moves; 0 is no limit.",
             integer_option(SYNTROPY_FIELD(std::int64_t, replication.anti_entropy_row_rate), "rows",
                            0, kMaxInt));
-  Option& replicas = table.add(
-      "min-replicas-to-write", kChangeable,
-      "A primary with fewer replicas in good order than this refuses writes; 0 needs none.",
-      integer_option(SYNTROPY_FIELD(std::int64_t, replication.min_replicas_to_write), "replicas", 0,
-                     kMaxInt));
+  Option& replicas =
+      table.add("min-replicas-to-write", kChangeable,
+                "A primary with fewer healthy replicas refuses writes; 0 disables the check.",
+                integer_option(SYNTROPY_FIELD(std::int64_t, replication.min_replicas_to_write),
+                               "replicas", 0, kMaxInt));
   replicas.alias = "min-slaves-to-write";
   Option& lag =
       table.add("min-replicas-max-lag", kChangeable,
-                "A replica is in good order when it was heard within this time; with 0 "
-                "min-replicas-to-write has no effect.",
+                "A replica is healthy if it was heard from within this time; 0 disables "
+                "min-replicas-to-write.",
                 integer_option(SYNTROPY_FIELD(std::int64_t, replication.min_replicas_max_lag_s),
                                "seconds", 0, kMaxInt));
   lag.alias = "min-slaves-max-lag";
@@ -99,7 +97,7 @@ void add_replication(TableBuilder& table) {
 
 void add_bus(TableBuilder& table) {
   table.begin(OptionGroup::kCluster);
-  table.add("cluster-enabled", kAtStart, "Be a node of a cluster, with database 0 alone.",
+  table.add("cluster-enabled", kAtStart, "Run as a cluster node. Only database 0 is available.",
             bool_option(SYNTROPY_FIELD(bool, cluster.enabled)));
   table.add("cluster-port", kAtStart,
             "Port on which the nodes talk to each other; 0 is the client port plus 10000.",
@@ -107,105 +105,101 @@ void add_bus(TableBuilder& table) {
   const SecretFields secret{SYNTROPY_FIELD(std::string, cluster.secret),
                             SYNTROPY_FIELD(std::string, cluster.secret_file)};
   table.add("cluster-secret", kAtStart | kSensitive,
-            "What a node must prove to know before the others listen to it. When empty, every "
-            "machine that reaches the port can join.",
+            "Shared secret that authenticates nodes. If empty, any machine that reaches the port "
+            "can join.",
             secret_option(secret, "<secret>"));
   table.add("cluster-secret-file", kAtStart,
             "File that holds the secret, in place of cluster-secret.", secret_file_option(secret));
-  table.add("cluster-tls-cert-file", kAtStart,
-            "With this and the next two, nodes talk to each other by TLS: this node's certificate, "
-            "with its chain.",
-            string_option(SYNTROPY_FIELD(std::string, cluster.tls.cert_file), "<path>"));
+  table.add(
+      "cluster-tls-cert-file", kAtStart,
+      "This node's certificate and chain for TLS between nodes. Requires the next two options.",
+      string_option(SYNTROPY_FIELD(std::string, cluster.tls.cert_file), "<path>"));
   table.add("cluster-tls-key-file", kAtStart, "The private key of cluster-tls-cert-file.",
             string_option(SYNTROPY_FIELD(std::string, cluster.tls.key_file), "<path>"));
-  table.add("cluster-tls-ca-cert-file", kAtStart,
-            "Who has to have issued the certificates of the other nodes.",
+  table.add("cluster-tls-ca-cert-file", kAtStart, "CA certificates that verify the other nodes.",
             string_option(SYNTROPY_FIELD(std::string, cluster.tls.ca_cert_file), "<path>"));
   table.add("cluster-routing", kChangeable,
-            "Of requests for another node's slots: redirect tells clients where to go, as Redis "
-            "Cluster does; proxy forwards them, for clients that know no cluster. For connections "
-            "made from then on; CLIENT ROUTING changes one.",
+            "How to handle requests for another node's slots: redirect answers MOVED, proxy "
+            "forwards them. Applies to new connections; CLIENT ROUTING changes one connection.",
             enum_option(SYNTROPY_FIELD(int, cluster.routing),
                         {{"redirect", static_cast<int>(ClusterRouting::kRedirect)},
                          {"proxy", static_cast<int>(ClusterRouting::kProxy)}}));
   table.add("proxy-port", kAtStart,
-            "Another port for clients, whose requests are forwarded whatever cluster-routing says; "
-            "0 is none.",
+            "Additional client port that always forwards requests; 0 disables it.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.proxy_port), "port", 0, 65535));
   table.add("sentinel-master-name", kChangeable,
-            "The name by which clients of Redis Sentinel ask any node for a primary: that of the "
-            "lowest slot. With a name, a primary that is replaced closes its clients' "
-            "connections, as Sentinel has it, so that they ask anew.",
+            "Name under which Sentinel clients find the primary of the lowest slot. If set, a "
+            "replaced primary closes its client connections, so that clients look it up again.",
             string_option(SYNTROPY_FIELD(std::string, cluster.sentinel_master_name), "<name>"));
-  table.add("cluster-announce-ip", kChangeable,
-            "Address by which others reach this node; when empty, the one by which they do.",
-            string_option(SYNTROPY_FIELD(std::string, cluster.announce_ip), "<address>",
-                          check_announced_address));
+  table.add(
+      "cluster-announce-ip", kChangeable,
+      "Address announced to others. If empty, the address at which other nodes reach this one.",
+      string_option(SYNTROPY_FIELD(std::string, cluster.announce_ip), "<address>",
+                    check_announced_address));
   table.add("cluster-announce-hostname", kChangeable,
             "Name of this node that CLUSTER SLOTS and SHARDS show beside its address.",
             string_option(SYNTROPY_FIELD(std::string, cluster.announce_hostname), "<name>",
                           check_announced_hostname));
   table.add("cluster-announce-port", kChangeable,
-            "Client port that others are told; 0 is the real one.",
+            "Client port announced to others; 0 is the actual port.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.announce_port), "port", 0, 65535));
   table.add(
       "cluster-announce-bus-port", kChangeable,
-      "Cluster port that others are told; 0 is the real one.",
+      "Cluster port announced to others; 0 is the actual port.",
       integer_option(SYNTROPY_FIELD(std::int64_t, cluster.announce_bus_port), "port", 0, 65535));
 }
 
 void add_failover(TableBuilder& table) {
   table.add("cluster-node-timeout", kChangeable,
-            "A node that isn't heard for this long is replaced; a primary that hears no majority "
-            "for this long serves nobody.",
+            "A node that is unreachable this long is considered failed. A primary that is cut off "
+            "this long stops serving.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.node_timeout_ms), "milliseconds",
                            kLeastNodeTimeoutMs, kMaxInt));
   table.add("cluster-require-full-coverage", kChangeable,
-            "Serve no slot while one has no node in good order.",
+            "If any slot has no healthy owner, serve no slots.",
             bool_option(SYNTROPY_FIELD(bool, cluster.require_full_coverage)));
   table.add("cluster-allow-reads-when-down", kChangeable,
-            "Answer reads of this node's slots even while the cluster is down; they may be old.",
+            "Serve possibly stale reads of this node's slots while the cluster is down.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_reads_when_down)));
   table.add("cluster-slot-stats-enabled", kChangeable,
-            "Count what is spent on each slot, for CLUSTER SLOT-STATS and 'syntropy cluster "
+            "Collect usage statistics per slot, for CLUSTER SLOT-STATS and 'syntropy cluster "
             "rebalance --by traffic'.",
             bool_option(SYNTROPY_FIELD(bool, cluster.slot_stats)));
   table.add("cluster-slot-migration-log-max-len", kChangeable,
-            "Moves of slots that have ended and that CLUSTER GETSLOTMIGRATIONS goes on telling.",
+            "Number of finished slot moves that CLUSTER GETSLOTMIGRATIONS lists.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.slot_migration_log_max_len),
                            "moves", 0, kMaxInt));
   table.add("cluster-slot-migration-percent", kChangeable,
-            "Most of the time, in percent, that a node spends on giving rows to another with slots "
-            "that move, on taking them in, and on removing them; clients have the rest. What is "
-            "written during a move is moved as fast as it can be.",
+            "Maximum share of time, in percent, spent sending, receiving and removing the rows of "
+            "moving slots. Rows written during a move are not throttled.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.slot_migration_percent), "percent",
                            1, 100));
   table.add("cluster-allow-pubsubshard-when-down", kChangeable,
             "Serve shard channels even while the cluster is down.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_pubsubshard_when_down)));
-  Option& validity = table.add(
-      "cluster-replica-validity-factor", kChangeable,
-      "A replica that lost its primary longer ago than this many node timeouts doesn't take its "
-      "place; 0 is no such bound.",
-      integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replica_validity_factor), "factor", 0,
-                     kMaxInt));
+  Option& validity =
+      table.add("cluster-replica-validity-factor", kChangeable,
+                "A replica that lost its primary more than this many node timeouts ago is not "
+                "promoted; 0 is no limit.",
+                integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replica_validity_factor),
+                               "factor", 0, kMaxInt));
   validity.alias = "cluster-slave-validity-factor";
   Option& no_failover = table.add("cluster-replica-no-failover", kChangeable,
-                                  "This node takes its primary's place only by CLUSTER FAILOVER.",
+                                  "Promote this replica only by CLUSTER FAILOVER.",
                                   bool_option(SYNTROPY_FIELD(bool, cluster.replica_no_failover)));
   no_failover.alias = "cluster-slave-no-failover";
   table.add("cluster-allow-replica-migration", kChangeable,
-            "A primary that has lost its last slot becomes a replica of who took it.",
+            "A primary that loses its last slot becomes a replica of the new owner.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_replica_migration)));
   table.add("cluster-write-acks", kChangeable,
-            "Nodes of a shard that must hold a write before it is answered: this one, more than "
-            "half of them, or all. A connection may choose for itself (docs/commands.md).",
+            "How many nodes of a shard must hold a write before the reply: this one, a majority, "
+            "or all. CLIENT WRITE-ACKS overrides it for a connection.",
             enum_option(SYNTROPY_FIELD(int, cluster.write_acks),
                         {{"1", static_cast<int>(WriteAcks::kOne)},
                          {"majority", static_cast<int>(WriteAcks::kMajority)},
                          {"all", static_cast<int>(WriteAcks::kAll)}}));
   table.add("cluster-write-acks-timeout", kChangeable,
-            "A write that is not held by that many nodes after this time is answered by an error.",
+            "If too few nodes acknowledge a write within this time, the reply is an error.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.write_acks_timeout_ms),
                            "milliseconds", 1, kMaxInt));
 }

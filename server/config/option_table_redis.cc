@@ -60,7 +60,7 @@ void add_fixed(TableBuilder& table) {
   table.begin(OptionGroup::kFixed);
 
   Option& upstream = table.add(
-      "replicaof", kAtStart, "REPLICAOF follows a redis-server, over restarts too.",
+      "replicaof", kAtStart, "Use the REPLICAOF command; it persists across restarts.",
       fixed_option("", "\"\"",
                    "argument must be \"\": send REPLICAOF to the running server, which remembers "
                    "it; replicas among Syntropy nodes are made by CLUSTER REPLICATE",
@@ -68,18 +68,15 @@ void add_fixed(TableBuilder& table) {
   upstream.alias = "slaveof";
   upstream.many_arguments = true;
   Option& read_only = table.add(
-      "replica-read-only", kChangeable, "A replica takes no writes but those of its primary.",
-      fixed_option("yes", "yes",
-                   "argument must be 'yes': a replica takes no writes but "
-                   "those of its primary",
-                   as_bool));
+      "replica-read-only", kChangeable, "Replicas are always read-only.",
+      fixed_option("yes", "yes", "argument must be 'yes': replicas are always read-only", as_bool));
   read_only.alias = "slave-read-only";
-  table.add("cluster-preferred-endpoint-type", kChangeable, "Clients are told addresses.",
+  table.add("cluster-preferred-endpoint-type", kChangeable, "Redirects always use addresses.",
             fixed_option("ip", "ip",
                          "argument must be ip: clients are told addresses; cluster-announce-ip may "
                          "hold a name",
                          as_name));
-  table.add("bind-source-addr", kChangeable, "The system chooses where connections come from.",
+  table.add("bind-source-addr", kChangeable, "The system chooses the source address.",
             fixed_option("", "\"\"",
                          "argument must be \"\": the system chooses the address that this node "
                          "connects from",

@@ -176,8 +176,9 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   }
   --turn.commands_left;
   if (is_http(args[0]) && find_command(args[0]) == nullptr) {
-    spdlog::warn("closing client {}: it speaks HTTP, perhaps a browser that was misled",
-                 client.address);
+    spdlog::warn(
+        "closing client {}: it sent HTTP, possibly a cross-protocol request from a browser",
+        client.address);
     client.close_after_reply = true;
     client.close_unanswered = true;
     return Session::Wait::kNone;

@@ -69,7 +69,7 @@ class Socket {
     while (!bytes.empty()) {
       const Result<size_t> sent = stream_.write_some(bytes);
       if (!sent.ok()) return broken(sent.status());
-      if (*sent == 0 && !stream_.wait(kPollMs)) return broken("it doesn't read what it is told");
+      if (*sent == 0 && !stream_.wait(kPollMs)) return broken("it does not read requests");
       bytes.remove_prefix(*sent);
     }
     return Status();
@@ -88,7 +88,7 @@ class Socket {
 
   template <class GoOn>
   Status dial(const addrinfo& address, const GoOn& go_on) {
-    if (descriptor_.get() < 0) return broken("no socket can be made", errno);
+    if (descriptor_.get() < 0) return broken("cannot create a socket", errno);
     const int on = 1;
     (void)::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     (void)::setsockopt(descriptor_.get(), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
@@ -143,7 +143,7 @@ Status RedisFollower::resume() {
     return Status::corruption("the record redis/upstream is ill-formed");
   }
   const std::lock_guard lock(control_);
-  spdlog::warn("this node goes on following the redis-server at {}; REPLICAOF NO ONE ends that",
+  spdlog::warn("this node resumes following the redis-server at {}; REPLICAOF NO ONE stops that",
                record);
   start(record.substr(0, blank), port);
   return Status();
@@ -159,10 +159,10 @@ Status RedisFollower::follow(const std::string& host, uint16_t port) {
     }
     if (keys != 0) {
       set_mode(Mode::kNone);
-      return Status::invalid_argument(fmt::format(
-          "this node holds {} keys of its own, which a copy of another one would replace: send "
-          "FLUSHALL first, if they aren't wanted",
-          keys));
+      return Status::invalid_argument(
+          fmt::format("this node holds {} keys of its own, which the copy would replace: if you "
+                      "don't need them, send FLUSHALL first",
+                      keys));
     }
   }
   const View now = view();
@@ -188,7 +188,7 @@ Result<bool> RedisFollower::stop() {
   const Status forgotten = forget();
   if (!forgotten.ok()) return forgotten;
   set_mode(Mode::kNone);
-  spdlog::warn("this node follows no redis-server any more: clients may write{}",
+  spdlog::warn("this node no longer follows a redis-server: clients may write{}",
                whole ? "" : ". The copy wasn't complete: keys or changes are missing");
   const std::lock_guard view_lock(view_mutex_);
   view_ = {};
@@ -341,7 +341,7 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       break;
     }
     case RedisUpstream::Event::kContinues:
-      spdlog::warn("following {}:{} goes on", view().host, view().port);
+      spdlog::warn("resumed following {}:{}", view().host, view().port);
       break;
     case RedisUpstream::Event::kCommand: {
       const Status applied = store_->apply(upstream.command());

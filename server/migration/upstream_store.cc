@@ -120,9 +120,8 @@ void UpstreamStore::pass_over(const RdbReader::Entry& entry) {
 
 Status UpstreamStore::end_copy() {
   if (!leave_out_ && !counts_.left_out.empty()) {
-    return Status::invalid_argument(
-        "it holds what there is no place for here yet: " + left_out_text() +
-        " ('replicaof-leave-out yes' copies the rest)");
+    return Status::invalid_argument("it holds unsupported data: " + left_out_text() +
+                                    " ('replicaof-leave-out yes' copies the rest)");
   }
   client_.db = 0;
   return commit();
@@ -168,9 +167,9 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
     const std::string name = lower(command[0]);
     ++counts_.left_out[name];
     if (leave_out_) return Status();
-    return Status::invalid_argument("it sent the command '" + name +
-                                    "', which isn't here yet ('replicaof-leave-out yes' passes "
-                                    "over what works on such keys)");
+    return Status::invalid_argument(
+        "it sent the command '" + name +
+        "', which is not supported ('replicaof-leave-out yes' skips commands on such keys)");
   }
   if (!arity_allows(*spec, command.size())) {
     return Status::corruption("it sent '" + lower(command[0]) + "' with " +

@@ -564,7 +564,7 @@ uint64_t IoThread::login_time_ms() const {
 std::string_view IoThread::reason_to_close(Connection& connection, uint64_t login_time_ms,
                                            uint64_t now_ms) const {
   if (stopping_ && std::chrono::steady_clock::now() >= stop_deadline_) {
-    return "shutdown: it doesn't take its replies";
+    return "shutdown: it does not read its replies";
   }
   const Session::Wait wait = connection.session.wait();
   if (wait == Session::Wait::kReplicas && has_hung_up(connection)) return kClientClosed;

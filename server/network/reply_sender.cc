@@ -243,10 +243,9 @@ void ReplySender::check_limits(const ConnectionPtr& connection, uint64_t now_ms)
 void ReplySender::close_unread(const ConnectionPtr& connection, size_t unsent) {
   stats_.add(kOutputLimitClosed);
   const Client& client = connection->session.client();
-  spdlog::warn("closing client {}: {} bytes of replies it doesn't read exceed {}", client.address,
-               unsent,
+  spdlog::warn("closing client {}: {} bytes of unread replies exceed {}", client.address, unsent,
                client.authenticated ? "client-output-buffer-limit"
-                                    : "what a client may leave before it has logged in");
+                                    : "the limit for unauthenticated clients");
   events_.close(connection, "output limit");
 }
 

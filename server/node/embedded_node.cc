@@ -173,7 +173,7 @@ Status Node::write(const WriteBatch& batch) {
   if (!state_) return closed();
   const bool negative = std::any_of(batch.changes_.begin(), batch.changes_.end(),
                                     [](const auto& change) { return change.ttl.count() < 0; });
-  if (negative) return Status::invalid_argument("a negative time to live");
+  if (negative) return Status::invalid_argument("the time to live is negative");
   std::vector<std::string_view> keys;
   for (const WriteBatch::Change& change : batch.changes_) keys.push_back(change.key);
   return state_->commit(keys, [&](Tick& tick) {

@@ -10,7 +10,7 @@ using Entries = std::vector<StreamEntry>;
 
 Result<EntryId> stream_id_of(std::string_view text) {
   if (const std::optional<EntryId> id = parse_entry_id(text)) return *id;
-  return Status::invalid_argument("'" + std::string(text) + "' is no id of an entry");
+  return Status::invalid_argument("'" + std::string(text) + "' is not a valid entry id");
 }
 
 Status no_group(std::string_view group) {
@@ -106,7 +106,7 @@ Result<Entries> Node::read_group(std::string_view key, std::string_view group,
 
 Result<Entries> Node::claim(std::string_view key, std::string_view group, std::string_view consumer,
                             std::chrono::milliseconds idle, uint64_t count) {
-  if (idle.count() < 0) return Status::invalid_argument("a negative idle time");
+  if (idle.count() < 0) return Status::invalid_argument("the idle time is negative");
   return change_stream<Entries>(key, [&](Stream& stream, uint64_t now_ms) -> Result<Entries> {
     if (!stream.group(group)) return no_group(group);
     Entries found;

@@ -131,7 +131,7 @@ int check(const Invocation& invocation) {
     fmt::print("options of Redis that have no effect here: {}\n",
                fmt::join(invocation.without_effect, ", "));
   }
-  fmt::print("the configuration is in order\n");
+  fmt::print("the configuration is valid\n");
   return 0;
 }
 
@@ -174,7 +174,7 @@ int main(int argc, char** argv) {
     return syntropy::run(argc, argv);
   } catch (const std::exception& error) {
     // A limit of the system that nobody asked about, such as that of threads.
-    std::cerr << "syntropyd: cannot go on: " << syntropy::with_descriptor_limit(error.what())
+    std::cerr << "syntropyd: fatal error: " << syntropy::with_descriptor_limit(error.what())
               << std::endl;
     return 1;
   }

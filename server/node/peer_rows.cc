@@ -64,7 +64,7 @@ Result<Reply> ask(ProxyPool& pool, const std::string& peer, const Request& reque
     return Status::unavailable(error->message);
   }
   auto* const expected = std::get_if<Reply>(&*decoded);
-  if (expected == nullptr) return Status::corruption("it answers in a form that is not expected");
+  if (expected == nullptr) return Status::corruption("it sent an unexpected reply");
   return std::move(*expected);
 }
 
@@ -104,7 +104,7 @@ Result<std::vector<ReconcileRow>> fetch_leaf(ProxyPool& pool, const std::string&
     auto fetched = ask<FetchReply>(pool, peer, fetch);
     if (!fetched.ok()) return fetched.status();
     if (fetched->covered == 0 || fetched->covered > positions.size()) {
-      return Status::corruption("it answers in a form that is not expected");
+      return Status::corruption("it sent an unexpected reply");
     }
     std::move(fetched->rows.begin(), fetched->rows.end(), std::back_inserter(rows));
     positions.erase(positions.begin(),

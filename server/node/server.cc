@@ -139,7 +139,7 @@ Status Server::open_store() {
   std::error_code error;
   std::filesystem::create_directories(config->storage.dir, error);
   if (error) {
-    return Status::io_error("cannot make the directory " + config->storage.dir +
+    return Status::io_error("cannot create the directory " + config->storage.dir +
                             " ('dir'): " + error.message());
   }
   // Another node may hold what a dead row of ours deletes.
@@ -282,15 +282,14 @@ Status Server::open_cluster() {
   if (!config->cluster.enabled) return Status();
   for (uint32_t db = 1; db < keyspace_->databases(); ++db) {
     if (keyspace_->key_count(static_cast<uint16_t>(db)) == 0) continue;
-    return Status::invalid_argument(
-        "database " + std::to_string(db) +
-        " holds keys, and a node of a cluster has database 0 alone: start without "
-        "'cluster-enabled yes' and move or delete them");
+    return Status::invalid_argument("database " + std::to_string(db) +
+                                    " holds keys, and a cluster node has only database 0: start "
+                                    "without 'cluster-enabled yes' and move or delete them");
   }
   if (!trees_) {
     return Status::invalid_argument(
-        "a node of a cluster finds by its trees what it lacks: 'merkle-trees no' is for nodes on "
-        "their own");
+        "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "
+        "nodes");
   }
   Result<std::unique_ptr<ClusterService>> cluster = ClusterService::open(
       *config, {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
@@ -353,7 +352,8 @@ void Server::await_signal() {
     if (error) return;
     if (number == SIGHUP) {
       const Status opened = reopen_log();
-      spdlog::info("received SIGHUP: {}", opened.ok() ? "the log is open anew" : opened.message());
+      spdlog::info("received SIGHUP: {}",
+                   opened.ok() ? "the log file was reopened" : opened.message());
       if (const Status read = context_->reload_certificates(); !read.ok())
         spdlog::warn("the old certificates stay in use: {}", read.message());
       return await_signal();
@@ -407,7 +407,7 @@ void Server::stop() {
   }
   if (keyspace_ && keyspace_->replication_log() != nullptr && ended_.ok()) {
     const Status clean = keyspace_->mark_clean();
-    if (!clean.ok()) spdlog::warn("the end of this run can't be noted: {}", clean.message());
+    if (!clean.ok()) spdlog::warn("cannot record the clean shutdown: {}", clean.message());
   }
   if (trees_ && ended_.ok()) {
     const Status saved = trees_->save();
@@ -537,8 +537,8 @@ void Server::evict_clients() {
     if (total <= limit) break;
     total -= largest.bytes;
     spdlog::warn(
-        "closing client {}: the clients' buffers exceed 'maxmemory-clients' and its {} "
-        "bytes are the most",
+        "closing client {}: client buffers exceed 'maxmemory-clients', and it is the largest with "
+        "{} bytes",
         largest.client->address, largest.bytes);
     slot.add(kClientsEvicted);
     largest.client->request_close();

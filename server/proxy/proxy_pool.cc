@@ -224,7 +224,8 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
     while (true) {
       const Result<size_t> size = scanner_.scan(std::string_view(input_).substr(used));
       if (!size.ok() || (*size != 0 && awaited_.empty())) {
-        close(size.ok() ? "it answered what nobody asked" : std::string(size.status().message()));
+        close(size.ok() ? "it sent a reply without a request"
+                        : std::string(size.status().message()));
         return false;
       }
       if (*size == 0) break;

@@ -10,8 +10,8 @@ constexpr size_t kMostLine = 64 * 1024;
 constexpr uint64_t kMostElements = uint64_t{1} << 32;
 
 Status not_a_reply(std::string_view bytes) {
-  return Status::corruption("a node answered what is no reply: '" +
-                            std::string(bytes.substr(0, 40)) + "'");
+  return Status::corruption("a node sent an invalid reply: '" + std::string(bytes.substr(0, 40)) +
+                            "'");
 }
 
 /// The number behind the type; -1 for null, nullopt when it isn't one.

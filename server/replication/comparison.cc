@@ -51,11 +51,12 @@ Result<std::string> unpack(std::string_view body) {
   ByteReader in(body);
   uint8_t packed = 0;
   uint64_t bytes = 0;
-  if (!in.read_u8(&packed) || packed > 1) return Status::corruption("a reply of unknown shape");
+  if (!in.read_u8(&packed) || packed > 1)
+    return Status::corruption("a reply has an unknown format");
   if (packed == 0) return std::string(in.rest());
   if (!in.read_varint64(&bytes) || bytes > kMostReplyBytes ||
       bytes > kMostExpansion * in.rest().size()) {
-    return Status::corruption("a compressed reply of no such size");
+    return Status::corruption("a compressed reply has an invalid size");
   }
   std::string reply(bytes, '\0');
   const unsigned got = lzf_decompress(in.rest().data(), static_cast<unsigned>(in.rest().size()),
@@ -173,7 +174,7 @@ Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::st
       return std::optional<Work>();
     }
   }
-  return Status::corruption("a replica asks what can't be asked");
+  return Status::corruption("a replica sent an invalid request");
 }
 
 Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::take_work(TimeMs now) {

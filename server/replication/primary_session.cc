@@ -36,10 +36,10 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     if (!begun_ && !taking_over_) control_due_ = std::min(control_due_, now);
     return;
   }
-  if (state_ != State::kWaiting) return close("the replica begins anew");
+  if (state_ != State::kWaiting) return close("the replica has restarted its session");
   session_ = message.session;
   const LogPosition position = log_.position();
-  if (!log_.writer() || position.history.empty()) return close("this node is no primary");
+  if (!log_.writer() || position.history.empty()) return close("this node is not a primary");
   lineage_ = position.history.back().id;
   plan_ = plan_to_follow(position, message.position);
   if (!is_of_shard(position, message.position)) {
@@ -79,7 +79,7 @@ void PrimarySession::taken_over(const Result<LogPoint>& result) {
 }
 
 void PrimarySession::begin() {
-  if (!still_writer()) return close("this node is no primary any more");
+  if (!still_writer()) return close("this node is no longer a primary");
   handed_over_.reset();
   // Where rows were compared to be handed over, the replica may also lack some: what it had purged. And
   // of what a forgotten node hands over some may be purged here, and has to go there as well.
@@ -214,10 +214,10 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
 PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
   Ready ready;
   if (state_ != State::kClosed && now >= last_heard_ + options_.timeout_ms) {
-    close("the replica hasn't been heard for too long");
+    close("the replica timed out");
   }
   if (session_ != 0 && state_ != State::kClosed && !still_writer()) {
-    close("this node is no primary any more");
+    close("this node is no longer a primary");
   }
   if (state_ == State::kTakingOver && handed_over_ && !taking_over_) {
     if (handed_over_->has_records()) {

@@ -137,7 +137,7 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
   }
   if (message.history.empty() || (message.common && *message.common > log_.offset()) ||
       (!message.copy && message.common != message.log_offset)) {
-    return fail("the primary says what can't be", now);
+    return fail("the primary sent an invalid message", now);
   }
   own_log_.reset();
   hand_over_.reset();
@@ -318,7 +318,7 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
 ReplicaSession::Ready ReplicaSession::take_ready(TimeMs now) {
   Ready ready;
   if (in_session() && now >= heard_since_ + options_.timeout_ms) {
-    fail("the primary hasn't been heard for too long", now);
+    fail("the primary timed out", now);
   }
   if (hand_over_) fill_hand_over(now);
   if (!op_) {

@@ -76,7 +76,7 @@ void SlotExport::taken() {
 }
 
 void SlotExport::taken_back() {
-  if (!ended()) fail("no node is left of the shard that they were given to");
+  if (!ended()) fail("the target shard has no nodes left");
 }
 
 // --- what comes ----------------------------------------------------------------------------------

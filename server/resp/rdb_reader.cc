@@ -79,7 +79,7 @@ struct Hint {
 };
 constexpr Hint kHints[] = {
     {kAux, "SS", {}}, {kTableSizes, "LL", {}},        {kSlotSizes, "LLL", {}},
-    {kIdle, "L", {}}, {kFunctions, "S", "functions"}, {kModuleAux, "LLLM", "what modules keep"},
+    {kIdle, "L", {}}, {kFunctions, "S", "functions"}, {kModuleAux, "LLLM", "module data"},
 };
 
 constexpr uint8_t kFirstTypeOfItsOwn = 22;  // from here on Valkey and Redis mean different things
@@ -206,7 +206,7 @@ bool RdbReader::take_string(std::string* out) {
   if (!peek_string(available(), &head)) return false;
   if (head.body > most_bytes_) {
     failure_ = damaged("a string of " + std::to_string(head.body) + " bytes, above the " +
-                       std::to_string(most_bytes_) + " that are taken");
+                       std::to_string(most_bytes_) + " that are allowed");
     return false;
   }
   if (available().size() < head.bytes + head.body) return false;
@@ -245,7 +245,7 @@ bool RdbReader::take_magic() {
   const auto parsed = std::from_chars(bytes.data() + magic.size(), end, version_);
   if (parsed.ec != std::errc() || parsed.ptr != end || version_ == 0) {
     failure_ =
-        Status::corruption("not an RDB file: there is no version behind " + std::string(magic));
+        Status::corruption("not an RDB file: there is no version after " + std::string(magic));
     return false;
   }
   if (valkey_ ? version_ != kValkeyRdbVersion : version_ > kMostRdbVersion) {
@@ -302,7 +302,7 @@ bool RdbReader::take_opcode() {
       size_t size = 0;
       if (!peek_length(available().substr(1), &size, &number)) return false;
       if (number > kMostDatabase) {
-        failure_ = damaged("there can't be a database " + std::to_string(number));
+        failure_ = damaged("invalid database number " + std::to_string(number));
         return false;
       }
       database_ = static_cast<uint32_t>(number);
@@ -323,7 +323,7 @@ bool RdbReader::take_opcode() {
     return false;
   }
   if (opcode != 0 && !shape_of(opcode, valkey_)) {
-    failure_ = damaged(rdb_type_name(opcode) + ": a value whose size nobody can tell");
+    failure_ = damaged(rdb_type_name(opcode) + ": a value of unknown size");
     return false;
   }
   type_ = opcode;
@@ -474,7 +474,7 @@ bool RdbReader::pass_module() {
   } else if (kind <= std::size(kParts)) {
     passes_.push_back({kParts[kind - 1], 0, 1});
   } else {
-    failure_ = damaged("a part of a module's value is of no known kind");
+    failure_ = damaged("a part of a module's value has an unknown type");
     return false;
   }
   return true;

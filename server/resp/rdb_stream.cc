@@ -110,7 +110,7 @@ class StreamParser {
     for (uint64_t nodes = length(); ok() && nodes > 0; --nodes) node();
     stream_.entries_added = length();
     expect(stream_.entries_added == stream_.entries.size(),
-           "its length is not that of its entries");
+           "its length does not match its entries");
     stream_.last_id = id();
     if (type_ >= kRdbStream) {
       id();  // of the first entry
@@ -118,7 +118,7 @@ class StreamParser {
       stream_.entries_added = std::max(stream_.entries_added, length());
     }
     expect(stream_.entries.empty() || stream_.entries.back().id <= stream_.last_id,
-           "an entry is behind its last id");
+           "an entry's id is above the last id");
     for (uint64_t groups = length(); ok() && groups > 0; --groups) group();
     expect(rest_.empty(), "bytes are left over");
     if (!ok()) return status_;
@@ -147,13 +147,13 @@ class StreamParser {
 
   uint64_t length() {
     const std::optional<uint64_t> value = take_rdb_length(&rest_);
-    return expect(value.has_value(), "a number is cut short") ? *value : 0;
+    return expect(value.has_value(), "a number is truncated") ? *value : 0;
   }
   EntryId id() { return {length(), length()}; }
   std::string text() { return take(take_rdb_string(&rest_, max_bytes_)); }
 
   std::string_view bytes(size_t count) {
-    if (!expect(rest_.size() >= count, "it is cut short")) return {};
+    if (!expect(rest_.size() >= count, "it is truncated")) return {};
     return std::exchange(rest_, rest_.substr(count)).substr(0, count);
   }
   uint64_t time() {
@@ -161,12 +161,12 @@ class StreamParser {
     return ok() ? load_le<uint64_t>(taken.data()) : 0;
   }
   EntryId id_of(std::string_view raw) {
-    if (!expect(raw.size() == kRawIdBytes, "an id has not 16 bytes")) return {};
+    if (!expect(raw.size() == kRawIdBytes, "an id is not 16 bytes long")) return {};
     return {load_be<uint64_t>(raw.data()), load_be<uint64_t>(raw.data() + sizeof(uint64_t))};
   }
 
   std::string item() {
-    return expect(next_item_ < items_.size(), "a node is cut short")
+    return expect(next_item_ < items_.size(), "a node is truncated")
                ? std::move(items_[next_item_++])
                : std::string();
   }
@@ -211,7 +211,7 @@ class StreamParser {
 
   void group() {
     const auto [at, is_new] = stream_.groups.try_emplace(text());
-    expect(is_new, "a group is there twice");
+    expect(is_new, "a group occurs twice");
     count_element();
     count_bytes(at->first.size());
     Group& group = at->second;
@@ -227,12 +227,12 @@ class StreamParser {
     }
     for (uint64_t count = length(); ok() && count > 0; --count)
       consumer(at->first.size(), &group, &unowned);
-    expect(unowned.empty(), "an entry is pending at no consumer");
+    expect(unowned.empty(), "a pending entry has no consumer");
   }
 
   void consumer(size_t group_bytes, Group* group, std::map<EntryId, StreamDelivery>* unowned) {
     const std::string name = text();
-    expect(group->consumers.emplace(name, time()).second, "a consumer is there twice");
+    expect(group->consumers.emplace(name, time()).second, "a consumer occurs twice");
     count_element();
     count_bytes(group_bytes + name.size());
     if (type_ > kRdbStream) time();  // when it last got an entry

@@ -160,7 +160,7 @@ class BodyReader {
 template <class Signed, class Unsigned>
 Result<std::string> read_integer(BodyReader* body) {
   const auto taken = body->bytes(sizeof(Unsigned));
-  if (!taken) return malformed("the integer is cut short");
+  if (!taken) return malformed("the integer is truncated");
   return std::to_string(static_cast<Signed>(little_endian_at<Unsigned>(taken->data())));
 }
 
@@ -170,12 +170,12 @@ Result<std::string> read_compressed(BodyReader* body, size_t max_bytes) {
   if (!compressed_size || !size)
     return malformed("a length of the compressed string is ill-formed");
   const auto compressed = body->bytes(*compressed_size);
-  if (!compressed) return malformed("the compressed string is cut short");
-  if (*size > max_bytes) return malformed("the string is longer than this server takes");
+  if (!compressed) return malformed("the compressed string is truncated");
+  if (*size > max_bytes) return malformed("the string is longer than this server allows");
   constexpr uint64_t kLibraryMax = std::numeric_limits<unsigned int>::max();
   if (*size == 0 || *size > kLibraryMax || compressed->size() > kLibraryMax ||
       *size > compressed->size() * kMaxLzfExpansion) {
-    return malformed("the length of the compressed string cannot be true");
+    return malformed("the length of the compressed string is invalid");
   }
   std::string value(*size, '\0');
   const unsigned int written =
@@ -202,9 +202,9 @@ Result<std::string> read_string(BodyReader* body, size_t max_bytes) {
   }
   const auto length = body->length(*first);
   if (!length) return malformed("the string's length is ill-formed");
-  if (*length > max_bytes) return malformed("the string is longer than this server takes");
+  if (*length > max_bytes) return malformed("the string is longer than this server allows");
   const auto bytes = body->bytes(*length);
-  if (!bytes) return malformed("the string is cut short");
+  if (!bytes) return malformed("the string is truncated");
   return std::string(*bytes);
 }
 
@@ -274,7 +274,7 @@ Result<std::string> take_rdb_string(std::string_view* rest, size_t max_bytes) {
 
 Result<std::string> decode_rdb_string(std::string_view encoded, size_t max_bytes) {
   Result<std::string> value = take_rdb_string(&encoded, max_bytes);
-  if (value.ok() && !encoded.empty()) return malformed("bytes are left over behind the string");
+  if (value.ok() && !encoded.empty()) return malformed("bytes are left over after the string");
   return value;
 }
 

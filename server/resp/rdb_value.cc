@@ -47,7 +47,7 @@ Status ill_formed(const char* what) {
 Status read_score(std::string_view digits, RdbElement* member) {
   const auto [end, error] = std::from_chars(digits.begin(), digits.end(), member->score);
   const bool is_number = error == std::errc() && end == digits.end() && !std::isnan(member->score);
-  return is_number ? Status() : ill_formed("a score is no number");
+  return is_number ? Status() : ill_formed("a score is not a number");
 }
 
 // Reads the value of one key.
@@ -60,7 +60,7 @@ class ValueReader {
     if (!read.ok()) return read;
     if (!rest_.empty()) return ill_formed("bytes are left over");
     if (value_.type != RdbType::kList && has_duplicates())
-      return ill_formed("an element is there twice");
+      return ill_formed("an element occurs twice");
     return std::move(value_);
   }
 
@@ -123,24 +123,23 @@ class ValueReader {
   Status count(uint64_t* count) {
     const std::optional<uint64_t> length = take_rdb_length(&rest_);
     // An element takes a byte at least.
-    if (!length || *length > rest_.size())
-      return ill_formed("the number of elements can't be true");
+    if (!length || *length > rest_.size()) return ill_formed("the number of elements is invalid");
     *count = *length;
     return {};
   }
 
   Status time(uint64_t* time) {
-    if (rest_.size() < sizeof(*time)) return ill_formed("a time is cut short");
+    if (rest_.size() < sizeof(*time)) return ill_formed("a time is truncated");
     *time = load_le<uint64_t>(rest_.data());
     rest_.remove_prefix(sizeof(*time));
     return {};
   }
 
   Status binary_score(RdbElement* member) {
-    if (rest_.size() < sizeof(double)) return ill_formed("a score is cut short");
+    if (rest_.size() < sizeof(double)) return ill_formed("a score is truncated");
     member->score = std::bit_cast<double>(load_le<uint64_t>(rest_.data()));
     rest_.remove_prefix(sizeof(double));
-    return std::isnan(member->score) ? ill_formed("a score is no number") : Status();
+    return std::isnan(member->score) ? ill_formed("a score is not a number") : Status();
   }
 
   Status text_score(RdbElement* member) {
@@ -150,7 +149,7 @@ class ValueReader {
     uint8_t bytes = 0;
     std::string_view digits;
     if (!reader.read_u8(&bytes) || (bytes < kNan && !reader.read_bytes(bytes, &digits)))
-      return ill_formed("a score is cut short");
+      return ill_formed("a score is truncated");
     rest_ = reader.rest();
     return read_score(bytes < kNan ? digits : kSpecial[bytes - kNan], member);
   }
@@ -181,8 +180,7 @@ class ValueReader {
     Status read = count(&nodes);
     while (read.ok() && nodes-- > 0) {
       const uint64_t form = type == kListZiplists ? kPacked : take_rdb_length(&rest_).value_or(0);
-      if (form != kPlain && form != kPacked)
-        return ill_formed("a node of a list is of no known form");
+      if (form != kPlain && form != kPacked) return ill_formed("a list node has an unknown format");
       read = packed(RdbType::kList, form == kPlain ? read_plain : read_packed, 1);
     }
     return read;
@@ -224,7 +222,7 @@ class ValueReader {
     }
     const auto expiry = [&](RdbElement* element) {
       const std::optional<uint64_t> delta = take_rdb_length(&rest_);
-      if (!delta) return ill_formed("there is no time of a field");
+      if (!delta) return ill_formed("a field's expiry time is missing");
       if (*delta != 0) element->expires_at_ms = first_ms + *delta - 1;
       return Status();
     };
@@ -239,7 +237,7 @@ class ValueReader {
     if (!read.ok()) return read;
     Result<Texts> texts = unpack(bytes);
     if (!texts.ok()) return texts.status();
-    if (texts->size() % width != 0) return ill_formed("an element is cut short");
+    if (texts->size() % width != 0) return ill_formed("an element is truncated");
     for (size_t at = 0; at < texts->size(); at += width) {
       RdbElement* element = nullptr;
       if (const Status added = add(&element); !added.ok()) return added;
@@ -253,7 +251,8 @@ class ValueReader {
       const std::string& digits = (*texts)[at + 2];
       const char* const end = digits.data() + digits.size();
       const auto parsed = std::from_chars(digits.data(), end, element->expires_at_ms);
-      if (parsed.ec != std::errc() || parsed.ptr != end) return ill_formed("a time is no number");
+      if (parsed.ec != std::errc() || parsed.ptr != end)
+        return ill_formed("a time is not a number");
     }
     return {};
   }
@@ -341,7 +340,7 @@ Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_
                                 bool valkey) {
   if (!is_known_rdb_type(type, valkey)) {
     return Status::invalid_argument("the payload holds a " + rdb_type_name(type) +
-                                    ", which has no place here yet");
+                                    ", which is not supported");
   }
   if (!is_rdb_stream(type)) return ValueReader(body, max_bytes).read(type, valkey);
   Result<StreamContent> stream = read_rdb_stream(type, body, max_bytes);

@@ -127,8 +127,8 @@ std::string latency_graph(std::string_view event, const LatencyHistory& history,
 std::string latency_advice(const std::map<std::string, LatencyHistory, std::less<>>& events,
                            uint64_t threshold_ms, int64_t slowlog_slower_than_us) {
   if (threshold_ms == 0) {
-    return "Latency monitoring is off, so there is nothing to judge by. Turn it on with CONFIG SET "
-           "latency-monitor-threshold <milliseconds> and ask again after a while.\n";
+    return "Latency monitoring is off. Turn it on with CONFIG SET latency-monitor-threshold "
+           "<milliseconds> and ask again after a while.\n";
   }
   if (events.empty()) {
     return fmt::format("No step of the server took {} ms or longer since monitoring began.\n",

@@ -131,8 +131,8 @@ void ReplicaFeed::end_stream() {
 void ReplicaFeed::break_stream() {
   if (position_.id.empty()) return;
   spdlog::warn(
-      "a change is too large for client-output-buffer-limit, or can't be told in commands; Redis "
-      "replicas get a new dump");
+      "a change is too large for client-output-buffer-limit, or can't be expressed as commands; "
+      "Redis replicas get a new dump");
   end_stream();
 }
 

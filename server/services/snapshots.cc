@@ -198,7 +198,7 @@ void Snapshots::prune() {
     // Renamed first, so that a removal that is interrupted doesn't leave half a snapshot.
     const fs::path doomed = folder_ / (std::string(kTemporary) + "removed-" + name);
     if (Status renamed = rename_durably(folder_ / name, doomed); !renamed.ok()) {
-      spdlog::warn("old snapshot stays: {}", renamed.message());
+      spdlog::warn("cannot remove an old snapshot: {}", renamed.message());
       continue;
     }
     std::error_code error;

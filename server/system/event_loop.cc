@@ -23,8 +23,8 @@ Descriptor need(int descriptor, const char* what) {
 
 EventLoop::EventLoop(SocketHandler on_socket)
     : on_socket_(std::move(on_socket)),
-      epoll_(need(::epoll_create1(EPOLL_CLOEXEC), "cannot make an epoll instance")),
-      wake_(need(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "cannot make an event descriptor")) {
+      epoll_(need(::epoll_create1(EPOLL_CLOEXEC), "cannot create an epoll instance")),
+      wake_(need(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "cannot create an event descriptor")) {
   // Its tag is null. Edge-triggered, so it need not be read.
   if (!add(wake_.get(), nullptr)) {
     throw std::system_error(errno, std::generic_category(), "cannot watch an event descriptor");

@@ -41,7 +41,7 @@ bool was_purged(const Keyspace& keyspace, std::string_view value) {
 
 Status RowTrees::adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> theirs) {
   const ReplicationLog* const log = keyspace_.replication_log();
-  if (log == nullptr || log->writer()) return Status::unavailable("this node follows nobody");
+  if (log == nullptr || log->writer()) return Status::unavailable("this node is not a replica");
   const Status merged = merge_rows(keyspace_, theirs);
   if (!merged.ok()) return merged;
   std::set<std::string_view> known;
@@ -58,7 +58,7 @@ Status RowTrees::adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> thei
     sum = leaf_sum(leaf);
     tree = tree_.get();
   });
-  if (!sum) return Status::unavailable("the trees are being made: ask again later");
+  if (!sum) return Status::unavailable("the trees are being built: try again later");
 
   // What is written meanwhile changes the sums by itself.
   Summary difference;
@@ -81,7 +81,7 @@ Status RowTrees::adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> thei
   }
   if (!done.ok()) return done;
   // It has become the writer meanwhile: what is missing may be on a replica.
-  if (log->writer()) return Status::unavailable("this node follows nobody any more");
+  if (log->writer()) return Status::unavailable("this node is no longer a replica");
   const auto lock = catch_up();
   if (tree_.get() != tree) return {};  // all rows were flushed
   tree_->correct(first, difference);

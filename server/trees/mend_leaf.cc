@@ -170,7 +170,7 @@ Result<RowTrees::Mended> RowTrees::mend_leaf(const Leaf& leaf,
     const auto lock = catch_up();
     sum = leaf_sum(leaf);
   });
-  if (!sum) return Status::unavailable("the trees are being made: ask again later");
+  if (!sum) return Status::unavailable("the trees are being built: try again later");
 
   Rows rows;
   const CoveredRows here(keyspace_.engine(), frozen.snapshot.get(), frozen.coverage, databases());

@@ -219,7 +219,7 @@ Status RowTrees::check_ready(const SlotRanges& slots) const {
   }
   if (stale == 0) return {};
   return Status::unavailable(fmt::format(
-      "the trees are being made: the rows of {} slots are still to be read; ask again later",
+      "the trees are being built: the rows of {} slots are still to be read; try again later",
       stale));
 }
 
@@ -455,7 +455,7 @@ std::chrono::milliseconds RowTrees::upkeep() {
     done = save();
   }
   if (done.ok()) return range ? std::chrono::milliseconds(0) : upkeep_interval_;
-  spdlog::warn("the upkeep of the trees failed: {}", done.message());
+  spdlog::warn("cannot update the trees: {}", done.message());
   return kRetryInterval;
 }
 

@@ -28,7 +28,8 @@ Result<std::unique_ptr<RowTrees>> RowTrees::open(Keyspace& keyspace,
     std::error_code error;
     std::filesystem::create_directories(options.dir, error);
     if (error) {
-      return Status::io_error("cannot make the directory " + options.dir + ": " + error.message());
+      return Status::io_error("cannot create the directory " + options.dir + ": " +
+                              error.message());
     }
   }
   std::unique_ptr<RowTrees> trees(new RowTrees(keyspace, options));
@@ -56,7 +57,7 @@ Status RowTrees::load() {
   clear(/*stale=*/rows);
   if (rows) {
     if (options_.background) {
-      spdlog::info("the trees are made anew from the rows, in the background");
+      spdlog::info("rebuilding the trees from the rows in the background");
     }
     return {};
   }

@@ -40,7 +40,8 @@ void StoreMender::tend() {
     if (!known_.insert(file.path).second) continue;
     more = true;
     spdlog::error(
-        "{} is damaged, all else is served: {}. See 'When a file is damaged' in docs/durability.md",
+        "{} is damaged; other data is still served: {}. See 'When a file is damaged' in "
+        "docs/durability.md",
         file.path, file.error);
   }
   if (files.empty() || trees_ == nullptr) return;
@@ -80,13 +81,13 @@ uint64_t StoreMender::mend() {
   for (const DamagedFile& file : engine_.damaged_files()) done += mend(file);
   if (stopping_ || !engine_.damaged_files().empty()) return done;
   const Status settled = trees_->settle_adopted();
-  if (!settled.ok()) spdlog::warn("keys are not counted anew yet: {}", settled.message());
+  if (!settled.ok()) spdlog::warn("keys have not been recounted yet: {}", settled.message());
   return done;
 }
 
 uint64_t StoreMender::mend(const DamagedFile& file) {
   if (file.places == 0) {
-    tell(file, "more than single blocks of it cannot be read");
+    tell(file, "the damage is not limited to single blocks");
     return 0;
   }
   Count count;
@@ -102,14 +103,14 @@ uint64_t StoreMender::mend(const DamagedFile& file) {
     }
   }
   if (count.mended != 0) {
-    spdlog::warn("{}: {} rows came back from other nodes", file.path, count.mended);
+    spdlog::warn("{}: {} rows were restored from other nodes", file.path, count.mended);
   }
   if (count.wrong_leaves != 0) {
-    tell(file, "rows are missing that no other node of the shard has given");
+    tell(file, "no other node of the shard has supplied the missing rows");
     return count.mended;
   }
   if (!has_local_records(file)) {
-    tell(file, "records of the node itself are missing, which no other node has");
+    tell(file, "local records are missing, which no other node has");
     return count.mended;
   }
   // What they have forgotten with it must not be missed again after a crash.
@@ -159,7 +160,7 @@ void StoreMender::mend_leaf(const RowTrees::Leaf& leaf, Count* count) {
       if (!adopted.is(StatusCode::kUnavailable)) mended = adopted;
     }
     if (!mended.ok()) {
-      spdlog::debug("rows can't be mended from {}: {}", peer, mended.status().message());
+      spdlog::debug("cannot repair rows from {}: {}", peer, mended.status().message());
     }
   }
 }

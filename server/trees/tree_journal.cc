@@ -175,7 +175,7 @@ void TreeJournal::append(const TreeCommit& commit) {
   if (std::exchange(begin_file_, false)) {
     const std::string path = fmt::format("{}/{}{:016x}", dir_, kPrefix, commit.commit);
     file_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-    if (file_.get() < 0) return fail("cannot make " + path);
+    if (file_.get() < 0) return fail("cannot create " + path);
     // One that was begun for a commit that came to nothing has the same name.
     if (!files_.empty() && files_.back().first == commit.commit) files_.pop_back();
     files_.push_back({commit.commit, path, 0});

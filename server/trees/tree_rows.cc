@@ -40,7 +40,7 @@ Status TreeRows::merge(std::span<const ReconcileRow> rows) {
       if (!key.ok()) {
         merged = key.status();
       } else if (!slots_.contains(key->slot)) {
-        merged = Status::invalid_argument("a row of a slot that the session isn't about");
+        merged = Status::invalid_argument("a row is outside the session's slots");
       } else {
         merged = RowMerger(tick).merge_row(row.key, row.value, deletions).status();
       }

@@ -71,7 +71,7 @@ Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range,
       leaves.stale += stale_[slot];
     }
   });
-  if (leaves.stale != 0) return Status::unavailable("the trees are being made: ask again later");
+  if (leaves.stale != 0) return Status::unavailable("the trees are being built: try again later");
   Verdict verdict;
   const Result<SlotMarks> marks = read_marks(rows, range, &verdict);
   if (!marks.ok()) return marks.status();

@@ -176,7 +176,7 @@ Status MemoryEngine::checkpoint(const std::string& dir) {
   std::error_code error;
   if (std::filesystem::exists(dir, error)) return Status::already_exists(dir + " exists");
   if (!std::filesystem::create_directory(dir, error)) {
-    return Status::io_error("cannot make directory " + dir + ": " + error.message());
+    return Status::io_error("cannot create directory " + dir + ": " + error.message());
   }
   std::string bytes;
   {

@@ -357,7 +357,7 @@ rocksdb::Status RocksEngine::flush_memtables() {
   const rocksdb::Status status = db_->Flush(now);
   if (!status.ok()) return status;
   if (!parts_.watch->wait_flushed(last, [&] { return failures_so_far() != failures; })) {
-    return rocksdb::Status::Aborted("a flush has failed or takes long");
+    return rocksdb::Status::Aborted("a flush has failed or is taking too long");
   }
   return status;
 }

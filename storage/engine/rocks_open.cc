@@ -23,7 +23,7 @@ namespace {
 std::string advice(const std::string& dir) {
   return "Run 'syntropy salvage " + dir +
          "', which keeps what is left, or restore the directory from a snapshot; a node that has "
-         "replicas gets back from them what it has lost";
+         "replicas recovers the lost data from them";
 }
 
 // As explain_open(), with what can be done.
@@ -138,7 +138,7 @@ Result<std::shared_ptr<rocksdb::Logger>> prepare_directory(const rocksdb::Option
   const rocksdb::Status made = rocks.env->CreateDirIfMissing(dir);
   if (!made.ok()) {
     const Status ours = from_rocks(made);
-    return Status(ours.code(), "cannot make the data directory " + dir + ": " + made.ToString());
+    return Status(ours.code(), "cannot create the data directory " + dir + ": " + made.ToString());
   }
   Status status = check_lock(*rocks.env, dir);
   if (status.ok() && mark == Mark::kRefused) status = check_salvage_mark(*rocks.env, dir);

@@ -18,7 +18,7 @@ bool known_compression(std::string_view name) {
 
 Status unknown_compression(const std::string& name) {
   return Status::invalid_argument("unknown compression '" + name +
-                                  "'; known are none, snappy, zlib, lz4 and zstd");
+                                  "'; choose from none, snappy, zlib, lz4 and zstd");
 }
 
 Status out_of_bounds(const char* field, uint64_t value, uint64_t least, uint64_t most) {
@@ -42,7 +42,8 @@ Status validate(const RocksOptions& options) {
       {"block_bytes", options.block_bytes, kKiB, kMiB},
       {"target_file_bytes", options.target_file_bytes, 64 * kKiB, kGiB},
   };
-  if (options.dir.empty()) return Status::invalid_argument("the data directory has no name");
+  if (options.dir.empty())
+    return Status::invalid_argument("the path of the data directory is empty");
   for (const Bounds& b : bounds) {
     if (b.value < b.least || b.value > b.most) {
       return out_of_bounds(b.field, b.value, b.least, b.most);

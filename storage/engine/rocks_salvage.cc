@@ -128,9 +128,10 @@ Result<std::vector<std::string>> RocksSalvage::find_damage(
   }
   const Status& log = (*store)->log().damage;
   if (damage.empty() && !log.ok()) {
-    return Status::invalid_argument(std::string(log.message()) +
-                                    ". All else is sound: start the node with --wal-recovery "
-                                    "salvage, which keeps what was written before the damage");
+    return Status::invalid_argument(
+        std::string(log.message()) +
+        ". Everything else is intact: start the node with --wal-recovery salvage, which keeps what "
+        "was written before the damage");
   }
   return damage;
 }

@@ -29,7 +29,7 @@ Piece StringPieces::piece_at(const RowPlace& at) const {
   const PartSummary& summary = parts_.summary();
   if ((summary.listed < head_.pieces || summary.newest > head_.version) && store_.rows().ok()) {
     store_.rows().fail_at(
-        key_, Status::unavailable("pieces of the string have not come to this node yet"));
+        key_, Status::unavailable("pieces of the string have not reached this node yet"));
   }
   return {};
 }

@@ -102,8 +102,8 @@ void TickStore::count_anew(uint16_t physical_db, const std::string& head_row_key
 HlcStamp TickStore::stamp_above(HlcStamp floor) {
   // Other nodes would refuse what is written above it.
   if (floor >= kLastStamp) {
-    rows_.fail(
-        Status::unavailable("what is stored has the last stamp there is: no write can follow"));
+    rows_.fail(Status::unavailable(
+        "the stored row has the last stamp possible, so it cannot be overwritten"));
   }
   return shared_.versions.stamp_above(floor);
 }

@@ -67,7 +67,7 @@ Result<std::string> LogRecordBuilder::take() {
 Result<size_t> log_record_size(std::string_view bytes) {
   if (bytes.size() < kLogRecordHeaderBytes) return size_t{0};
   const uint32_t body = load_le<uint32_t>(bytes.data());
-  if (body < 2 || body > kMaxLogRecordBody) return ill_formed("no such size");
+  if (body < 2 || body > kMaxLogRecordBody) return ill_formed("invalid size");
   if (bytes.size() > kLogRecordHeaderBytes &&
       static_cast<uint8_t>(bytes[kLogRecordHeaderBytes]) != kLogRecordFormat) {
     return ill_formed("unknown format; was it written by a newer version?");

@@ -121,10 +121,10 @@ uint64_t ReplicationLog::held_bytes() const {
 
 Status ReplicationLog::check_writer(uint64_t generation) const {
   if (writer() && generation < fence_.load(std::memory_order_acquire)) {
-    return Status::unavailable("slots have gone to another node meanwhile");
+    return Status::unavailable("the slots have moved to another node");
   }
   if (writer() && generation == UINT64_MAX && only_judged_.load(std::memory_order_acquire)) {
-    return Status::unavailable("slots are about to go to another node");
+    return Status::unavailable("the slots are about to move to another node");
   }
   if (writer() && !paused_.load(std::memory_order_acquire)) return {};
   if (writer()) return Status::unavailable("writes are paused: another node is about to take over");
@@ -165,7 +165,7 @@ Status ReplicationLog::stage(const LogChange* change, uint64_t generation, Engin
     staged_.writer = change->writer;
     return {};
   }
-  if (writer()) return Status::unavailable("this node follows nobody");
+  if (writer()) return Status::unavailable("this node is not a replica");
   if (change->kind == LogChange::Kind::kAppend) {
     if (change->offset != position_.offset) {
       return Status::invalid_argument("the records begin at " + std::to_string(change->offset) +

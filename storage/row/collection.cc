@@ -208,7 +208,7 @@ Status check_collection(const RowView& row) {
     if (!reader.read_varint32(&name_bytes) || !reader.read_varint32(&value_bytes) ||
         !reader.read_bytes(name_bytes, &element.name) ||
         !reader.read_bytes(value_bytes, &element.value)) {
-      return ill_formed("an element is cut short");
+      return ill_formed("an element is truncated");
     }
     if (last && *last >= element.name) return ill_formed("elements out of order");
     last = element.name;

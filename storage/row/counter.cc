@@ -184,7 +184,7 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
 
 Status counter_set_expiry(const RowView& row, Version version, std::string* payload) {
   // Above the last stamp that there is, which another node may have sent, there is none.
-  if (version <= row.version) return Status::invalid_argument("the row's stamp can't be topped");
+  if (version <= row.version) return Status::invalid_argument("the row's stamp is at its maximum");
   Result<Counter> counter = parse_counter(row);
   if (!counter.ok()) return counter.status();
   counter->expiry_version = version;

@@ -103,7 +103,7 @@ Status HyperLogLog::unite(std::string_view encoded) {
     return walk_sparse(encoded, raise) ? Status() : Status::corruption("a HyperLogLog is damaged");
   }
   if (!has_header || encoded[kEncodingAt] != 0 || encoded.size() != kHeaderBytes + kDenseBytes) {
-    return Status::invalid_argument("the string is no HyperLogLog");
+    return Status::invalid_argument("the string is not a HyperLogLog");
   }
   for (size_t index = 0; index < kRegisters; ++index) raise(index, dense_register(encoded, index));
   return {};

@@ -55,8 +55,8 @@ Version part_floor(const RowView& first_row, RowKind kind) {
 
 Status check_row(const RowKeyView& key, const RowView& row) {
   if (!has_its_place(key, row)) {
-    return Status::corruption(key.subkey.empty() ? "a part stands where a key's first row belongs"
-                                                 : "a row stands among parts of another kind");
+    return Status::corruption(key.subkey.empty() ? "found a part instead of a key's first row"
+                                                 : "found a row among parts of another kind");
   }
   if (row.kind == RowKind::kSketch) return check_sketch(row);
   return is_collection(row.kind) ? check_collection(row) : newest_stamp_of(row).status();

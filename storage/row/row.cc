@@ -105,12 +105,12 @@ Result<RowKeyView> decode_row_key(std::string_view bytes) {
   if (!reader.at_end()) {
     const bool is_part =
         view.db == kPartsArea && reader.read_fixed16_be(&view.db) && !reader.at_end();
-    if (!is_part) return bad_row_key("bytes behind the key");
+    if (!is_part) return bad_row_key("extra bytes after the key");
     view.subkey = reader.rest();
   }
-  if (view.slot != slot_of(view.key)) return bad_row_key("slot is not that of the key");
+  if (view.slot != slot_of(view.key)) return bad_row_key("slot does not match the key");
   if (view.hash != position_hash(view.key, view.subkey)) {
-    return bad_row_key("hash is not that of the key");
+    return bad_row_key("hash does not match the key");
   }
   return view;
 }

@@ -31,8 +31,7 @@ std::optional<RowView> SpreadCollection::find(std::string_view name) const {
 
 void SpreadCollection::fail() const {
   if (!rows_.ok()) return;
-  rows_.fail_at(owner_.key,
-                Status::corruption("the elements are not those that the directory lists"));
+  rows_.fail_at(owner_.key, Status::corruption("the elements do not match the directory"));
 }
 
 void SpreadCollection::visit_listed(std::string_view name, const Visitor& visit) const {

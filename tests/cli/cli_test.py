@@ -61,12 +61,12 @@ class Help(E2ETest):
 
     def test_who_knows_no_command_is_helped(self):
         code, _, error = run()
-        self.assertIn("Looks after Syntropy nodes", error)
+        self.assertIn("Manages Syntropy nodes", error)
         self.assertIn("syntropy status", error)
         code, _, error = run("statsu")
         self.assertGreater(code, 100)
-        self.assertIn("there is no command 'statsu'; did you mean 'status'?", error)
-        self.assertIn("there is no command 'foobarbaz'\n", run("foobarbaz")[2])
+        self.assertIn("unknown command 'statsu'; did you mean 'status'?", error)
+        self.assertIn("unknown command 'foobarbaz'\n", run("foobarbaz")[2])
         for args in (("help",), ("-h",)):
             self.assertEqual(run(*args), run("--help"), args)
         self.assertEqual(run("help", "status"), run("status", "--help"))

@@ -229,7 +229,7 @@ TEST_F(RowComparisonTest, GivesUpWhereTreesDontGetOn) {
 }
 
 TEST_F(RowComparisonTest, BeginsAnewWhenTreesAreMadeAnewMeanwhile) {
-  b_.failure = Status::unavailable("the trees are being made");
+  b_.failure = Status::unavailable("the trees are being built");
   int asked = 0;
   // Ready, then not, as the session ends; then ready again.
   b_.stale = [&] { return ++asked == 2 ? 5 : 0; };

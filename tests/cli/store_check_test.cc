@@ -136,13 +136,14 @@ TEST_F(StoreCheckTest, LostRowIsMissedInTheCounts) {
   fill();
   remove(row_key(0, "plain1"));
   EXPECT_THAT(check().problems,
-              ElementsAre(HasSubstr("db0: 69 keys are stored as counted, 68 are there")));
+              ElementsAre(HasSubstr("db0: 69 keys according to the stored count, but 68 found")));
 }
 
 TEST_F(StoreCheckTest, RowTooManyIsFound) {
   fill();
   set(row_key(0, "stranger"), *testing::get(engine_, row_key(0, "plain1")));
-  EXPECT_THAT(check().problems, ElementsAre(HasSubstr("69 keys are stored as counted, 70")));
+  EXPECT_THAT(check().problems,
+              ElementsAre(HasSubstr("69 keys according to the stored count, but 70")));
 }
 
 TEST_F(StoreCheckTest, MissingExpiryRecordNamesItsKey) {
@@ -166,7 +167,7 @@ TEST_F(StoreCheckTest, ExpiryRecordTooManyNamesItsKey) {
   encode_expiry_key(row.expires_at_ms, row_key(0, "plain7"), &dead);
   for (const std::string& record : {second, nowhere, dead}) set(record, encode_u64(stamp));
   EXPECT_THAT(check().problems,
-              UnorderedElementsAre(HasSubstr("\"timed3\" that is not of its present row"),
+              UnorderedElementsAre(HasSubstr("\"timed3\" that does not match its current row"),
                                    HasSubstr("\"nobody\", which is not there"),
                                    HasSubstr("\"plain7\", which does not count")));
 }
@@ -178,10 +179,11 @@ TEST_F(StoreCheckTest, DamagedRowsAreNamed) {
   elsewhere[0] = static_cast<char>(elsewhere[0] ^ 1);  // another slot
   set(elsewhere, *testing::get(engine_, row_key(0, "plain2")));
   const StoreReport report = check();
-  EXPECT_THAT(report.problems,
-              UnorderedElementsAre(HasSubstr("the row of db0 key \"plain1\" is damaged"),
-                                   HasSubstr("a row's key is damaged"),
-                                   HasSubstr("69 keys are stored as counted, 68 are there")));
+  EXPECT_THAT(
+      report.problems,
+      UnorderedElementsAre(HasSubstr("the row of db0 key \"plain1\" is damaged"),
+                           HasSubstr("a row's key is damaged"),
+                           HasSubstr("69 keys according to the stored count, but 68 found")));
 }
 
 TEST_F(StoreCheckTest, ElementInThePlaceOfAFirstRowIsFound) {
@@ -191,7 +193,7 @@ TEST_F(StoreCheckTest, ElementInThePlaceOfAFirstRowIsFound) {
   std::string element;
   encode_row(row, &element);
   set(row_key(0, "plain1"), element);
-  EXPECT_THAT(check().problems, ElementsAre(HasSubstr("a part stands where")));
+  EXPECT_THAT(check().problems, ElementsAre(HasSubstr("found a part instead of")));
 }
 
 TEST_F(StoreCheckTest, DamagedCounterIsFound) {

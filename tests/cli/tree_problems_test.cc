@@ -31,7 +31,7 @@ TEST(TreeProblemsTest, SoundRowsAreCounted) {
   found.add(234, 0, {}, 0, 0);
   EXPECT_TRUE(found.sound());
   EXPECT_TRUE(found.texts().empty());
-  EXPECT_EQ(found.summary(), "1,234 rows are what was written");
+  EXPECT_EQ(found.summary(), "1,234 rows match what was written");
 }
 
 TEST(TreeProblemsTest, TheFirstBadRowsAreNamedAndAllCounted) {
@@ -42,7 +42,7 @@ TEST(TreeProblemsTest, TheFirstBadRowsAreNamedAndAllCounted) {
             (std::vector<std::string>{"db0 key \"a\" is not what was written",
                                       "db0 key \"b\" is not what was written",
                                       "1 more rows are not what was written (--max-problems)",
-                                      "1 rows that were written are not there"}));
+                                      "1 rows that were written are missing"}));
 }
 
 TEST(TreeProblemsTest, RowsThatCannotBeReadAreRotten) {

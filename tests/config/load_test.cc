@@ -140,11 +140,9 @@ TEST(LoadConfig, ValuesThatDontGoTogetherAreRefused) {
   EXPECT_EQ(
       failure({"--cluster-enabled", "yes", "--port", "60000", "--merkle-trees", "no",
                "--cluster-tls-key-file", "k"}),
-      "the port of the cluster would be 70000: choose a 'port' up to 55535, or set "
-      "'cluster-port'\n"
-      "a node of a cluster finds by its trees what it lacks: 'merkle-trees no' is for nodes on "
-      "their own\n"
-      "TLS between nodes takes all of cluster-tls-cert-file, cluster-tls-key-file and "
+      "the port of the cluster would be 70000: choose a 'port' up to 55535, or set 'cluster-port'\n"
+      "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone nodes\n"
+      "TLS between nodes requires all of cluster-tls-cert-file, cluster-tls-key-file and "
       "cluster-tls-ca-cert-file");
   EXPECT_TRUE(load({"--port", "60000", "--merkle-trees", "no"}).ok());
 }
@@ -159,8 +157,7 @@ TEST(LoadConfig, FilesOfWindowsAreReadLikeOthers) {
   const std::string without_mark("p\0o\0r\0t\0 \0001\0", 12);
   for (const std::string& text : {with_mark, without_mark}) {
     const std::string file = dir.write("b.conf", text);
-    EXPECT_EQ(failure({file}),
-              file + ": the text is UTF-16, as some editors of Windows save it: save it as UTF-8");
+    EXPECT_EQ(failure({file}), file + ": the text is UTF-16: save it as UTF-8");
   }
 }
 

@@ -44,7 +44,7 @@ class ClusterCommand(E2ETest):
     def test_grows_and_shrinks(self):
         self.check(6)
         self.assertIn("every primary has its share", self.run_tool("rebalance"))
-        self.assertIn("say --yes", self.run_tool("add", self.addresses[6], code=2))
+        self.assertIn("pass --yes", self.run_tool("add", self.addresses[6], code=2))
         self.run_tool("add", self.addresses[6], "--yes")
         self.cluster.nodes.append(self.spare)
         self.check(7)

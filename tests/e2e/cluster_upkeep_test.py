@@ -121,7 +121,7 @@ class Upkeep(E2ETest):
         def refusal():
             return replica.fields("INFO", "replication").get("master_link_error", "")
 
-        wait_until(lambda: "CLUSTER MEET introduces it again" in refusal(), SETTLE_TIMEOUT_S,
+        wait_until(lambda: "use CLUSTER MEET to add it again" in refusal(), SETTLE_TIMEOUT_S,
                    "INFO says why")
         self.assertFalse(replica.is_linked())
         self.assertIn(refusal(), replica.server.log_tail())

@@ -215,7 +215,7 @@ class Directories(CompareRowsTest):
         self.assert_equal(other.directory, node(one))
         code, text, _ = cli("verify", other.directory)
         self.assertEqual(code, 0, text)
-        self.assertRegex(text, r"trees +5,001 rows are what was written")
+        self.assertRegex(text, r"trees +5,001 rows match what was written")
         other.start()
         self.assertEqual(self.connect(other).call("GET", key(3)), ("$", b"changed"))
         self.assert_equal(node(one), node(other))
@@ -279,7 +279,7 @@ class VerifyNode(CompareRowsTest):
         fill(connection, 5000)
         code, text, error = cli("verify", node(server), SYNTROPY_PASSWORD="secret")
         self.assertEqual((code, error), (0, ""), text)
-        self.assertIn("5,000 rows are what was written", text)
+        self.assertIn("5,000 rows match what was written", text)
         self.assertIn("sound: no problems found", text)
         self.assertEqual(cli("verify", node(server))[0], 2)
 

@@ -86,7 +86,7 @@ class ImportTest(CompareCase):
         code, text, _ = self.run_import(server, self.dump())
         self.assertEqual(code, 0)
         self.assertIn("1 keys written", text)
-        self.assertIn("1 were there already", text)
+        self.assertIn("1 already existed", text)
         self.assertEqual(target.call("MGET", "a", "b"), ("*", [("$", b"old"), ("$", b"new")]))
         self.assertEqual(self.run_import(server, self.dump(), "--replace")[0], 0)
         self.assertEqual(target.call("GET", "a"), ("$", b"new"))

@@ -87,7 +87,7 @@ class ProcessTest(E2ETest):
                 self.assertIn(word, refused.stderr)
         good = self.run_server(server, "--check-config", self.debian_file(server))
         self.assertEqual((good.returncode, good.stderr), (0, ""))
-        self.assertIn("in order", good.stdout)
+        self.assertIn("is valid", good.stdout)
         removed = self.run_server(server, "--check-config", "--rename-command", "FLUSAL", "")
         self.assertIn("there is no such command", removed.stderr)
 

@@ -117,7 +117,7 @@ class NodeAlone(SalvageCase):
         self.assertEqual(self.connect(server).call("KEYS", "*")[0], "-")
         code, report, error = cli("verify", address(server), "--mend-from", address(copy))
         self.assertEqual(code, 0, report + error)
-        self.assertIn("came back from", report)
+        self.assertIn("were restored from", report)
         wait_until(lambda: "is replaced" in server.log_tail(), SETTLE_TIMEOUT_S, "it is mended")
         wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "nobody reads the file")
         self.assertEqual(len(self.connect(server).call("KEYS", "*")[1]), 2 * KEYS)

@@ -118,7 +118,7 @@ class FunctionsAreData(E2ETest):
                            capture_output=True)
             self.assertEqual(self.connect(redis.start()).text("FCALL", "streamed", 0), value)
         client.text("FUNCTION", "FLUSH")
-        for said in ("1 loaded", "1 were there already"):
+        for said in ("1 loaded", "1 already existed"):
             self.assertIn(said, cli("import", dump, "-p", server.port)[1])
         self.assertEqual(library_names(client), ["streamed"])
 

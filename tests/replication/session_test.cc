@@ -184,7 +184,7 @@ TEST_F(Session, BackOffDoublesUpToItsBound) {
 TEST_F(Session, NodeThatIsNoPrimaryRefuses) {
   ASSERT_TRUE(primary_.applier->stop_writing().ok());
   settle();
-  EXPECT_NE(refusal_.find("no primary"), std::string::npos);
+  EXPECT_NE(refusal_.find("not a primary"), std::string::npos);
   EXPECT_EQ(replica_session_->state(), ReplicaSession::State::kIdle);
   EXPECT_EQ(replica_session_->last_error(), refusal_);
 }

@@ -109,7 +109,7 @@ TEST(RdbReader, PassesOverOtherTypesAndNamesThem) {
     }
   }
   const std::string functions = "\xF5" + short_string("#!lua") + "\xF7" + bytes_of({1, 2, 2, 0});
-  EXPECT_THAT(read(file_of(functions)), ElementsAre("0 functions ", "0 what modules keep ", "end"));
+  EXPECT_THAT(read(file_of(functions)), ElementsAre("0 functions ", "0 module data ", "end"));
 }
 
 TEST(RdbReader, YieldsHashesAndSets) {
@@ -204,18 +204,18 @@ TEST(RdbReader, SaysWhereAFileIsDamaged) {
   EXPECT_THAT(read("VALKEY011").back(), HasSubstr("version is 11"));
   EXPECT_THAT(read("VALUES080").back(), HasSubstr("not an RDB file"));
   // Another meaning there, or none yet.
-  EXPECT_THAT(read(file_of(bytes_of({24}), "VALKEY080")).back(), HasSubstr("nobody can tell"));
+  EXPECT_THAT(read(file_of(bytes_of({24}), "VALKEY080")).back(), HasSubstr("of unknown size"));
   EXPECT_THAT(read(file_of("\xF3", "VALKEY080")).back(), HasSubstr("slots were moving"));
   EXPECT_THAT(read(file_of("\xF3", "REDIS0012")).back(), HasSubstr("unknown type 243"));
   EXPECT_THAT(read(file_of(bytes_of({99}))).back(), HasSubstr("at byte 9: unknown type 99"));
-  EXPECT_THAT(read(file_of(bytes_of({6}))).back(), HasSubstr("nobody can tell"));
+  EXPECT_THAT(read(file_of(bytes_of({6}))).back(), HasSubstr("of unknown size"));
   EXPECT_THAT(read(file_of(bytes_of({0, 0xC4}))).back(), HasSubstr("a length is ill-formed"));
   EXPECT_THAT(read(file_of(bytes_of({0, 0xC3, 1, 5, 9}))).back(), HasSubstr("decompress"));
   EXPECT_THAT(read(file_of(bytes_of({0, 1, 'k', 0x80, 0, 0, 4, 0}))).back(),
               HasSubstr("1024 bytes, above the 1000"));
   EXPECT_THAT(read(file_of(bytes_of({7, 1, 'm', 1, 9}))).back(), HasSubstr("module"));
   EXPECT_THAT(read(file_of("\xFE" + bytes_of({0x81, 0, 0, 0, 1, 0, 0, 0, 0}))).back(),
-              HasSubstr("there can't be a database 4294967296"));
+              HasSubstr("invalid database number 4294967296"));
   std::string damaged = file_of(bytes_of({0}) + short_string("k") + short_string("v"));
   damaged[11] ^= 1;
   EXPECT_THAT(read(damaged).back(), HasSubstr("checksum"));

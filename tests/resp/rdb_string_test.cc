@@ -226,7 +226,7 @@ TEST(DumpMalformed, UnknownEncodings) {
 }
 
 TEST(DumpMalformed, TheFooterIsNoPartOfTheString) {
-  expect_refused(bytes_of({0, 5, 'a', 'b'}), StatusCode::kCorruption, "cut short");
+  expect_refused(bytes_of({0, 5, 'a', 'b'}), StatusCode::kCorruption, "truncated");
 }
 
 TEST(DumpMalformed, BytesLeftOver) {
@@ -237,14 +237,15 @@ TEST(DumpMalformed, BytesLeftOver) {
 TEST(DumpMalformed, LyingLengths) {
   expect_refused(bytes_of({0, 0x81, 255, 255, 255, 255, 255, 255, 255, 255}),
                  StatusCode::kCorruption, "longer than");
-  expect_refused(bytes_of({0, 0x80, 31, 255, 255, 255, 'a'}), StatusCode::kCorruption, "cut short");
+  expect_refused(bytes_of({0, 0x80, 31, 255, 255, 255, 'a'}), StatusCode::kCorruption, "truncated");
   // 500 MB out of two bytes of LZF, and sizes that the data does not have.
   expect_refused(bytes_of({0, 0xC3, 2, 0x80, 29, 205, 101, 0, 0, 'a'}), StatusCode::kCorruption,
-                 "cannot be true");
-  expect_refused(bytes_of({0, 0xC3, 2, 0, 0, 'a'}), StatusCode::kCorruption, "cannot be true");
+                 "compressed string is invalid");
+  expect_refused(bytes_of({0, 0xC3, 2, 0, 0, 'a'}), StatusCode::kCorruption,
+                 "compressed string is invalid");
   expect_refused(bytes_of({0, 0xC3, 2, 2, 0, 'a'}), StatusCode::kCorruption, "decompress");
   expect_refused(bytes_of({0, 0xC3, 0x81, 255, 255, 255, 255, 255, 255, 255, 255, 5, 0}),
-                 StatusCode::kCorruption, "cut short");
+                 StatusCode::kCorruption, "truncated");
   // A back reference to before the start.
   expect_refused(bytes_of({0, 0xC3, 3, 8, 0xE0, 5, 9}), StatusCode::kCorruption, "decompress");
 }

@@ -114,10 +114,10 @@ TEST(RdbValue, RefusesWhatNoServerWrites) {
   };
   EXPECT_THAT(refusal(2, "\2\1a\1a"), HasSubstr("twice"));
   EXPECT_THAT(refusal(2, "\1\1ab"), HasSubstr("left over"));
-  EXPECT_THAT(refusal(2, from_hex("80ffffffff0161")), HasSubstr("can't be true"));
+  EXPECT_THAT(refusal(2, from_hex("80ffffffff0161")), HasSubstr("elements is invalid"));
   EXPECT_THAT(refusal(4, "\1\1a\3abc", 3), HasSubstr("longer than"));
-  EXPECT_THAT(refusal(16, blob(from_hex("0a0000000100816602ff"))), HasSubstr("cut short"));
-  EXPECT_THAT(refusal(7, "x"), HasSubstr("which has no place here yet"));
+  EXPECT_THAT(refusal(16, blob(from_hex("0a0000000100816602ff"))), HasSubstr("truncated"));
+  EXPECT_THAT(refusal(7, "x"), HasSubstr("which is not supported"));
   EXPECT_THAT(std::string(decode_dump_value(seal_dump_payload(std::string("\2\0", 2)), kNoLimit)
                               .status()
                               .message()),

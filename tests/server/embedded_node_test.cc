@@ -513,7 +513,7 @@ TEST_F(EmbeddedNodeTest, ClientsCannotEndTheProgramsNode) {
   Node node = open({{"unixsocket", path}});
   RespPeer peer(path);
   EXPECT_EQ(peer.call("SHUTDOWN NOSAVE"),
-            "-ERR this node is part of a program, which alone can end it\r\n");
+            "-ERR this node is embedded in a program; only that program can shut it down\r\n");
   EXPECT_TRUE(node.put("k", "v").ok());
   EXPECT_EQ(peer.call("GET k"), "$1\r\nv\r\n");
 }

@@ -40,7 +40,7 @@ TEST_F(FailedCommitTest, MessageSaysWhatHappenedAndWhatGoesOn) {
   fail_commit();
   EXPECT_EQ(TestNode::take_output(a_),
             error("MISCONF Errors writing to disk: No space left on device. Writes are refused "
-                  "until the disk is well again; reads go on."));
+                  "until the disk recovers; reads continue."));
 }
 
 TEST_F(FailedCommitTest, SessionsThatTookTurnsEachGetTheirOwnErrors) {

@@ -89,7 +89,7 @@ TEST_F(LoginTest, ATransactionIsNoWayAround) {
     return found;
   };
   EXPECT_EQ(count("-WRONGPASS "), kAtOnce);
-  EXPECT_EQ(count("-ERR the password wasn't looked at"), 100 - kAtOnce);
+  EXPECT_EQ(count("-ERR the password was not checked"), 100 - kAtOnce);
 
   EXPECT_EQ(node_.exchange(guesser_, "MULTI\r\nAUTH right\r\nEXEC\r\n"),
             std::string(kOk) + std::string(kQueued));

@@ -86,7 +86,7 @@ void print_members(const std::vector<ClusterMember>& members) {
 Result<bool> confirmed(const ClusterOptions& options) {
   if (options.yes) return true;
   if (isatty(STDIN_FILENO) == 0) {
-    return Status::invalid_argument("this needs a yes: say --yes where nobody can be asked");
+    return Status::invalid_argument("confirmation is required: without a terminal, pass --yes");
   }
   std::printf("Do it? [y/N] ");
   std::fflush(stdout);
@@ -159,7 +159,7 @@ Status run_moves(ClusterClient& cluster, const std::vector<ClusterMember>& membe
     const Status moved = run_move(cluster, members, moves[i]);
     if (!moved.ok()) {
       return Status::unavailable(std::string(moved.message()) +
-                                 ". What was moved stays moved: run this again to go on");
+                                 ". Completed moves are kept: run the command again to continue");
     }
     const std::chrono::duration<double> took = SteadyClock::now() - began;
     std::printf("%zu of %zu: %u slots moved in %.1f s\n", i + 1, moves.size(),
@@ -209,7 +209,7 @@ Status meet(const NodeAddress& who, const NodeAddress& whom) {
   if (!members.ok()) return members.status();
   const auto self = std::find_if(members->begin(), members->end(),
                                  [](const ClusterMember& member) { return member.myself; });
-  if (self == members->end()) return Status::corruption(whom.text() + " doesn't name itself");
+  if (self == members->end()) return Status::corruption(whom.text() + " does not list itself");
   return ClusterClient::tell(who, {"CLUSTER", "MEET", whom.host, std::to_string(whom.port),
                                    std::to_string(self->bus_port)});
 }
@@ -338,7 +338,7 @@ int add_to_cluster(const ClusterOptions& options) {
     if (!found.ok()) return report_failure(found.status());
     primary = *found;
     if (!primary->is_primary()) {
-      return report_failure(Status::invalid_argument(options.target + " is no primary"));
+      return report_failure(Status::invalid_argument(options.target + " is not a primary"));
     }
   }
   std::printf("add %s as %s\n", added->text().c_str(),
@@ -390,7 +390,8 @@ Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMemb
     const double weight =
         equals == std::string::npos ? -1 : std::strtod(text.c_str() + equals + 1, &rest);
     if (weight < 0 || rest == text.c_str() + equals + 1 || *rest != '\0') {
-      return Status::invalid_argument("'" + text + "' is not NODE=WEIGHT, a number from 0 on");
+      return Status::invalid_argument("'" + text +
+                                      "' is not NODE=WEIGHT with a weight of 0 or more");
     }
     const auto member = find_member(members, text.substr(0, equals));
     if (!member.ok()) return member.status();
@@ -441,11 +442,10 @@ int fail_over(const ClusterOptions& options) {
   if (!replica.ok()) return report_failure(replica.status());
   if ((*replica)->primary.empty()) {
     return report_failure(Status::invalid_argument((*replica)->address() +
-                                                   " is a primary: name "
-                                                   "the replica that is to take its place"));
+                                                   " is a primary: name the replica to promote"));
   }
   const auto primary = find_member(*members, (*replica)->primary);
-  std::printf("put %s in the place of its primary%s\n", (*replica)->address().c_str(),
+  std::printf("promote %s to replace its primary%s\n", (*replica)->address().c_str(),
               primary.ok() ? (", " + (*primary)->address()).c_str() : "");
   const auto yes = confirmed(options);
   if (!yes.ok()) return report_failure(yes.status());
@@ -486,13 +486,13 @@ void add_load_option(CLI::App& command, SlotLoad* by) {
 
 void add_cluster_command(CLI::App& app, int* exit_code) {
   CLI::App* const cluster =
-      app.add_subcommand("cluster", "Make a cluster, and change who is in it and who owns what");
-  cluster->set_help_flag("--help", "Explain and exit");
+      app.add_subcommand("cluster", "Create a cluster, and manage its nodes and slots");
+  cluster->set_help_flag("--help", "Print help and exit");
   cluster->require_subcommand(1);
   cluster->footer(
-      "Each prints what it is going to do and asks, unless --yes is given. -h and -p name any "
+      "Changes print a plan and ask for confirmation, unless --yes is given. -h and -p name any "
       "node\n"
-      "of the cluster; a node is named by its id, a beginning of it, or its host:port.\n"
+      "of the cluster; a node is named by its id, an id prefix, or its host:port.\n"
       "Examples:\n"
       "  syntropy cluster create a:7379 b:7379 c:7379 d:7379 e:7379 f:7379 --replicas 1\n"
       "  syntropy cluster status\n"
@@ -508,46 +508,48 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   };
   {
     auto [command, options] =
-        declare("status", "Show the nodes, who replicates whom, and who owns what", show_cluster,
+        declare("status", "Show the nodes, their roles and their slots", show_cluster,
                 /*changes=*/false);
     command->footer("Exit code: 0 ok, 1 not serving or nodes down, 2 unreachable.");
   }
   {
-    auto [command, options] = declare("create", "Make one cluster of empty nodes", create_cluster);
-    command->add_option("nodes", options->nodes, "host:port of each, primaries first")->required();
+    auto [command, options] =
+        declare("create", "Create a cluster from empty nodes", create_cluster);
+    command->add_option("nodes", options->nodes, "host:port of each node, primaries first")
+        ->required();
     command->add_option("--replicas", options->replicas, "Replicas for each primary")
         ->capture_default_str();
   }
   {
-    auto [command, options] = declare("add", "Take an empty node into the cluster", add_to_cluster);
+    auto [command, options] = declare("add", "Add an empty node to the cluster", add_to_cluster);
     command->add_option("node", options->nodes, "host:port of the node")->required()->expected(1);
     command->add_option("--replica-of", options->target,
-                        "The primary that it replicates; without, it is a primary without slots");
+                        "Primary to replicate; by default the node is a primary without slots");
   }
   {
     auto [command, options] =
-        declare("remove", "Move a node's slots to the others and take it out", remove_from_cluster);
+        declare("remove", "Move a node's slots to the others and remove it", remove_from_cluster);
     command->add_option("node", options->nodes, "The node")->required()->expected(1);
   }
   {
     auto [command, options] =
         declare("rebalance", "Give every primary its share of the slots", rebalance);
     add_load_option(*command, &options->by);
-    command->add_option("--weight", options->weights,
-                        "NODE=WEIGHT: its share, where others have 1; 0 takes all its slots");
+    command->add_option(
+        "--weight", options->weights,
+        "NODE=WEIGHT: relative share of a node (default 1); 0 removes all its slots");
     command
         ->add_option("--threshold", options->threshold,
-                     "Do nothing while no primary is further from its share than so many percent")
+                     "Do nothing if every primary is within this percentage of its share")
         ->capture_default_str()
         ->check(CLI::Range(0.0, 100.0));
   }
   {
-    auto [command, options] =
-        declare("failover", "Put a replica in the place of its primary", fail_over);
+    auto [command, options] = declare("failover", "Promote a replica to primary", fail_over);
     command->add_option("replica", options->nodes, "The replica")->required()->expected(1);
-    command->add_flag("--force", options->force, "Without the primary's consent: it is down");
+    command->add_flag("--force", options->force, "Do not wait for the primary; use if it is down");
     command->add_flag("--takeover", options->takeover,
-                      "Without the other primaries' consent either: most of them are down");
+                      "Also skip the election; use if most primaries are down");
   }
 }
 

@@ -17,54 +17,44 @@ constexpr char kCompareFooter[] =
     "  HOST:PORT                                      a Syntropy node\n"
     "  DIRECTORY (with a '/' in it)                   of a node that isn't running, or a snapshot\n"
     "  redis://[USER:PASSWORD@]HOST[:PORT][/DB]       any server that speaks the Redis protocol,\n"
-    "                                                 alone or as a cluster; rediss:// over TLS\n"
-    "\n"
-    "Nodes and directories are compared row by row: by sums that they keep of their rows, in a "
-    "few\n"
-    "round trips, versions included. With a redis:// side, and with --match, --db, --ignore-ttl,\n"
-    "--ttl-tolerance or --delete, all keys are walked and compared by type, value and expiry.\n"
-    "\n"
-    "A key that seems to differ is looked at again before it counts, so that what is on its way\n"
-    "from one to the other is no false alarm. Differences come out as\n"
-    "  missing here    at B only\n"
-    "  missing there   at A only\n"
+    "                                                 alone or as a cluster; rediss:// over TLS\n\n"
+    "Nodes and directories are compared row by row, including versions. This uses their Merkle\n"
+    "trees and takes a few round trips. With a redis:// side, or --match, --db, --ignore-ttl,\n"
+    "--ttl-tolerance or --delete, all keys are scanned and compared by type, value and expiry.\n\n"
+    "A key that seems to differ is checked again, so that writes in flight cause no false\n"
+    "alarms. Differences are reported as\n"
+    "  only in B       missing from A\n"
+    "  only in A       missing from B\n"
     "  different       on both sides, not equal\n"
     "  unsupported     a type that the other side does not have\n"
-    "  changing        not the same on two looks\n"
-    "\n"
-    "Exit code: 0 equal, 1 different, 2 could not be compared.\n"
-    "\n"
+    "  changing        changed between two checks\n\n"
+    "Exit code: 0 equal, 1 different, 2 could not be compared.\n\n"
     "Examples:\n"
-    "  syntropy compare one:7379 other:7379                is the replica what the primary is?\n"
-    "  syntropy compare \"$(syntropy snapshot)\" other:7379  is the backup?\n"
-    "  syntropy compare redis://old:6379 new:7379          has everything arrived?\n"
+    "  syntropy compare one:7379 other:7379                check a replica\n"
+    "  syntropy compare \"$(syntropy snapshot)\" other:7379  check a snapshot\n"
+    "  syntropy compare redis://old:6379 new:7379          check a migration\n"
     "  syntropy compare redis://old/1 redis://new/1 --match 'user:*' --output json\n"
     "  SYNTROPY_PASSWORD_A=... syntropy compare rediss://old:6380 new:7379 --cacert ca.pem\n"
     "  syntropy compare redis://old new:7379 --limit-bytes-per-second 10MB";
 
 constexpr char kRepairFooter[] =
-    "Compares as 'syntropy compare' does, and mends what differs.\n"
-    "\n"
-    "Between nodes and directories, row by row: of two versions of a row the newer one wins, on\n"
-    "whichever side it is, and a deletion is a version too. Nothing is lost by it, also while "
-    "both\n"
-    "are written to. Afterwards they are compared once more.\n"
+    "Compares as 'syntropy compare' does, and repairs the differences.\n\n"
+    "Between nodes and directories, row by row: the newer version of each row wins, and a "
+    "deletion\n"
+    "counts as a version. Both sides may take writes meanwhile. Afterwards they are compared "
+    "again.\n"
     "  --direction both    both become equal (the default)\n"
     "  --direction push    B gets what is newer at A\n"
-    "  --direction pull    A gets what is newer at B\n"
-    "\n"
+    "  --direction pull    A gets what is newer at B\n\n"
     "Key by key, with a redis:// side:\n"
     "  --direction push    B becomes like A (the default)\n"
     "  --direction pull    A becomes like B\n"
     "  --direction both    each side gets the keys that it lacks; keys that are on both sides and\n"
-    "                      differ are left, for nothing tells which is the newer\n"
+    "                      differ are skipped, because it is unknown which is newer\n"
     "Nothing is deleted without --delete. A key that is written at the target while it is being\n"
-    "copied loses that write: let only one side take writes, or none.\n"
-    "\n"
-    "Exit code: 0 nothing differs any more, 1 something still does (with --dry-run: something "
-    "would\n"
-    "be done), 2 failed.\n"
-    "\n"
+    "copied loses that write: let only one side take writes, or none.\n\n"
+    "Exit code: 0 no differences remain, 1 some remain (with --dry-run: something would\n"
+    "be done), 2 failed.\n\n"
     "Examples:\n"
     "  syntropy repair one:7379 other:7379                    make two nodes equal\n"
     "  syntropy repair /backup/today/ db1:7379 --direction push   bring back what db1 lost\n"
@@ -97,11 +87,13 @@ void add_repair_command(CLI::App& app, int* exit_code) {
       });
   command->add_flag("--delete", options->repair->erase,
                     "Delete keys that the other side does not have");
-  command->add_flag("--dry-run", options->repair->dry_run, "Tell what would be done, do nothing");
+  command->add_flag("--dry-run", options->repair->dry_run,
+                    "Show what would be done, without changing anything");
   command->footer(kRepairFooter);
   command->callback([options, exit_code] {
     if (options->repair->erase && options->repair->direction == Direction::kBoth) {
-      throw CLI::ValidationError("--delete", "a key that one side lacks is copied with both");
+      throw CLI::ValidationError("--delete",
+                                 "cannot be used with --direction both, which copies missing keys");
     }
     *exit_code = run_compare(*options);
   });

@@ -15,16 +15,17 @@ void add_side_options(CLI::App& command, const std::string& name, const std::str
 void add_selection_options(CLI::App& command, CompareOptions* options) {
   command.add_option("--slots", options->slots, "Only keys of these slots: 0-100,200")
       ->check([](const std::string& text) {
-        return parse_slots(text) ? std::string() : "no slots from 0 to 16383 are '" + text + "'";
+        return parse_slots(text) ? std::string()
+                                 : "expected slots from 0 to 16383, got '" + text + "'";
       });
   command.add_option("--match", options->scan.match, "Only keys that match this glob pattern");
-  command.add_option("--db", options->database, "Database on both sides, where no URL names one")
+  command.add_option("--db", options->database, "Database on both sides, unless a URL names one")
       ->capture_default_str();
   command.add_flag("--ignore-ttl", options->comparison.ignore_ttl, "Don't compare expiries");
   command
-      .add_option("--ttl-tolerance", options->comparison.ttl_tolerance_ms,
-                  "Milliseconds that expiries may be apart; at least 2000 where a server has no "
-                  "PEXPIRETIME")
+      .add_option(
+          "--ttl-tolerance", options->comparison.ttl_tolerance_ms,
+          "Allowed expiry difference in milliseconds; at least 2000 if a server has no PEXPIRETIME")
       ->capture_default_str();
 }
 
@@ -46,45 +47,45 @@ Result<CompareWay> way_of(const Endpoint& a, const Endpoint& b, const CompareOpt
   if (a.kind == Kind::kRedis || b.kind == Kind::kRedis) {
     if (!directory) return CompareWay::kKeys;
     return Status::invalid_argument(
-        "a directory is compared with a Syntropy node or another directory: name the node by "
-        "HOST:PORT, or start one on the directory");
+        "a directory can only be compared with a Syntropy node or another directory: name the node "
+        "by HOST:PORT, or start one on the directory");
   }
   const std::string_view option = option_of_keys(options);
   if (option.empty()) return CompareWay::kRows;
   if (!directory) return CompareWay::kKeys;
-  return Status::invalid_argument(std::string(option) +
-                                  " needs servers that are asked for their keys, and a directory "
-                                  "is compared by its rows: start a node on it");
+  return Status::invalid_argument(
+      std::string(option) +
+      " compares key by key, which is not possible with a directory: start a node on it");
 }
 
 void add_compare_options(CLI::App& command, CompareOptions* options) {
-  command.set_help_flag("--help", "Explain and exit");
+  command.set_help_flag("--help", "Print help and exit");
   command.add_option("A", options->a.text, "One side: HOST:PORT, a directory, or a redis:// URL")
       ->required();
   command.add_option("B", options->b.text, "The other side")->required();
   add_selection_options(command, options);
   command
       .add_option("--rechecks", options->comparison.rechecks,
-                  "How often a key that seems to differ is looked at again, where it may change")
+                  "Number of times to recheck a key that seems to differ")
       ->check(CLI::Range(1, 100))
       ->capture_default_str();
   command
       .add_option("--recheck-delay", options->comparison.recheck_delay_ms,
-                  "Milliseconds between two looks")
+                  "Milliseconds between rechecks")
       ->check(CLI::Range(0, 60000))
       ->capture_default_str();
   command
       .add_option("--limit-keys-per-second", options->limit_keys_per_second,
-                  "Look at no more keys; 0: no limit")
+                  "Maximum keys per second; 0: no limit")
       ->capture_default_str();
   command
       .add_option("--limit-bytes-per-second", options->limit_bytes_per_second,
-                  "Move no more bytes, of both sides together: 10MB; 0: no limit")
+                  "Maximum bytes per second for both sides together, such as 10MB; 0: no limit")
       ->transform(CLI::AsSizeValue(false));
-  command.add_option("--batch", options->scan.batch, "Keys that are asked for at once")
+  command.add_option("--batch", options->scan.batch, "Number of keys per request")
       ->check(CLI::Range(1, 100000))
       ->capture_default_str();
-  command.add_option("--max-keys", options->max_keys, "Name at most so many keys of each kind")
+  command.add_option("--max-keys", options->max_keys, "Maximum number of keys listed per kind")
       ->capture_default_str();
   command.add_option("--output", "How to print the summary: text or json")
       ->check(CLI::IsMember({"text", "json"}))

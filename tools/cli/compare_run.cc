@@ -138,7 +138,7 @@ int run_compare_keys(const Endpoint& a, const Endpoint& b, const CompareOptions&
   if (status.ok()) return print_report(report, options.json);
   // What had been mended until then stays so, and is worth knowing.
   if (report.repair && report.repair->mended() != 0) {
-    std::fprintf(stderr, "syntropy: %s keys were mended before this:\n",
+    std::fprintf(stderr, "syntropy: %s keys were repaired before the error:\n",
                  with_separators(report.repair->mended()).c_str());
   }
   return report_failure(status);

@@ -17,23 +17,23 @@ constexpr Kind kKinds[] = {Kind::kMissingHere, Kind::kMissingThere, Kind::kDiffe
 std::string_view explanation(Kind kind) {
   switch (kind) {
     case Kind::kMissingHere:
-      return "at B only";
+      return "missing from A";
     case Kind::kMissingThere:
-      return "at A only";
+      return "missing from B";
     case Kind::kDifferent:
       return "on both sides, not equal";
     case Kind::kUnsupported:
       return "of a type that the other side does not have";
     case Kind::kChanging:
-      return "not the same on two looks; run again to see whether they settle";
+      return "changed between two checks; run again to see whether they settle";
   }
   return "";
 }
 
 std::string label_of(Kind kind) {
-  std::string label(kind_name(kind));
-  for (char& letter : label) letter = letter == '_' ? ' ' : letter;
-  return label;
+  if (kind == Kind::kMissingHere) return "only in B";
+  if (kind == Kind::kMissingThere) return "only in A";
+  return std::string(kind_name(kind));
 }
 
 void add_line(std::string_view label, std::string_view text, std::string* out) {
@@ -65,13 +65,16 @@ void add_differences(const ComparisonReport& report, std::string* out) {
     }
   }
   if (!report.counts.exact && report.proof) {
-    add_line("", "more than can be remembered: counted are rows, and keys are told of some", out);
-  } else if (!report.counts.exact) {
     add_line("",
-             fmt::format("more than {} keys differ: those that a server yielded twice may be "
-                         "counted twice",
-                         with_separators(report.max_remembered)),
+             "too many differences to track: the counts are rows, and only some keys are listed",
              out);
+  } else if (!report.counts.exact) {
+    add_line(
+        "",
+        fmt::format(
+            "more than {} keys differ: those that a server returned twice may be counted twice",
+            with_separators(report.max_remembered)),
+        out);
   }
 }
 
@@ -85,7 +88,7 @@ void add_repair(const RepairCounts& repair, bool dry_run, bool by_rows, std::str
   add(repair.copied_to_b, "copied to B");
   add(repair.erased_at_a, "deleted at A");
   add(repair.erased_at_b, "deleted at B");
-  add(repair.by_version, "made the newer of their two versions");
+  add(repair.by_version, "set to the newer version");
   if (repair.left != 0 && by_rows) {
     add_line("repair", with_separators(repair.left) + " still differ", out);
   } else if (repair.left != 0) {
@@ -106,10 +109,10 @@ std::string proof_text(const ComparisonReport& report) {
       report.repair && !report.dry_run ? report.repair->left != 0 : report.counts.total() != 0;
   if (proof.on_their_way != 0) {
     return with_separators(proof.on_their_way) +
-           " keys were on their way: they differed and then no longer did";
+           " keys were in flight: they differed at first, then matched";
   }
   if (!proof.proven) return "NONE: rows changed while they were compared";
-  return differs ? "all that differs was found" : "the sums of all rows agree";
+  return differs ? "all differences were found" : "the sums of all rows agree";
 }
 
 void add_proof(const ComparisonReport& report, std::string* out) {

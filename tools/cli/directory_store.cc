@@ -56,7 +56,7 @@ class DirectoryStore::TreesCopy {
     const std::filesystem::path temporary = std::filesystem::temp_directory_path(error);
     std::string path = (temporary / "syntropy-trees-XXXXXX").string();
     if (error || ::mkdtemp(path.data()) == nullptr) {
-      return Status::io_error("cannot make a temporary directory " + path + ": " +
+      return Status::io_error("cannot create a temporary directory " + path + ": " +
                               std::strerror(errno));
     }
     std::unique_ptr<TreesCopy> copy(new TreesCopy(path));

@@ -61,7 +61,7 @@ Status parse_host_port(std::string_view text, std::optional<uint16_t> default_po
   if (host.empty()) return malformed("no host in '" + std::string(text) + "'");
   if (!has_port && !default_port) return malformed("no port in '" + std::string(text) + "'");
   const std::optional<uint16_t> number = has_port ? parse_number<uint16_t>(port) : default_port;
-  if (!number || *number == 0) return malformed("no port is '" + std::string(port) + "'");
+  if (!number || *number == 0) return malformed("invalid port '" + std::string(port) + "'");
   address->host = host;
   address->port = *number;
   return {};
@@ -99,7 +99,7 @@ Result<Endpoint> parse_url(std::string_view scheme, std::string_view rest) {
   if (slash != std::string_view::npos && slash + 1 < rest.size()) {
     endpoint.database = parse_number<uint32_t>(rest.substr(slash + 1));
     if (!endpoint.database) {
-      return malformed("no database is '" + std::string(rest.substr(slash + 1)) + "'");
+      return malformed("invalid database '" + std::string(rest.substr(slash + 1)) + "'");
     }
   }
   const Status place = parse_host_port(rest.substr(0, slash), kRedisPort, &endpoint.address);

@@ -74,9 +74,9 @@ void print_counts(const RdbImportCounts& counts, uint64_t seconds) {
   const auto line = [](uint64_t count, const char* what) {
     if (count != 0) std::printf("  %s %s\n", with_separators(count).c_str(), what);
   };
-  line(counts.kept, "were there already and are as they were (--replace overwrites them)");
+  line(counts.kept, "already existed and were kept (--replace overwrites them)");
   line(counts.expired, "had expired");
-  line(counts.left_out, "left out, as their types have no place here yet");
+  line(counts.left_out, "left out, because their types are not supported");
   line(counts.failed, "refused:");
   for (const std::string& failure : counts.failures) {
     std::printf("    %s\n", failure.c_str());
@@ -86,7 +86,7 @@ void print_counts(const RdbImportCounts& counts, uint64_t seconds) {
 Status how_to_go_on(const Status& why, uint64_t done, uint64_t keys) {
   std::string text(why.message());
   text += "; " + with_separators(done) + " of the dump's " + with_separators(keys) +
-          " keys are done with. To go on, give the same command ";
+          " keys are done. To continue, run the same command ";
   text += done == 0 ? "again" : "with --continue-at " + std::to_string(done);
   return {why.code(), text};
 }
@@ -110,7 +110,7 @@ Status load_libraries(const ImportOptions& options, const std::vector<std::strin
     }
     loaded += is_new;
   }
-  std::printf("libraries of functions: %zu loaded, %zu were there already\n", loaded,
+  std::printf("function libraries: %zu loaded, %zu already existed\n", loaded,
               libraries.size() - loaded);
   return {};
 }
@@ -136,7 +136,7 @@ int import_dump(const ImportOptions& options) {
                   with_separators(keys).c_str());
     }
     if (!survey->libraries.empty()) {
-      std::printf("libraries of functions: %zu\n", survey->libraries.size());
+      std::printf("function libraries: %zu\n", survey->libraries.size());
     }
     if (!others.empty()) std::printf("not to be imported: %s\n", others.c_str());
     return others.empty() ? kExitOk : kExitUnhealthy;
@@ -183,21 +183,18 @@ void add_import_command(CLI::App& app, int* exit_code) {
       ->check(CLI::ExistingFile);
   add_address_options(*command, &options->address);
   command->add_flag("--skip-types", options->skip_types,
-                    "Leave out keys of types that aren't here, instead of stopping");
-  command->add_flag("--replace", options->replace, "Overwrite keys that are there already");
+                    "Skip keys of unsupported types instead of stopping");
+  command->add_flag("--replace", options->replace, "Overwrite existing keys");
   command->add_option("--continue-at", options->done,
-                      "Keys at the beginning of the dump to pass over, as an import that was "
-                      "interrupted has told");
-  command->add_flag("--dry-run", options->dry_run, "Only tell what is in the dump");
+                      "Number of keys to skip, as printed by an interrupted import");
+  command->add_flag("--dry-run", options->dry_run, "Only show what the dump contains");
   command->footer(
-      "The dump is read to its end first: if it is damaged, or has types that Syntropy doesn't\n"
+      "The whole dump is checked first: if it is damaged, or has types that Syntropy doesn't\n"
       "have, nothing is written. Expiries are kept, expired keys are left out, databases go into\n"
-      "those of the same number. To a member of a cluster each key goes to the node of its slot.\n"
-      "To copy from a Redis that runs, use 'syntropy repair redis://... HOST:PORT'.\n"
-      "\n"
+      "those of the same number. In a cluster, each key goes to the owner of its slot.\n"
+      "To copy from a running Redis, use 'syntropy repair redis://... HOST:PORT'.\n\n"
       "Exit code: 0 imported; 1 some keys were refused (--dry-run: would be left out); 2 not\n"
-      "imported.\n"
-      "\n"
+      "imported.\n\n"
       "Examples:\n"
       "  syntropy import --dry-run dump.rdb               what is in it?\n"
       "  syntropy import dump.rdb -h db1 -p 7379");

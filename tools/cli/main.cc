@@ -17,19 +17,18 @@ namespace {
 
 constexpr char kExamples[] =
     "Examples:\n"
-    "  syntropy status                          is the node on 127.0.0.1:7379 well?\n"
-    "  syntropy status -h db1 -p 7400 --json    the same of another one, for a program\n"
-    "  syntropy snapshot                        make a snapshot of it, print where it is\n"
+    "  syntropy status                          show the health of the node on 127.0.0.1:7379\n"
+    "  syntropy status -h db1 -p 7400 --json    the same for another node, as JSON\n"
+    "  syntropy snapshot                        make a snapshot and print its path\n"
     "  syntropy backup create backups           back up all shards; 'restore' brings them back\n"
     "  syntropy verify ./data                   check the data of a node that is not running\n"
-    "  syntropy verify 127.0.0.1:7379           of one that is: its rows, against its trees\n"
-    "  syntropy salvage ./data                  it doesn't start any more: keep what is left\n"
-    "  syntropy cluster status                  which nodes are there, and who owns which slots?\n"
+    "  syntropy verify 127.0.0.1:7379           check the data of a running node\n"
+    "  syntropy salvage ./data                  rebuild a store that no longer opens\n"
+    "  syntropy cluster status                  list the nodes and their slots\n"
     "  syntropy cluster rebalance               give every primary its share of the slots\n"
-    "  syntropy import dump.rdb                 write the keys of a Redis dump to it\n"
-    "  syntropy compare one:7379 other:7379           which rows differ? 'repair' mends them\n"
-    "  syntropy compare redis://old:6379 new:7379     which keys differ? 'repair' copies them\n"
-    "\n"
+    "  syntropy import dump.rdb                 import the keys of a Redis dump\n"
+    "  syntropy compare one:7379 other:7379           which rows differ? 'repair' fixes them\n"
+    "  syntropy compare redis://old:6379 new:7379     which keys differ? 'repair' copies them\n\n"
     "'syntropy COMMAND --help' explains a command. To read and write keys, use redis-cli.";
 
 /// Why `name` can't be followed as a command; empty when it can.
@@ -38,9 +37,9 @@ std::string unknown_command(const CLI::App& app, const std::string& name) {
   for (const CLI::App* command : app.get_subcommands({})) names.push_back(command->get_name());
   if (std::find(names.begin(), names.end(), name) != names.end()) return {};
   const std::string_view near = nearest_name(name, {names.begin(), names.end()});
-  std::string text = "there is no command '" + name + "'";
+  std::string text = "unknown command '" + name + "'";
   if (!near.empty()) text += "; did you mean '" + std::string(near) + "'?";
-  return text + "\n'syntropy --help' tells what there is.";
+  return text + "\nRun 'syntropy --help' for usage.";
 }
 
 /// `help` and `help COMMAND` as the options that they stand for.
@@ -55,8 +54,8 @@ void read_help_as_option(std::vector<std::string>* arguments) {
 int run(int argc, char** argv) {
   std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_passwords(argc, argv);
-  CLI::App app("Looks after Syntropy nodes and their data.", "syntropy");
-  app.set_help_flag("--help", "Explain and exit");
+  CLI::App app("Manages Syntropy nodes and their data.", "syntropy");
+  app.set_help_flag("--help", "Print help and exit");
   app.set_version_flag("--version", "syntropy " + std::string(server_version()),
                        "Print the version and exit");
   app.require_subcommand(1);

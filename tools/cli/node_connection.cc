@@ -75,7 +75,7 @@ void add_tls_options(CLI::App& command, TlsOptions* tls) {
 }
 
 void add_address_options(CLI::App& command, NodeAddress* address) {
-  command.set_help_flag("--help", "Explain and exit");
+  command.set_help_flag("--help", "Print help and exit");
   command.add_option("-h,--host", address->host, "Host of the node")->capture_default_str();
   command.add_option("-p,--port", address->port, "Port of the node")
       ->capture_default_str()
@@ -197,7 +197,7 @@ Result<std::string> NodeConnection::call_text(const std::vector<std::string>& ar
   if (!texts.ok()) return texts.status();
   if (texts->size() == 1) return std::move(texts->front());
   return Status::invalid_argument("the node at " + address_ + " answers " + args[0] +
-                                  " in a form that is not expected");
+                                  " in an unexpected format");
 }
 
 }  // namespace syntropy

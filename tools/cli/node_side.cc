@@ -114,7 +114,7 @@ Result<std::unique_ptr<NodeSide>> NodeSide::open(const NodeAddress& address) {
   if (!fields.ok()) return fields.status();
   if (!fields->contains("merkle_trees")) {
     return Status::invalid_argument(
-        side->name_ + " is no Syntropy node that keeps trees of its rows; as redis://" +
+        side->name_ + " is not a Syntropy node that keeps trees of its rows; as redis://" +
         side->name_ + " it is compared key by key");
   }
   if (number_of(*fields, "merkle_trees") == 0) {
@@ -164,7 +164,7 @@ Result<std::vector<RespReply>> NodeSide::ask(const std::vector<RespCommand>& com
 
 Status NodeSide::unexpected(std::string_view command) const {
   return Status::corruption(name_ + " answers RECONCILE " + std::string(command) +
-                            " in a form that is not expected");
+                            " in an unexpected format");
 }
 
 Result<ReconcileSide::Step> NodeSide::step(RespCommand command) {
@@ -231,8 +231,8 @@ Result<NodeVerdict> NodeSide::verify(const SlotRange& range) {
   if (parts.size() == 5) return verdict;
   const std::vector<RespReply>& leaves = parts[5].elements;
   for (size_t i = 0; i + 1 < leaves.size(); i += 2) {
-    verdict.wrong_leaves.push_back({static_cast<unsigned>(leaves[i].integer),
-                                    static_cast<uint64_t>(leaves[i + 1].integer)});
+    verdict.wrong_leaves.push_back(
+        {static_cast<unsigned>(leaves[i].integer), static_cast<uint64_t>(leaves[i + 1].integer)});
   }
   return verdict;
 }

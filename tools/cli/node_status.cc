@@ -131,7 +131,7 @@ std::vector<std::string> NodeStatus::problems() const {
   std::vector<std::string> found;
   if (loading) found.emplace_back("it is still starting");
   if (degraded) {
-    found.push_back(fmt::format("the disk failed and writes are refused until it is well again: {}",
+    found.push_back(fmt::format("the disk failed and writes are refused until it recovers: {}",
                                 degraded_why.empty() ? "no reason given" : degraded_why));
   } else if (!last_sync_ok) {
     found.emplace_back("the last sync to disk failed: the newest writes may not be durable");
@@ -162,8 +162,8 @@ std::vector<std::string> NodeStatus::warnings() const {
   }
   if (tail_dropped) {
     found.emplace_back(
-        "the last end of the node (power, kernel) lost writes that had never been "
-        "synced; none was promised to be durable");
+        "a power loss or kernel crash before this start lost writes that had never been synced; "
+        "none was promised to be durable");
   }
   if (max_clients != 0 && clients * 10 >= max_clients * 9) {
     found.push_back(fmt::format("{} of {} allowed clients are connected", clients, max_clients));

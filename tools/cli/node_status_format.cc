@@ -51,12 +51,12 @@ void add_durability(const NodeStatus& status, Screen* screen) {
                status.unsynced_writes ? "; newer writes wait for the next" : "");
   screen->line("", "{}", status.degraded ? "DEGRADED: writes are refused" : "not degraded");
   if (status.snapshot_last.empty()) {
-    screen->line("snapshots", "none{}", status.snapshot_in_progress ? "; one is being made" : "");
+    screen->line("snapshots", "none{}", status.snapshot_in_progress ? "; one is in progress" : "");
   } else {
     screen->line("snapshots", "{} on disk, the newest {}; last one {}; {} changes since{}",
                  status.snapshots, status.snapshot_last, status.snapshot_ok ? "ok" : "FAILED",
                  with_separators(status.changes_since_snapshot),
-                 status.snapshot_in_progress ? "; one is being made" : "");
+                 status.snapshot_in_progress ? "; one is in progress" : "");
   }
   screen->line("clock", "{}", status.clock_refusals == 0 ? "no alarms" : "ALARM, see below");
 }

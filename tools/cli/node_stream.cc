@@ -25,7 +25,7 @@ Result<NodeStream> NodeStream::open(int socket, const TlsOptions& tls, const std
 Status NodeStream::wait(bool to_write, double timeout_s) {
   if (to_write && !stream_.is_full()) return {};
   if (stream_.wait(static_cast<int>(timeout_s * 1000), /*or_input=*/true)) return {};
-  return Status::unavailable("nothing came in time");
+  return Status::unavailable("timed out");
 }
 
 }  // namespace syntropy

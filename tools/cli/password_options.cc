@@ -30,7 +30,7 @@ void add_password_options(CLI::App& command, std::string* password, const std::s
   const std::string of = side.empty() ? "" : " of " + side;
   command
       .add_option((side.empty() ? "-a," : "") + ("--password" + suffix), *password,
-                  "Password" + of + "; what is typed here, the shell may remember")
+                  "Password" + of + "; may be saved in the shell history")
       ->envname(variable);
   const std::string file = "--password-file" + suffix;
   command.add_option_function<std::string>(
@@ -48,7 +48,8 @@ void add_password_options(CLI::App& command, std::string* password, const std::s
       ask,
       [password, ask, of] {
         const char* const typed = ::getpass(("Password" + of + ": ").c_str());
-        if (typed == nullptr) throw CLI::ValidationError(ask, "there is no terminal to ask at");
+        if (typed == nullptr)
+          throw CLI::ValidationError(ask, "there is no terminal for the password prompt");
         *password = typed;
       },
       "Ask for the password" + of + " at the terminal");

@@ -74,7 +74,7 @@ Status RespKeyServer::find_abilities() {
 Status RespKeyServer::refused(const RespCommand& command, const RespReply& reply) const {
   return Status::unavailable(
       name_ + " answers " + command[0] +
-      (reply.is_error() ? " with: " + reply.text : " in a form that is not expected"));
+      (reply.is_error() ? " with: " + reply.text : " in an unexpected format"));
 }
 
 Result<std::vector<RespReply>> RespKeyServer::ask(const std::vector<RespCommand>& commands) {

@@ -85,7 +85,7 @@ Status RespRouter::check_slots() {
   if (*slots == slots_) return {};
   return Status::unavailable("slots of the cluster of " + address_.text() +
                              " moved while its keys were read, so some may have been missed: run "
-                             "again once they are at rest");
+                             "again when the move has finished");
 }
 
 Result<NodeConnection*> RespRouter::connection(const Place& place) {

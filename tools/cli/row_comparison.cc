@@ -80,8 +80,8 @@ Status wait_for_trees(ReconcileSide& side, std::string_view name, uint64_t patie
       least = *left;
       since_ms = host.now_ms();
     } else if (host.now_ms() - since_ms >= patience_ms) {
-      return Status::unavailable("the trees of " + std::string(name) + " are being made, and the " +
-                                 "rows of " + std::to_string(*left) +
+      return Status::unavailable("the trees of " + std::string(name) +
+                                 " are being built, and the " + "rows of " + std::to_string(*left) +
                                  " slots are still to be read: try again later");
     }
     host.making_trees(name, *left);

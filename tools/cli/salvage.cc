@@ -34,12 +34,12 @@ void print_line(std::string_view label, const std::string& text) {
 Status ask(const SalvageOptions& options) {
   if (options.yes) return {};
   std::printf(
-      "What cannot be read is lost, older versions of it may come back, and the directory is\n"
-      "changed for good. Make a copy of it first, if there is room:\n"
+      "Unreadable data is lost, older versions of it may come back, and the directory is\n"
+      "changed permanently. If there is space, make a copy first:\n"
       "  cp -a %s %s.copy\n",
       options.dir.c_str(), options.dir.c_str());
   if (::isatty(STDIN_FILENO) == 0) {
-    return Status::invalid_argument("nothing was changed: give --yes to go on");
+    return Status::invalid_argument("nothing was changed: pass --yes to continue");
   }
   std::printf("Go on? [y/N] ");
   std::fflush(stdout);
@@ -52,11 +52,11 @@ void print_lost(const RocksSalvage& salvage, const std::string& dir) {
   for (const RocksSalvage::LostFile& file : salvage.lost_files()) {
     print_line("unreadable", fmt::format("{}, {}", file.path, bytes_text(file.bytes)));
   }
-  print_line("replaced", fmt::format("lies in {}/lost, which may be removed", dir));
+  print_line("replaced", fmt::format("files are in {}/lost, which may be removed", dir));
 }
 
 void print_left(const DerivedRecords& left) {
-  print_line("rows", with_separators(left.rows) + " are left, deleted ones among them");
+  print_line("rows", with_separators(left.rows) + " remain, including deleted ones");
   if (left.unreadable != 0) {
     print_line("", with_separators(left.unreadable) +
                        " of them cannot be decoded; 'syntropy "
@@ -72,12 +72,11 @@ void print_left(const DerivedRecords& left) {
 
 void print_cluster(const std::optional<NodeId>& node) {
   if (!node) {
-    print_line("cluster", "no node of one, or the record of it is lost: see --help");
+    print_line("cluster", "not a cluster node, or its cluster record is lost: see --help");
     return;
   }
   print_line("cluster", "node " + node->hex() +
-                            "; once started it hands over what only it has, and gets back what the "
-                            "others have");
+                            "; once started, it exchanges missing rows with the other nodes");
 }
 
 /// Makes consistent what is left.
@@ -134,33 +133,29 @@ int salvage(const SalvageOptions& options) {
 
 void add_salvage_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<SalvageOptions>();
-  CLI::App* const command = app.add_subcommand(
-      "salvage", "Make a store that opens of one whose files are missing or unreadable");
-  command->set_help_flag("--help", "Explain and exit");
-  command->add_option("DIR", options->dir, "The directory of a node that doesn't start any more")
+  CLI::App* const command =
+      app.add_subcommand("salvage", "Rebuild a store that has missing or unreadable files");
+  command->set_help_flag("--help", "Print help and exit");
+  command->add_option("DIR", options->dir, "Data directory of a node that no longer starts")
       ->required();
   command->add_flag("-y,--yes", options->yes, "Don't ask");
   command->footer(
-      "Reads all files first. If all are there and whole, nothing is done. Else those that cannot\n"
-      "be read are moved to DIR/lost, and a store is made of the others: what is derived from the\n"
-      "rows (counts, expiry, trees) is made anew from the rows that are there. It needs as much\n"
-      "room on the disk again as the store has, and can be repeated when it was interrupted.\n"
-      "\n"
-      "What was in the lost files is gone. Where an older version of a row lies in another file,\n"
-      "that one comes back, or what was deleted.\n"
-      "\n"
-      "A node of a cluster mends itself from the others after its start. It is never taken for\n"
-      "complete before: a replica is made equal with its primary, a primary is replaced by one of\n"
-      "its replicas and then made equal with that. Where nobody has more, it goes on with what is\n"
-      "left. If the record of which node it was is lost, it starts as a stranger: hand its rows\n"
-      "over with 'syntropy repair DIR/ HOST:PORT', and start an empty node in its place.\n"
-      "\n"
-      "First see whether DIR/snapshots has a file of the name that is missing: snapshots share\n"
-      "their files with the store, so with a copy of it nothing is lost. A whole snapshot is the\n"
-      "store as it was at one moment, which what is salvaged is not.\n"
-      "\n"
-      "Exit code: 0 salvaged, or sound; 2 not (in use, no store, not agreed to, no room).\n"
-      "\n"
+      "Reads all files first. If they are intact, nothing is done. Otherwise it moves unreadable\n"
+      "files to DIR/lost, builds a store from the rest, and rebuilds counts, expiry index and\n"
+      "trees. It needs free space equal to the store's size. If it is interrupted, run it "
+      "again.\n\n"
+      "The data in lost files is gone. Overwritten or deleted rows may come back from other "
+      "files.\n\n"
+      "A cluster node repairs itself from the others after it starts, and is not treated as\n"
+      "complete until then. A replica catches up with its primary. A primary is replaced by one "
+      "of\n"
+      "its replicas, then catches up. If no node has more data, it continues with what is left.\n"
+      "If its cluster record is lost, it would start as a new node: copy its rows with\n"
+      "'syntropy repair DIR/ HOST:PORT', and start an empty node in its place.\n\n"
+      "First look for the missing file in DIR/snapshots. Snapshots share files with the store, so\n"
+      "copying it back loses nothing. A snapshot is consistent as of one moment; a salvaged store\n"
+      "is not.\n\n"
+      "Exit code: 0 salvaged or intact; 2 failed (in use, no store, not confirmed, no space).\n\n"
       "Examples:\n"
       "  syntropy salvage /var/lib/syntropy\n"
       "  syntropy salvage --yes /var/lib/syntropy && systemctl start syntropy");

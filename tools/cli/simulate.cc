@@ -12,14 +12,10 @@ namespace syntropy {
 namespace {
 
 constexpr char kExplanation[] =
-    "Runs the membership of many nodes in this process, in virtual time, over a network that "
-    "delays "
-    "messages by 1 to 50 ms and loses some: how many rounds of gossip (200 ms) a change takes to "
-    "be "
-    "known to all, what an idle cluster costs each node (sent and received), how long a death "
-    "takes "
-    "to be FAIL in every view, and how often a living node is taken for dead. The same seed gives "
-    "the same figures.";
+    "Simulates cluster membership in virtual time. The network delays messages by 1 to 50 ms and "
+    "loses some. Reports the gossip rounds (200 ms) until all nodes know a change, idle traffic "
+    "per node (sent and received), the time until all nodes see a failure, and false failure "
+    "detections. The same seed gives the same figures.";
 
 struct SimulateOptions {
   std::vector<size_t> nodes = ScaleSpec().nodes;
@@ -67,11 +63,11 @@ int simulate(const SimulateOptions& options) {
 
 void add_simulate_command(CLI::App& app, int* exit_code) {
   auto options = std::make_shared<SimulateOptions>();
-  CLI::App* command = app.add_subcommand("simulate", "How membership scales, in a simulation");
+  CLI::App* command = app.add_subcommand("simulate", "Simulate how cluster membership scales");
   command->description(kExplanation);
   command
       ->add_option("--nodes", options->nodes,
-                   "Sizes of the cluster, separated by commas; 10000 takes some 4.5 GB")
+                   "Cluster sizes, separated by commas; 10000 needs about 4.5 GB")
       ->delimiter(',')
       ->check(CLI::Range(size_t{2}, size_t{20000}))
       ->capture_default_str();
@@ -79,21 +75,21 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
       ->delimiter(',')
       ->check(CLI::Range(0.0, 90.0))
       ->capture_default_str();
-  command->add_option("--seed", options->seed, "Of all chance")->capture_default_str();
+  command->add_option("--seed", options->seed, "Random seed")->capture_default_str();
   command->add_option("--node-timeout", options->node_timeout_ms, "cluster-node-timeout in ms")
       ->check(CLI::Range(300, 60000))
       ->capture_default_str();
   command->add_option("--changes", options->changes, "Changes to measure per line")
       ->capture_default_str();
-  command->add_option("--deaths", options->deaths, "Deaths to measure per line of push-pull")
+  command->add_option("--deaths", options->deaths, "Node failures to measure per push-pull line")
       ->capture_default_str();
   command
       ->add_option("--watch", options->watch,
-                   "Also watch for that many million node-seconds per line of push-pull whether a "
-                   "living node is taken for dead")
+                   "Million node-seconds to watch for false failure detections, per push-pull line")
       ->check(CLI::Range(0.0, 1000.0))
       ->capture_default_str();
-  command->add_flag("--push-pull-only", options->push_pull_only, "Leave out push and pull");
+  command->add_flag("--push-pull-only", options->push_pull_only,
+                    "Skip the push-only and pull-only modes");
   command->add_option("--svg", options->svg, "Write a chart to this file");
   command->callback([options, exit_code] { *exit_code = simulate(*options); });
 }

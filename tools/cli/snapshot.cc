@@ -26,7 +26,7 @@ Result<std::string> make_snapshot(const NodeAddress& address) {
   if (!node.ok()) return node.status();
   const Result<std::vector<std::string>> dir = node->call({"CONFIG", "GET", "dir"});
   if (!dir.ok()) return dir.status();
-  if (dir->size() != 2) return Status::invalid_argument("the node does not tell its 'dir'");
+  if (dir->size() != 2) return Status::invalid_argument("the node does not report its 'dir'");
   Result<NodeStatus> before = ask(*node);
   if (!before.ok()) return before.status();
   const auto begun = node->call({"BGSAVE"});
@@ -58,13 +58,10 @@ void add_snapshot_command(CLI::App& app, int* exit_code) {
       app.add_subcommand("snapshot", "Make a snapshot of a running node and print its path");
   add_address_options(*command, address.get());
   command->footer(
-      "A snapshot is a directory, on the node's machine, that is a complete store: check it with\n"
-      "'syntropy verify', or start a node on a copy of it. It shares its files with the store as\n"
-      "long as both have them, so it costs little. The node keeps as many\n"
-      "as its option snapshots-to-keep says.\n"
-      "\n"
-      "Exit code: 0 made, 2 not made or unreachable.\n"
-      "\n"
+      "A snapshot is a complete store in a directory on the node's machine. Check it with\n"
+      "'syntropy verify', or start a node on a copy of it. It shares files with the store, so it\n"
+      "takes little space at first. The option snapshots-to-keep sets how many are kept.\n\n"
+      "Exit code: 0 made, 2 not made or unreachable.\n\n"
       "Example:\n"
       "  cp -r \"$(syntropy snapshot)\" /backup/today");
   command->callback([address, exit_code] {

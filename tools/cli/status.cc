@@ -53,12 +53,11 @@ int show_status(const StatusOptions& options) {
 
 void add_status_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<StatusOptions>();
-  CLI::App* const command = app.add_subcommand("status", "Show on one screen how a node is doing");
+  CLI::App* const command = app.add_subcommand("status", "Show the health of a node");
   add_address_options(*command, &options->address);
   command->add_flag("--json", options->json, "Print JSON, for programs");
   command->footer(
-      "Exit code: 0 healthy, 1 unhealthy (each reason stands behind PROBLEM), 2 unreachable.\n"
-      "\n"
+      "Exit code: 0 healthy, 1 unhealthy (see the PROBLEM lines), 2 unreachable.\n\n"
       "Examples:\n"
       "  syntropy status -h db1 -p 7379\n"
       "  syntropy status --json | jq .durability\n"

@@ -79,7 +79,7 @@ void StoreCheck::walk(const std::string& from, const std::string& to,
   const Status ended = records->status();
   if (ended.ok()) return;
   report_.complete = false;
-  problem("the records behind this cannot be read: " + std::string(ended.message()));
+  problem("the records after this point cannot be read: " + std::string(ended.message()));
 }
 
 // --- what the store says of itself -----------------------------------------------------------
@@ -237,8 +237,8 @@ void StoreCheck::compare_counts() {
   for (const auto& [db, database] : report_.databases) {
     const auto compare = [&, number = db](const char* what, uint64_t stored, uint64_t found) {
       if (stored == found) return;
-      problem(fmt::format("db{}: {} {} are stored as counted, {} are there", number, stored, what,
-                          found));
+      problem(fmt::format("db{}: {} {} according to the stored count, but {} found", number, stored,
+                          what, found));
     };
     compare("keys", database.stored.keys, database.found.keys);
     compare("keys with an expiry", database.stored.expiring, database.found.expiring);
@@ -252,7 +252,7 @@ void StoreCheck::explain_index() {
   walk({}, kRowKeysEnd,
        [this](std::string_view key, std::string_view value) { explain_row(key, value); });
   if (report_.problem_count == before) {
-    problem("the expiry index and the rows differ, and a second look did not find where");
+    problem("the expiry index and the rows differ, and a second pass did not find where");
   }
 }
 
@@ -275,7 +275,7 @@ void StoreCheck::explain_record(std::string_view key, std::string_view value) {
   if (!counts(*row, at->db, record->row_key)) {
     problem(fmt::format("the expiry index has a record of {}, which does not count", shown(*at)));
   } else if (row->expires_at_ms != record->expires_at_ms || row->version.stamp != *stamp) {
-    problem(fmt::format("the expiry index has a record of {} that is not of its present row",
+    problem(fmt::format("the expiry index has a record of {} that does not match its current row",
                         shown(*at)));
   }
 }

@@ -16,7 +16,7 @@ constexpr unsigned kStepSlots = 256;
 
 std::string row_text(const std::string& row_key) {
   const Result<RowKeyView> at = decode_row_key(row_key);
-  if (!at.ok()) return "a row with a key that isn't one";
+  if (!at.ok()) return "a row with an invalid key";
   std::string text = fmt::format("db{} key {}", at->db, quote_arg(at->key));
   return at->subkey.empty() ? text : text + " element " + quote_arg(name_of(*at));
 }
@@ -50,7 +50,7 @@ std::vector<std::string> TreeProblems::texts() const {
     texts.push_back(with_separators(rotten_ - named_.size()) + " more rows are not what was " +
                     "written (--max-problems)");
   }
-  if (lost_ != 0) texts.push_back(with_separators(lost_) + " rows that were written are not there");
+  if (lost_ != 0) texts.push_back(with_separators(lost_) + " rows that were written are missing");
   if (unnamed_leaves_ != 0) {
     texts.push_back("in " + with_separators(unnamed_leaves_) +
                     " ranges too many rows are wrong to say which");
@@ -62,7 +62,7 @@ std::vector<std::string> TreeProblems::texts() const {
 }
 
 std::string TreeProblems::summary() const {
-  if (sound()) return with_separators(rows_) + " rows are what was written";
+  if (sound()) return with_separators(rows_) + " rows match what was written";
   return fmt::format("{} rows; {} of {} slots are not what was written", with_separators(rows_),
                      with_separators(wrong_slots_), with_separators(kSlotCount));
 }

@@ -86,7 +86,7 @@ class Verification {
     if (!log.damage.ok()) problem(std::string(log.damage.message()));
     std::string text = fmt::format("{} {}, {} records", log.files,
                                    log.files == 1 ? "file" : "files", with_separators(log.records));
-    if (log.lost_tail) text += "; a tail was lost that had never been synced, which is no damage";
+    if (log.lost_tail) text += "; a tail was lost that had never been synced, which is not damage";
     print_store_line("log", text);
   }
 
@@ -119,11 +119,11 @@ class Verification {
     RowTrees& trees = (*opened)->trees();
     if (trees.stats().stale_slots != 0) {
       return print_store_line("trees",
-                              "not up to date, which is no damage: the node will make them anew");
+                              "not up to date, which is not damage: the node will rebuild them");
     }
     TreeProblems found(options_.max_problems);
     for (const SlotRange& range : verify_steps()) {
-      progress_.show("holding rows against trees", range.first, kSlotCount,
+      progress_.show("checking rows against trees", range.first, kSlotCount,
                      with_separators(found.rows()));
       const Result<RowTrees::Verdict> verdict = trees.verify(range);
       if (!verdict.ok()) return problem(std::string(verdict.status().message()));
@@ -166,7 +166,7 @@ class Verification {
 std::string advice(const std::string& dir) {
   return "Restore the directory from a snapshot; or, if files are missing or cannot be read, let "
          "'syntropy salvage " +
-         dir + "' make a store of what is left";
+         dir + "' rebuild the store from what is left";
 }
 
 int verify_directory(const VerifyOptions& options) {
@@ -226,15 +226,15 @@ void add_verify_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<VerifyOptions>();
   CLI::App* const command =
       app.add_subcommand("verify", "Check the data of a node, running or not, or a snapshot");
-  command->set_help_flag("--help", "Explain and exit");
+  command->set_help_flag("--help", "Print help and exit");
   command
       ->add_option("TARGET", options->target,
                    "A directory (a node's 'dir', or a snapshot), or a running node's HOST:PORT")
       ->required();
   command->add_option("--mend-from", options->mend_from,
-                      "HOST:PORT of a node that has the same rows: takes from it those that are "
-                      "rotten or lost");
-  command->add_option("--max-problems", options->max_problems, "Name at most so many bad records")
+                      "HOST:PORT of a node from which to restore corrupt or lost rows");
+  command
+      ->add_option("--max-problems", options->max_problems, "Maximum number of bad records listed")
       ->capture_default_str();
   add_password_options(*command, &options->password);
   add_tls_options(*command, &options->tls);
@@ -243,18 +243,14 @@ void add_verify_command(CLI::App& app, int* exit_code) {
       ->capture_default_str()
       ->check(CLI::Range(0.1, 86400.0));
   command->footer(
-      "Of a directory it reads everything: compares each block of the table files with its\n"
+      "For a directory it reads everything: compares each block of the table files with its\n"
       "checksum, decodes each record, recounts the keys of each database, compares the expiry\n"
       "index with the rows, and the rows with the node's trees, if it has saved them. Changes\n"
-      "nothing; while it runs, no node can start on the directory.\n"
-      "\n"
-      "Of a running node it has all rows held against the trees, that is, against what was\n"
-      "written; the node goes on serving. With --mend-from it takes back, from a replica say,\n"
-      "just those rows that it has lost or that the disk has changed.\n"
-      "\n"
-      "Exit code: 0 sound, 1 damaged (each problem stands behind PROBLEM), 2 could not be checked\n"
-      "(no store, a node is running on it, no node answers).\n"
-      "\n"
+      "nothing; while it runs, no node can start on the directory.\n\n"
+      "A running node checks all rows against its trees, which record what was written, and keeps\n"
+      "serving. With --mend-from, corrupt or lost rows are restored from another node.\n\n"
+      "Exit code: 0 sound, 1 damaged (see the PROBLEM lines), 2 could not be checked\n"
+      "(no store, a node is running on it, no node answers).\n\n"
       "Examples:\n"
       "  syntropy verify /var/lib/syntropy\n"
       "  syntropy verify \"$(syntropy snapshot)\"      of a running node\n"

@@ -27,7 +27,7 @@ class Host final : public RowComparisonHost {
   uint64_t now_ms() override { return clock_.monotonic_us() / 1000; }
   void wait_ms(uint64_t ms) override { std::this_thread::sleep_for(std::chrono::milliseconds(ms)); }
   void making_trees(std::string_view, uint64_t slots_left) override {
-    progress.show("waiting until the trees are made", kSlotCount - slots_left, kSlotCount);
+    progress.show("waiting until the trees are built", kSlotCount - slots_left, kSlotCount);
   }
   void after_round_trip(const ReconcileSummary&) override {}
 
@@ -107,7 +107,7 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
   Host host;
   TreeProblems found(max_problems);
   for (const SlotRange& range : verify_steps()) {
-    host.progress.show("holding rows against trees", range.first, kSlotCount,
+    host.progress.show("checking rows against trees", range.first, kSlotCount,
                        with_separators(found.rows()));
     Result<NodeVerdict> verdict = verify_range(**node, range, patience_ms, host);
     if (!verdict.ok()) return report_failure(verdict.status());
@@ -126,7 +126,7 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
   for (const std::string& text : found.texts()) std::printf("PROBLEM  %s\n", text.c_str());
   std::printf("  %-12s%s\n", "rows", found.summary().c_str());
   if (mended != 0) {
-    std::printf("  %-12s%s rotten or lost rows came back from %s\n", "mended",
+    std::printf("  %-12s%s corrupt or lost rows were restored from %s\n", "mended",
                 with_separators(mended).c_str(), mend_from->text().c_str());
   }
   const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - started;
@@ -134,10 +134,11 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
     std::printf("sound: no problems found in %.1f s\n", elapsed.count());
     return kExitOk;
   }
-  std::printf("DAMAGED: found in %.1f s. %s\n", elapsed.count(),
-              source == nullptr
-                  ? "--mend-from HOST:PORT takes the rows back from a node that has them"
-                  : "What is left isn't on the other node, or too much is wrong side by side");
+  std::printf(
+      "DAMAGED: found in %.1f s. %s\n", elapsed.count(),
+      source == nullptr
+          ? "--mend-from HOST:PORT restores the rows from a node that has them"
+          : "The other node lacks the remaining rows, or too many adjacent rows are damaged");
   return kExitUnhealthy;
 }
 
