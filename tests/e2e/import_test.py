@@ -147,7 +147,7 @@ class ImportTest(CompareCase):
         text, error = process.communicate(timeout=60)
         self.assertEqual(process.returncode, 2)
         self.assertIn("1,000 keys written", text)
-        self.assertIn("interrupted; 1,000 of the dump's 3,000 keys are done with", error)
+        self.assertIn("interrupted; 1,000 of the dump's 3,000 keys are done.", error)
         self.assertIn("--continue-at 1000", error)
         self.assertEqual(target.call("DBSIZE"), (":", b"1000"))
         code, text, _ = self.run_import(server, dump, "--replace", "--continue-at", 1000)

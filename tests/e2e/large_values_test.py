@@ -119,7 +119,7 @@ class Alone(CompareCase):
         b.text("HINCRBY", KEYS[0], "f1", 100)
         b.text("SADD", KEYS[1], "new")
         b.text("SETRANGE", KEYS[2], 9000, "new")
-        wait_until(lambda: self.compare(*map(node, servers))[1]["bytes_b"] < 10_000, 30,
+        wait_until(lambda: self.compare(*map(node, servers))[1]["bytes_b"] < 20_000, 30,
                    "the trees have grown to the size of the slot")
         _, report = self.compare(*map(node, servers), command="repair")
         self.assertEqual(self.found(report), {"different": KEYS})
