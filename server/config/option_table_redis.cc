@@ -198,7 +198,7 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"tls-session-cache-timeout", "", as_integer, "300"},
 };
 
-Words split_words(std::string_view text) {
+Words words_of_line(std::string_view text) {
   Words words;
   while (!text.empty()) {
     const std::size_t end = std::min(text.find(' '), text.size());
@@ -228,7 +228,7 @@ void add_without_effect(TableBuilder& table, const WithoutEffect& row) {
   option.set = [&row](Config& config, const Words& words) {
     auto value = row.parse(words);
     if (!value.ok()) return value.status();
-    const Words choices = split_words(row.choices);
+    const Words choices = words_of_line(row.choices);
     if (!choices.empty() && std::find(choices.begin(), choices.end(), *value) == choices.end()) {
       return Status::invalid_argument(
           fmt::format("argument(s) must be one of the following: {}", fmt::join(choices, ", ")));
@@ -240,7 +240,7 @@ void add_without_effect(TableBuilder& table, const WithoutEffect& row) {
   const bool many = row.name == "oom-score-adj-values";
   option.lines = [&row, many](const Config& config) {
     std::string value = kept(config, row.name, row.value);
-    return std::vector<Words>{many ? split_words(value) : Words{std::move(value)}};
+    return std::vector<Words>{many ? words_of_line(value) : Words{std::move(value)}};
   };
   Option& added = table.add(row.name, row.flags, "Has no effect here.", std::move(option));
   added.alias = row.alias;
@@ -271,7 +271,7 @@ Option save_option() {
   };
   option.get = [](const Config& config) { return kept(config, "save", ""); };
   option.lines = [](const Config& config) {
-    Words words = split_words(kept(config, "save", ""));
+    Words words = words_of_line(kept(config, "save", ""));
     if (words.empty()) words.emplace_back();
     return std::vector<Words>{std::move(words)};
   };

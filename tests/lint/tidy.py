@@ -112,13 +112,11 @@ class Tidy:
         if len(paths) == 1:
             return {paths[0]: said}
         found = {}
-        blamed = [path for path in paths if f"/{path}:" in said] or paths
-        for path in blamed:
-            found.update(self.complaints([path]))
-        # An error may have hidden what is wrong with the others.
-        others = [path for path in paths if path not in blamed]
-        if others and "error:" in said:
-            found.update(self.complaints(others))
+        half = len(paths) // 2
+        blamed = [[path] for path in paths if re.search(f"/{re.escape(path)}:.* warning:", said)]
+        # An error may be a clash of two files, and may hide what is wrong with the others.
+        for part in blamed if blamed and "error:" not in said else (paths[:half], paths[half:]):
+            found.update(self.complaints(part))
         return found
 
     def run(self, paths):

@@ -13,7 +13,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kStepBytes = size_t{1} << 20;
+constexpr size_t kCommandBytes = size_t{1} << 20;
 constexpr size_t kEntryCostBytes = 128;  // added for each key or element, which bounds their number
 constexpr size_t kMostToldFailures = 10;
 
@@ -28,7 +28,7 @@ RdbValue read_in_steps(Tick& tick, const StoredValue& stored,
   RdbValue step;
   size_t bytes = 0;
   const auto add = [&](RdbElement element) {
-    if (bytes >= kStepBytes) {
+    if (bytes >= kCommandBytes) {
       take(step);
       step.elements.clear();
       bytes = 0;
@@ -169,7 +169,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
         batches_[db].emplace_back(restore_command(key, rest, expires_at_ms));
     batched_bytes_ += key.size() + command[3].size() + kEntryCostBytes;
   }
-  return batched_bytes_ >= kStepBytes ? flush() : Status();
+  return batched_bytes_ >= kCommandBytes ? flush() : Status();
 }
 
 Status RestoreTarget::flush() {
