@@ -115,6 +115,15 @@ void FailureDetector::member_added(const NodeId& id, TimeMs now) {
   apply_verdicts(now);
 }
 
+void FailureDetector::member_returned(const NodeId& id, TimeMs now) {
+  member_added(id, now);
+  Watch* const watch = find(id);
+  if (watch == nullptr) return;
+  watch->grace_until = 0;
+  certain_until_ = 0;
+  apply_verdicts(now);
+}
+
 void FailureDetector::member_removed(const NodeId& id, TimeMs now) {
   if (!started_) return;
   certain_until_ = 0;

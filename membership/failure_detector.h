@@ -91,6 +91,9 @@ class FailureDetector final : private Witness {
   /// Once, with the roster as it was read from disk. Nobody's lease is taken for granted.
   void start(TimeMs now);
   void member_added(const NodeId& id, TimeMs now);
+  /// The same for one that was forgotten. It may have watched this node all the while, so its lease is
+  /// not taken for granted.
+  void member_returned(const NodeId& id, TimeMs now);
   void member_removed(const NodeId& id, TimeMs now);
   /// Of a member or of this node itself, upwards.
   void incarnation_changed(const NodeId& id, TimeMs now);

@@ -109,7 +109,11 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   constexpr KeySet kPlace = {EntryKey::kAddress, EntryKey::kIncarnation};
   if (change.keys.intersects(kPlace)) origins_.forget(id);
   if (change.before == nullptr) {
-    detector_.member_added(id, now);
+    if (forgotten_stamp(id) == 0) {
+      detector_.member_added(id, now);
+    } else {
+      detector_.member_returned(id, now);
+    }
     ready_.store = ready_.routing_changed = true;
   }
   if (change.keys.contains(EntryKey::kIncarnation)) detector_.incarnation_changed(id, now);

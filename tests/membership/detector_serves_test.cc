@@ -195,6 +195,22 @@ TEST(FailureDetector, AJoiningMemberDoesNotTakeTheLeaseAway) {
   EXPECT_FALSE(world.suspects.empty());
 }
 
+TEST(FailureDetector, ForgottenMembersThatReturnHaveGivenNoLease) {
+  World world(3, 2);
+  world.run_for(3'000);
+  world.peer(1).alive = false;
+  world.run_for(100);
+  for (const double number : {0.5, 1.5}) {
+    const NodeId back = TestRoster::make_id(number);
+    world.roster.add(back, true);
+    world.detector.member_returned(back, world.now);
+  }
+  // Now the others are a majority, and two of them may have voted already.
+  EXPECT_LT(world.detector.serve_until(), world.now + 1'000);
+  world.run_for(900);
+  EXPECT_FALSE(world.detector.may_serve(world.now));
+}
+
 TEST(FailureDetector, ServesAgainWhenAllThatItDidNotHearWereRestarted) {
   World world(6, 3);
   world.run_for(3'000);

@@ -62,6 +62,10 @@ TEST_F(ClusterSimulation, AnAcknowledgementThatComesAheadOfItsGroupStays) {
   EXPECT_EQ(Simulation({.seed = 161}).run(), "");
 }
 
+TEST_F(ClusterSimulation, AForgottenShardThatReturnsMayHaveVotedAlready) {
+  EXPECT_EQ(Simulation({.seed = 2445}).run(), "");
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});
