@@ -4,6 +4,7 @@
 
 #include "server/config/glob.h"
 #include "server/config/values.h"
+#include "storage/base/compare_short.h"
 
 namespace syntropy {
 namespace {
@@ -146,10 +147,11 @@ bool Selector::allows_command(const AccessRequest& request) const {
 
 bool Selector::allows_key(const AccessRequest::Key& key) const {
   return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
-    const std::string_view glob = pattern.glob;
     if ((pattern.access & key.access) != key.access) return false;
-    return pattern.is_prefix ? key.name.starts_with(glob.substr(0, glob.size() - 1))
-                             : glob_match(glob, key.name);
+    if (!pattern.is_prefix) return glob_match(pattern.glob, key.name);
+    const size_t bytes = pattern.glob.size() - 1;
+    return key.name.size() >= bytes &&
+           compare_short({key.name.data(), bytes}, {pattern.glob.data(), bytes}) == 0;
   });
 }
 

@@ -114,9 +114,7 @@ Denial check_access(const User& user, const CommandSpec& spec,
   if ((spec.flags & kNoAuth) != 0) return {};
   static const std::vector<std::optional<uint8_t>> kUniform = uniform_accesses();
   constexpr size_t kKeptKeys = 1024;
-  thread_local AccessRequest reused;
-  AccessRequest large;
-  AccessRequest& request = args.size() > kKeptKeys ? large : reused;
+  thread_local AccessRequest request;
   request.command = command_index(spec);
   request.first_argument = args.size() > 1 ? args[1] : std::string_view();
   request.reads_any_key = reads_any_key;
@@ -131,6 +129,7 @@ Denial check_access(const User& user, const CommandSpec& spec,
       request.keys.push_back({key.name, access_of_flags(key.flags)});
   }
   Denial denial = user.check(request);
+  if (request.keys.capacity() > kKeptKeys) request = {};
   if (denial.reason == Denial::Reason::kCommand) denial.object = full_name(spec);
   return denial;
 }

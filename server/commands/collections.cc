@@ -34,8 +34,15 @@ std::optional<CollectionReader> elements_at(Call& call, std::string_view key, Ro
   return std::nullopt;
 }
 
+bool check_kind(Call& call, std::string_view key, RowKind kind) {
+  const std::optional<RowView> row = call.tick.get(call.db(), key);
+  if (!row || row->kind == kind) return true;
+  call.reply.error(kWrongType);
+  return false;
+}
+
 void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event) {
-  if (!elements_at(call, call.args[1], kind)) return;
+  if (!check_kind(call, call.args[1], kind)) return;
   const size_t removed =
       remove_elements(call.tick, call.db(), call.args[1], kind, call.args.subspan(2));
   if (removed != 0) notify_removal(call, type, event, call.args[1]);

@@ -19,6 +19,9 @@ namespace syntropy {
 /// The collection at the key, which may be absent; nothing after replying kWrongType.
 std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind);
 
+/// The same check alone, for a command that only writes. False after replying kWrongType.
+bool check_kind(Call& call, std::string_view key, RowKind kind);
+
 /// HDEL, SREM and ZREM.
 void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event);
 /// HRANDFIELD and ZRANDMEMBER.

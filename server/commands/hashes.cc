@@ -20,7 +20,7 @@ std::optional<size_t> set_all(Call& call) {
     reply_wrong_arity(call);
     return std::nullopt;
   }
-  if (!hash_at(call)) return std::nullopt;
+  if (!check_kind(call, call.args[1], RowKind::kHash)) return std::nullopt;
   notify(call, kHashEvent, "hset");
   return set_fields(call.tick, call.db(), call.args[1], call.args.subspan(2));
 }
@@ -34,7 +34,7 @@ void hmset_command(Call& call) {
 }
 
 void hsetnx_command(Call& call) {
-  if (!hash_at(call)) return;
+  if (!check_kind(call, call.args[1], RowKind::kHash)) return;
   const bool added = add_field(call.tick, call.db(), call.args[1], call.args[2], call.args[3]);
   if (added) notify(call, kHashEvent, "hset");
   call.reply.integer(added ? 1 : 0);
@@ -104,7 +104,7 @@ void hdel_command(Call& call) { remove_named(call, RowKind::kHash, kHashEvent, "
 
 void hincrby_command(Call& call) {
   const std::optional<int64_t> delta = int64_argument(call, 3);
-  if (!delta || !hash_at(call)) return;
+  if (!delta || !check_kind(call, call.args[1], RowKind::kHash)) return;
   const Result<int64_t> sum =
       increment_field(call.tick, call.db(), call.args[1], call.args[2], *delta);
   if (sum.ok()) {

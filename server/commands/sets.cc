@@ -19,7 +19,7 @@ void remove_members(Call& call, std::span<const std::string_view> members, std::
 }
 
 void sadd_command(Call& call) {
-  if (!set_at(call)) return;
+  if (!check_kind(call, call.args[1], RowKind::kSet)) return;
   const size_t added = add_members(call.tick, call.db(), call.args[1], call.args.subspan(2));
   if (added != 0) notify(call, kSetEvent, "sadd");
   call.reply.integer(static_cast<int64_t>(added));
@@ -99,7 +99,7 @@ void smove_command(Call& call) {
   const auto source = set_at(call);
   if (!source) return;
   if (!source->exists()) return call.reply.integer(0);
-  if (!elements_at(call, call.args[2], RowKind::kSet)) return;
+  if (!check_kind(call, call.args[2], RowKind::kSet)) return;
   if (!source->contains(member)) return call.reply.integer(0);
   if (call.args[1] == call.args[2]) return call.reply.integer(1);
   remove_members(call, {&member, 1}, "srem");

@@ -96,7 +96,7 @@ void zpop_command(Call& call) {
   if (call.argc() > 3) return reply_syntax_error(call);
   const bool has_count = call.argc() == 3;
   const std::optional<uint64_t> count = has_count ? count_argument(call, call.args[2]) : 1;
-  if (!count || !elements_at(call, call.args[1], RowKind::kSortedSet)) return;
+  if (!count || !check_kind(call, call.args[1], RowKind::kSortedSet)) return;
   reply_scored(call, pop_members(call, call.args[1], *count, kFromEnd),
                has_count ? score_shape(call, true) : ScoreShape::kFlat);
 }

@@ -4,13 +4,13 @@
 #include <array>
 #include <bit>
 #include <cassert>
-#include <cstring>
 #include <functional>
 #include <string>
 #include <unordered_map>
 
 #include "server/commands/backup_session.h"
 #include "server/commands/unknown_command.h"
+#include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -55,8 +55,8 @@ struct ShortName {
 
   explicit ShortName(std::string_view name) : size(name.size()) {
     assert(size <= kMaxShortName);
-    if (size != 0) std::memcpy(words.data(), name.data(), size);
-    for (size_t i = 0; i < used(); ++i) words[i] = to_lower(words[i]);
+    for (size_t at = 0; at < size; at += kWord)
+      words[at / kWord] = to_lower(leading_word(name.data() + at, std::min(size - at, kWord)));
   }
 
   size_t used() const { return (size + kWord - 1) / kWord; }
@@ -65,7 +65,10 @@ struct ShortName {
     for (size_t i = 0; i < used(); ++i) h = std::rotl((h ^ words[i]) * 0x9e3779b97f4a7c15, 29);
     return h ^ (h >> 32);
   }
-  bool operator==(const ShortName&) const = default;
+  bool operator==(const ShortName& other) const {
+    return size == other.size && words[0] == other.words[0] &&
+           (size <= kWord || words == other.words);
+  }
 };
 
 /// Names to commands: open addressing over short names, a map for those that only a rename makes.

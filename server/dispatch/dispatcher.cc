@@ -361,9 +361,8 @@ void Dispatcher::warm_rows(const Client& client, std::span<const std::string_vie
   const CommandSpec* spec = find_command(args[0]);
   if (spec == nullptr) return;
   for_each_key(*spec, args, [&](std::string_view key) { tick.warm(client.db, key); });
-  if ((spec->flags & kEndsInMember) == 0 || args.size() < 3) return;
-  tick.warm(client.db, args[1],
-            std::string(1, static_cast<char>(RowKind::kSortedSet)).append(args.back()));
+  if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size()))
+    tick.warm_part(RowKind::kSortedSet, args.back());
 }
 
 // A transaction is executed once and for all, so all its rows are brought into memory first.

@@ -49,6 +49,7 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
       is_part = true;
       break;
     }
+    if (warmed_ != 0) --warmed_;
     turn.tick.release_savepoints();
     wait_ = dispatcher.execute(*this, args_, turn);
     // What has to wait, waits behind those that are on their way to others.
@@ -132,13 +133,13 @@ void Session::append_forwarded(const Forwards& forwards) {
 }
 
 void Session::warm(std::string_view fresh, Tick& tick) {
-  if (wait_ != Wait::kNone || !client_->authenticated) return;
+  if (wait_ != Wait::kNone || !client_->authenticated || warmed_ != 0) return;
   if (!input_.empty()) {
     if (!fresh.empty()) return;  // of the first request a part was here before
     fresh = input_;
   }
   RequestParser parser = parser_;
-  for (size_t i = 0; i < kMostWarm; ++i) {
+  for (; warmed_ < kMostWarm; ++warmed_) {
     size_t consumed = 0;
     if (parser.parse(fresh, &consumed, &args_) != ParseResult::kCommand) break;
     if (args_.size() > kMostWarm) break;

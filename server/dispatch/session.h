@@ -132,6 +132,7 @@ class Session {
   Wait wait_ = Wait::kNone;
   bool needs_input_ = true;
   bool awaited_room_ = false;       // the command at hand; it does so once
+  size_t warmed_ = 0;               // of the next commands, those that warm() has seen
   int fetches_ = 0;                 // in a row for the same command
   uint64_t unserved_since_ms_ = 0;  // the command at hand has waited for an owner; 0: it hasn't
   std::vector<std::string> misses_;

@@ -29,7 +29,7 @@ constexpr size_t kLargeRead = 256 * 1024;  // while a large argument is arriving
 // Connections that are received from before the first is executed, and rows that these ask for:
 // what is fetched for them has to fit into the nearest of the processor's caches.
 constexpr size_t kMostTogether = 16;
-constexpr size_t kRowsTogether = 128;
+constexpr size_t kRowsTogether = 32;
 constexpr uint64_t kShortLoginMs = 10'000;
 constexpr auto kPauseInterval = std::chrono::milliseconds(2);
 

@@ -16,7 +16,7 @@ constexpr size_t kKeptArgs = 64;
 // Lengths of up to nine digits, which is all that real clients send, without the checks that the
 // general form needs. Reads at `*at`, which must be below `end`; on success `*at` is behind the
 // CR LF. False says nothing but "take the general way".
-bool read_short_length(const char** at, const char* end, int64_t* length) {
+inline bool read_short_length(const char** at, const char* end, int64_t* length) {
   const char* p = *at;
   const auto first = static_cast<unsigned char>(*p - '0');
   if (first > 9) return false;
@@ -54,6 +54,11 @@ ParseResult RequestParser::parse(std::string_view input, size_t* consumed,
   *consumed = 0;
   if (failed_) return ParseResult::kError;
   if (inline_args_.capacity() > kKeptArgs) std::vector<std::string>().swap(inline_args_);
+  if (position_ == 0 && scanned_ == 0 && authenticated_) {
+    *consumed = parse_whole(input, args);
+    if (*consumed != 0) return ParseResult::kCommand;
+    args->clear();
+  }
   size_t start = 0;
   for (;;) {
     const std::string_view rest = input.substr(start);
@@ -74,6 +79,24 @@ ParseResult RequestParser::parse(std::string_view input, size_t* consumed,
         return ParseResult::kError;
     }
   }
+}
+
+// What nearly every command is: all there, and as clients write it. Returns its length. 0 says
+// nothing but "take the general way".
+size_t RequestParser::parse_whole(std::string_view input,
+                                  std::vector<std::string_view>* args) const {
+  const char* at = input.data();
+  const char* const end = at + input.size();
+  const auto read_header = [&](char type, int64_t most, int64_t* length) {
+    return end - at > 1 && *at++ == type && read_short_length(&at, end, length) && *length <= most;
+  };
+  int64_t count = 0;
+  if (!read_header('*', limits_.max_args, &count) || count == 0) return 0;
+  for (int64_t length = 0; count > 0; --count, at += length + 2) {
+    if (!read_header('$', limits_.max_bulk_bytes, &length) || end - at < length + 2) return 0;
+    args->emplace_back(at, static_cast<size_t>(length));
+  }
+  return static_cast<size_t>(at - input.data());
 }
 
 RequestParser::Step RequestParser::parse_command(std::string_view rest,

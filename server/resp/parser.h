@@ -96,6 +96,7 @@ class RequestParser {
     kError,
   };
 
+  size_t parse_whole(std::string_view input, std::vector<std::string_view>* args) const;
   // Each works on `rest`, the input from the command's first byte.
   Step parse_command(std::string_view rest, std::vector<std::string_view>* args);
   Step parse_inline(std::string_view rest, std::vector<std::string_view>* args);

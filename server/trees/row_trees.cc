@@ -64,12 +64,11 @@ void RowTrees::changing(uint64_t commit, Killed killed, std::span<const RowChang
   killed_ = killed;
   marks_.clear();
   for (const RowChange& change : changes) {
-    MarkChange mark;
+    MarkChange& mark = marks_.emplace_back();
     if (change.before != nullptr && !options_.forget_what_was) {
       mark.before = mark_changed(*change.before);
     }
     if (change.after != nullptr) mark.after = mark_changed(*change.after);
-    marks_.push_back(mark);
   }
   for (const SlotKeys& slot : keys) marks_.push_back(MarkChange::of_keys(slot));
   const std::lock_guard lock(noted_mutex_);

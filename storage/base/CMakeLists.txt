@@ -8,3 +8,14 @@ syntropy_library(
           slot.cc
           slot_ranges.cc
   LINK syntropy::xxhash)
+
+# Not every system builds xxHash with it.
+include(CheckCXXSymbolExists)
+block()
+set(CMAKE_REQUIRED_LIBRARIES syntropy::xxhash)
+check_cxx_symbol_exists(XXH3_128bits_withSeed_dispatch xxh_x86dispatch.h SYNTROPY_XXHASH_DISPATCH)
+endblock()
+if(SYNTROPY_XXHASH_DISPATCH)
+  set_source_files_properties(row_digest.cc PROPERTIES COMPILE_DEFINITIONS SYNTROPY_XXHASH_DISPATCH
+                                                       SKIP_PRECOMPILE_HEADERS ON)
+endif()

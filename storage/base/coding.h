@@ -6,7 +6,7 @@
 //               Only the shortest form is valid, so that equal values have equal bytes.
 //               Check: 0 -> 00, 127 -> 7F, 128 -> 80 01, 300 -> AC 02.
 //
-// Thread safety: free functions; a ByteReader belongs to one thread.
+// Thread safety: free functions; a ByteReader or ByteWriter belongs to one thread.
 #pragma once
 
 #include <bit>
@@ -110,6 +110,37 @@ constexpr size_t varint_size(uint64_t value) {
   return (static_cast<size_t>(std::bit_width(value | 1)) + 6) / 7;
 }
 
+/// Fills room that the caller has made, which must be large enough. Quicker than appending to a
+/// string piece by piece.
+class ByteWriter {
+ public:
+  explicit ByteWriter(char* room) : at_(room) {}
+
+  /// Behind what was written.
+  char* end() const { return at_; }
+
+  /// Name the type: write_le<uint32_t>(n).
+  template <std::unsigned_integral T>
+  void write_le(std::type_identity_t<T> value) {
+    store_le<T>(at_, value);
+    at_ += sizeof(T);
+  }
+  void write_varint(uint64_t value) { at_ += store_varint(at_, value); }
+  void write_bytes(std::string_view bytes) {
+    if (!bytes.empty()) std::memcpy(at_, bytes.data(), bytes.size());
+    at_ += bytes.size();
+  }
+
+ private:
+  char* at_;
+};
+
+/// Appends so many bytes to `out`, for the result to fill.
+inline ByteWriter append_room(std::string* out, size_t bytes) {
+  out->resize(out->size() + bytes);
+  return ByteWriter(out->data() + out->size() - bytes);
+}
+
 /// Takes values off the front of `bytes`. Never reads past the end: a read that does not fit, or
 /// an ill-formed varint, returns false, leaves `value` alone and makes every later read fail too,
 /// so that a caller may check once after several reads. Views point into `bytes`.
@@ -159,7 +190,7 @@ class ByteReader {
 
   bool read_bytes(size_t size, std::string_view* value) {
     if (!ok_ || size > rest_.size()) return ok_ = false;
-    *value = rest_.substr(0, size);
+    *value = {rest_.data(), size};
     rest_.remove_prefix(size);
     return true;
   }

@@ -1,6 +1,9 @@
 #include "storage/base/row_digest.h"
 
 #include <xxhash.h>
+#ifdef SYNTROPY_XXHASH_DISPATCH
+#include <xxh_x86dispatch.h>  // the same hashes, by the widest instructions that the processor has
+#endif
 
 namespace syntropy {
 

@@ -68,8 +68,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
   size_t changed = 0;
   for (ElementChange& change : changes) {
-    RowPlace at = change.is_unique ? TickRows::unused(owner_.db, owner_.part_key(change.name))
-                                   : parts.find(change.name);
+    RowPlace at = change.is_unique ? parts.unused(change.name) : parts.find(change.name);
     if (!at.known) continue;  // the command will be run again, or fail
     std::optional<std::string_view> before;
     if (const std::optional<RowView> part = parts.row_at(at);

@@ -5,7 +5,7 @@
 namespace syntropy {
 namespace {
 
-// A node is written whole for each change below it.
+// A commit writes a node whole if anything below it has changed.
 constexpr size_t kMostEntries = 40;
 constexpr size_t kMostEntryBytes = 2048;
 constexpr size_t kLeastToSplit = 4;  // however long the keys are
@@ -22,7 +22,8 @@ OrderEntry::OrderEntry(RowKind kind, std::string_view name, const RowView& row) 
   if (kind == RowKind::kSortedSet) {
     key = row.payload;
   } else if (row.payload.size() < OrderNode::kMostValueBytes) {
-    value.append("=").append(row.payload);
+    value.assign(1 + row.payload.size(), '=');
+    row.payload.copy(&value[1], row.payload.size());
   }
   key.append(name);
 }
@@ -37,10 +38,7 @@ struct OrderIndex::Insertion {
 };
 
 std::string_view OrderIndex::key_of(uint64_t number) const {
-  if (key_.empty()) {
-    key_ = part_record_key(kPartPagePrefix, head_key_, owner_.kind);
-    key_.append(1 + sizeof(uint32_t), '\xFF');
-  }
+  if (key_.empty()) key_ = order_node_key(head_key_, owner_.kind);
   store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
   return key_;
 }
@@ -53,7 +51,6 @@ void OrderIndex::fail() const {
 OrderIndex::Stored OrderIndex::read(uint32_t number) const {
   RowRef record = rows_.record(key_of(number));
   if (record) {
-    record->prefetch();
     const std::string_view bytes = decode_part_record(record->value()).value_or(PartRecord{}).body;
     if (!record->was_checked() && OrderNode::is_well_formed(bytes)) record->note_checked();
     if (record->was_checked()) return {number, std::move(record), OrderNode(bytes)};
@@ -73,11 +70,18 @@ uint64_t OrderIndex::rank(std::string_view key) const {
   if (summary_.nodes == 0) return 0;
   uint64_t rank = 0;
   for (Stored at = read(0);;) {
-    const size_t i = at.node.search(key);
+    const size_t i = search(at.node, key);
     rank += at.node.count_before(i);
     if (at.node.level() == 0) return rank;
     at = read_child(at, i);
   }
+}
+
+std::string OrderIndex::last_key() const {
+  if (summary_.nodes == 0) return {};
+  Stored at = read(0);
+  while (at.node.level() != 0) at = read_child(at, at.node.size() - 1);
+  return at.record ? std::string(at.node.key(at.node.size() - 1)) : std::string();
 }
 
 void OrderIndex::walk(uint64_t from, uint64_t to, bool backwards, const Visitor& visit) const {
@@ -109,24 +113,19 @@ bool OrderIndex::walk(const Stored& at, uint64_t from, uint64_t to, bool backwar
   return false;
 }
 
-// Valid until the next call on this thread.
-std::string& OrderIndex::begin_record() const {
-  thread_local std::string record;
-  if (record.capacity() > 4 * kMostEntryBytes) std::string().swap(record);
-  record.clear();
-  return record.append(encode_part_record({owner_.db, summary_.newest.stamp, {}}));
-}
-
-void OrderIndex::write(uint32_t number, const OrderNode& node, size_t from, size_t to,
-                       std::initializer_list<OrderNode::Entry> added) {
-  std::string& record = begin_record();
-  node.splice(from, to, added, &record);
-  rows_.set_record(key_of(number), record);
+// `node` is held by the caller, so it outlives the record that it is from.
+void OrderIndex::write(uint32_t number, const OrderNode& node, const OrderNode::Splice& splice) {
+  ByteWriter record =
+      rows_.draft_record(key_of(number), kPartRecordHeaderBytes + node.bytes_after(splice));
+  write_part_record(&record, {owner_.db, summary_.newest.stamp, {}});
+  node.write_spliced(splice, &record);
 }
 
 void OrderIndex::write_child(const Stored& parent, size_t i, OrderNode::Child child) {
   const auto at = static_cast<size_t>(parent.node.child_bytes(i) - parent.record->value().data());
-  rows_.patch_record(*parent.record.get(), at, OrderNode::child_value(child));
+  char value[OrderNode::kChildBytes];
+  OrderNode::store_child(value, child);
+  rows_.patch_record(*parent.record.get(), at, {value, sizeof(value)});
 }
 
 uint32_t OrderIndex::allocate() {
@@ -137,7 +136,7 @@ uint32_t OrderIndex::allocate() {
 bool OrderIndex::put(std::string_view key, std::string_view value) {
   if (!rows_.ok()) return false;
   if (summary_.nodes == 0) {
-    write(allocate(), OrderNode(), 0, 0, {{key, value}});
+    write(allocate(), OrderNode(), {0, 0, {{key, value}}});
     return true;
   }
   Insertion insertion{{key, value}};
@@ -148,13 +147,13 @@ bool OrderIndex::put(std::string_view key, std::string_view value) {
 void OrderIndex::insert(const Stored& at, Insertion* insertion) {
   if (!at.record) return;
   const OrderNode& node = at.node;
-  const size_t i = node.search(insertion->entry.key);
+  const size_t i = search(node, insertion->entry.key);
   insertion->is_first &= i == 0;
   insertion->is_last &= i == (node.level() == 0 ? node.size() : node.size() - 1);
   if (node.level() == 0) {
     insertion->is_new = i == node.size() || node.key(i) != insertion->entry.key;
-    if (insertion->is_new) return grow(at, i, i, {insertion->entry}, insertion);
-    return write(at.number, node, i, i + 1, {insertion->entry});
+    if (insertion->is_new) return grow(at, {i, i, {insertion->entry}}, insertion);
+    return write(at.number, node, {i, i + 1, {insertion->entry}});
   }
   insert(read_child(at, i), insertion);
   if (!insertion->is_new) return;
@@ -163,21 +162,23 @@ void OrderIndex::insert(const Stored& at, Insertion* insertion) {
   const std::optional<OrderNode::Child> sibling = std::exchange(insertion->sibling, std::nullopt);
   if (!sibling) return write_child(at, i, child);
   child.count -= sibling->count;
-  grow(at, i, i + 1,
-       {{node.key(i), OrderNode::child_value(child)},
-        {insertion->sibling_key, OrderNode::child_value(*sibling)}},
+  grow(at,
+       {i,
+        i + 1,
+        {{node.key(i), OrderNode::child_value(child)},
+         {insertion->sibling_key, OrderNode::child_value(*sibling)}}},
        insertion);
 }
 
 // Writes a node that gets one more entry, as two if it is full.
-void OrderIndex::grow(const Stored& at, size_t from, size_t to,
-                      std::initializer_list<OrderNode::Entry> added, Insertion* insertion) {
+void OrderIndex::grow(const Stored& at, const OrderNode::Splice& splice, Insertion* insertion) {
   const size_t size = at.node.size() + 1;
   if (size <= kMostEntries && (size < kLeastToSplit || at.node.entry_bytes() < kMostEntryBytes)) {
-    return write(at.number, at.node, from, to, added);
+    return write(at.number, at.node, splice);
   }
   std::string bytes;
-  at.node.splice(from, to, added, &bytes);
+  ByteWriter writer = append_room(&bytes, at.node.bytes_after(splice));
+  at.node.write_spliced(splice, &writer);
   const OrderNode full(bytes);
   // A queue grows at its end, and leaves full nodes behind.
   size_t middle = size / 2;
@@ -185,15 +186,17 @@ void OrderIndex::grow(const Stored& at, size_t from, size_t to,
   if (insertion->is_last) middle = size - 1;
   const OrderNode::Child left{at.number == 0 ? allocate() : at.number, full.count_before(middle)};
   const OrderNode::Child right{allocate(), full.count_before(size) - left.count};
-  write(left.number, full, middle, size);
-  write(right.number, full, 0, middle);
+  write(left.number, full, {middle, size});
+  write(right.number, full, {0, middle});
   insertion->sibling = right;
   insertion->sibling_key =
       full.level() == 0 ? separator(full.key(middle - 1), full.key(middle)) : full.key(middle);
   if (at.number != 0) return;
-  write(0, OrderNode(static_cast<uint8_t>(full.level() + 1)), 0, 0,
-        {{{}, OrderNode::child_value(left)},
-         {insertion->sibling_key, OrderNode::child_value(right)}});
+  write(0, OrderNode(static_cast<uint8_t>(full.level() + 1)),
+        {0,
+         0,
+         {{{}, OrderNode::child_value(left)},
+          {insertion->sibling_key, OrderNode::child_value(right)}}});
 }
 
 bool OrderIndex::remove(std::string_view key) {
@@ -217,7 +220,7 @@ bool OrderIndex::remove(std::string_view key) {
 
 bool OrderIndex::erase(const Stored& at, std::string_view key, std::vector<uint32_t>* emptied) {
   const OrderNode& node = at.node;
-  const size_t i = node.search(key);
+  const size_t i = search(node, key);
   const bool is_leaf = node.level() == 0;
   const bool found =
       is_leaf ? i < node.size() && node.key(i) == key : erase(read_child(at, i), key, emptied);
@@ -225,7 +228,7 @@ bool OrderIndex::erase(const Stored& at, std::string_view key, std::vector<uint3
   if (!is_leaf && node.child(i).count > 1) {
     write_child(at, i, {node.child(i).number, node.child(i).count - 1});
   } else if (node.size() > 1) {
-    write(at.number, node, i, i + 1);
+    write(at.number, node, {i, i + 1});
   } else {
     emptied->push_back(at.number);
   }

@@ -49,6 +49,9 @@ class OrderIndex {
   /// Visits the ranks from `from` on, before `to`, which must exist; `backwards`: the last leaf first.
   void walk(uint64_t from, uint64_t to, bool backwards, const Visitor& visit) const;
 
+  /// The greatest key; empty if there is none.
+  std::string last_key() const;
+
   /// False if the key was there already. It has the new value then.
   bool put(std::string_view key, std::string_view value);
   /// False if it wasn't there.
@@ -72,15 +75,15 @@ class OrderIndex {
   bool walk(const Stored& at, uint64_t from, uint64_t to, bool backwards,
             const Visitor& visit) const;
 
-  std::string& begin_record() const;
-  void write(uint32_t number, const OrderNode& node, size_t from, size_t to,
-             std::initializer_list<OrderNode::Entry> added = {});
+  size_t search(const OrderNode& node, std::string_view key) const {
+    return is_sequence(owner_.kind) ? node.search_ends_first(key) : node.search(key);
+  }
+  void write(uint32_t number, const OrderNode& node, const OrderNode::Splice& splice);
   void write_child(const Stored& parent, size_t i, OrderNode::Child child);
   uint32_t allocate();
   void release(uint32_t number);
   void insert(const Stored& at, Insertion* insertion);
-  void grow(const Stored& at, size_t from, size_t to, std::initializer_list<OrderNode::Entry> added,
-            Insertion* insertion);
+  void grow(const Stored& at, const OrderNode::Splice& splice, Insertion* insertion);
   bool erase(const Stored& at, std::string_view key, std::vector<uint32_t>* emptied);
 
   TickRows& rows_;

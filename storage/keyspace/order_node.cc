@@ -43,6 +43,15 @@ size_t OrderNode::search(std::string_view key) const {
   return is_leaf ? low : low - 1;
 }
 
+size_t OrderNode::search_ends_first(std::string_view key) const {
+  if (size_ < 2) return search(key);
+  const bool is_leaf = level_ == 0;
+  if (compare_short(key, this->key(size_ - 1)) > 0) return is_leaf ? size_ : size_ - 1;
+  const bool is_first =
+      is_leaf ? compare_short(key, this->key(0)) <= 0 : compare_short(key, this->key(1)) < 0;
+  return is_first ? 0 : search(key);
+}
+
 uint64_t OrderNode::count_before(size_t i) const {
   if (level_ == 0) return i;
   uint64_t count = 0;
@@ -50,29 +59,40 @@ uint64_t OrderNode::count_before(size_t i) const {
   return count;
 }
 
-void OrderNode::splice(size_t from, size_t to, std::initializer_list<Entry> added,
-                       std::string* out) const {
+size_t OrderNode::bytes_after(const Splice& splice) const {
+  size_t bytes = 2 + (size_ - (splice.to - splice.from)) * sizeof(uint32_t) + entry_bytes() -
+                 (begin(splice.to) - begin(splice.from));
+  for (const Entry& entry : splice.added)
+    bytes += sizeof(uint32_t) + entry.key.size() + entry.value.size() + 1;
+  return bytes;
+}
+
+void OrderNode::write_spliced(const Splice& splice, ByteWriter* writer) const {
+  const auto& [from, to, added] = splice;
   const size_t size = size_ - (to - from) + added.size();
   assert(from <= to && to <= size_ && size <= UINT8_MAX);
-  out->push_back(static_cast<char>(level_));
-  out->push_back(static_cast<char>(size));
-  out->append(ends_, from * sizeof(uint32_t));
+  ByteWriter out = *writer;  // a copy, which the compiler keeps in a register
+  out.write_le<uint8_t>(level_);
+  out.write_le<uint8_t>(static_cast<uint8_t>(size));
+  out.write_bytes({ends_, from * sizeof(uint32_t)});
   size_t end = begin(from);
   for (const Entry& entry : added) {
     assert(entry.value.size() <= kMostValueBytes);
     end += entry.key.size() + entry.value.size() + 1;
-    put_fixed32_le(out, static_cast<uint32_t>(end));
+    out.write_le<uint32_t>(static_cast<uint32_t>(end));
   }
-  const size_t moved = (size_ - to) * sizeof(uint32_t);
   const auto shift = static_cast<uint32_t>(end - begin(to));
-  out->append(ends_ + to * sizeof(uint32_t), moved);
-  char* const last = out->data() + out->size();
-  for (char* at = last - moved; at != last; at += sizeof(uint32_t))
-    store_le<uint32_t>(at, load_le<uint32_t>(at) + shift);
-  out->append(entries_, begin(from));
-  for (const Entry& entry : added)
-    out->append(entry.key).append(entry.value).push_back(static_cast<char>(entry.value.size()));
-  out->append(entries_ + begin(to), entry_bytes() - begin(to));
+  const std::string_view moved(ends_ + to * sizeof(uint32_t), (size_ - to) * sizeof(uint32_t));
+  for (size_t at = 0; at < moved.size(); at += sizeof(uint32_t))
+    out.write_le<uint32_t>(load_le<uint32_t>(&moved[at]) + shift);
+  out.write_bytes({entries_, begin(from)});
+  for (const Entry& entry : added) {
+    out.write_bytes(entry.key);
+    out.write_bytes(entry.value);
+    out.write_le<uint8_t>(static_cast<uint8_t>(entry.value.size()));
+  }
+  out.write_bytes({entries_ + begin(to), entry_bytes() - begin(to)});
+  *writer = out;
 }
 
 }  // namespace syntropy

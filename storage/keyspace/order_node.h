@@ -21,6 +21,7 @@ namespace syntropy {
 class OrderNode {
  public:
   static constexpr size_t kMostValueBytes = UINT8_MAX;
+  static constexpr size_t kChildBytes = 12;
 
   /// Without entries.
   explicit OrderNode(uint8_t level = 0) : level_(level) {}
@@ -60,6 +61,8 @@ class OrderNode {
 
   /// In a leaf, the first entry that isn't below `key`; else the child in which `key` belongs.
   size_t search(std::string_view key) const;
+  /// The same, quicker if that is the first or last place, as in a queue.
+  size_t search_ends_first(std::string_view key) const;
   /// The keys in the leaves before entry `i`.
   uint64_t count_before(size_t i) const;
 
@@ -67,12 +70,18 @@ class OrderNode {
     std::string_view key;
     std::string_view value;
   };
-  /// Appends the node to `out`, with `added` in the place of the entries from `from` on, before `to`.
-  void splice(size_t from, size_t to, std::initializer_list<Entry> added, std::string* out) const;
+  /// The entries from `from` on, before `to`, give way to `added`.
+  struct Splice {
+    size_t from = 0;
+    size_t to = 0;
+    std::initializer_list<Entry> added = {};
+  };
+  /// How long the node is after that.
+  size_t bytes_after(const Splice& splice) const;
+  /// Writes that node.
+  void write_spliced(const Splice& splice, ByteWriter* writer) const;
 
  private:
-  static constexpr size_t kChildBytes = 12;
-
   size_t begin(size_t i) const {
     return i == 0 ? 0 : load_le<uint32_t>(ends_ + (i - 1) * sizeof(uint32_t));
   }

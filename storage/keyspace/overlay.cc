@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/base/compare_short.h"
+
 namespace syntropy {
 namespace {
 
@@ -19,7 +21,7 @@ size_t Overlay::slot_of(uint64_t hash, std::string_view row_key) const {
   while (table_[slot] != 0) {
     const Entry& entry = entries_[table_[slot] - 1];
     const RowRef& row = entry.current ? entry.current : entry.base;
-    if (row && row->hash() == hash && row->key() == row_key) return slot;
+    if (row && row->hash() == hash && equal_short(row->key(), row_key)) return slot;
     slot = (slot + 1) & mask;
   }
   return slot;
@@ -65,6 +67,21 @@ Overlay::Entry& Overlay::set(const Entry& fresh, RowRef current, HlcStamp remove
   return entry;
 }
 
+void Overlay::patch(const RowBlock& row, size_t offset, std::string_view bytes) {
+  assert(bytes.size() <= kMostPatchBytes && offset + bytes.size() <= row.value().size());
+  Entry* entry = find(row.hash(), row.key());
+  if (entry == nullptr) {
+    entry = &set({}, RowBlock::make(row.hash(), row.key(), row.value()));
+    if (row.was_checked()) entry->current->note_checked();
+  } else if (!is_saved(static_cast<uint32_t>(entry - entries_.data()))) {
+    undo_.push_back({kPatch, entry->current, 0, static_cast<uint32_t>(offset),
+                     static_cast<uint32_t>(bytes.size())});
+    row.value().copy(undo_.back().bytes.data(), bytes.size(), offset);
+  }
+  assert(entry->current->value().size() == row.value().size());
+  bytes.copy(entry->current->draft() + offset, bytes.size());
+}
+
 // Whether undo_to() the last mark brings back what the row was then.
 bool Overlay::is_saved(uint32_t index) const {
   const size_t at = entries_[index].saved_at;
@@ -73,23 +90,34 @@ bool Overlay::is_saved(uint32_t index) const {
 
 void Overlay::undo_to(size_t mark) {
   marked_ = mark;
-  while (undo_.size() > mark) {
+  for (; undo_.size() > mark; undo_.pop_back()) {
     Undo& last = undo_.back();
+    if (last.entry == kPatch) {
+      std::copy_n(last.bytes.data(), last.size, last.previous->draft() + last.offset);
+      continue;
+    }
     Entry& entry = entries_[last.entry];
     bytes_ -= std::min(bytes_, entry.current->footprint());
     if (!last.previous) --live_;
     entry.current = std::move(last.previous);
     entry.removed_up_to = last.previous_removed_up_to;
-    undo_.pop_back();
   }
 }
 
 void Overlay::forget_marks() {
   for (const Undo& undo : undo_) {
-    if (undo.previous) bytes_ -= std::min(bytes_, undo.previous->footprint());
+    if (undo.previous && undo.entry != kPatch)
+      bytes_ -= std::min(bytes_, undo.previous->footprint());
   }
   undo_.clear();
   marked_ = 0;
+}
+
+void Overlay::prefetch() const {
+  for (const Entry& entry : entries_) {
+    __builtin_prefetch(entry.base.get());
+    __builtin_prefetch(entry.current.get());
+  }
 }
 
 void Overlay::clear() {

@@ -7,6 +7,7 @@
 // Thread safety: one thread.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -45,6 +46,11 @@ class Overlay {
   /// is valid until the next call. `removed_up_to` as in Entry.
   Entry& set(const Entry& fresh, RowRef current, HlcStamp removed_up_to = 0);
 
+  static constexpr size_t kMostPatchBytes = 12;
+  /// Replaces some bytes of the value of `row`, which is the current or the committed one. A current
+  /// row is changed in place, so who holds it sees the change.
+  void patch(const RowBlock& row, size_t offset, std::string_view bytes);
+
   /// Everything set after mark() is undone by undo_to(mark). Marks may be nested. Of what a row was
   /// between two of them nothing is kept.
   size_t mark() { return marked_ = undo_.size(); }
@@ -53,6 +59,9 @@ class Overlay {
   void forget_marks();
 
   void clear();
+
+  /// Asks the processor for the beginnings of all rows, which a large tick has pushed out of its nearest caches.
+  void prefetch() const;
 
   /// Entries in the order in which they were first written. Those undone are left out.
   template <class Visit>
@@ -67,7 +76,12 @@ class Overlay {
     uint32_t entry;
     RowRef previous;  // empty: the entry was made then
     HlcStamp previous_removed_up_to;
+    // Of a patch, whose `entry` is kPatch: what the value of `previous` had there.
+    uint32_t offset = 0;
+    uint32_t size = 0;
+    std::array<char, kMostPatchBytes> bytes = {};
   };
+  static constexpr uint32_t kPatch = UINT32_MAX;
 
   size_t slot_of(uint64_t hash, std::string_view row_key) const;
   bool is_saved(uint32_t index) const;

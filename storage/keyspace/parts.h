@@ -42,7 +42,11 @@ class Parts {
   std::vector<std::string> names_from(uint64_t* position) const;
 
   RowPlace find(std::string_view name) const {
-    return rows_.find(owner_.db, owner_.part_key(name));
+    return rows_.find(owner_.db, part_row_key(head_key_, owner_.kind, name));
+  }
+  /// The same for a name that no part has ever had. Reads nothing.
+  RowPlace unused(std::string_view name) const {
+    return TickRows::unused(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const;

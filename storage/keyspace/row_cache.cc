@@ -6,23 +6,22 @@
 #include <cstring>
 #include <new>
 
+#include "storage/base/coding.h"
 #include "storage/engine/recent_evictions.h"
 
 namespace syntropy {
 
-RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value) {
-  void* memory = ::operator new(allocated(key.size(), value.size()));
-  auto* block = new (memory) RowBlock(hash, key.size(), value.size());
-  std::memcpy(block->bytes(), key.data(), key.size());
-  if (!value.empty()) std::memcpy(block->bytes() + key.size(), value.data(), value.size());
-  return RowRef(block);
+RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes) {
+  void* memory = ::operator new(allocated(key.size(), value_bytes));
+  auto* block = new (memory) RowBlock(hash, key.size(), value_bytes);
+  ByteWriter(block->bytes()).write_bytes(key);
+  return RowRef::adopt(block);
 }
 
-RowRef RowBlock::patched(size_t offset, std::string_view patch) const {
-  assert(offset + patch.size() <= value_bytes_);
-  RowBlock* const copy = make(hash_, key(), value()).detach();
-  patch.copy(copy->bytes() + key_bytes_ + offset, patch.size());
-  return RowRef::adopt(copy);
+RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value) {
+  RowRef row = make_draft(hash, key, value.size());
+  ByteWriter(row->draft()).write_bytes(value);
+  return row;
 }
 
 RowDigest RowBlock::digest() const {
@@ -39,22 +38,23 @@ RowDigest RowBlock::digest() const {
   return digest;
 }
 
-void RowRef::release() {
-  if (block_ == nullptr) return;
-  if (block_->refs_.fetch_sub(1, std::memory_order_acq_rel) == 1) {
-    block_->~RowBlock();
-    ::operator delete(block_);
-  }
+void RowRef::destroy() {
+  block_->~RowBlock();
+  ::operator delete(block_);
 }
 
 namespace {
+
+constexpr size_t kLine = 64;  // of the processor's caches
 
 // One row held, with a reference to its block; or none.
 class Way {
  public:
   Way() = default;
-  Way(uint64_t hash, RowRef row)
-      : word_((hash & kTag) | reinterpret_cast<uintptr_t>(row.detach())) {}
+  Way(uint64_t hash, RowRef row) : word_(hash & kTag) {
+    set(kLong, row->value().size() > 4 * kLine);
+    word_ |= reinterpret_cast<uintptr_t>(row.detach());
+  }
 
   bool empty() const { return word_ == 0; }
   bool may_hold(uint64_t hash) const { return word_ != 0 && ((word_ ^ hash) & kTag) == 0; }
@@ -64,6 +64,12 @@ class Way {
     RowRef row = RowRef::adopt(block());
     word_ = 0;
     return row;
+  }
+
+  void prefetch() const {
+    const char* const bytes = reinterpret_cast<const char*>(block());
+    const size_t lines = (word_ & kLong) != 0 ? 8 : 2;
+    for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
   }
 
   bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
@@ -76,15 +82,15 @@ class Way {
   static constexpr uint64_t kTag = uint64_t{0xffff} << 48;
   static constexpr uint64_t kUsed = 1;
   static constexpr uint64_t kHidden = 2;
-  static constexpr uint64_t kAddress = ~(kTag | kUsed | kHidden);
-  static_assert(alignof(RowBlock) >= 4);
+  static constexpr uint64_t kLong = 4;
+  static constexpr uint64_t kAddress = ~(kTag | kUsed | kHidden | kLong);
+  static_assert(alignof(RowBlock) >= 8);
 
   void set(uint64_t flag, bool on) { word_ = on ? word_ | flag : word_ & ~flag; }
 
   uint64_t word_ = 0;
 };
 
-constexpr size_t kLine = 64;  // of the processor's caches
 constexpr size_t kWays = 16;  // of which the second half, in a line of its own, is seldom used
 constexpr size_t kFirstSets = 4;
 constexpr size_t kRowsPerSet =
@@ -294,9 +300,8 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
     std::lock_guard lock(shard.mutex);
     for (const Way& way : shard.set_of(hash).ways) {
       if (!way.may_hold(hash)) continue;
-      const char* const block = reinterpret_cast<const char*>(way.block());
-      __builtin_prefetch(block);
-      __builtin_prefetch(block + kLine);
+      way.prefetch();
+      break;
     }
   }
 }

@@ -23,7 +23,7 @@
 // forgets that for good when it drops a row or doesn't admit one.
 //
 // Shape: 64 shards of sets of 16 ways. A way is one word: the block's address, 16 bits of the hash to
-// tell most others by, and two flags; so that a lookup nearly always touches one line of the set and
+// tell most others by, and three flags; so that a lookup nearly always touches one line of the set and
 // then the block. A shard doubles its sets as they fill.
 //
 // Bounded: the bytes of rows held stay below the capacity; a hand goes round over the ways and
@@ -49,13 +49,17 @@ namespace syntropy {
 
 class RowRef;
 
-/// An encoded row with its encoded key, immutable, counted by reference, in one allocation.
+/// An encoded row with its encoded key, counted by reference, in one allocation. Once it is committed,
+/// it never changes.
 class RowBlock {
  public:
   static RowRef make(uint64_t hash, std::string_view key, std::string_view value);
+  /// The same with a value of so many bytes, which the caller writes to draft().
+  static RowRef make_draft(uint64_t hash, std::string_view key, size_t value_bytes);
 
-  /// A copy in which `patch` replaces the bytes of the value from `offset` on.
-  RowRef patched(size_t offset, std::string_view patch) const;
+  /// The bytes of the value. For the tick that has made the block, until anybody else sees the block
+  /// or its digest.
+  char* draft() const { return const_cast<char*>(bytes()) + key_bytes_; }
   /// Asks the processor for the first bytes, all at once: for who will jump around in them.
   void prefetch() const {
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
@@ -98,7 +102,7 @@ class RowBlock {
   const uint64_t hash_;
   const uint32_t key_bytes_;
   const uint32_t value_bytes_;
-  std::atomic<uint32_t> refs_{0};
+  std::atomic<uint32_t> refs_{1};
   mutable bool has_digest_ = false;  // behind the value
   mutable std::atomic<bool> was_checked_{false};
 };
@@ -132,7 +136,10 @@ class RowRef {
   void retain() {
     if (block_ != nullptr) block_->refs_.fetch_add(1, std::memory_order_relaxed);
   }
-  void release();
+  void release() {
+    if (block_ != nullptr && block_->refs_.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy();
+  }
+  void destroy();
 
   RowBlock* block_ = nullptr;
 };

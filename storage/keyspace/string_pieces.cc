@@ -77,7 +77,7 @@ void StringPieces::write(RowPlace& at, uint64_t offset, std::string_view bytes) 
   }
   parts_.save();
   head_.pieces = std::max(head_.pieces, static_cast<uint32_t>(parts_.summary().listed));
-  store_.write_encoded(at, encode_long_string(head_));
+  store_.write_head(at, encode_long_string(head_));
 }
 
 void StringPieces::set_expiry(RowPlace& at, uint64_t expires_at_ms) {

@@ -75,7 +75,8 @@ Tick::Savepoint Tick::savepoint() {
   now.rows = rows_.overlay().mark();
   now.records = rows_.records().mark();
   now.events = key_changes().events.size();
-  if (databases_.changed()) now.databases = databases_.changes();
+  if (databases_.changed())
+    now.databases = std::make_shared<TickDatabases::Changes>(databases_.changes());
   return now;
 }
 
@@ -84,7 +85,7 @@ void Tick::rollback_to(const Savepoint& savepoint) {
   rows_.records().undo_to(savepoint.records);
   key_changes().events.resize(std::min(key_changes().events.size(), savepoint.events));
   rows_.forget_located();
-  databases_.restore(savepoint.databases.value_or(TickDatabases::Changes{}));
+  databases_.restore(savepoint.databases ? *savepoint.databases : TickDatabases::Changes{});
 }
 
 void Tick::release_savepoints() {
@@ -119,10 +120,17 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
   return commit_.counts_of(databases_.physical(db));
 }
 
-void Tick::warm(uint16_t db, std::string_view key, std::string_view subkey) {
-  thread_local std::string row_key;
-  row_key.clear();
-  encode_row_key(databases_.physical(db), key, subkey, &row_key);
+void Tick::warm(uint16_t db, std::string_view key) {
+  const uint16_t physical_db = databases_.physical(db);
+  if (!warm_.empty() && is_first_row_key(warmed_key_, physical_db, key)) return;
+  warmed_key_.clear();
+  encode_row_key(physical_db, key, {}, &warmed_key_);
+  warm_.push_back(XXH3_64bits(warmed_key_.data(), warmed_key_.size()));
+}
+
+void Tick::warm_part(RowKind kind, std::string_view name) {
+  assert(!warm_.empty());
+  const std::string row_key = part_row_key(warmed_key_, kind, name);
   warm_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
 }
 

@@ -82,7 +82,9 @@ class Tick {
 
   /// Single rows that commands will soon look up: warm() notes them, prefetch() has the row cache
   /// fetch what it holds of them into the processor's caches.
-  void warm(uint16_t db, std::string_view key, std::string_view subkey = {});
+  void warm(uint16_t db, std::string_view key);
+  /// A part of the key that warm() was given last.
+  void warm_part(RowKind kind, std::string_view name);
   size_t warmed() const { return warm_.size(); }
   void prefetch();
 
@@ -93,7 +95,7 @@ class Tick {
     size_t rows = 0;
     size_t records = 0;
     size_t events = 0;
-    std::optional<TickDatabases::Changes> databases;  // nullopt: unchanged
+    std::shared_ptr<const TickDatabases::Changes> databases;  // null: unchanged
   };
   Savepoint savepoint();
   /// Undoes what was written since then.
@@ -254,6 +256,7 @@ class Tick {
   // The current command.
   Savepoint command_began_;
   std::vector<uint64_t> warm_;
+  std::string warmed_key_;  // a first row's
   Lookups lookups_;
   bool touching_ = false;
   uint64_t last_touched_ = 0;  // a hash: a command that looks at its key twice uses it once

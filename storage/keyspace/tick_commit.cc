@@ -40,6 +40,7 @@ DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
 }
 
 Result<bool> TickCommit::write() {
+  rows_.overlay().prefetch();
   counts_.measure();
   batch_->clear();
   fill_batch(*batch_);

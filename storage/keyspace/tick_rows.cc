@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/row/local_keys.h"
 
@@ -44,7 +45,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
 }
 
 RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key) {
-  if (located_.known && located_.row_key == row_key) return located_;
+  if (located_.known && equal_short(located_.row_key, row_key)) return located_;
   located_.row_key = row_key;
   located_.db = physical_db;
   look_up(located_);
@@ -101,23 +102,28 @@ RowRef TickRows::record(std::string_view key) {
     return entry->removed() ? RowRef() : entry->current;
   }
   bool known = false;
-  return load(hash, key, tier_, &known);
+  RowRef stored = load(hash, key, tier_, &known);
+  if (stored) stored->prefetch();
+  return stored;
 }
 
 void TickRows::set_record(std::string_view key, std::string_view value) {
-  const uint64_t hash = XXH3_64bits(key.data(), key.size());
-  RowRef record = RowBlock::make(hash, key, value);
+  draft_record(key, value.size()).write_bytes(value);
+}
+
+ByteWriter TickRows::draft_record(std::string_view key, size_t value_bytes) {
+  RowRef record = RowBlock::make_draft(XXH3_64bits(key.data(), key.size()), key, value_bytes);
   record->note_checked();
+  const ByteWriter value(record->draft());
   ++epoch_;
-  records_.set({}, std::move(record), value.empty() ? kLastStamp : 0);
+  records_.set({}, std::move(record), value_bytes == 0 ? kLastStamp : 0);
   touched_uncommitted_ = true;
+  return value;
 }
 
 void TickRows::patch_record(const RowBlock& record, size_t offset, std::string_view patch) {
-  RowRef patched = record.patched(offset, patch);
-  patched->note_checked();
   ++epoch_;
-  records_.set({}, std::move(patched));
+  records_.patch(record, offset, patch);
   touched_uncommitted_ = true;
 }
 

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/coding.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/overlay.h"
@@ -73,7 +74,9 @@ class TickRows {
   RowRef record(std::string_view key);
   /// An empty value erases it. Doesn't read what it replaces.
   void set_record(std::string_view key, std::string_view value);
-  /// The same with RowBlock::patched().
+  /// The same with a value of so many bytes, which the caller writes to the result at once.
+  ByteWriter draft_record(std::string_view key, size_t value_bytes);
+  /// The same with Overlay::patch().
   void patch_record(const RowBlock& record, size_t offset, std::string_view patch);
   Overlay& records() { return records_; }
 

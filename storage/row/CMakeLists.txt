@@ -13,5 +13,6 @@ syntropy_library(
           row.cc
           sketch.cc
           stream_elements.cc
-  LINK syntropy_storage_base)
+  LINK syntropy_storage_base
+  PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)

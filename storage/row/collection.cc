@@ -22,6 +22,10 @@ enum Flag : uint8_t {
 constexpr uint8_t kAllFlags = 2 * kSpread - 1;
 constexpr size_t kFlagsAt = 2 * sizeof(uint32_t);
 
+bool has_flag(const RowView& row, Flag flag) {
+  return row.payload.size() > kFlagsAt && (static_cast<uint8_t>(row.payload[kFlagsAt]) & flag) != 0;
+}
+
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("collection: ") + what);
 }
@@ -138,6 +142,16 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
 
 }  // namespace
 
+bool ElementReader::next_long(ElementView* element) {
+  ByteReader reader(rest_);
+  uint32_t name_bytes = 0, value_bytes = 0;
+  const bool is_whole = reader.read_varint32(&name_bytes) && reader.read_varint32(&value_bytes) &&
+                        reader.read_bytes(name_bytes, &element->name) &&
+                        reader.read_bytes(value_bytes, &element->value);
+  if (is_whole) rest_ = reader.rest();
+  return is_whole;
+}
+
 void CollectionHead::see(Version version) {
   const auto place = std::lower_bound(seen.begin(), seen.end(), version, by_writer);
   if (place == seen.end() || place->writer != version.writer) {
@@ -199,17 +213,12 @@ Status check_collection(const RowView& row) {
   if (!view.ok()) return view.status();
   if (row.kind == RowKind::kStream && !view->elements.empty())
     return ill_formed("a stream that is not spread");
-  ByteReader reader(view->elements);
+  ElementReader reader(view->elements);
   CollectionBuilder again(view->elements.size());
   ElementView element;
   std::optional<std::string_view> last;
-  while (!reader.at_end()) {
-    uint32_t name_bytes = 0, value_bytes = 0;
-    if (!reader.read_varint32(&name_bytes) || !reader.read_varint32(&value_bytes) ||
-        !reader.read_bytes(name_bytes, &element.name) ||
-        !reader.read_bytes(value_bytes, &element.value)) {
-      return ill_formed("an element is truncated");
-    }
+  while (!reader.rest().empty()) {
+    if (!reader.next(&element)) return ill_formed("an element is truncated");
     if (last && *last >= element.name) return ill_formed("elements out of order");
     last = element.name;
     const Result<RowView> value = decode_row(element.value);
@@ -261,15 +270,11 @@ bool is_element_of(RowKind collection, const RowView& element) {
          (is_sequence(collection) || is_score(element.payload));
 }
 
-bool is_spread(const RowView& row) {
-  return is_collection(row.kind) && row.payload.size() > kFlagsAt &&
-         (static_cast<uint8_t>(row.payload[kFlagsAt]) & kSpread) != 0;
-}
+bool is_spread(const RowView& row) { return is_collection(row.kind) && has_flag(row, kSpread); }
 
 Version cleared_of(const RowView& row) {
   Version cleared;
-  if (row.payload.size() > kFlagsAt &&
-      (static_cast<uint8_t>(row.payload[kFlagsAt]) & kCleared) != 0) {
+  if (has_flag(row, kCleared)) {
     ByteReader reader(row.payload.substr(kFlagsAt + 1));
     read_version(&reader, &cleared);
   }
@@ -282,20 +287,18 @@ bool has_older_elements(const RowView& row, HlcStamp flushed) {
 
 uint64_t key_expiry(const RowView& row) {
   if (!is_collection(row.kind)) return row.expires_at_ms;
+  if (row.payload.size() > kFlagsAt && !has_flag(row, kExpiry)) return 0;
   const Result<CollectionView> view = parse_collection(row);
   return view.ok() ? view->head.expires_at_ms : row.expires_at_ms;
 }
 
 void CollectionBuilder::add(std::string_view name, std::string_view value, const RowView& row) {
-  if (name.size() < 0x80 && value.size() < 0x80) {
-    elements_.push_back(static_cast<char>(name.size()));
-    elements_.push_back(static_cast<char>(value.size()));
-  } else {
-    put_varint64(&elements_, name.size());
-    put_varint64(&elements_, value.size());
-  }
-  elements_.append(name);
-  elements_.append(value);
+  ByteWriter writer = append_room(&elements_, varint_size(name.size()) + varint_size(value.size()) +
+                                                  name.size() + value.size());
+  writer.write_varint(name.size());
+  writer.write_varint(value.size());
+  writer.write_bytes(name);
+  writer.write_bytes(value);
   ++count_;
   may_expire_ = may_expire_ || row.expires_at_ms != 0;
   if (row.kind == RowKind::kTombstone) return;
@@ -330,23 +333,46 @@ void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead hea
   if (living_ != 0 && expiring_ == living_) {
     dies_at_ms = dies_at_ms == 0 ? last_expiry_ms_ : std::min(dies_at_ms, last_expiry_ms_);
   }
-  out->reserve(out->size() + 96 + head.seen.size() * sizeof(Version) + elements_.size());
-  encode_row({kind, version, dies_at_ms, {}}, out);
-  put_fixed32_le(out, living_);
-  put_fixed32_le(out, count_);
-  out->push_back(static_cast<char>(flags));
-  if ((flags & kCleared) != 0) put_version(out, head.cleared);
+  char fixed[96];  // with all that a flag can add, but `seen`
+  ByteWriter writer(fixed);
+  write_row(&writer, {kind, version, dies_at_ms, {}});
+  writer.write_le<uint32_t>(living_);
+  writer.write_le<uint32_t>(count_);
+  writer.write_le<uint8_t>(flags);
+  if ((flags & kCleared) != 0) write_version(&writer, head.cleared);
   if ((flags & kExpiry) != 0) {
-    put_version(out, head.expiry_version);
-    put_fixed64_le(out, head.expires_at_ms);
+    write_version(&writer, head.expiry_version);
+    writer.write_le<uint64_t>(head.expires_at_ms);
   }
-  if ((flags & kPurged) != 0) put_fixed64_le(out, head.purged);
-  if ((flags & kSpread) != 0) put_fixed64_le(out, head.spread);
+  if ((flags & kPurged) != 0) writer.write_le<uint64_t>(head.purged);
+  if ((flags & kSpread) != 0) writer.write_le<uint64_t>(head.spread);
+  out->reserve(out->size() + sizeof(fixed) + head.seen.size() * sizeof(Version) + elements_.size());
+  out->append(fixed, static_cast<size_t>(writer.end() - fixed));
   if ((flags & kSeen) != 0) {
     put_varint64(out, head.seen.size());
     for (const Version& seen : head.seen) put_version(out, seen);
   }
   out->append(elements_);
+}
+
+std::string splice_element(const RowView& row, std::string_view replaced, std::string_view name,
+                           const RowView& element) {
+  const size_t value_bytes = encoded_bytes(element);
+  std::string spliced(encoded_bytes(row) - replaced.size() + varint_size(name.size()) +
+                          varint_size(value_bytes) + name.size() + value_bytes,
+                      '\0');
+  ByteWriter writer(spliced.data());
+  write_row(&writer, {row.kind, element.version, row.expires_at_ms, {}});
+  const uint32_t added = replaced.empty() ? 1 : 0;
+  writer.write_le<uint32_t>(load_le<uint32_t>(row.payload.data()) + added);
+  writer.write_le<uint32_t>(load_le<uint32_t>(row.payload.data() + sizeof(uint32_t)) + added);
+  writer.write_bytes({row.payload.begin() + kFlagsAt, replaced.begin()});
+  writer.write_varint(name.size());
+  writer.write_varint(value_bytes);
+  writer.write_bytes(name);
+  write_row(&writer, element);
+  writer.write_bytes({replaced.end(), row.payload.end()});
+  return spliced;
 }
 
 void clear_collection(const RowView& row, Version cleared, std::string* out) {

@@ -113,21 +113,21 @@ class ElementReader {
   /// False behind the last one.
   bool next(ElementView* element) {
     // Nearly always both lengths take one byte.
-    if (const std::string_view rest = rest_.rest();
-        rest.size() >= 2 && ((rest[0] | rest[1]) & 0x80) == 0) {
-      std::string_view lengths;
-      return rest_.read_bytes(2, &lengths) &&
-             rest_.read_bytes(static_cast<uint8_t>(rest[0]), &element->name) &&
-             rest_.read_bytes(static_cast<uint8_t>(rest[1]), &element->value);
-    }
-    uint32_t name_bytes = 0, value_bytes = 0;
-    return rest_.read_varint32(&name_bytes) && rest_.read_varint32(&value_bytes) &&
-           rest_.read_bytes(name_bytes, &element->name) &&
-           rest_.read_bytes(value_bytes, &element->value);
+    if (rest_.size() < 2 || ((rest_[0] | rest_[1]) & 0x80) != 0) return next_long(element);
+    const size_t name_bytes = static_cast<uint8_t>(rest_[0]);
+    const size_t value_bytes = static_cast<uint8_t>(rest_[1]);
+    if (rest_.size() < 2 + name_bytes + value_bytes) return false;
+    *element = {{rest_.data() + 2, name_bytes}, {rest_.data() + 2 + name_bytes, value_bytes}};
+    rest_.remove_prefix(2 + name_bytes + value_bytes);
+    return true;
   }
+  /// The elements that next() hasn't given.
+  std::string_view rest() const { return rest_; }
 
  private:
-  ByteReader rest_;
+  bool next_long(ElementView* element);
+
+  std::string_view rest_;
 };
 
 /// A decoded payload; `elements` points into the row.
@@ -166,7 +166,7 @@ class CollectionBuilder {
 
   /// So many encoded elements, which are alive and don't expire.
   void add_living(std::string_view elements, uint32_t count) {
-    elements_.append(elements);
+    if (count != 0) elements_.append(elements);
     count_ += count;
     living_ += count;
   }
@@ -185,6 +185,12 @@ class CollectionBuilder {
   bool may_expire_ = false;
   uint64_t last_expiry_ms_ = 0;  // of the living ones that expire
 };
+
+/// The encoded row, with a living element that doesn't expire in the place of the encoded element
+/// `replaced`, which is such a one and lies in the payload. If that is empty, the element is inserted
+/// there. The row gets the element's version, and its head stays as it is.
+std::string splice_element(const RowView& row, std::string_view replaced, std::string_view name,
+                           const RowView& element);
 
 /// merge() where one of the rows, or both, is_collection().
 void merge_collections(const RowView& a, const RowView& b, std::string* out);

@@ -1,9 +1,9 @@
 #include "storage/row/collection_edit.h"
 
 #include <algorithm>
-#include <boost/container/small_vector.hpp>
 #include <numeric>
 #include <utility>
+#include <vector>
 
 #include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
@@ -67,9 +67,9 @@ class Element {
 
  private:
   void write(const RowView& row) {
-    std::string encoded;
-    encoded.reserve(row.payload.size() + 32);
-    encode_row(row, &encoded);
+    std::string encoded(encoded_bytes(row), '\0');
+    ByteWriter writer(encoded.data());
+    write_row(&writer, row);
     owned_ = std::move(encoded);
     bytes_ = owned_;
     row_ = *decode_row(bytes_);
@@ -172,39 +172,84 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
   }
 }
 
+// Whether all elements are alive, and for ever. Then those that stay needn't be decoded.
+bool all_live_on(const CollectionView& view, const EditTerms& terms) {
+  return view.living == view.count && !view.may_expire && terms.cleared <= view.head.cleared;
+}
+
+// Whether note_edit() would leave the encoded head of a row with living elements as it is.
+bool keeps_head(const RowView& present, const CollectionHead& head, const EditTerms& terms) {
+  if (terms.unheard != 0) return false;
+  if (!terms.has_copies) return head.seen.empty();
+  return present.version.writer == terms.version.writer && present.version.stamp > head.purged &&
+         head.has_seen(present.version) && head.seen.size() <= kManyWriters;
+}
+
+// What most HSETs, SADDs and ZADDs do, at a third of the cost of an Edit. nullopt: it is another case.
+std::optional<EditedCollection> put_one(const RowView& present, const CollectionView& view,
+                                        ElementChange* change, const EditTerms& terms) {
+  const bool puts = change->what == What::kPut || change->what == What::kAdd;
+  if (!puts || change->expires_at_ms != 0 || view.living == 0 || !all_live_on(view, terms) ||
+      !keeps_head(present, view.head, terms))
+    return std::nullopt;
+  ElementReader reader(view.elements);
+  std::string_view from = view.elements;  // the first element that isn't below the name
+  int order = -1;
+  for (ElementView element; reader.next(&element); from = reader.rest()) {
+    order = compare_short(element.name, change->name);
+    if (order >= 0) break;
+  }
+  change->was_there = order == 0;
+  if (change->was_there && change->what == What::kAdd)
+    return EditedCollection{.row = {}, .living = view.living};
+  const std::string_view replaced =
+      from.substr(0, order == 0 ? from.size() - reader.rest().size() : 0);
+  const uint32_t count = view.count + (order == 0 ? 0 : 1);
+  return EditedCollection{splice_element(present, replaced, change->name,
+                                         {RowKind::kString, terms.version, 0, change->value}),
+                          count, count, 1};
+}
+
+// The indexes of the changes; those of one name stay in their order. Empty: they are in order.
+std::vector<uint32_t> order_by_name(std::span<const ElementChange> changes) {
+  if (std::ranges::is_sorted(changes, {}, &ElementChange::name)) return {};
+  std::vector<uint32_t> order(changes.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::sort(order, {}, [&](uint32_t i) { return std::pair(changes[i].name, i); });
+  return order;
+}
+
 // One edit: the elements of the old row and the changed ones, in the order of their names.
 class Edit {
  public:
   Edit(const CollectionView& view, const EditTerms& terms, size_t expected_bytes)
       : terms_(terms), head_(view.head), builder_(expected_bytes), element_(terms, head_) {
-    all_alive_ = view.living == view.count && !view.may_expire && terms.cleared <= head_.cleared;
+    all_alive_ = all_live_on(view, terms);
     head_.cleared = std::max(head_.cleared, terms.cleared);
   }
 
-  void run(std::string_view elements, std::span<ElementChange> changes) {
-    boost::container::small_vector<uint32_t, 8> order(changes.size());
-    std::iota(order.begin(), order.end(), 0);
-    std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
-      return std::pair(changes[a].name, a) < std::pair(changes[b].name, b);
-    });
-    passed_ = elements.substr(0, 0);
-    ElementReader reader(elements);
+  void run(const CollectionView& view, std::span<ElementChange> changes) {
+    const std::vector<uint32_t> sorted = order_by_name(changes);
+    const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
+    passed_ = view.elements.substr(0, 0);
+    uint32_t left = view.count;  // `present` and those behind it
+    ElementReader reader(view.elements);
     ElementView present;
     bool has_present = reader.next(&present);
-    for (size_t i = 0; i < order.size();) {
-      const std::string_view name = changes[order[i]].name;
-      while (has_present && compare_short(present.name, name) < 0) {
+    for (size_t i = 0; i < changes.size();) {
+      const std::string_view name = change_at(i)->name;
+      for (; has_present && compare_short(present.name, name) < 0; --left) {
         keep(present);
         has_present = reader.next(&present);
       }
-      const bool is_present = has_present && present.name == name;
+      const bool is_present = has_present && compare_short(present.name, name) == 0;
       copy_passed();
       if (is_present) passed_ = present.value.substr(present.value.size());
       const bool counts = is_present && present.row().version > head_.cleared;
       element_.begin(counts ? std::optional(present.value) : std::nullopt);
       living_before_ += element_.is_alive();
-      for (; i < order.size() && changes[order[i]].name == name; ++i) {
-        element_.apply(&changes[order[i]]);
+      for (; i < changes.size() && compare_short(change_at(i)->name, name) == 0; ++i) {
+        element_.apply(change_at(i));
       }
       changed_ += element_.changed();
       if (element_.is_there()) {
@@ -212,8 +257,14 @@ class Edit {
         builder_.add(name, element_.bytes(), element_.row());
       }
       if (is_present) has_present = reader.next(&present);
+      left -= is_present ? 1 : 0;
     }
-    for (; has_present; has_present = reader.next(&present)) keep(present);
+    if (all_alive_) {
+      passed_ = {passed_.begin(), view.elements.end()};
+      passed_count_ = left;
+    } else {
+      for (; has_present; has_present = reader.next(&present)) keep(present);
+    }
     copy_passed();
   }
 
@@ -226,7 +277,7 @@ class Edit {
     if (terms_.has_copies) head_.purged = std::max(head_.purged, forgotten_);
     note_edit(present, living_before_ == 0, terms_, &head_);
     std::string row;
-    builder_.finish(kind, terms_.version, head_, &row);
+    builder_.finish(kind, terms_.version, std::move(head_), &row);
     return row;
   }
 
@@ -245,6 +296,10 @@ class Edit {
       ++passed_count_;
       return;
     }
+    keep_unless_forgotten(element);
+  }
+
+  void keep_unless_forgotten(const ElementView& element) {
     const RowView row = element.row();
     if (row.version <= head_.cleared) return;
     const bool is_alive = row.kind != RowKind::kTombstone && !row.expired(terms_.now_ms);
@@ -261,7 +316,7 @@ class Edit {
   CollectionHead head_;
   CollectionBuilder builder_;
   Element element_;
-  bool all_alive_ = false;   // in the old row, and for ever: they needn't be decoded
+  bool all_alive_ = false;   // all_live_on()
   std::string_view passed_;  // such elements, which are yet to be copied
   uint32_t passed_count_ = 0;
 
@@ -275,13 +330,17 @@ class Edit {
 
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
                                  std::span<ElementChange> changes, const EditTerms& terms) {
-  const CollectionView view = present ? *parse_collection(*present) : CollectionView();
+  const Result<CollectionView> parsed = present ? parse_collection(*present) : CollectionView();
+  const CollectionView& view = *parsed;
+  if (present && changes.size() == 1) {
+    if (auto edited = put_one(*present, view, changes.data(), terms)) return *std::move(edited);
+  }
   size_t more_bytes = 0;
   for (const ElementChange& change : changes)
     more_bytes += change.name.size() + change.value.size();
   constexpr size_t kElementBytes = 40;  // around its name and value
   Edit edit(view, terms, view.elements.size() + more_bytes + changes.size() * kElementBytes);
-  edit.run(view.elements, changes);
+  edit.run(view, changes);
 
   EditedCollection edited;
   edited.living = edit.living();

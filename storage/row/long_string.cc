@@ -24,12 +24,15 @@ Result<LongString> parse_long_string(const RowView& row) {
 }
 
 std::string encode_long_string(const LongString& head) {
+  const RowView header{RowKind::kLongString, head.version, head.expires_at_ms, {}};
+  constexpr size_t kPayloadBytes = 2 * sizeof(Version) + sizeof(head.bytes) + sizeof(head.pieces);
   std::string row;
-  encode_row({RowKind::kLongString, head.version, head.expires_at_ms, {}}, &row);
-  put_version(&row, head.changed);
-  put_version(&row, head.expiry_version);
-  put_fixed64_le(&row, head.bytes);
-  put_fixed32_le(&row, head.pieces);
+  ByteWriter writer = append_room(&row, encoded_bytes(header) + kPayloadBytes);
+  write_row(&writer, header);
+  write_version(&writer, head.changed);
+  write_version(&writer, head.expiry_version);
+  writer.write_le<uint64_t>(head.bytes);
+  writer.write_le<uint32_t>(head.pieces);
   return row;
 }
 

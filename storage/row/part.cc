@@ -27,11 +27,7 @@ std::string PartOwner::head_key() const {
 }
 
 std::string PartOwner::part_key(std::string_view name) const {
-  std::string subkey(1, static_cast<char>(kind));
-  subkey.append(name);
-  std::string row_key;
-  encode_row_key(db, key, subkey, &row_key);
-  return row_key;
+  return part_row_key(head_key(), kind, name);
 }
 
 std::string parts_begin(uint16_t slot) {

@@ -20,14 +20,25 @@ constexpr Version PartSummary::*kVersions[] = {&PartSummary::newest, &PartSummar
 constexpr size_t kSummaryBytes =
     (std::size(kNumbers) + 2 * std::size(kVersions)) * sizeof(uint64_t);
 
+// Zero bytes follow the owner.
+std::string key_of_owner(char prefix, std::string_view head_row_key, RowKind kind, size_t zeros) {
+  std::string key(1 + head_row_key.size() + 1 + zeros, '\0');
+  key.front() = prefix;
+  head_row_key.copy(&key[1], head_row_key.size());
+  key[1 + head_row_key.size()] = static_cast<char>(kind);
+  return key;
+}
+
 }  // namespace
 
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind) {
-  std::string key;
-  key.reserve(head_row_key.size() + 8);  // with room for the number of a page
-  key.push_back(prefix);
-  key.append(head_row_key);
-  key.push_back(static_cast<char>(kind));
+  return key_of_owner(prefix, head_row_key, kind, 0);
+}
+
+std::string order_node_key(std::string_view head_row_key, RowKind kind) {
+  constexpr size_t kNodeBytes = 1 + sizeof(uint32_t);
+  std::string key = key_of_owner(kPartPagePrefix, head_row_key, kind, kNodeBytes);
+  key[key.size() - kNodeBytes] = '\xFF';
   return key;
 }
 
@@ -53,33 +64,17 @@ std::string part_expiry_key(uint64_t expires_at_ms, std::string_view row_key) {
 
 std::string encode_part_record(const PartRecord& record) {
   std::string value;
-  put_fixed16_le(&value, record.db);
-  put_fixed64_le(&value, record.stamp);
-  value.append(record.body);
+  ByteWriter writer = append_room(&value, kPartRecordHeaderBytes + record.body.size());
+  write_part_record(&writer, record);
   return value;
 }
 
-std::optional<PartRecord> decode_part_record(std::string_view value) {
-  PartRecord record;
-  ByteReader reader(value);
-  reader.read_fixed16_le(&record.db);
-  if (!reader.read_fixed64_le(&record.stamp)) return std::nullopt;
-  record.body = reader.rest();
-  return record;
-}
-
 std::string encode_part_summary(uint16_t db, const PartSummary& summary) {
-  std::string value = encode_part_record({db, summary.newest.stamp, {}});
-  value.resize(value.size() + kSummaryBytes);
-  char* to = value.data() + value.size() - kSummaryBytes;
-  const auto put = [&to](uint64_t number) {
-    store_le<uint64_t>(std::exchange(to, to + sizeof(number)), number);
-  };
-  for (const auto number : kNumbers) put(summary.*number);
-  for (const auto version : kVersions) {
-    put((summary.*version).stamp);
-    put((summary.*version).writer);
-  }
+  std::string value(kPartRecordHeaderBytes + kSummaryBytes, '\0');
+  ByteWriter writer(value.data());
+  write_part_record(&writer, {db, summary.newest.stamp, {}});
+  for (const auto number : kNumbers) writer.write_le<uint64_t>(summary.*number);
+  for (const auto version : kVersions) write_version(&writer, summary.*version);
   return value;
 }
 

@@ -41,6 +41,8 @@ inline bool is_part_record(std::string_view key) {
 
 /// The key of a summary or of a sweep record, and what the key of a page begins with.
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind);
+/// The key of a node of the order index. Its last four bytes are the node's number, which is 0.
+std::string order_node_key(std::string_view head_row_key, RowKind kind);
 /// Where those of a slot begin; `slot` may be kSlotCount.
 std::string part_records_of_slot(char prefix, uint32_t slot);
 /// Of a summary or a sweep record; points into `key`. kCorruption when it is none.
@@ -52,9 +54,22 @@ struct PartRecord {
   HlcStamp stamp = 0;
   std::string_view body;  // points into the value
 };
+inline constexpr size_t kPartRecordHeaderBytes = sizeof(uint16_t) + sizeof(HlcStamp);
+inline void write_part_record(ByteWriter* writer, const PartRecord& record) {
+  writer->write_le<uint16_t>(record.db);
+  writer->write_le<uint64_t>(record.stamp);
+  writer->write_bytes(record.body);
+}
 std::string encode_part_record(const PartRecord& record);
 /// nullopt: too short.
-std::optional<PartRecord> decode_part_record(std::string_view value);
+inline std::optional<PartRecord> decode_part_record(std::string_view value) {
+  PartRecord record;
+  ByteReader reader(value);
+  reader.read_fixed16_le(&record.db);
+  if (!reader.read_fixed64_le(&record.stamp)) return std::nullopt;
+  record.body = reader.rest();
+  return record;
+}
 
 /// The parts of one owner. A part is *listed* while it belongs to the value (life_of_part()).
 struct PartSummary {

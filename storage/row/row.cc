@@ -7,25 +7,22 @@
 #include <cassert>
 
 #include "storage/base/coding.h"
+#include "storage/base/compare_short.h"
 #include "storage/base/slot.h"
 
 namespace syntropy {
 namespace {
 
-constexpr uint8_t kHasExpiry = 0x80;
-constexpr size_t kRowHeaderBytes = 2 + 2 * sizeof(uint64_t);
 constexpr size_t kPositionBytes = 2 + 2 + 4;
 
-bool known_kind(uint8_t kind) {
-  return kind <= static_cast<uint8_t>(RowKind::kSketch) ||
-         kind == static_cast<uint8_t>(RowKind::kPiece);
+uint32_t part_hash(uint32_t key_hash, std::string_view subkey) {
+  // Pieces that differ in their last byte are neighbours, and lie side by side for who reads on.
+  if (subkey.front() == static_cast<char>(RowKind::kLongString)) subkey.remove_suffix(1);
+  return static_cast<uint32_t>(XXH3_64bits_withSeed(subkey.data(), subkey.size(), key_hash));
 }
 
 uint32_t position_hash(std::string_view key, std::string_view subkey) {
-  if (subkey.empty()) return row_hash(key);
-  // Pieces that differ in their last byte are neighbours, and lie side by side for who reads on.
-  if (subkey.front() == static_cast<char>(RowKind::kLongString)) subkey.remove_suffix(1);
-  return static_cast<uint32_t>(XXH3_64bits_withSeed(subkey.data(), subkey.size(), row_hash(key)));
+  return subkey.empty() ? row_hash(key) : part_hash(row_hash(key), subkey);
 }
 
 void store_position(char* to, uint16_t slot, uint16_t db, uint32_t hash) {
@@ -43,53 +40,38 @@ std::string_view behind_key(std::string_view row_key) {
   return whole ? reader.rest() : std::string_view();
 }
 
-Status bad_row(const char* what) { return Status::corruption(std::string("row value: ") + what); }
-
 Status bad_row_key(const char* what) { return Status::corruption(std::string("row key: ") + what); }
 
 }  // namespace
 
-Result<RowView> decode_row(std::string_view bytes) {
-  if (bytes.size() < kRowHeaderBytes) return bad_row("too short");
-  const auto format = static_cast<uint8_t>(bytes[0]);
-  if (format != kRowFormat) {
-    return bad_row(
-        ("unknown format " + std::to_string(format) + "; was it written by a newer version?")
-            .c_str());
-  }
-  const auto flags = static_cast<uint8_t>(bytes[1]);
-  const auto kind = static_cast<uint8_t>(flags & ~kHasExpiry);
-  if (!known_kind(kind)) return bad_row("unknown kind");
+Result<RowView> row_detail::bad_row(const char* what) {
+  return Status::corruption(std::string("row value: ") + what);
+}
 
-  RowView row;
-  row.kind = static_cast<RowKind>(kind);
-  row.version.stamp = load_le<uint64_t>(bytes.data() + 2);
-  row.version.writer = load_le<uint64_t>(bytes.data() + 10);
-  size_t header = kRowHeaderBytes;
-  if ((flags & kHasExpiry) != 0) {
-    if (bytes.size() < kRowHeaderBytes + sizeof(uint64_t)) return bad_row("too short for expiry");
-    row.expires_at_ms = load_le<uint64_t>(bytes.data() + kRowHeaderBytes);
-    if (row.expires_at_ms == 0) return bad_row("expiry of zero");
-    header += sizeof(uint64_t);
-  }
-  row.payload = bytes.substr(header);
-  if (row.kind == RowKind::kTombstone && bytes.size() != kRowHeaderBytes) {
-    return bad_row("tombstone with content");
-  }
-  return row;
+Result<RowView> row_detail::bad_format(char format) {
+  return Status::corruption("row value: unknown format " +
+                            std::to_string(static_cast<uint8_t>(format)) +
+                            "; was it written by a newer version?");
+}
+
+void write_row(ByteWriter* writer, const RowView& row) {
+  assert(row_detail::is_known(row.kind));
+  assert(row.kind != RowKind::kTombstone || (row.payload.empty() && row.expires_at_ms == 0));
+  const bool has_expiry = row.expires_at_ms != 0;
+  writer->write_le<uint8_t>(kRowFormat);
+  writer->write_le<uint8_t>(static_cast<uint8_t>(row.kind) |
+                            (has_expiry ? row_detail::kHasExpiry : 0));
+  write_version(writer, row.version);
+  if (has_expiry) writer->write_le<uint64_t>(row.expires_at_ms);
+  writer->write_bytes(row.payload);
 }
 
 void encode_row(const RowView& row, std::string* out) {
-  assert(known_kind(static_cast<uint8_t>(row.kind)));
-  assert(row.kind != RowKind::kTombstone || (row.payload.empty() && row.expires_at_ms == 0));
-  const bool has_expiry = row.expires_at_ms != 0;
-  char header[kRowHeaderBytes + sizeof(uint64_t)];
-  header[0] = static_cast<char>(kRowFormat);
-  header[1] = static_cast<char>(static_cast<uint8_t>(row.kind) | (has_expiry ? kHasExpiry : 0));
-  store_le<uint64_t>(header + 2, row.version.stamp);
-  store_le<uint64_t>(header + 10, row.version.writer);
-  if (has_expiry) store_le<uint64_t>(header + kRowHeaderBytes, row.expires_at_ms);
-  out->append(header, has_expiry ? sizeof(header) : kRowHeaderBytes);
+  char header[row_detail::kHeaderBytes + sizeof(uint64_t)];
+  ByteWriter writer(header);
+  assert(row.kind != RowKind::kTombstone || row.payload.empty());
+  write_row(&writer, {row.kind, row.version, row.expires_at_ms, {}});
+  out->append(header, static_cast<size_t>(writer.end() - header));
   out->append(row.payload);
 }
 
@@ -137,9 +119,24 @@ void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, 
   subkey.copy(to + sizeof(db), subkey.size());
 }
 
+std::string part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name) {
+  const std::string_view db = first_row_key.substr(2, 2);
+  std::string row_key(first_row_key.size() + db.size() + 1 + name.size(), '\0');
+  ByteWriter writer(row_key.data());
+  writer.write_bytes(first_row_key);
+  writer.write_bytes(db);
+  const char* const subkey = writer.end();
+  writer.write_le<uint8_t>(static_cast<uint8_t>(kind));
+  writer.write_bytes(name);
+  store_position(row_key.data(), load_be<uint16_t>(first_row_key.data()), kPartsArea,
+                 part_hash(load_be<uint32_t>(first_row_key.data() + 4), {subkey, writer.end()}));
+  return row_key;
+}
+
 bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key) {
-  return row_key.size() == kPositionBytes + varint_size(key.size()) + key.size() &&
-         load_be<uint16_t>(row_key.data() + 2) == db && row_key.ends_with(key);
+  const size_t key_at = kPositionBytes + varint_size(key.size());
+  return row_key.size() == key_at + key.size() && load_be<uint16_t>(row_key.data() + 2) == db &&
+         equal_short({row_key.data() + key_at, key.size()}, key);
 }
 
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out) {

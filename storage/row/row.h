@@ -57,9 +57,49 @@ struct RowView {
   bool expired(uint64_t now_ms) const { return expires_at_ms != 0 && expires_at_ms <= now_ms; }
 };
 
-/// Decodes a row value. kCorruption when the bytes are not one (unknown format or kind, too short).
-Result<RowView> decode_row(std::string_view bytes);
+namespace row_detail {
 
+inline constexpr uint8_t kHasExpiry = 0x80;
+inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an expiry
+
+constexpr bool is_known(RowKind kind) {
+  return kind <= RowKind::kSketch || kind == RowKind::kPiece;
+}
+[[gnu::cold]] Result<RowView> bad_row(const char* what);
+[[gnu::cold]] Result<RowView> bad_format(char format);
+
+}  // namespace row_detail
+
+/// Decodes a row value. kCorruption when the bytes are not one (unknown format or kind, too short).
+/// Inline, because a write decodes some twenty rows.
+[[gnu::always_inline]] inline Result<RowView> decode_row(std::string_view bytes) {
+  using row_detail::bad_row, row_detail::kHasExpiry, row_detail::kHeaderBytes;
+  if (bytes.size() < kHeaderBytes) return bad_row("too short");
+  if (bytes[0] != kRowFormat) return row_detail::bad_format(bytes[0]);
+  const auto flags = static_cast<uint8_t>(bytes[1]);
+  RowView row;
+  row.kind = static_cast<RowKind>(flags & ~kHasExpiry);
+  if (!row_detail::is_known(row.kind)) return bad_row("unknown kind");
+  row.version = {load_le<uint64_t>(bytes.data() + 2), load_le<uint64_t>(bytes.data() + 10)};
+  row.payload = {bytes.data() + kHeaderBytes, bytes.size() - kHeaderBytes};
+  if ((flags & kHasExpiry) != 0) {
+    if (row.payload.size() < sizeof(uint64_t)) return bad_row("too short for expiry");
+    row.expires_at_ms = load_le<uint64_t>(row.payload.data());
+    if (row.expires_at_ms == 0) return bad_row("expiry of zero");
+    row.payload.remove_prefix(sizeof(uint64_t));
+  }
+  if (row.kind == RowKind::kTombstone && bytes.size() != kHeaderBytes) {
+    return bad_row("tombstone with content");
+  }
+  return row;
+}
+
+/// How long the encoded row is.
+inline size_t encoded_bytes(const RowView& row) {
+  return row_detail::kHeaderBytes + (row.expires_at_ms == 0 ? 0 : sizeof(uint64_t)) +
+         row.payload.size();
+}
+void write_row(ByteWriter* writer, const RowView& row);
 /// Appends the encoded row to `out`. decode_row gives the same row back.
 void encode_row(const RowView& row, std::string* out);
 
@@ -80,6 +120,9 @@ bool has_subkey(std::string_view row_key);
 
 /// Appends the row key of (db, key, subkey) to `out`; computes slot and hash.
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out);
+
+/// The row key of a part whose subkey is `kind` and `name`. Hashes the key no second time.
+std::string part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name);
 
 /// Whether `row_key`, which is empty or that of a first row, is that of this key. Hashes nothing.
 bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key);

@@ -20,15 +20,30 @@ EntryId id_at(std::string_view bytes, size_t i) {
   return {word_at(bytes, i), word_at(bytes, i + 1)};
 }
 
+constexpr size_t kEntryBytes = 3 * kWordBytes;
+
+// The last bytes of `name` are room for it.
 std::string with_entry(std::string name, TaggedId entry) {
-  put_words(&name, {entry.id.ms, entry.id.sequence, entry.tag});
+  char* const room = name.data() + name.size() - kEntryBytes;
+  store_be<uint64_t>(room, entry.id.ms);
+  store_be<uint64_t>(room + kWordBytes, entry.id.sequence);
+  store_be<uint64_t>(room + 2 * kWordBytes, entry.tag);
   return name;
+}
+
+std::string prefix_with_room(StreamSection section, std::string_view group, size_t room) {
+  std::string prefix(1 + varint_size(group.size()) + group.size() + room,
+                     static_cast<char>(section));
+  ByteWriter writer(&prefix[1]);
+  writer.write_varint(group.size());
+  writer.write_bytes(group);
+  return prefix;
 }
 
 }  // namespace
 
 std::string entry_name(TaggedId entry) {
-  return with_entry({static_cast<char>(StreamSection::kEntry)}, entry);
+  return with_entry(std::string(1 + kEntryBytes, static_cast<char>(StreamSection::kEntry)), entry);
 }
 
 std::string group_name(std::string_view group) {
@@ -36,14 +51,11 @@ std::string group_name(std::string_view group) {
 }
 
 std::string section_prefix(StreamSection section, std::string_view group) {
-  std::string prefix(1, static_cast<char>(section));
-  put_varint64(&prefix, group.size());
-  prefix.append(group);
-  return prefix;
+  return prefix_with_room(section, group, 0);
 }
 
 std::string entry_name(StreamSection section, std::string_view group, TaggedId entry) {
-  return with_entry(section_prefix(section, group), entry);
+  return with_entry(prefix_with_room(section, group, kEntryBytes), entry);
 }
 
 std::string consumer_name(std::string_view group, std::string_view consumer) {
@@ -60,7 +72,7 @@ StreamName::StreamName(std::string_view name) {
   };
   const auto read_entry = [&] {
     entry = {id_at(reader.rest(), 0), word_at(reader.rest(), 2)};
-    return reader.rest().size() == 3 * kWordBytes && entry.tag != TaggedId::kAboveTags;
+    return reader.rest().size() == kEntryBytes && entry.tag != TaggedId::kAboveTags;
   };
   switch (section) {
     case StreamSection::kConsumer:
@@ -129,10 +141,13 @@ std::string encode_seen_time(uint64_t seen_ms) {
 uint64_t decode_seen_time(std::string_view value) { return word_at(value, 0); }
 
 std::string encode_entry_fields(std::span<const std::string_view> fields) {
-  std::string value;
+  size_t bytes = 0;
+  for (const std::string_view text : fields) bytes += varint_size(text.size()) + text.size();
+  std::string value(bytes, '\0');
+  ByteWriter writer(value.data());
   for (const std::string_view text : fields) {
-    put_varint64(&value, text.size());
-    value.append(text);
+    writer.write_varint(text.size());
+    writer.write_bytes(text);
   }
   return value;
 }

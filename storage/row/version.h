@@ -39,6 +39,11 @@ inline void put_version(std::string* out, Version version) {
   put_fixed64_le(out, version.writer);
 }
 
+inline void write_version(ByteWriter* writer, Version version) {
+  writer->write_le<uint64_t>(version.stamp);
+  writer->write_le<uint64_t>(version.writer);
+}
+
 inline bool read_version(ByteReader* reader, Version* version) {
   return reader->read_fixed64_le(&version->stamp) && reader->read_fixed64_le(&version->writer);
 }

@@ -17,5 +17,6 @@ syntropy_library(
           stream_reader.cc
           string_reader.cc
           string_value.cc
-  LINK syntropy_keyspace)
+  LINK syntropy_keyspace
+  PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

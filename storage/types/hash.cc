@@ -1,8 +1,8 @@
 #include "storage/types/hash.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cassert>
-#include <vector>
 
 #include "storage/row/counter.h"
 #include "storage/types/collection_reader.h"
@@ -12,12 +12,12 @@ namespace syntropy {
 size_t set_fields(Tick& tick, uint16_t db, std::string_view key,
                   std::span<const std::string_view> pairs) {
   assert(pairs.size() % 2 == 0);
-  std::vector<ElementChange> changes(pairs.size() / 2);
+  boost::container::small_vector<ElementChange, 2> changes(pairs.size() / 2);
   for (size_t i = 0; i < changes.size(); ++i) {
     changes[i].name = pairs[2 * i];
     changes[i].value = pairs[2 * i + 1];
   }
-  tick.change_elements(db, key, RowKind::kHash, changes);
+  tick.change_elements(db, key, RowKind::kHash, {changes.data(), changes.size()});
   const auto is_new = [](const ElementChange& change) { return !change.was_there; };
   return static_cast<size_t>(std::count_if(changes.begin(), changes.end(), is_new));
 }

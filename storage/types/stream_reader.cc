@@ -73,7 +73,11 @@ EntryId StreamReader::id_at(uint64_t rank) const {
   return id;
 }
 
-EntryId StreamReader::top_id() const { return id_at(elements().size() - 1); }
+EntryId StreamReader::top_id() const {
+  const std::string name = elements().last_name();
+  const StreamName last(name);
+  return last.section == StreamSection::kEntry ? last.entry.id : EntryId{};
+}
 
 StreamCounts StreamReader::counts() const {
   const StreamMeta stored = meta();

@@ -1,6 +1,7 @@
 syntropy_test(
   base_tests
   SOURCES coding_test.cc
+          compare_short_test.cc
           hlc_test.cc
           random_test.cc
           slot_ranges_test.cc

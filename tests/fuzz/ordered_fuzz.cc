@@ -13,16 +13,22 @@
 namespace syntropy {
 namespace {
 
+std::string spliced(const OrderNode& node, const OrderNode::Splice& splice) {
+  std::string bytes;
+  ByteWriter writer = append_room(&bytes, node.bytes_after(splice));
+  node.write_spliced(splice, &writer);
+  SYNTROPY_CHECK(writer.end() == bytes.data() + bytes.size());
+  return bytes;
+}
+
 void check_node(std::string_view bytes) {
   if (!OrderNode::is_well_formed(bytes)) return;
   const OrderNode node(bytes);
   const size_t i = node.count_before(node.size() - 1) % node.size();
   SYNTROPY_CHECK(node.search(node.key(i)) <= node.size());
-  std::string without;
-  std::string again;
-  node.splice(i, i + 1, {}, &without);
-  OrderNode(without).splice(i, i, {{node.key(i), node.value(i)}}, &again);
-  SYNTROPY_CHECK(again == bytes);
+  SYNTROPY_CHECK(node.search_ends_first(node.key(i)) <= node.size());
+  const std::string without = spliced(node, {i, i + 1});
+  SYNTROPY_CHECK(spliced(OrderNode(without), {i, i, {{node.key(i), node.value(i)}}}) == bytes);
 }
 
 void check_registers(std::string_view bytes) {

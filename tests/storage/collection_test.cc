@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/random.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
@@ -212,6 +213,33 @@ TEST(Collection, ADamagedOneIsFound) {
       std::string out;
       merge(flipped, good, &out);  // and does no harm
       EXPECT_TRUE(decode_row(out).ok());
+    }
+  }
+}
+
+// A single change may take a shorter way than several.
+TEST(Collection, OneChangeGivesTheBytesThatTheSameChangeGivesTwice) {
+  SeededRandom random(1);
+  for (int history = 0; history < 500; ++history) {
+    std::string row;
+    EditTerms now = terms(100, 1, random.one_in(2));
+    for (int step = 0; step < 40; ++step) {
+      ++now.version.stamp;
+      if (random.one_in(history % 2 == 0 ? 10 : 1)) now.version.writer = 1 + random.below(30);
+      if (random.one_in(20)) now.has_copies = !now.has_copies;
+      if (random.one_in(5)) now.settled = now.version.stamp - 1;
+      if (random.one_in(30)) now.cleared = all_up_to(now.version.stamp - 1 - random.below(3));
+      now.unheard = random.one_in(20) ? now.version.stamp - 1 : 0;
+      const std::string name(random.below(4) * 60, static_cast<char>('a' + random.below(3)));
+      const std::string value(random.below(3) * 100, 'v');
+      ElementChange change = put(name, value, random.one_in(40) ? 2 * kNowMs : 0);
+      if (random.one_in(3)) change.what = random.one_in(5) ? What::kRemove : What::kAdd;
+      const std::string twice = edit(row, {change, change}, now);
+      row = edit(row, {change}, now);
+      ASSERT_EQ(to_hex(row), to_hex(twice)) << history << ' ' << step;
+      if (row.empty() || !random.one_in(20)) continue;
+      ++now.version.stamp;
+      row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_copies);
     }
   }
 }

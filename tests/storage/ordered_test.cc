@@ -24,8 +24,10 @@ class IndexModel {
  public:
   // Long keys make deep trees.
   IndexModel(Tick& tick, uint64_t seed)
-      : random_(seed),
+      : tick_(tick),
+        random_(seed),
         padding_(seed % 3 * 400, 'p'),
+        owner_{0, "k", seed % 2 == 0 ? RowKind::kList : RowKind::kSortedSet},
         index_(tick.store().rows(), owner_, "k", summary_) {}
 
   void step(bool grows) {
@@ -41,6 +43,20 @@ class IndexModel {
     index_.trim(0);
     ASSERT_EQ(summary_.nodes == 0, keys_.empty());
     if (!keys_.empty() && random_.one_in(20)) compare();
+  }
+
+  // Some steps, which may be rolled back, as may those within them.
+  void try_steps(bool grows, int depth) {
+    const Tick::Savepoint savepoint = tick_.savepoint();
+    const auto before = std::pair(summary_, keys_);
+    for (uint64_t left = random_.below(8); left > 0; --left) {
+      ASSERT_NO_FATAL_FAILURE(depth > 0 && random_.one_in(3) ? try_steps(grows, depth - 1)
+                                                             : step(grows));
+    }
+    if (!random_.one_in(3)) return;
+    tick_.rollback_to(savepoint);
+    std::tie(summary_, keys_) = before;
+    if (!keys_.empty()) compare();
   }
 
  private:
@@ -63,9 +79,10 @@ class IndexModel {
     ASSERT_TRUE(seen == Texts(at(ranks.from), at(ranks.to)));
   }
 
+  Tick& tick_;
   SeededRandom random_;
   const std::string padding_;
-  const PartOwner owner_{0, "k", RowKind::kList};
+  const PartOwner owner_;
   PartSummary summary_;
   OrderIndex index_;
   std::set<std::string> keys_;
@@ -77,6 +94,18 @@ TEST(OrderIndex, IsASetWithRanksWhileItGrowsAndShrinks) {
     MergingNode(1).run([&](Tick& tick) {
       IndexModel model(tick, seed);
       for (int i = 0; i < 10'000; ++i) ASSERT_NO_FATAL_FAILURE(model.step(i < 5000)) << seed;
+    });
+  }
+}
+
+TEST(OrderIndex, ARollbackRestoresTheCountsThatWereChangedInPlace) {
+  for (uint64_t seed = 0; seed < 6; ++seed) {
+    MergingNode(1).run([&](Tick& tick) {
+      IndexModel model(tick, seed);
+      for (int i = 0; i < 120; ++i) {
+        ASSERT_NO_FATAL_FAILURE(model.try_steps(i < 80, 2)) << seed;
+        if (i % 2 == 0) tick.release_savepoints();
+      }
     });
   }
 }

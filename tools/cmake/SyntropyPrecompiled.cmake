@@ -45,6 +45,9 @@ function(syntropy_use_precompiled target name)
     set(name precompiled_common)
   endif()
   target_precompile_headers(${target} REUSE_FROM ${name})
+  if(name STREQUAL "precompiled_hot")
+    target_link_libraries(${target} PRIVATE syntropy_hot_flags)
+  endif()
 endfunction()
 
 # Compiles the sources of <target> in lumps of <size>: for files whose time goes into the same
@@ -58,6 +61,12 @@ function(syntropy_lump target size)
 endfunction()
 
 syntropy_precompiled(precompiled_common)
+# For the folders that every command runs through. Their time goes into many small functions, which
+# -O2 leaves as calls. At -O3 GCC takes members of aggregates for uninitialized that aren't.
+add_library(syntropy_hot_flags INTERFACE)
+target_compile_options(syntropy_hot_flags INTERFACE $<$<CONFIG:Release>:-O3>
+                                                    $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+syntropy_precompiled(precompiled_hot LINK syntropy_hot_flags)
 syntropy_precompiled(
   precompiled_logging
   HEADERS ${CMAKE_CURRENT_LIST_DIR}/precompiled_logging.h
