@@ -56,6 +56,13 @@ void secure_random(char* out, size_t size) {
   }
 }
 
+std::string secure_random_hex(size_t digits) {
+  std::string text(digits, '\0');
+  secure_random(text.data(), text.size());
+  for (char& digit : text) digit = "0123456789abcdef"[digit & 15];
+  return text;
+}
+
 ClusterKey ClusterKey::derive(std::string_view secret) {
   ClusterKey key;
   if (secret.empty()) return key;

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "storage/base/status.h"
@@ -35,6 +36,8 @@ bool equal_in_constant_time(std::string_view a, std::string_view b);
 
 /// From the operating system's entropy; ends the process when there is none.
 void secure_random(char* out, size_t size);
+/// The same, as so many lower-case hexadecimal digits.
+std::string secure_random_hex(size_t digits);
 
 /// What `cluster-secret` is to the bus. Default: no secret, every peer is taken as what it says.
 class ClusterKey {

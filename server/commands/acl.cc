@@ -93,10 +93,7 @@ void acl_genpass_command(Call& call) {
         "ERR ACL GENPASS argument must be the number of bits for the output password, a positive "
         "number up to 4096");
   }
-  std::string password(static_cast<size_t>(*bits + 3) / 4, '\0');
-  secure_random(password.data(), password.size());
-  for (char& digit : password) digit = "0123456789abcdef"[digit & 15];
-  call.reply.bulk(password);
+  call.reply.bulk(secure_random_hex(static_cast<size_t>(*bits + 3) / 4));
 }
 
 void reply_selector(ReplyWriter& reply, const Selector& selector) {

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "rpc/crypto.h"
 #include "server/commands/arguments.h"
 #include "server/commands/object.h"
 #include "server/commands/values.h"
@@ -27,7 +28,6 @@
 #include "server/resp/rdb_writer.h"
 #include "server/services/context.h"
 #include "server/services/replica_feed.h"
-#include "storage/base/random.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/row/collection.h"
@@ -193,13 +193,6 @@ std::optional<uint64_t> measure_dump(const Call& call, const Source& source, Slo
   return made ? std::optional(length) : std::nullopt;
 }
 
-std::string random_mark() {
-  SeededRandom random(system_seed());
-  std::string mark;
-  while (mark.size() < 40) mark.push_back("0123456789abcdef"[random.below(16)]);
-  return mark;
-}
-
 /// False: sending it came to nothing. An error of the store ends the connection as well: a dump
 /// that breaks off is told from a whole one.
 bool send_dump(Call& call, Transfer transfer) {
@@ -210,7 +203,7 @@ bool send_dump(Call& call, Transfer transfer) {
           fmt::format("+FULLRESYNC {} {}\r\n", source.position.id, source.position.offset)))
     return false;
   const bool marked = call.client.dump_options.marked;
-  std::string mark = marked ? random_mark() : std::string();
+  std::string mark = marked ? secure_random_hex(40) : std::string();
   if (marked) {
     if (!sender.send("$EOF:" + mark + "\r\n")) return false;
   } else {

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "rpc/crypto.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/migration/commit_commands.h"
@@ -72,13 +73,6 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   options.bytes_per_sync = storage.bytes_per_sync;
   options.wal_recovery = storage.wal_recovery;
   return options;
-}
-
-std::string random_hex(size_t digits) {
-  SeededRandom random(system_seed());
-  std::string text;
-  while (text.size() < digits) text.push_back("0123456789abcdef"[random.below(16)]);
-  return text;
 }
 
 WriterId new_writer_id() {
@@ -222,7 +216,7 @@ void Server::make_services() {
       pause_,
       *durability_,
       purge_,
-      random_hex(40),
+      secure_random_hex(40),
       config_.file(),
       own_path(),
       static_cast<uint16_t>(config->client_port()),

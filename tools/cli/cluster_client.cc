@@ -60,9 +60,7 @@ Result<bool> give_new_secret(const std::vector<NodeAddress>& nodes) {
     if (!present.ok()) return present.status();
     if (!*present) return false;
   }
-  std::string secret(64, ' ');
-  secure_random(secret.data(), secret.size());
-  for (char& digit : secret) digit = "0123456789abcdef"[digit & 15];
+  const std::string secret = secure_random_hex(64);
   for (const NodeAddress& node : nodes) {
     if (const Status set = ClusterClient::tell(node, {"CLUSTER", "SECRET", secret}); !set.ok())
       return set;
