@@ -26,6 +26,13 @@ class Frameworks(ApplicationTest):
 
     def test_rq(self):
         self.use_one_node()
+        self.check_rq()
+
+    def test_rq_in_a_cluster(self):
+        self.use_a_proxy()
+        self.check_rq()
+
+    def check_rq(self):
         self.check_retries_and_delays("rq_queue.py")
         wait_until(lambda: self.run_program("rq_queue.py", "results") == "780\n", 60, "all results")
 

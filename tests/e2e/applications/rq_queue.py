@@ -1,4 +1,8 @@
-"""RQ, which keeps the results of jobs in streams. `results` prints their sum."""
+"""RQ, which keeps the results of jobs in streams. `results` prints their sum.
+
+RQ knows no cluster, and its transactions name several keys. So in a cluster it uses a proxy port, and
+its keys get a hash tag on their way to the server.
+"""
 
 import datetime
 import os
@@ -9,7 +13,24 @@ import rq
 
 import job
 
-queue = rq.Queue(connection=redis.from_url(job.URL))
+
+def with_prefix(value, old, new):
+    if isinstance(value, (list, tuple)):
+        return [with_prefix(one, old, new) for one in value]
+    text = value.encode() if isinstance(value, str) else value
+    return new + text[len(old):] if isinstance(text, bytes) and text.startswith(old) else value
+
+
+class TaggingConnection(redis.Connection):
+    def pack_command(self, *args):
+        return super().pack_command(*with_prefix(args, b"rq:", b"{rq}:"))
+
+    def read_response(self, **options):
+        return with_prefix(super().read_response(**options), b"{rq}:", b"rq:")
+
+
+connection_class = TaggingConnection if "CLUSTER" in os.environ else redis.Connection
+queue = rq.Queue(connection=redis.from_url(job.URL, connection_class=connection_class))
 if sys.argv[1] == "work":
     for _ in range(int(os.environ["CONCURRENCY"]) - 1):
         if os.fork() == 0:

@@ -23,6 +23,7 @@ import tempfile
 
 from harness.case import E2ETest, wait_until
 from harness.cluster import Cluster
+from harness.server import free_port
 
 SOURCE = pathlib.Path(__file__).resolve().parent.parent / "applications"
 INTERPRETERS = {".js": "node", ".php": "php", ".py": sys.executable, ".rb": "ruby"}
@@ -53,6 +54,14 @@ class ApplicationTest(E2ETest):
         cluster = Cluster(self, 3, node_timeout_ms=60_000).create(3)
         self.environment.update(PORT=cluster[0].port, CLUSTER=1)
         return cluster[0].server
+
+    def use_a_proxy(self):
+        """Of a node without slots, so that it forwards everything."""
+        cluster = Cluster(self, 3, node_timeout_ms=60_000)
+        port = free_port()
+        cluster.nodes += Cluster(self, 1, 60_000, options=("--proxy-port", port)).nodes
+        cluster.create(3)
+        self.environment.update(PORT=port, CLUSTER=1)
 
     def launch(self, program, *arguments, **options):
         """It ends with the test, and so do its children."""
