@@ -178,6 +178,7 @@ size_t IoThread::execute_together(size_t first, TickBudget& budget, Turn& turn) 
   for (const Arrival& arrival : arrivals_) {
     if (budget.spent(turn.last) || turn.full()) break;
     const ConnectionPtr& connection = current_[first + served];
+    turn.last = Turn::Clock::now();  // or the time spent receiving might use up its whole share
     const TickBudget::Share share = budget.share(current_.size() - first - served, turn.last);
     turn.commands_left = share.commands;
     turn.until = share.until;
@@ -202,7 +203,6 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
   Client& client = connection->session.client();
   client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
-  turn.last = Turn::Clock::now();
   connection->session.run(arrival.fresh, dispatcher_, turn);
 }
 
