@@ -185,7 +185,7 @@ bool keeps_head(const RowView& present, const CollectionHead& head, const EditTe
          head.has_seen(present.version) && head.seen.size() <= kManyWriters;
 }
 
-// What most HSETs, SADDs and ZADDs do, at a third of the cost of an Edit. nullopt: it is another case.
+// What most HSETs, SADDs and ZADDs do, with fewer copies than an Edit. nullopt: it is another case.
 std::optional<EditedCollection> put_one(const RowView& present, const CollectionView& view,
                                         ElementChange* change, const EditTerms& terms) {
   const bool puts = change->what == What::kPut || change->what == What::kAdd;

@@ -53,7 +53,8 @@ def main():
         print("SKIPPED: needs redis-server 7.0 to compare with")
         return SKIP_EXIT_CODE
     failures = 0
-    with Server(redis) as reference, Server(server_under_test()) as subject:
+    patient = ["--slowlog-log-slower-than", "60000000"]  # on a busy machine any command is slow
+    with Server(redis, patient) as reference, Server(server_under_test(), patient) as subject:
         runner = Runner(reference, subject)
         for path in options.files:
             for case in read_cases(path):

@@ -1,7 +1,7 @@
 """RQ, which keeps the results of jobs in streams. `results` prints their sum.
 
-RQ knows no cluster, and its transactions name several keys. So in a cluster it uses a proxy port, and
-its keys get a hash tag on their way to the server.
+RQ knows no cluster, and its transactions name several keys. So in a cluster it uses a proxy port,
+and its keys get a hash tag on their way to the server.
 """
 
 import datetime
