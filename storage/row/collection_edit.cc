@@ -185,6 +185,17 @@ bool keeps_head(const RowView& present, const CollectionHead& head, const EditTe
          head.has_seen(present.version) && head.seen.size() <= kManyWriters;
 }
 
+// The encoded element of that name; or else no bytes, where it belongs.
+[[gnu::flatten]] std::string_view place_of(std::string_view elements, std::string_view name) {
+  ElementReader reader(elements);
+  for (ElementView element; reader.next(&element); elements = reader.rest()) {
+    const int order = compare_short(element.name, name);
+    if (order == 0) return {elements.begin(), element.value.end()};
+    if (order > 0) break;
+  }
+  return elements.substr(0, 0);
+}
+
 // What most HSETs, SADDs and ZADDs do, with fewer copies than an Edit. nullopt: it is another case.
 std::optional<EditedCollection> put_one(const RowView& present, const CollectionView& view,
                                         ElementChange* change, const EditTerms& terms) {
@@ -192,19 +203,11 @@ std::optional<EditedCollection> put_one(const RowView& present, const Collection
   if (!puts || change->expires_at_ms != 0 || view.living == 0 || !all_live_on(view, terms) ||
       !keeps_head(present, view.head, terms))
     return std::nullopt;
-  ElementReader reader(view.elements);
-  std::string_view from = view.elements;  // the first element that isn't below the name
-  int order = -1;
-  for (ElementView element; reader.next(&element); from = reader.rest()) {
-    order = compare_short(element.name, change->name);
-    if (order >= 0) break;
-  }
-  change->was_there = order == 0;
+  const std::string_view replaced = place_of(view.elements, change->name);
+  change->was_there = !replaced.empty();
   if (change->was_there && change->what == What::kAdd)
     return EditedCollection{.row = {}, .living = view.living};
-  const std::string_view replaced =
-      from.substr(0, order == 0 ? from.size() - reader.rest().size() : 0);
-  const uint32_t count = view.count + (order == 0 ? 0 : 1);
+  const uint32_t count = view.count + (change->was_there ? 0 : 1);
   return EditedCollection{splice_element(present, replaced, change->name,
                                          {RowKind::kString, terms.version, 0, change->value}),
                           count, count, 1};
