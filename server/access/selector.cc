@@ -155,6 +155,10 @@ bool Selector::allows_key(const AccessRequest::Key& key) const {
   });
 }
 
+[[gnu::flatten]] bool Selector::allows(size_t command, const AccessRequest::Key& key) const {
+  return (allowed_.empty() ? begins_with_all_ : allowed_[command]) && allows_key(key);
+}
+
 bool Selector::allows_all_keys(uint8_t access) const {
   return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
     return pattern.glob == "*" && (pattern.access & access) == access;

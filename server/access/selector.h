@@ -72,6 +72,8 @@ class Selector {
   Status apply(std::string_view rule, const CommandCatalog& catalog);
 
   Denial check(const AccessRequest& request) const;
+  /// True only if check() allows the command on that key alone, whatever its first argument.
+  bool allows(size_t command, const AccessRequest::Key& key) const;
   /// A pattern must be one of the allowed ones, letter by letter.
   bool allows_channel(std::string_view name, bool is_pattern) const;
   bool allows_everything() const;

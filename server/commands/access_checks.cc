@@ -33,6 +33,12 @@ std::vector<std::optional<uint8_t>> uniform_accesses() {
   return accesses;
 }
 
+// Whether the command names one key, at `keys.first`, and nothing else that needs a right.
+bool has_one_key(const CommandSpec& spec) {
+  return spec.keys.first > 0 && spec.keys.last == spec.keys.first && spec.keys.count_at == 0 &&
+         (spec.flags & kPubSub) == 0;
+}
+
 void find_channels(std::string_view command, std::span<const std::string_view> args,
                    AccessRequest* request) {
   request->channels_are_patterns = command == "psubscribe";
@@ -113,9 +119,15 @@ Denial check_access(const User& user, const CommandSpec& spec,
                     std::span<const std::string_view> args, bool reads_any_key) {
   if ((spec.flags & kNoAuth) != 0) return {};
   static const std::vector<std::optional<uint8_t>> kUniform = uniform_accesses();
+  const size_t command = command_index(spec);
+  // Most requests have one key, and are allowed.
+  if (const auto at = static_cast<size_t>(spec.keys.first);
+      has_one_key(spec) && kUniform[command] && at < args.size() && !reads_any_key &&
+      user.selectors().front().allows(command, {args[at], *kUniform[command]}))
+    return {};
   constexpr size_t kKeptKeys = 1024;
   thread_local AccessRequest request;
-  request.command = command_index(spec);
+  request.command = command;
   request.first_argument = args.size() > 1 ? args[1] : std::string_view();
   request.reads_any_key = reads_any_key;
   request.keys.clear();
