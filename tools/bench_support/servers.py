@@ -154,13 +154,17 @@ class Server:
     def preload_collections(self, keys):
         """Makes so many hashes and sets of ten elements."""
         fields = b"".join(b"$6\r\nfield%d\r\n$10\r\n0123456789\r\n" % i for i in range(10))
-        members = b"".join(b"$7\r\nmember%d\r\n" % i for i in range(10))
         self.pipe(
-            b"".join(b"*22\r\n$4\r\nHSET\r\n$17\r\nhash:%012d\r\n%s"
-                     b"*12\r\n$4\r\nSADD\r\n$16\r\nset:%012d\r\n%s"
-                     % (number, fields, number, members)
+            b"".join(b"*22\r\n$4\r\nHSET\r\n$17\r\nhash:%012d\r\n%s" % (number, fields)
                      for number in range(begin, min(keys, begin + PRELOAD_CHUNK)))
             for begin in range(0, keys, PRELOAD_CHUNK))
+        self.preload_sets(keys)
+
+    def preload_sets(self, keys: int) -> None:
+        """Makes so many sets of ten elements, whatever they have grown to."""
+        members = b" ".join(b"member%d" % i for i in range(10))
+        self.pipe(b"DEL set:%012d\r\nSADD set:%012d %s\r\n" % (number, number, members)
+                  for number in range(keys))
 
 
 def payload(size):
