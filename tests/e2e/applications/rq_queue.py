@@ -21,16 +21,18 @@ def with_prefix(value, old, new):
     return new + text[len(old):] if isinstance(text, bytes) and text.startswith(old) else value
 
 
-class TaggingConnection(redis.Connection):
-    def pack_command(self, *args):
-        return super().pack_command(*with_prefix(args, b"rq:", b"{rq}:"))
+def tag_keys():
+    """On all connections: the scheduler makes its own."""
+    pack, read = redis.Connection.pack_command, redis.Connection.read_response
+    redis.Connection.pack_command = lambda self, *args: pack(
+        self, *with_prefix(args, b"rq:", b"{rq}:"))
+    redis.Connection.read_response = lambda self, **options: with_prefix(
+        read(self, **options), b"{rq}:", b"rq:")
 
-    def read_response(self, **options):
-        return with_prefix(super().read_response(**options), b"{rq}:", b"rq:")
 
-
-connection_class = TaggingConnection if "CLUSTER" in os.environ else redis.Connection
-queue = rq.Queue(connection=redis.from_url(job.URL, connection_class=connection_class))
+if "CLUSTER" in os.environ:
+    tag_keys()
+queue = rq.Queue(connection=redis.from_url(job.URL))
 if sys.argv[1] == "work":
     for _ in range(int(os.environ["CONCURRENCY"]) - 1):
         if os.fork() == 0:
