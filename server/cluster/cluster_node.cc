@@ -423,6 +423,9 @@ void ClusterNode::log_events(const MembershipReady& ready) const {
 // --- for clients ---------------------------------------------------------------------------------
 
 void ClusterNode::publish() {
+  // Who has given all its slots away is still the writer for a moment.
+  keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
+                            membership_->epochs().slots.empty());
   if (!routing_due_ || (!membership_->primary() && !replication_.leading())) return;
   routing_due_ = false;
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));

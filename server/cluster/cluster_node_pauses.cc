@@ -69,9 +69,9 @@ void ClusterNode::release_slots() {
   held_ = {};
   told_held_ = {};
   fence_held_at_ = Transport::kNoAlarm;
-  replication_.release();
   routing_due_ = true;
   publish();
+  replication_.release();
 }
 
 void ClusterNode::fenced(uint64_t generation) { fenced_ = std::max(fenced_, generation); }

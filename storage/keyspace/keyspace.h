@@ -111,6 +111,9 @@ class Keyspace {
   Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
+  /// True: another node has been proved to have all rows of some slots, and is about to own them. Then
+  /// a writer leaves an overrun unsettled, because that node would not get the tombstones. Any thread.
+  void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
 
   /// In a store without peers: removes some parts of values that were deleted, overwritten or have
   /// expired. True: there is more to do. Reads the disk. From one thread at a time.

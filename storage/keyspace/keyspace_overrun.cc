@@ -62,8 +62,12 @@ void settle_rows(TickStore& store, const std::vector<std::string>& row_keys,
 
 // Looks for rows that were drained before their time, some at a time.
 Status Keyspace::settle_overrun(uint64_t now_ms) {
-  if (shared_.expiry.role == ExpiryRole::kUnknown || overrun_ms() <= now_ms + kShortOverrunMs)
-    return {};
+  const auto must_wait = [this] {
+    const ExpiryRole role = shared_.expiry.role;
+    return role == ExpiryRole::kUnknown ||
+           (role == ExpiryRole::kWriter && shared_.expiry.gives_slots);
+  };
+  if (must_wait() || overrun_ms() <= now_ms + kShortOverrunMs) return {};
   shared_.lock.lock_shared();
   const RowCoverage coverage = coverage_locked();
   const std::string from = shared_.expiry.settled_to;
@@ -85,6 +89,7 @@ Status Keyspace::settle_overrun(uint64_t now_ms) {
   Tick tick(*this);
   tick.begin_command(now_ms, ReadTier::kDisk);
   tick.begin_write();
+  if (must_wait()) return tick.commit();
   // Somebody else was here, or the clock was set back again.
   if (shared_.expiry.settled_to != from || tick.store().expiry().overrun() != coverage.overrun)
     return tick.commit();

@@ -77,6 +77,7 @@ struct CommittedExpiry {
   std::atomic<uint64_t> overrun_ms{0};       // overrun.until_ms, and...
   std::atomic<bool> overrun_returns{false};  // ...overrun.returns, without the lock
   std::atomic<ExpiryRole> role{ExpiryRole::kWriter};
+  std::atomic<bool> gives_slots{false};   // Keyspace::set_gives_slots()
   std::atomic<uint64_t> expired_keys{0};  // since the start
 };
 
