@@ -27,11 +27,16 @@ struct FollowPlan {
   HandOver hand_over = HandOver::kNothing;
 };
 
+/// Whether the node is known to have had a log in the shard that it belongs to.
+inline bool has_rows_of_shard(const LogPosition& node) {
+  return !node.history.empty() || (node.owed && node.owed->offset == kAnyRow);
+}
+
 /// Whether the replica's rows come from the primary's shard, so that what was purged there may be
 /// among them. A node that was of another shard has no log to go on from, and owes what it has to
 /// that one's (LogApplier::Keep::kForeignRows).
 inline bool is_of_shard(const LogPosition& primary, const LogPosition& replica) {
-  if (!replica.history.empty() || !replica.owed || replica.owed->offset == kAnyRow) return true;
+  if (has_rows_of_shard(replica) || !replica.owed) return true;
   return std::any_of(primary.history.begin(), primary.history.end(),
                      [&](const Lineage& lineage) { return lineage.id == replica.owed->lineage; });
 }

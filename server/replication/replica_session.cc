@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/replication/follow_plan.h"
 #include "storage/keyspace/log_applier.h"
 
 namespace syntropy {
@@ -218,6 +219,9 @@ std::optional<StoreOp> ReplicaSession::next_op() {
     if (begin_->common) op.history = begin_->history;
     op.offset = begin_->common.value_or(0);
     op.owed = begin_->owed ? begin_->owed : log_.position().owed;
+    // Should another primary take this one's place, no lineage would tell it whose the rows are.
+    if (!begin_->common && has_rows_of_shard(log_.position()))
+      op.owed = LogPoint{begin_->history.back().id, kAnyRow};
     return op;
   }
   if (state_ == State::kCopying && comparison_->done()) {

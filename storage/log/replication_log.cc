@@ -176,7 +176,8 @@ Status ReplicationLog::stage(const LogChange* change, uint64_t generation, Engin
   }
   if (change->kind == LogChange::Kind::kNone) return {};
   staged_.position = position_;
-  staged_.position->owed = change->owed;
+  // No point of a log accounts for those.
+  if (!position_.owed || position_.owed->offset != kAnyRow) staged_.position->owed = change->owed;
   staged_.position->drop_paid_debt();
   batch.put(log_offset_record_key(), encode_position(*staged_.position));
   return {};
