@@ -138,6 +138,11 @@ Write Simulation::write_at(SimNode& node, const std::string& key) const {
   if (const auto at = skewed_at_.find(node.log().position().lineage()); at != skewed_at_.end())
     write.skewed_at = at->second;
   write.at = network_.now();
+  write.as_outsider =
+      took_over_ && forgotten_.contains(node.index()) &&
+      std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+        return other->up() && other->membership().members().find(node.id()) == nullptr;
+      });
   return write;
 }
 

@@ -345,7 +345,10 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
   bool increments_only = true;
   for (const Number number : numbers) {
     const Write& write = writes_[number];
-    if (required(write) && !has_write(engine, write) && !superseded(write, engine)) {
+    // The shard may purge up to a later time without asking an outsider.
+    const bool is_given_up = write.as_outsider && knows_purge(engine, write);
+    if (required(write) && !has_write(engine, write) && !superseded(write, engine) &&
+        !is_given_up) {
       return "an acknowledged write is lost: " + describe(write) + state_of(row_key, engine);
     }
     increments_only = increments_only && write.kind == Write::Kind::kIncrement;

@@ -60,7 +60,8 @@ struct Write {
   bool gone = false;  // purged
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
-  bool flushed = false;  // a flush has killed it
+  bool as_outsider = false;  // by a node that took over while another one had forgotten it
+  bool flushed = false;      // a flush has killed it
 };
 
 class Ledger {

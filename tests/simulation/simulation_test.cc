@@ -66,6 +66,22 @@ TEST_F(ClusterSimulation, AForgottenShardThatReturnsMayHaveVotedAlready) {
   EXPECT_EQ(Simulation({.seed = 2445}).run(), "");
 }
 
+TEST_F(ClusterSimulation, NoKeyIsBuriedInSlotsThatWereGivenAway) {
+  EXPECT_EQ(Simulation({.seed = 5596}).run(), "");
+}
+
+TEST_F(ClusterSimulation, WhatAForgottenNodeWritesAfterATakeoverMayBeGivenUp) {
+  EXPECT_EQ(Simulation({.seed = 4721}).run(), "");
+}
+
+TEST_F(ClusterSimulation, AFlushIsHandedOverPastAPrimaryThatHadLostItsDisk) {
+  EXPECT_EQ(Simulation({.seed = 10263}).run(), "");
+}
+
+TEST_F(ClusterSimulation, ADeposedPrimaryGetsBackTheSpareRowsThatItHasRemoved) {
+  EXPECT_EQ(Simulation({.seed = 10846}).run(), "");
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});
