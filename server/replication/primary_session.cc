@@ -52,7 +52,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   state_ = State::kTakingOver;
   control_due_ = now;
   if (plan_.hand_over == FollowPlan::HandOver::kLog) {
-    must_compare_ = message.purged < rows_.purged_for_sure();
+    outdated_ = message.purged < rows_.purged_for_sure();
     handed_over_.emplace(0);
   } else {
     answerer_.emplace(kHandOverRound, rows_.answers(purged_), /*told_flushes=*/true,
@@ -83,7 +83,7 @@ void PrimarySession::begin() {
   handed_over_.reset();
   // Where rows were compared to be handed over, the replica may also lack some: what it had purged. And
   // of what a forgotten node hands over some may be purged here, and has to go there as well.
-  const bool compared = std::exchange(answerer_, std::nullopt).has_value() || must_compare_;
+  const bool compared = std::exchange(answerer_, std::nullopt).has_value() || outdated_;
   begin_ = Begin{session_, {}, plan_.common, taken_, false, 0, {}};
   // The reader holds the backlog from here on, so look at what it covers afterwards.
   if (plan_.common) reader_ = std::make_unique<LogReader>(log_, *plan_.common);
@@ -223,8 +223,6 @@ PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
     if (handed_over_->has_records()) {
       ready.take_over = handed_over_->take(options_.store_bytes);
       ready.purged = purged_;
-      // What it has removed may stay here, and no record would bring it back.
-      must_compare_ = must_compare_ || LogApplier::removes_rows(*ready.take_over);
       taking_over_ = true;
     } else if (handed_over_->done()) {
       begin();

@@ -141,7 +141,7 @@ class PrimarySession {
   LineageId lineage_;  // that this node writes while the session lasts
   FollowPlan plan_;
   LogApplier::Purged purged_ = LogApplier::Purged::kDropped;  // rows that it hands over
-  bool must_compare_ = false;  // after its log is handed over: one side may have purged more
+  bool outdated_ = false;  // what it hands over may have been purged here meanwhile
   TimeMs last_heard_;
   TimeMs last_sent_ = 0;
   TimeMs control_due_ = UINT64_MAX;  // when HandOver or Begin is sent (again)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <unordered_set>
 #include <utility>
 
 #include "merkle/reconciler.h"
@@ -19,6 +20,7 @@ constexpr size_t kRowsPerCommit = 64;
 // They come in a steady stream instead of bursts that keep clients waiting on either side.
 constexpr size_t kPushBytes = size_t{32} << 10;
 constexpr size_t kPushesOutstanding = 2;
+constexpr size_t kLogReadBytes = size_t{256} << 10;
 
 // A record of the flush stamps; empty when there are none.
 Result<std::string> flushes_of(const RowCoverage& coverage) {
@@ -33,6 +35,32 @@ Result<std::string> flushes_of(const RowCoverage& coverage) {
 
 void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
   for (const ReconcileRow& row : rows) record->add_row(row.key, row.value);
+}
+
+// Takes those out of `row_keys` that the log has written since `offset`.
+// kUnavailable: the backlog no longer tells.
+Status leave_out_written(const ReplicationLog& log, uint64_t offset,
+                         std::vector<std::string>* row_keys) {
+  std::unordered_set<std::string_view> unwritten(row_keys->begin(), row_keys->end());
+  std::string records;
+  for (const uint64_t end = log.offset(); offset < end;) {
+    const Result<std::string> bytes = log.read(offset, kLogReadBytes);
+    if (!bytes.ok() || bytes->empty()) return Status::unavailable("the backlog has moved on");
+    offset += bytes->size();
+    records += *bytes;
+    const Result<size_t> whole = whole_log_records(records);
+    if (!whole.ok()) return whole.status();
+    LogRecordReader reader(std::string_view(records).substr(0, *whole));
+    LogItem item;
+    Result<bool> more = reader.next(&item);
+    for (; more.ok() && *more; more = reader.next(&item)) {
+      if (item.kind == LogItem::Kind::kRow) unwritten.erase(item.row_key);
+    }
+    if (!more.ok()) return more.status();
+    records.erase(0, *whole);
+  }
+  *row_keys = std::vector<std::string>(unwritten.begin(), unwritten.end());
+  return {};
 }
 
 }  // namespace
@@ -131,6 +159,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     } else {
       told_ = sessions_.purged_for_sure();
     }
+    if (options_.pull && options_.push) checked_at_ = log().offset();
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
     if (!frozen.ok()) return frozen.status();
     Result<std::string> flushes = flushes_of(frozen->rows.coverage);
@@ -156,6 +185,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   }
 
  private:
+  const ReplicationLog& log() const { return *sessions_.keyspace_.replication_log(); }
+
   void on_difference(DifferenceKind kind, std::string_view row_key) override {
     const Result<RowKeyView> key = decode_row_key(row_key);
     if (options_.pull && key.ok() && foreign_.contains(key->slot)) ++foreign_count_;
@@ -210,6 +241,11 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       const Status merged = sessions_.applier_.merge(*record, source);
       if (!merged.ok()) return merged;
     }
+    // The log goes on during a check. A slot move may bring an old row that the primary lacked.
+    if (!lacking_.empty() && checked_at_) {
+      const Status told = leave_out_written(log(), *checked_at_, &lacking_);
+      if (!told.ok()) return told;
+    }
     if (!lacking_.empty()) {
       const Status dropped = sessions_.applier_.drop(std::exchange(lacking_, {}), purged_);
       if (!dropped.ok()) return dropped;
@@ -232,6 +268,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   LogRecordBuilder merged_;           // rows that came and aren't merged yet
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
   uint64_t foreign_count_ = 0;        // differences in slots of other shards
+  std::optional<uint64_t> checked_at_;  // in a check, where in the log the rows were frozen
   std::optional<FrozenTreeRows> rows_;
   std::optional<Reconciler> reconciler_;
 };

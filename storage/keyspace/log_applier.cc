@@ -263,15 +263,6 @@ Status LogApplier::add_purges(std::string_view records, LogRecordBuilder* purges
   });
 }
 
-bool LogApplier::removes_rows(std::string_view records) {
-  bool removes = false;
-  const Status read = for_each_item(records, [&](const LogItem& item) {
-    removes = removes || item.kind == LogItem::Kind::kPurge;
-    return Status();
-  });
-  return read.ok() && removes;
-}
-
 Status LogApplier::arrive(const History& history, uint64_t offset) {
   return move(std::nullopt, [&] { return LogPosition{history, offset, std::nullopt}; });
 }

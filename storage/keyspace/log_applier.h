@@ -116,8 +116,6 @@ class LogApplier {
   Status purge_as_told(std::string_view records);
   /// Appends that to a record, for purge_as_told().
   static Status add_purges(std::string_view records, LogRecordBuilder* purges_of);
-  /// Whether the records remove a row for good. False if they can't be read.
-  static bool removes_rows(std::string_view records);
   /// Removes rows that the primary has purged, without a trace in the log: those of which nothing
   /// is newer than `watermark`, the primary's. What is owed stays owed. kUnavailable when this node
   /// is the writer.

@@ -78,7 +78,7 @@ TEST_F(ClusterSimulation, AFlushIsHandedOverPastAPrimaryThatHadLostItsDisk) {
   EXPECT_EQ(Simulation({.seed = 10263}).run(), "");
 }
 
-TEST_F(ClusterSimulation, ADeposedPrimaryGetsBackTheSpareRowsThatItHasRemoved) {
+TEST_F(ClusterSimulation, ACheckDropsNoRowThatTheLogHasBroughtAgain) {
   EXPECT_EQ(Simulation({.seed = 10846}).run(), "");
 }
 
