@@ -189,13 +189,16 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
   void on_difference(DifferenceKind kind, std::string_view row_key) override {
     const Result<RowKeyView> key = decode_row_key(row_key);
-    if (options_.pull && key.ok() && foreign_.contains(key->slot)) ++foreign_count_;
+    if (options_.pull && key.ok() && foreign_.contains(key->slot)) {
+      ++(kind == DifferenceKind::kMissingThere && !options_.push ? foreign_told_ : foreign_moved_);
+    }
     if (options_.pull && kind == DifferenceKind::kMissingThere && purged_ != 0) {
       lacking_.emplace_back(row_key);
     }
     if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_, row_key);
   }
-  void on_begin_anew() override { foreign_count_ = 0; }
+  // As the summary does: what was moved stays counted, and what was only told is found again.
+  void on_begin_anew() override { foreign_told_ = 0; }
 
   Status take(const StoreMarks& theirs, const LogPoint& source) {
     purged_ = theirs.purged;
@@ -213,7 +216,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     const ReconcileSummary& summary = reconciler_->summary();
     // Copies that a move has left, or that have gone again, on a node which has been a primary meanwhile
     // are no fault of a log.
-    step.differences = summary.differences() - foreign_count_;
+    step.differences = summary.differences() - foreign_moved_ - foreign_told_;
     step.pulled = summary.rows_pulled;
     step.pushed = summary.rows_pushed;
     if (step.done && !summary.proven) {
@@ -267,7 +270,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
   LogRecordBuilder merged_;           // rows that came and aren't merged yet
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
-  uint64_t foreign_count_ = 0;        // differences in slots of other shards
+  uint64_t foreign_moved_ = 0;        // differences in slots of other shards, whose rows were sent
+  uint64_t foreign_told_ = 0;         // the other differences there
   std::optional<uint64_t> checked_at_;  // in a check, where in the log the rows were frozen
   std::optional<FrozenTreeRows> rows_;
   std::optional<Reconciler> reconciler_;
