@@ -70,7 +70,7 @@ void ClusterNode::release_slots() {
   told_held_ = {};
   fence_held_at_ = Transport::kNoAlarm;
   routing_due_ = true;
-  publish();
+  publish();  // first: the keyspace must know of given slots before it writes again
   replication_.release();
 }
 

@@ -176,7 +176,7 @@ Status ReplicationLog::stage(const LogChange* change, uint64_t generation, Engin
   }
   if (change->kind == LogChange::Kind::kNone) return {};
   staged_.position = position_;
-  // No point of a log accounts for those.
+  // If any row may be owed, that stays so: a point of a log would account for fewer rows.
   if (!position_.owed || position_.owed->offset != kAnyRow) staged_.position->owed = change->owed;
   staged_.position->drop_paid_debt();
   batch.put(log_offset_record_key(), encode_position(*staged_.position));
