@@ -32,12 +32,11 @@ void Membership::look_for_past(const Entry& entry, TimeMs now) {
         told.ok() && told->lineage == replication_.lineage && told->offset > replication_.offset;
     if (more) lose_data(now);
     // The disk may be from before that lineage began.
-    if (told.ok() && told->lineage != replication_.lineage)
-      lost_clock_ = std::max(lost_clock_, told_clock());
+    if (told.ok() && told->lineage != replication_.lineage) raise_lost_clock(told_clock(), now);
   }
   if (entry.key == EntryKey::kClock) {
     const auto told = decode_fact<ClockFact>(*entry.value);
-    if (told.ok()) lost_clock_ = std::max(lost_clock_, told->bound);
+    if (told.ok()) raise_lost_clock(told->bound, now);
   }
 }
 
@@ -104,9 +103,18 @@ HlcStamp Membership::told_clock() const {
   return clock;
 }
 
+// The others tell it only once: they forget it when they hear what this node tells now. So it is
+// stored and told again, for the next restart and for the next loss of a disk.
+void Membership::raise_lost_clock(HlcStamp stamp, TimeMs now) {
+  if (stamp <= lost_clock_) return;
+  lost_clock_ = stamp;
+  ready_.store = true;
+  tell_clock(now);
+}
+
 // What there is to be had is here, or will have come before this node is said to be complete.
 void Membership::end_loss(TimeMs now) {
-  if (std::exchange(lost_data_, false)) lost_clock_ = told_clock();
+  if (std::exchange(lost_data_, false)) raise_lost_clock(told_clock(), now);
   if (told_store_ == store_) return;
   told_store_ = store_;
   tell(EntryKey::kStore, encode(StoreFact{store_}), now);

@@ -79,6 +79,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
                        Random& random, TimeMs now)
     : Membership(options, state, stored_members(state), stored_map(state), random, now) {
   introduced_ = false;
+  lost_clock_ = state.lost_clock;
   gossip_.listen(now);
   look_for_other_store(now);
   // A life that was told of before goes on, and nobody knows more of it than the disk.
@@ -187,7 +188,8 @@ void Membership::tell_clock(TimeMs now) {
   if (!introduced_ || replication_.clock == 0) return;
   const auto told = decode_fact<ClockFact>(gossip_.own()->value(EntryKey::kClock));
   const auto after = [this](uint64_t ms) {
-    return std::min(hlc_stamp(hlc_ms(replication_.clock) + ms, 0), kLastStamp);
+    const HlcStamp stamp = hlc_stamp(hlc_ms(replication_.clock) + ms, 0);
+    return std::max(std::min(stamp, kLastStamp), lost_clock_);
   };
   if (told.ok() && told->bound >= after(kClockAheadMs / 2)) return;
   tell(EntryKey::kClock, encode(ClockFact{after(kClockAheadMs)}), now);

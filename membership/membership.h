@@ -247,9 +247,8 @@ class Membership final : private Roster, private ElectionView {
   bool has_forgotten(const NodeId& id) const { return forgotten_stamp(id) != 0; }
   /// Its disk is empty or old, or a part of it was lost.
   bool has_lost_data() const { return lost_data_; }
-  /// If it lost data in this life, and goes on without: what the rows that it had written, or others
-  /// of its shard, don't exceed. What it writes has to be above, or it loses against what is left of
-  /// them. Else 0.
+  /// If it has lost data: a stamp that its former rows and those of its shard don't exceed. What it
+  /// writes must be above, or it loses against what is left of them. Else 0. Outlives a restart.
   HlcStamp lost_clock() const { return lost_clock_; }
   /// The primary of the shard; no node: none is known.
   NodeId primary_of_shard(const NodeId& shard) const;
@@ -297,6 +296,7 @@ class Membership final : private Roster, private ElectionView {
   void ask_witness(TimeMs now);
   void check_lost_data(TimeMs now);
   HlcStamp told_clock() const;
+  void raise_lost_clock(HlcStamp stamp, TimeMs now);
   bool has_better_replica() const;
   void introduce(TimeMs now);
   TimeMs patience() const;

@@ -16,6 +16,7 @@
 
 #include "membership/entry.h"
 #include "membership/ownership.h"
+#include "storage/base/hlc.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -31,6 +32,8 @@ struct MembershipState {
   OwnershipState ownership;
   MemberRecordPtr own;  // null: it has told nothing yet
   std::vector<MemberRecordPtr> others;
+  /// Membership::lost_clock(). Not a part of encode(): the owner stores it beside that.
+  HlcStamp lost_clock = 0;
 };
 
 std::string encode(const MembershipState& state);

@@ -19,6 +19,7 @@ MembershipState Membership::state() const {
   state.id = self_;
   state.store = store_;
   state.version_bound = version_bound_;
+  state.lost_clock = lost_clock_;
   state.ownership = ownership_.state();
   state.own = gossip_.own();
   for (const MemberRecordPtr& member : members()) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "membership/facts.h"
+#include "storage/base/last_stamp.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -15,6 +16,18 @@ namespace {
 
 std::string state_record_key() { return meta_key("cluster/state"); }
 std::string joining_record_key() { return meta_key("cluster/joining"); }
+std::string lost_clock_record_key() { return meta_key("cluster/lost-clock"); }
+
+// 0 if there is no such record.
+Result<HlcStamp> read_lost_clock(Engine& engine) {
+  std::string bytes;
+  const Status read = engine.get(lost_clock_record_key(), ReadTier::kDisk, &bytes);
+  if (read.is(StatusCode::kNotFound)) return HlcStamp{0};
+  if (!read.ok()) return read;
+  const Result<uint64_t> stamp = decode_u64(bytes);
+  if (stamp.ok() && *stamp <= kLastStamp) return stamp;
+  return Status::corruption("the record cluster/lost-clock is ill-formed");
+}
 
 // The lineage that the rows come from, as the log says, or else what the node has told.
 LineageId lineage_of(const LogPosition& position, const MembershipState* membership) {
@@ -34,6 +47,9 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   if (!read.ok()) return read;
   Result<MembershipState> membership = decode_membership_state(bytes);
   if (!membership.ok()) return membership.status();
+  const Result<HlcStamp> lost_clock = read_lost_clock(engine_);
+  if (!lost_clock.ok()) return lost_clock.status();
+  membership->lost_clock = *lost_clock;
   Stored stored{std::move(*membership)};
   read = engine_.get(joining_record_key(), ReadTier::kDisk, &bytes);
   if (read.is(StatusCode::kNotFound)) return std::optional<Stored>(std::move(stored));
@@ -89,6 +105,7 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
 Status StateStore::save(const MembershipState& membership, Keep joining) {
   const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
   batch->put(state_record_key(), encode(membership));
+  batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
   if (joining == Keep::kLog) {
     batch->erase(joining_record_key());
   } else {

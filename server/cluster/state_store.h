@@ -1,10 +1,11 @@
 // StateStore: where a node keeps what its membership must remember (membership/membership_state.h):
 // in meta records of the store itself, so that identity and data are never apart.
 //
-//   meta record      value
-//   cluster/state    state (membership/membership_state.h)
-//   cluster/joining  keep:u8      there while the store has yet to be made ready to follow a
-//                                 primary: a LogApplier::Keep
+//   meta record         value
+//   cluster/state       state (membership/membership_state.h)
+//   cluster/lost-clock  stamp:u64    MembershipState::lost_clock; 0 if the record is missing
+//   cluster/joining     keep:u8      there while the store has yet to be made ready to follow a
+//                                    primary: a LogApplier::Keep
 //
 // Thread safety: one thread.
 #pragma once

@@ -43,11 +43,13 @@ class StateStoreTest : public testing::Test {
 
 TEST_F(StateStoreTest, WhatIsSavedOutlivesTheLossOfPower) {
   membership_.ownership.last_vote_epoch = 8;
+  membership_.lost_clock = 77;
   ASSERT_TRUE(states_.save(membership_, Keep::kRows).ok());
   engine_.lose_unsynced();
   const auto stored = states_.load();
   ASSERT_TRUE(stored.ok() && *stored);
   EXPECT_EQ((*stored)->membership.ownership.last_vote_epoch, 8u);
+  EXPECT_EQ((*stored)->membership.lost_clock, 77u);
   EXPECT_EQ((*stored)->joining, Keep::kRows);
   engine_.fail_next_sync(Status::io_error("the disk fails"));
   EXPECT_FALSE(states_.save(membership_, Keep::kLog).ok());

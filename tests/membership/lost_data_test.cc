@@ -70,6 +70,26 @@ TEST_F(LostDataTest, PrimaryWithAnOldDiskIsToldHowFarItsOwnClockHadCome) {
   EXPECT_GT(cluster.node(0).lost_clock(), reached);
 }
 
+// It is told only once, and may restart or lose its disk again before it has written anything.
+TEST_F(LostDataTest, HowFarItsClockHadComeOutlivesARestartAndAnotherLoss) {
+  const HlcStamp behind = hlc_stamp(1'700'000'000'000, 3);
+  const HlcStamp reached = behind + hlc_stamp(60'000, 0);
+  cluster.set_clock(3, reached);
+  cluster.run_for(2000);
+  cluster.kill(0);
+  cluster.kill(3);
+  cluster.set_clock(0, behind);
+  cluster.restart_empty(0);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(0).lost_clock() > reached; }));
+  cluster.run_for(2000);
+  const auto told = cluster.node(1).members().find(cluster.id(0));
+  ASSERT_NE(told, nullptr);
+  EXPECT_GT(decode_fact<ClockFact>((*told)->value(EntryKey::kClock))->bound, reached);
+  cluster.kill(0);
+  cluster.restart(0);
+  EXPECT_GT(cluster.node(0).lost_clock(), reached);
+}
+
 // Votes to replace it may be on their way when it goes on.
 TEST_F(LostDataTest, NobodyGivesALeaseToWhoHasLostItsData) {
   cluster.kill(0);

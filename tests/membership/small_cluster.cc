@@ -85,6 +85,7 @@ void SmallCluster::settle(size_t i) {
     const Result<MembershipState> state = decode_membership_state(encode(node.membership->state()));
     if (!state.ok()) std::abort();  // what is stored is always readable
     node.stored = *state;
+    node.stored->lost_clock = node.membership->lost_clock();
   }
   for (MembershipSend& out : ready.sends) {
     if (const auto to = index_of(out.to)) send(i, *to, std::move(out.message));

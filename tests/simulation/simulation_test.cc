@@ -82,6 +82,10 @@ TEST_F(ClusterSimulation, ACheckDropsNoRowThatTheLogHasBroughtAgain) {
   EXPECT_EQ(Simulation({.seed = 10846}).run(), "");
 }
 
+TEST_F(ClusterSimulation, APrimaryWithAnEmptyDiskWritesAboveItsFormerClockAfterARestart) {
+  EXPECT_EQ(Simulation({.seed = 18828}).run(), "");
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});
