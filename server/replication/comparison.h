@@ -57,6 +57,8 @@ class ComparisonAsker {
   Purpose purpose() const { return purpose_; }
   uint64_t offset() const { return offset_; }
   bool begun() const { return begun_; }
+  /// Null before the first step and after the last.
+  std::shared_ptr<RowQuestions> under_way() const { return begun_ ? questions_ : nullptr; }
   /// It can't be begun any more; the other side is told so.
   void give_up();
 

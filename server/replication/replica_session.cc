@@ -17,6 +17,10 @@ bool same(const ReplicaAck& a, const ReplicaAck& b) {
 }  // namespace
 
 StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
+  if (op.under_way) {
+    const Status noted = op.under_way->note_log(op.records);
+    if (!noted.ok()) return {noted, {}};
+  }
   switch (op.kind) {
     case StoreOp::Kind::kFollow:
       return {applier.follow(op.history, op.offset, op.owed), {}};
@@ -248,6 +252,7 @@ std::optional<StoreOp> ReplicaSession::next_log_op() {
   if (state_ == State::kCopying && !comparison_->begun()) return std::nullopt;
   StoreOp op;
   op.session = session_;
+  if (comparison_) op.under_way = comparison_->under_way();
   if (state_ == State::kCopying) {
     op.kind = StoreOp::Kind::kMerge;
     op.records = log_in_->take(options_.store_bytes);

@@ -42,6 +42,7 @@ struct StoreOp {
   std::string records;           // kAppend, kMerge; of kArrive: what was purged meanwhile
   LogPoint source;               // kMerge
   std::optional<ComparisonAsker::Work> comparison;  // kCompare
+  std::shared_ptr<RowQuestions> under_way;  // kAppend, kMerge: is told the records; may be null
 
   /// Whether it says where in the primary's log the store is: of no other may the session be told
   /// that it is acknowledged(). A comparison may come before kFollow, when the log is another one.

@@ -93,6 +93,9 @@ class RowQuestions {
   /// With the replies to the oldest requests without one, in their order.
   virtual Result<RowStep> go_on(const std::vector<std::string>& replies,
                                 const LogPoint& source) = 0;
+  /// Whole records of the other side's log, which are stored here between two steps. Their rows are
+  /// not dropped as purged. kCorruption when they can't be read.
+  virtual Status note_log(std::string_view records) = 0;
 };
 
 class RowSessions {

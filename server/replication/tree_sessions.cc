@@ -9,6 +9,7 @@
 #include "merkle/responder.h"
 #include "server/trees/frozen_tree_rows.h"
 #include "storage/log/log_record.h"
+#include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
 
@@ -20,7 +21,6 @@ constexpr size_t kRowsPerCommit = 64;
 // They come in a steady stream instead of bursts that keep clients waiting on either side.
 constexpr size_t kPushBytes = size_t{32} << 10;
 constexpr size_t kPushesOutstanding = 2;
-constexpr size_t kLogReadBytes = size_t{256} << 10;
 
 // A record of the flush stamps; empty when there are none.
 Result<std::string> flushes_of(const RowCoverage& coverage) {
@@ -33,34 +33,15 @@ Result<std::string> flushes_of(const RowCoverage& coverage) {
   return record.take();
 }
 
-void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
-  for (const ReconcileRow& row : rows) record->add_row(row.key, row.value);
+bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
+  const Result<RowView> row = decode_row(row_value);
+  if (!row.ok()) return false;
+  const Result<HlcStamp> newest = newest_stamp_of(*row);
+  return newest.ok() && *newest <= stamp;
 }
 
-// Takes those out of `row_keys` that the log has written since `offset`.
-// kUnavailable: the backlog no longer tells.
-Status leave_out_written(const ReplicationLog& log, uint64_t offset,
-                         std::vector<std::string>* row_keys) {
-  std::unordered_set<std::string_view> unwritten(row_keys->begin(), row_keys->end());
-  std::string records;
-  for (const uint64_t end = log.offset(); offset < end;) {
-    const Result<std::string> bytes = log.read(offset, kLogReadBytes);
-    if (!bytes.ok() || bytes->empty()) return Status::unavailable("the backlog has moved on");
-    offset += bytes->size();
-    records += *bytes;
-    const Result<size_t> whole = whole_log_records(records);
-    if (!whole.ok()) return whole.status();
-    LogRecordReader reader(std::string_view(records).substr(0, *whole));
-    LogItem item;
-    Result<bool> more = reader.next(&item);
-    for (; more.ok() && *more; more = reader.next(&item)) {
-      if (item.kind == LogItem::Kind::kRow) unwritten.erase(item.row_key);
-    }
-    if (!more.ok()) return more.status();
-    records.erase(0, *whole);
-  }
-  *row_keys = std::vector<std::string>(unwritten.begin(), unwritten.end());
-  return {};
+void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
+  for (const ReconcileRow& row : rows) record->add_row(row.key, row.value);
 }
 
 }  // namespace
@@ -159,7 +140,6 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     } else {
       told_ = sessions_.purged_for_sure();
     }
-    if (options_.pull && options_.push) checked_at_ = log().offset();
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
     if (!frozen.ok()) return frozen.status();
     Result<std::string> flushes = flushes_of(frozen->rows.coverage);
@@ -184,9 +164,26 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     return next(source);
   }
 
- private:
-  const ReplicationLog& log() const { return *sessions_.keyspace_.replication_log(); }
+  // A slot move may bring an old row again that the other side lacked when it froze its rows.
+  Status note_log(std::string_view records) override {
+    if (purged_ == 0 || !rows_) return {};
+    std::unique_ptr<EngineIterator> frozen;
+    LogRecordReader reader(records);
+    LogItem item;
+    Result<bool> more = reader.next(&item);
+    for (; more.ok() && *more; more = reader.next(&item)) {
+      if (item.kind != LogItem::Kind::kRow || !is_as_old_as(item.row_value, purged_)) continue;
+      if (!frozen)
+        frozen = sessions_.keyspace_.engine().iterate({}, {}, rows_->frozen().rows.snapshot.get());
+      frozen->seek(item.row_key);
+      // Where a file is damaged, the row may be there.
+      if (frozen->valid() ? frozen->key() == item.row_key : !frozen->status().ok())
+        brought_again_.emplace(item.row_key);
+    }
+    return more.status();
+  }
 
+ private:
   void on_difference(DifferenceKind kind, std::string_view row_key) override {
     const Result<RowKeyView> key = decode_row_key(row_key);
     if (options_.pull && key.ok() && foreign_.contains(key->slot)) {
@@ -244,11 +241,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       const Status merged = sessions_.applier_.merge(*record, source);
       if (!merged.ok()) return merged;
     }
-    // The log goes on during a check. A slot move may bring an old row that the primary lacked.
-    if (!lacking_.empty() && checked_at_) {
-      const Status told = leave_out_written(log(), *checked_at_, &lacking_);
-      if (!told.ok()) return told;
-    }
+    std::erase_if(lacking_,
+                  [this](const std::string& key) { return brought_again_.contains(key); });
     if (!lacking_.empty()) {
       const Status dropped = sessions_.applier_.drop(std::exchange(lacking_, {}), purged_);
       if (!dropped.ok()) return dropped;
@@ -272,7 +266,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
   uint64_t foreign_moved_ = 0;        // differences in slots of other shards, whose rows were sent
   uint64_t foreign_told_ = 0;         // the other differences there
-  std::optional<uint64_t> checked_at_;  // in a check, where in the log the rows were frozen
+  std::unordered_set<std::string> brought_again_;  // old rows of this side, by the log
   std::optional<FrozenTreeRows> rows_;
   std::optional<Reconciler> reconciler_;
 };

@@ -112,6 +112,32 @@ TEST_F(ProofTest, AReplicaIsNotTakenToDifferByWhatIsWrittenWhileRowsAreBeingFroz
   EXPECT_EQ(primary_session_->mended_rows(), 0u);
 }
 
+// The primary lacked it when it froze its rows, and it is older than the watermark.
+TEST_F(ProofTest, ACopyDropsNoRowThatTheLogHasBroughtAgain) {
+  fill(30);
+  settle();
+  primary_session_.reset();
+  replica_session_->disconnected(now_);
+  std::string row;
+  ASSERT_TRUE(primary_.engine.get(row_key("k7"), ReadTier::kDisk, &row).ok());
+  ASSERT_TRUE(primary_.erase("k7").ok());
+  const std::vector<PurgedRow> gone{{row_key("k7"), newest()}};
+  ASSERT_TRUE(primary_.applier->purge(newest(), gone).ok());
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(primary_.put("beyond the backlog", "v").ok());
+  LogRecordBuilder moved_back;
+  moved_back.add_row(row_key("k7"), row);
+  meanwhile_ = [&] {
+    if (moved_back.empty()) return;
+    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), LogApplier::Purged::kMoved).ok());
+  };
+  copied_ = 0;
+  for (int i = 0; i < 300 && replica_session_->state() != ReplicaSession::State::kFollowing; ++i)
+    pass(10);
+  ASSERT_GT(copied_, 0);
+  ASSERT_TRUE(primary_.engine.get(row_key("k7"), ReadTier::kDisk, &row).ok());
+  expect_equal();
+}
+
 TEST_F(ProofTest, ACopyThatLacksARowIsNone) {
   fill(30);
   // The disk has lost it, and the trees know that it was there.

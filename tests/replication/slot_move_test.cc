@@ -63,6 +63,7 @@ class CountedRows final : public RowSessions {
       EXPECT_EQ(replies.size(), 1u);
       return next();
     }
+    Status note_log(std::string_view) override { return Status::unavailable("a move has no log"); }
 
    private:
     RowStep next() {
