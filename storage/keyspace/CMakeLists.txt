@@ -45,3 +45,6 @@ syntropy_library(
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)
+
+# Each command hashes several short keys. A call into the shared library costs as much as the hash.
+target_compile_definitions(syntropy_keyspace PRIVATE XXH_INLINE_ALL)

@@ -66,6 +66,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.cleared) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
+  if (changes.size() > 1) parts.gather_changes();
   size_t changed = 0;
   for (ElementChange& change : changes) {
     RowPlace at = change.is_unique ? parts.unused(change.name) : parts.find(change.name);
@@ -142,6 +143,7 @@ void CollectionWriter::spread(RowView row) {
   store_.write_encoded(at_, head);
   Parts parts(store_, owner_);
   parts.follow_head();
+  parts.gather_changes();
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);) {
     RowPlace at = parts.find(element.name);

@@ -1,6 +1,10 @@
 #include "storage/keyspace/order_index.h"
 
 #include <algorithm>
+#include <array>
+#include <utility>
+
+#include "storage/base/compare_short.h"
 
 namespace syntropy {
 namespace {
@@ -28,11 +32,13 @@ OrderEntry::OrderEntry(RowKind kind, std::string_view name, const RowView& row) 
   key.append(name);
 }
 
+// One descent, to the place of the first entry. The leaf takes as many of them as belong there.
 struct OrderIndex::Insertion {
-  OrderNode::Entry entry;
+  std::span<const OrderNode::Entry> entries;
   bool is_first = true;  // of all keys, as far as the descent has shown
   bool is_last = true;
-  bool is_new = false;
+  std::optional<std::string_view> limit = {};    // keys from here on belong further right
+  size_t added = 0;                              // 0: the first key was there
   std::optional<OrderNode::Child> sibling = {};  // the node below has been split
   std::string sibling_key = {};
 };
@@ -133,41 +139,64 @@ uint32_t OrderIndex::allocate() {
   return static_cast<uint32_t>(summary_.nodes++);
 }
 
-bool OrderIndex::put(std::string_view key, std::string_view value) {
-  if (!rows_.ok()) return false;
-  if (summary_.nodes == 0) {
-    write(allocate(), OrderNode(), {0, 0, {{key, value}}});
-    return true;
+size_t OrderIndex::put(std::span<const OrderNode::Entry> entries) {
+  size_t added = 0;
+  while (!entries.empty() && rows_.ok()) {
+    Insertion insertion{entries};
+    if (summary_.nodes == 0) {
+      write(allocate(), OrderNode(), {0, 0, entries.first(1)});
+      insertion.added = 1;
+    } else {
+      insert(read(0), &insertion);
+    }
+    added += insertion.added;
+    entries = entries.subspan(std::max<size_t>(insertion.added, 1));
   }
-  Insertion insertion{{key, value}};
-  insert(read(0), &insertion);
-  return insertion.is_new;
+  return added;
 }
 
 void OrderIndex::insert(const Stored& at, Insertion* insertion) {
   if (!at.record) return;
   const OrderNode& node = at.node;
-  const size_t i = search(node, insertion->entry.key);
+  const size_t i = search(node, insertion->entries.front().key);
+  const size_t next = node.level() == 0 ? i : i + 1;
   insertion->is_first &= i == 0;
-  insertion->is_last &= i == (node.level() == 0 ? node.size() : node.size() - 1);
-  if (node.level() == 0) {
-    insertion->is_new = i == node.size() || node.key(i) != insertion->entry.key;
-    if (insertion->is_new) return grow(at, {i, i, {insertion->entry}}, insertion);
-    return write(at.number, node, {i, i + 1, {insertion->entry}});
-  }
+  insertion->is_last &= next == node.size();
+  if (next < node.size()) insertion->limit = node.key(next);
+  if (node.level() == 0) return insert_into_leaf(at, i, insertion);
   insert(read_child(at, i), insertion);
-  if (!insertion->is_new) return;
+  if (insertion->added == 0) return;
   OrderNode::Child child = node.child(i);
-  ++child.count;
+  child.count += insertion->added;
   const std::optional<OrderNode::Child> sibling = std::exchange(insertion->sibling, std::nullopt);
   if (!sibling) return write_child(at, i, child);
   child.count -= sibling->count;
-  grow(at,
-       {i,
-        i + 1,
-        {{node.key(i), OrderNode::child_value(child)},
-         {insertion->sibling_key, OrderNode::child_value(*sibling)}}},
-       insertion);
+  const std::string left = OrderNode::child_value(child);
+  const std::string right = OrderNode::child_value(*sibling);
+  const std::array<OrderNode::Entry, 2> halves{
+      {{node.key(i), left}, {insertion->sibling_key, right}}};
+  grow(at, {i, i + 1, halves}, insertion);
+}
+
+void OrderIndex::insert_into_leaf(const Stored& at, size_t i, Insertion* insertion) {
+  const OrderNode& leaf = at.node;
+  const std::span<const OrderNode::Entry> entries = insertion->entries;
+  if (i < leaf.size() && leaf.key(i) == entries.front().key) {
+    return write(at.number, leaf, {i, i + 1, entries.first(1)});
+  }
+  size_t count = 1;
+  for (size_t bytes = leaf.entry_bytes(); count < entries.size(); ++count) {
+    const OrderNode::Entry& last = entries[count - 1];
+    const std::string_view key = entries[count].key;
+    bytes += last.key.size() + last.value.size() + 1;
+    const bool fits = leaf.size() + count < kMostEntries && bytes < kMostEntryBytes;
+    const bool follows = compare_short(last.key, key) < 0 &&
+                         (!insertion->limit || compare_short(key, *insertion->limit) < 0);
+    if (!fits || !follows) break;
+  }
+  insertion->added = count;
+  if (count == 1) return grow(at, {i, i, entries.first(1)}, insertion);
+  write(at.number, leaf, {i, i, entries.first(count)});
 }
 
 // Writes a node that gets one more entry, as two if it is full.
@@ -192,47 +221,58 @@ void OrderIndex::grow(const Stored& at, const OrderNode::Splice& splice, Inserti
   insertion->sibling_key =
       full.level() == 0 ? separator(full.key(middle - 1), full.key(middle)) : full.key(middle);
   if (at.number != 0) return;
-  write(0, OrderNode(static_cast<uint8_t>(full.level() + 1)),
-        {0,
-         0,
-         {{{}, OrderNode::child_value(left)},
-          {insertion->sibling_key, OrderNode::child_value(right)}}});
+  const std::string first = OrderNode::child_value(left);
+  const std::string second = OrderNode::child_value(right);
+  const std::array<OrderNode::Entry, 2> halves{{{{}, first}, {insertion->sibling_key, second}}};
+  write(0, OrderNode(static_cast<uint8_t>(full.level() + 1)), {0, 0, halves});
 }
 
-bool OrderIndex::remove(std::string_view key) {
-  std::vector<uint32_t> emptied;
-  if (summary_.nodes == 0 || !rows_.ok() || !erase(read(0), key, &emptied)) return false;
-  if (emptied.empty()) return true;
-  if (emptied.back() == 0) {
-    clear();
-    return true;
+size_t OrderIndex::remove(std::span<const OrderNode::Entry> entries) {
+  size_t removed = 0;
+  while (!entries.empty() && summary_.nodes != 0 && rows_.ok()) {
+    std::vector<uint32_t> emptied;
+    const size_t count = erase(read(0), entries, &emptied);
+    if (!emptied.empty()) release_emptied(std::move(emptied));
+    removed += count;
+    entries = entries.subspan(std::max<size_t>(count, 1));
   }
+  return removed;
+}
+
+// `emptied` runs from the leaf upwards.
+void OrderIndex::release_emptied(std::vector<uint32_t> emptied) {
+  if (emptied.back() == 0) return clear();
   for (Stored root = read(0); root.node.level() != 0 && root.node.size() == 1;) {
     root = read_child(root, 0);
-    if (!root.record) return true;
+    if (!root.record) return;
     rows_.set_record(key_of(0), root.record->value());
     emptied.push_back(root.number);
   }
   std::ranges::sort(emptied, std::greater());
   for (const uint32_t number : emptied) release(number);
-  return true;
 }
 
-bool OrderIndex::erase(const Stored& at, std::string_view key, std::vector<uint32_t>* emptied) {
+// Removes the first entry, and those that follow it both here and in its leaf. Returns how many.
+size_t OrderIndex::erase(const Stored& at, std::span<const OrderNode::Entry> entries,
+                         std::vector<uint32_t>* emptied) {
   const OrderNode& node = at.node;
-  const size_t i = search(node, key);
+  const size_t i = search(node, entries.front().key);
   const bool is_leaf = node.level() == 0;
-  const bool found =
-      is_leaf ? i < node.size() && node.key(i) == key : erase(read_child(at, i), key, emptied);
-  if (!found) return false;
-  if (!is_leaf && node.child(i).count > 1) {
-    write_child(at, i, {node.child(i).number, node.child(i).count - 1});
-  } else if (node.size() > 1) {
-    write(at.number, node, {i, i + 1});
+  size_t count = is_leaf ? 0 : erase(read_child(at, i), entries, emptied);
+  while (is_leaf && count < entries.size() && i + count < node.size() &&
+         node.key(i + count) == entries[count].key) {
+    ++count;
+  }
+  if (count == 0) return 0;
+  const size_t gone = is_leaf ? count : 1;
+  if (!is_leaf && node.child(i).count > count) {
+    write_child(at, i, {node.child(i).number, node.child(i).count - count});
+  } else if (node.size() > gone) {
+    write(at.number, node, {i, i + gone});
   } else {
     emptied->push_back(at.number);
   }
-  return true;
+  return count;
 }
 
 // The last node takes the number. Any key below it leads to its parent.

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,6 +30,8 @@ namespace syntropy {
 struct OrderEntry {
   /// `row` is alive and checked.
   OrderEntry(RowKind kind, std::string_view name, const RowView& row);
+  /// Of an element of a list or stream that is to be removed.
+  explicit OrderEntry(std::string_view name) : key(name) {}
 
   std::string key;    // score and member, or the name
   std::string value;  // of a list or stream: '=' and the element, if that is short
@@ -53,9 +56,19 @@ class OrderIndex {
   std::string last_key() const;
 
   /// False if the key was there already. It has the new value then.
-  bool put(std::string_view key, std::string_view value);
+  bool put(std::string_view key, std::string_view value) {
+    const OrderNode::Entry entry{key, value};
+    return put(std::span(&entry, 1)) != 0;
+  }
   /// False if it wasn't there.
-  bool remove(std::string_view key);
+  bool remove(std::string_view key) {
+    const OrderNode::Entry entry{key, {}};
+    return remove(std::span(&entry, 1)) != 0;
+  }
+  // The same for several, of which those that follow each other in one leaf cost one descent. These
+  // two return how many keys were new, or were there. remove() ignores the values.
+  size_t put(std::span<const OrderNode::Entry> entries);
+  size_t remove(std::span<const OrderNode::Entry> entries);
   // As in PartDirectory.
   void clear() { summary_.nodes = 0; }
   void trim(uint64_t most);
@@ -83,8 +96,11 @@ class OrderIndex {
   uint32_t allocate();
   void release(uint32_t number);
   void insert(const Stored& at, Insertion* insertion);
+  void insert_into_leaf(const Stored& at, size_t i, Insertion* insertion);
   void grow(const Stored& at, const OrderNode::Splice& splice, Insertion* insertion);
-  bool erase(const Stored& at, std::string_view key, std::vector<uint32_t>* emptied);
+  size_t erase(const Stored& at, std::span<const OrderNode::Entry> entries,
+               std::vector<uint32_t>* emptied);
+  void release_emptied(std::vector<uint32_t> emptied);
 
   TickRows& rows_;
   const PartOwner& owner_;

@@ -10,7 +10,7 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -74,7 +74,7 @@ class OrderNode {
   struct Splice {
     size_t from = 0;
     size_t to = 0;
-    std::initializer_list<Entry> added = {};
+    std::span<const Entry> added = {};
   };
   /// How long the node is after that.
   size_t bytes_after(const Splice& splice) const;

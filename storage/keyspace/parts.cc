@@ -156,7 +156,8 @@ void Parts::list(std::string_view name, const RowView& part) {
   const bool by_name = is_sequence(owner_.kind);
   if (!by_name) directory_.add(name);
   if (!is_ordered(owner_.kind)) return;
-  const OrderEntry entry(owner_.kind, name, part);
+  OrderEntry entry(owner_.kind, name, part);
+  if (gathers_) return gather(std::move(entry), /*removes=*/false);
   if (!order_.put(entry.key, entry.value) || !by_name) return;
   ++summary_.listed;
   if (is_restamped(name)) ++summary_.restamped_to;
@@ -165,10 +166,40 @@ void Parts::list(std::string_view name, const RowView& part) {
 bool Parts::unlist(std::string_view name, const RowView& part) {
   if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, part).key);
   if (!is_sequence(owner_.kind)) return directory_.remove(name);
+  if (gathers_) {
+    gather(OrderEntry(name), /*removes=*/true);
+    return true;
+  }
   if (!order_.remove(name)) return false;
   --summary_.listed;
   if (is_restamped(name)) --summary_.restamped_to;
   return true;
+}
+
+void Parts::gather_changes() {
+  // While restamp_some() is on its way, each change needs its rank at once.
+  gathers_ = is_sequence(owner_.kind) && summary_.restamped_to % PartDirectory::kEnd == 0;
+}
+
+void Parts::gather(OrderEntry entry, bool removes) {
+  constexpr size_t kMostGathered = 256;
+  if (removes != gathered_removals_ || gathered_.size() == kMostGathered) apply_gathered();
+  gathered_removals_ = removes;
+  gathered_.push_back(std::move(entry));
+  summary_.listed = removes ? summary_.listed - 1 : summary_.listed + 1;
+}
+
+void Parts::apply_gathered() {
+  if (gathered_.empty()) return;
+  std::vector<OrderNode::Entry> entries;
+  entries.reserve(gathered_.size());
+  for (const OrderEntry& entry : gathered_) entries.push_back({entry.key, entry.value});
+  if (gathered_removals_) {
+    summary_.listed += entries.size() - order_.remove(entries);
+  } else {
+    summary_.listed -= entries.size() - order_.put(entries);
+  }
+  gathered_.clear();
 }
 
 // Whether restamp_some() is on its way through the list, and has passed the place.
@@ -179,6 +210,7 @@ bool Parts::is_restamped(std::string_view place) const {
 
 void Parts::reorder(std::string_view name, const RowView& before, const RowView& after) {
   if (!is_ordered(owner_.kind) || before.payload == after.payload) return;
+  apply_gathered();
   if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, before).key);
   const OrderEntry entry(owner_.kind, name, after);
   order_.put(entry.key, entry.value);
@@ -270,6 +302,8 @@ bool Parts::restamp_some(HlcStamp floor, Version version) {
 }
 
 void Parts::save() {
+  apply_gathered();
+  gathers_ = false;
   // Unused pages go with the rows, so no single commit has to erase many.
   directory_.trim(summary_.rows);
   order_.trim(summary_.rows);

@@ -44,7 +44,7 @@ class Parts {
   RowPlace find(std::string_view name) const {
     return rows_.find(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
-  /// The same for a name that no part has ever had. Reads nothing.
+  /// The same for a name that no part has, dead or alive. Reads nothing.
   RowPlace unused(std::string_view name) const {
     return TickRows::unused(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
@@ -57,6 +57,10 @@ class Parts {
 
   /// Takes the floor from the key's first row. Constant time if that kills all listed parts, or none.
   void follow_head();
+  /// Several changes follow. Those of a list or stream reach the order index together, which is
+  /// cheaper for neighbours. Until save() only write(), merge() and remove() may change the parts, and
+  /// order() and names_from() must not be called.
+  void gather_changes();
   /// Replaces the part at a known place by a well-formed, encoded row.
   void write(RowPlace& at, std::string_view name, std::string_view row);
   /// The same with the merge of both. False if that is what is there.
@@ -82,6 +86,8 @@ class Parts {
   bool unlist(std::string_view name, const RowView& part);
   void reorder(std::string_view name, const RowView& before, const RowView& after);
   void unlist_all();
+  void gather(OrderEntry entry, bool removes);
+  void apply_gathered();
   bool is_restamped(std::string_view place) const;
   void load();
 
@@ -93,6 +99,9 @@ class Parts {
   PartSummary saved_;
   PartDirectory directory_{rows_, owner_, summary_};
   OrderIndex order_{rows_, owner_, head_key_, summary_};
+  bool gathers_ = false;
+  bool gathered_removals_ = false;    // else they are new entries
+  std::vector<OrderEntry> gathered_;  // `listed` counts them already
 };
 
 /// Those from `first` to `last` that may have parts. Reads the disk.

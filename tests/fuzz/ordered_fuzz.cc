@@ -28,7 +28,8 @@ void check_node(std::string_view bytes) {
   SYNTROPY_CHECK(node.search(node.key(i)) <= node.size());
   SYNTROPY_CHECK(node.search_ends_first(node.key(i)) <= node.size());
   const std::string without = spliced(node, {i, i + 1});
-  SYNTROPY_CHECK(spliced(OrderNode(without), {i, i, {{node.key(i), node.value(i)}}}) == bytes);
+  const OrderNode::Entry entry{node.key(i), node.value(i)};
+  SYNTROPY_CHECK(spliced(OrderNode(without), {i, i, {&entry, 1}}) == bytes);
 }
 
 void check_registers(std::string_view bytes) {

@@ -31,7 +31,9 @@ class IndexModel {
         index_(tick.store().rows(), owner_, "k", summary_) {}
 
   void step(bool grows) {
-    if (keys_.empty() || random_.one_in(4) != grows) {
+    if (random_.one_in(10)) {
+      ASSERT_NO_FATAL_FAILURE(change_several(grows != random_.one_in(4)));
+    } else if (keys_.empty() || random_.one_in(4) != grows) {
       const std::string key = padding_ + std::to_string(random_.below(5000));
       ASSERT_EQ(index_.put(key, "v"), keys_.insert(key).second);
     } else {
@@ -62,6 +64,32 @@ class IndexModel {
  private:
   std::set<std::string>::const_iterator at(uint64_t rank) const {
     return std::next(keys_.begin(), static_cast<ptrdiff_t>(rank));
+  }
+
+  // Mostly neighbours, with gaps, repeats and steps back among them.
+  void change_several(bool puts) {
+    Texts keys;
+    if (puts || keys_.empty()) {
+      uint64_t number = 100 + random_.below(5000);
+      for (uint64_t left = random_.below(60); left > 0; --left) {
+        number = random_.one_in(8) ? number + random_.below(5) - 2 : number + 1;
+        keys.push_back(padding_ + std::to_string(number));
+      }
+    } else {
+      const RankRange ranks =
+          RankRange{0, keys_.size()}.part(random_.below(keys_.size()), random_.below(60));
+      for (auto key = at(ranks.from), end = at(ranks.to); key != end; ++key) {
+        if (!random_.one_in(16)) keys.push_back(*key);
+        if (random_.one_in(16)) keys.push_back(random_.one_in(2) ? *key : *key + "absent");
+      }
+    }
+    std::vector<OrderNode::Entry> entries;
+    size_t changed = 0;
+    for (const std::string& key : keys) {
+      entries.push_back({key, "v"});
+      changed += puts ? keys_.insert(key).second : keys_.erase(key);
+    }
+    ASSERT_EQ(puts ? index_.put(entries) : index_.remove(entries), changed);
   }
 
   void compare() {
