@@ -57,7 +57,7 @@ class TickRows {
   uint64_t epoch() const { return epoch_; }
   /// The same, for who needs several places at a time.
   RowPlace find(uint16_t physical_db, std::string row_key);
-  /// The place of a row that has never existed. Reads nothing.
+  /// The place of a row that is known not to exist. Reads nothing.
   static RowPlace unused(uint16_t physical_db, std::string row_key);
   /// The committed row, whatever the tick has written. `known` as in RowPlace.
   RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known);

@@ -29,7 +29,7 @@ struct ElementChange {
   std::string_view value;      // kPut, kAdd
   uint64_t expires_at_ms = 0;  // kPut, kAdd, kExpire; 0: never
   int64_t delta = 0;           // kCount; the sum, which the caller has looked at, fits into 64 bits
-  bool is_unique = false;      // no element has ever had the name, so it needn't be looked up
+  bool is_unique = false;      // no row has the name, not even a dead one: it isn't looked up
   bool was_there = false;      // told by edit_collection(): when its turn came
 };
 

@@ -42,6 +42,8 @@ class OrderedReader {
   /// The key holds something that isn't of that kind. Then there are no elements.
   bool is_other_type() const { return is_other_type_; }
   uint64_t size() const { return parts_ ? parts_->summary().listed : view_.living; }
+  /// Whether a name that no element has may still have a row.
+  bool has_dead_parts() const { return parts_ && parts_->summary().rows != size(); }
   RankRange all() const { return {0, size()}; }
 
   /// The value of an element, valid until the command ends.

@@ -92,11 +92,12 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   std::optional<Parts> parts;
   if (store.shared().has_copies())
     parts.emplace(store, PartOwner{store.locate(db_, key_).db, key_, RowKind::kStream});
+  bool is_new = false;  // the pending entry has no row yet
   const auto hand_out = [&](TaggedId entry, std::string_view fields) {
     std::string name = entry_name(StreamSection::kPending, consumer.group, entry);
     if (needs_ack && !(parts && is_acknowledged_elsewhere(*parts, name, state.base,
                                                           store.shared().versions.writer())))
-      staged_.push_back({std::move(name), delivery});
+      staged_.push_back({std::move(name), delivery, is_new});
     visit(entry, fields);
     ++delivered;
   };
@@ -111,13 +112,17 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
                             hand_out(entry, late);
                           return delivered < count && tick_.store().rows().ok();
                         });
+  // Entries ahead of the group are pending only if it was set back, or they were claimed by force.
+  const IdRange ahead = IdRange::after(state.last_id);
+  is_new = needs_ack && !parts && !elements().has_dead_parts() &&
+           pending_ranks(consumer.group, ahead).size() == 0;
   const StreamCounts counted = counts();
   const auto advance = [&](TaggedId entry, std::string_view fields) {
     state.entries_read = counted.reads_after(state, entry.id);
     state.last_id = entry.id;
     hand_out(entry, fields);
   };
-  if (walk(IdRange::after(state.last_id), count - delivered, false, std::cref(advance)) != 0)
+  if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
   write();
   return delivered;
