@@ -78,8 +78,8 @@ TEST_F(LostDataTest, HowFarItsClockHadComeOutlivesARestartAndAnotherLoss) {
   cluster.run_for(2000);
   cluster.kill(0);
   cluster.kill(3);
-  cluster.set_clock(0, behind);
   cluster.restart_empty(0);
+  cluster.set_clock(0, behind);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(0).lost_clock() > reached; }));
   cluster.run_for(2000);
   const auto told = cluster.node(1).members().find(cluster.id(0));
