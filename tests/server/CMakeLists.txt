@@ -26,3 +26,8 @@ syntropy_test(
     ../support/fake_cluster.cc
     ../support/test_services.cc
   LINK syntropy_node syntropy::jemalloc)
+
+# GCC has no macro that tells.
+if(SYNTROPY_SANITIZE STREQUAL "undefined")
+  target_compile_definitions(server_tests PRIVATE SYNTROPY_SANITIZE_UNDEFINED)
+endif()

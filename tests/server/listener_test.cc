@@ -61,6 +61,9 @@ class ListenerTest : public ::testing::Test {
 };
 
 TEST_F(ListenerTest, WithoutADescriptorLeftClientsAreToldAtOnce) {
+#ifdef SYNTROPY_SANITIZE_UNDEFINED
+  GTEST_SKIP() << "this sanitizer needs a descriptor to check the type of an object";
+#endif
   RespPeer first(path_);
   RespPeer second(path_);
   {
