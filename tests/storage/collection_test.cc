@@ -134,6 +134,7 @@ TEST(Collection, AForgottenDeletionStaysOne) {
 TEST(Collection, WhatWasWrittenBeforeThereWereCopiesStaysDeletedToo) {
   const std::string alone = edit({}, {put("a", "1"), put("b", "1")}, terms(10, 1, false));
   const std::string deleted = edit(alone, {removal("a")}, terms(20, 2));
+  EXPECT_TRUE(parse_collection(*decode_row(deleted))->head.has_seen({10, 1}));
   EditTerms settled = terms(30, 2);
   settled.settled = 25;
   const std::string forgot = edit(deleted, {put("c", "1")}, settled);
