@@ -247,8 +247,8 @@ class Membership final : private Roster, private ElectionView {
   bool has_forgotten(const NodeId& id) const { return forgotten_stamp(id) != 0; }
   /// Its disk is empty or old, or a part of it was lost.
   bool has_lost_data() const { return lost_data_; }
-  /// If it has lost data: a stamp that its former rows and those of its shard don't exceed. What it
-  /// writes must be above, or it loses against what is left of them. Else 0. Outlives a restart.
+  /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
+  /// writes must be above. 0: nobody has told it more than its disk knew. Outlives a restart.
   HlcStamp lost_clock() const { return lost_clock_; }
   /// The primary of the shard; no node: none is known.
   NodeId primary_of_shard(const NodeId& shard) const;

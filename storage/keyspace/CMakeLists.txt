@@ -46,5 +46,5 @@ syntropy_library(
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)
 
-# Each command hashes several short keys. A call into the shared library costs as much as the hash.
+# Each command hashes several short keys. This saves a call into the shared library for each.
 target_compile_definitions(syntropy_keyspace PRIVATE XXH_INLINE_ALL)

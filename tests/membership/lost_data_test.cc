@@ -71,7 +71,7 @@ TEST_F(LostDataTest, PrimaryWithAnOldDiskIsToldHowFarItsOwnClockHadCome) {
 }
 
 // It is told only once, and may restart or lose its disk again before it has written anything.
-TEST_F(LostDataTest, HowFarItsClockHadComeOutlivesARestartAndAnotherLoss) {
+TEST_F(LostDataTest, HowFarItsClockHadComeIsToldAgainAndOutlivesARestart) {
   const HlcStamp behind = hlc_stamp(1'700'000'000'000, 3);
   const HlcStamp reached = behind + hlc_stamp(60'000, 0);
   cluster.set_clock(3, reached);
