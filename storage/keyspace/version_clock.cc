@@ -80,12 +80,15 @@ void VersionClock::advance_past_last_writer() {
 
 void VersionClock::refresh(Engine& engine) {
   const uint64_t wall_ms = clock_.wall_ms();
-  if (hlc_.wants_bound(wall_ms)) {
-    const HlcStamp bound = hlc_.bound_to_persist(wall_ms);
+  // A write that came to nothing may have left a bound unsaved. It must not replace a later one.
+  const HlcStamp bound =
+      hlc_.wants_bound(wall_ms) ? hlc_.bound_to_persist(wall_ms) : unsaved_bound_;
+  if (bound != 0) {
     const std::unique_ptr<EngineBatch> batch = engine.new_batch();
     batch->put(clock_record_key(), encode_u64(bound));
     if (!engine.write(*batch).ok()) return;
     hlc_.bound_persisted(bound);
+    unsaved_bound_ = 0;
   }
   (void)hlc_.next(wall_ms);
 }

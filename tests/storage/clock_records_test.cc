@@ -88,6 +88,25 @@ TEST(ClockOfAStore, CountsOnNoRefreshThatCouldNotBeStored) {
   EXPECT_GT(stamp_of(*store.row("after")), stamp_of(*store.row("before")));
 }
 
+TEST(ClockOfAStore, IsNotSetBackByTheBoundOfAWriteThatCameToNothing) {
+  PurgeStore store(100);
+  store.lead();
+  store.clock.advance_ms(kHourMs);
+  const auto write_nothing = [](Tick& tick) {
+    tick.put(0, "k", RowKind::kString, "v", 0);
+    tick.rollback_command();
+  };
+  ASSERT_TRUE(store.run(write_nothing).ok());
+  store.clock.advance_ms(kHourMs);
+  store.keyspace().refresh_clock();
+  store.put("before", "v");
+  store.clock.set_wall_ms(store.clock.wall_ms() - kHourMs);
+  store.open();
+  store.lead('b');
+  store.put("after", "v");
+  EXPECT_GT(stamp_of(*store.row("after")), stamp_of(*store.row("before")));
+}
+
 TEST(ClockOfAStore, FollowsWhateverIsStampedInARow) {
   for (int part = 0; part < 3; ++part) {
     SCOPED_TRACE(part);
