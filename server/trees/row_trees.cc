@@ -23,6 +23,8 @@ constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while not
 constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a failure
 // Changes that wait for the tree before writers have to help.
 constexpr size_t kMostNoted = size_t{1} << 21;
+// Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.
+constexpr size_t kMostSpare = size_t{1} << 16;
 
 RowMark mark_changed(const RowBlock& row) {
   const auto slot = load_be<uint16_t>(row.key().data());
@@ -140,7 +142,9 @@ void RowTrees::begin_anew(Killed killed) {
 
 RowTrees::Noted RowTrees::take_noted() {
   const std::lock_guard lock(noted_mutex_);
-  return std::exchange(noted_, {});
+  Noted taken = std::exchange(noted_, {});
+  noted_.changes.swap(spare_changes_);
+  return taken;
 }
 
 std::unique_lock<std::mutex> RowTrees::catch_up() {
@@ -161,6 +165,8 @@ void RowTrees::catch_up(Noted noted) {
   }
   changes_since_save_ += noted.changes.size();
   applied_ = std::max(applied_, noted.commit);
+  noted.changes.clear();
+  if (changes.capacity() <= kMostSpare) spare_changes_ = std::move(noted.changes);
 }
 
 void RowTrees::clear(bool stale) {

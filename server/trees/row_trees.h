@@ -253,7 +253,8 @@ class RowTrees final : private RowChangeListener {
   std::vector<bool> outgrown_;  // the same
   uint64_t stale_slots_ = 0;
   uint64_t outgrown_slots_ = 0;
-  size_t read_from_ = 0;  // where next_to_read() looks first
+  std::vector<MarkChange> spare_changes_;  // empty; its memory is for noted_
+  size_t read_from_ = 0;                   // where next_to_read() looks first
 
   mutable std::mutex noted_mutex_;  // guards down to read_mutex_
   Noted noted_;
