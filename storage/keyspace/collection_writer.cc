@@ -66,7 +66,11 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.cleared) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
-  if (changes.size() > 1) parts.gather_changes();
+  if (changes.size() > 1) {
+    constexpr size_t kMostPrefetched = 128;  // more would push each other out
+    parts.prefetch(changes.first(std::min(changes.size(), kMostPrefetched)));
+    parts.gather_changes();
+  }
   size_t changed = 0;
   for (ElementChange& change : changes) {
     RowPlace at = change.is_unique ? parts.unused(change.name) : parts.find(change.name);

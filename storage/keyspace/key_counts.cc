@@ -24,7 +24,8 @@ void KeyCounts::measure() {
   }
   rows_.overlay().for_each([&](Overlay::Entry& entry) {
     entry.keys_delta = 0;
-    if (entry.db >= shared_.databases.count) return;  // a library
+    // Libraries and parts are no keys.
+    if (entry.db >= shared_.databases.count || has_subkey(entry.current->key())) return;
     CountDelta& delta = delta_of(entry.db);
     if (base_survives(entry)) {
       entry.keys_delta = entry.base_counted ? -1 : 0;

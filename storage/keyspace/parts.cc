@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "storage/base/slot.h"
-#include "storage/row/collection_edit.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
 
@@ -61,6 +60,16 @@ void Parts::load() {
     saved_.seed = store_.shared().versions.writer();  // random, so that nobody can crowd a page
   }
   summary_ = saved_;
+}
+
+void Parts::prefetch(std::span<const ElementChange> changes) const {
+  std::vector<uint64_t> hashes;
+  for (const ElementChange& change : changes) {
+    if (change.is_unique) continue;
+    hashes.reserve(changes.size());
+    hashes.push_back(unused(change.name).hash);
+  }
+  store_.shared().cache.prefetch(hashes);
 }
 
 std::optional<RowView> Parts::row_at(const RowPlace& at) const {

@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,7 @@
 #include "storage/keyspace/order_index.h"
 #include "storage/keyspace/part_directory.h"
 #include "storage/keyspace/tick_store.h"
+#include "storage/row/collection_edit.h"
 #include "storage/row/life.h"
 #include "storage/row/part_records.h"
 
@@ -48,6 +50,8 @@ class Parts {
   RowPlace unused(std::string_view name) const {
     return TickRows::unused(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
+  /// Asks the processor for the cached parts that the changes will replace, all at once.
+  void prefetch(std::span<const ElementChange> changes) const;
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const;
   /// Of a row that isn't flushed.

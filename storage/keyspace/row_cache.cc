@@ -137,9 +137,9 @@ struct alignas(64) RowCache::Shard {
   // The low bits choose the shard, the high ones are the tag.
   size_t index_of(uint64_t hash) const { return (hash >> 8) & (sets.size() - 1); }
   Set& set_of(uint64_t hash) { return sets[index_of(hash)]; }
-  void prefetch_set(uint64_t hash) const {
+  void prefetch_set(uint64_t hash, size_t way = 0) const {
     const size_t index = (hash >> 8) & last_set.load(std::memory_order_relaxed);
-    __builtin_prefetch(first_set.load(std::memory_order_relaxed) + index);
+    __builtin_prefetch(&first_set.load(std::memory_order_relaxed)[index].ways[way]);
   }
 
   Stripe& stripe_of(uint64_t hash) { return stripes[(hash >> 6) % kStripes]; }
@@ -238,8 +238,10 @@ struct alignas(64) RowCache::Shard {
     // Set i goes to i and i + old.size().
     lacks.reserve(sets.size());
     for (size_t i = 0; i < old.size(); ++i) lacks.push_back(lacks[i]);
-    for (Set& set : old) {
-      for (Way& way : set.ways) {
+    for (size_t i = 0; i < old.size(); ++i) {
+      for (const Way& ahead : old[(i + 2) & (old.size() - 1)].ways)
+        __builtin_prefetch(ahead.block());
+      for (Way& way : old[i].ways) {
         if (way.empty()) continue;
         // The ways of one set go to two: there is room.
         for (Way& place : set_of(way.block()->hash()).ways) {
@@ -306,7 +308,11 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
   }
 }
 
-void RowCache::prefetch_place(uint64_t hash) const { shard_of(hash).prefetch_set(hash); }
+void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
+  const Shard& shard = shard_of(hash);
+  shard.prefetch_set(hash);
+  if (is_new) shard.prefetch_set(hash, kWays - 1);  // all ways are searched in vain
+}
 
 void RowCache::fill(const RowRef& row, uint32_t generation) {
   Shard& shard = shard_of(row->hash());

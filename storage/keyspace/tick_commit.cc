@@ -200,7 +200,8 @@ Status TickCommit::stage_log(ReplicationLog& log) {
 // From those who read without the lock, until they are in the engine.
 void TickCommit::hide_rows() {
   RowCache& cache = shared_.cache;
-  for_each_cached([&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash()); });
+  for_each_cached(
+      [&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash(), !entry.base); });
   for_each_cached([&](Overlay::Entry& entry) {
     cache.begin_commit(entry.current->hash(), entry.current->key(), entry.base);
   });
@@ -210,7 +211,7 @@ void TickCommit::show_rows() {
   RowCache& cache = shared_.cache;
   // What is replaced is freed soon: its memory is asked for meanwhile.
   for_each_cached([&](Overlay::Entry& entry) {
-    cache.prefetch_place(entry.current->hash());
+    cache.prefetch_place(entry.current->hash(), !entry.base);
     __builtin_prefetch(entry.base.get(), 1);
   });
   for_each_cached([&](Overlay::Entry& entry) {

@@ -4,11 +4,17 @@
 
 namespace syntropy {
 
-std::string place_step(ListEnd end, Version now, uint32_t index) {
+void append_step(std::string* place, ListEnd end, Version now, uint32_t index) {
   const uint64_t flip = end == ListEnd::kLeft ? UINT64_MAX : 0;
-  std::string step(kStepBytes, static_cast<char>(end));
+  char step[kStepBytes] = {static_cast<char>(end)};
   store_be<uint64_t>(&step[1], now.stamp ^ flip);
   store_be<uint64_t>(&step[1 + sizeof(uint64_t)], ((now.writer << 32) | index) ^ flip);
+  place->append(step, kStepBytes);
+}
+
+std::string place_step(ListEnd end, Version now, uint32_t index) {
+  std::string step;
+  append_step(&step, end, now, index);
   return step;
 }
 

@@ -26,6 +26,8 @@ inline constexpr size_t kStepBytes = 17;
 
 /// `now` is newer than all steps of the list; `index` counts the elements of one command.
 std::string place_step(ListEnd end, Version now, uint32_t index);
+/// The same, behind what `*place` has.
+void append_step(std::string* place, ListEnd end, Version now, uint32_t index);
 
 /// The shortest new place between two neighbours.
 std::string place_between(std::string_view left, std::string_view right, Version now);

@@ -24,7 +24,7 @@ struct Additions {
     const size_t bytes = stem.size() + kStepBytes;
     places.reserve(values.size() * bytes);
     for (uint32_t i = 0; i < values.size(); ++i) {
-      places.append(stem).append(place_step(end, now, i));
+      append_step(&places.append(stem), end, now, i);
       changes[i].name = std::string_view(places).substr(i * bytes);
       changes[i].value = values[i];
       changes[i].is_unique = true;
