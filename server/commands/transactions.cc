@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "server/commands/arguments.h"
+#include "server/services/context.h"
+#include "server/services/key_watch.h"
 
 namespace syntropy {
 namespace {
@@ -26,8 +28,10 @@ void discard(Call& call) {
   call.reply.ok();
 }
 
-void add_watched(Client& client, std::vector<WatchedKey> added) {
+void add_watched(Call& call, std::vector<WatchedKey> added) {
+  Client& client = call.client;
   for (WatchedKey& key : added) {
+    key.token = call.server.watch->watch_token();
     client.held_bytes += key.key.size() + sizeof(WatchedKey);
     client.watched.push_back(std::move(key));
   }
@@ -50,7 +54,7 @@ void watch(Call& call) {
         {call.db(), std::string(key), call.tick.fingerprint(call.db(), key, since), since});
   }
   if (!call.tick.misses().empty()) return;  // it will be run again
-  add_watched(call.client, std::move(added));
+  add_watched(call, std::move(added));
   call.reply.ok();
 }
 
@@ -151,7 +155,7 @@ void client_watch_at_command(Call& call) {
     call.client.exec_aborted = true;
     return call.reply.error("ERR CLIENT WATCH-AT takes keys, with two integers each");
   }
-  add_watched(call.client, std::move(added));
+  add_watched(call, std::move(added));
   call.reply.ok();
 }
 

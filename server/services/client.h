@@ -80,6 +80,7 @@ struct WatchedKey {
   std::string key;
   uint64_t fingerprint;
   uint64_t since;
+  std::shared_ptr<const void> token = nullptr;  // KeyWatch::watch_token(), if the key is here
 };
 
 class ReconcileConversation;

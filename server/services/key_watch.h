@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "server/services/pubsub.h"
 #include "server/services/tracking.h"
@@ -26,6 +27,10 @@ class KeyWatch final : public KeyListener {
   void set_notifications(uint32_t classes);
   bool publishes(EventClass type) const { return (classes_ & type) != 0; }
 
+  /// Each key that WATCH watches holds one. While any does, keys that come and go must leave a trace.
+  std::shared_ptr<const void> watch_token() const { return watch_token_; }
+  bool has_watched_keys() const { return watch_token_.use_count() > 1; }
+
   void committed(const KeyChanges& changes) override;
 
  private:
@@ -34,6 +39,7 @@ class KeyWatch final : public KeyListener {
   Waiters waiters_;
   Tracking tracking_;
   std::atomic<uint32_t> classes_{0};
+  const std::shared_ptr<const void> watch_token_ = std::make_shared<char>();
 };
 
 }  // namespace syntropy

@@ -216,6 +216,9 @@ class Tick {
   /// (Engine::write()): Durability::finish_tick() does.
   Status commit();
   bool has_writes() const { return commit_.has_writes(); }
+  /// Before commit(): if the tick has only made keys and deleted them again, and no other node or
+  /// listener has to hear of that, nothing will be written. fingerprint() doesn't show those keys then.
+  void drop_transient_writes() { commit_.drop_transient_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
   size_t pending_bytes() const { return rows_.overlay().bytes() + rows_.records().bytes(); }
 

@@ -22,6 +22,10 @@ bool is_deleted(const RowRef& block) {
   return row.ok() && row->kind == RowKind::kTombstone && !has_subkey(block->key());
 }
 
+bool stays_deleted(const Overlay::Entry& entry) {
+  return is_deleted(entry.current) && is_deleted(entry.base);
+}
+
 }  // namespace
 
 void TickCommit::change_log(LogChange change) {
@@ -32,6 +36,17 @@ void TickCommit::change_log(LogChange change) {
 bool TickCommit::has_writes() const {
   return !rows_.overlay().empty() || !rows_.records().empty() || databases_.changed() ||
          expiry_.changed() || log_change_.has_value();
+}
+
+void TickCommit::drop_transient_writes() {
+  const bool is_heard = shared_.has_copies() || shared_.interest.observer != nullptr ||
+                        shared_.interest.in_events != 0;
+  if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
+  bool lasts = false;
+  rows_.overlay().for_each([&](const Overlay::Entry& entry) {
+    lasts = lasts || entry.db == kLibraryDb || !stays_deleted(entry);
+  });
+  if (!lasts) rows_.clear();
 }
 
 DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
@@ -69,12 +84,10 @@ void TickCommit::for_each_cached(const Visit& visit) {
 Status TickCommit::write_batch() {
   // Swapped databases and the like change no row. Nor does an element that passes through an empty
   // queue, where tombstones are not covered.
-  const auto stays_deleted = [](const auto& row) {
-    return is_deleted(row.second->current) && is_deleted(row.second->base);
-  };
+  const auto is_transient = [](const auto& row) { return stays_deleted(*row.second); };
   const bool changes_rows = shared_.has_copies()
                                 ? !sorted_.empty()
-                                : !std::all_of(sorted_.begin(), sorted_.end(), stays_deleted);
+                                : !std::all_of(sorted_.begin(), sorted_.end(), is_transient);
   const bool tells = shared_.row_listener != nullptr &&
                      (changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
                       !databases_.changes().flush_stamp.empty());

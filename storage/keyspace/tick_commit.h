@@ -24,6 +24,7 @@ class TickCommit {
   void set_routing_generation(uint64_t generation) { generation_ = generation; }
   void change_log(LogChange change);
   bool has_writes() const;
+  void drop_transient_writes();
 
   /// The keys of a database as they will be after the commit.
   DatabaseCounts counts_of(uint16_t physical_db);

@@ -57,6 +57,55 @@ TEST_F(IoThreadTest, NobodyWaitsForAnothersLongPipeline) {
   EXPECT_LE(std::stoi(other.peer->read_line()), static_cast<int>(TickBudget::kCommands));
 }
 
+// An element that goes straight to a client that waits for it.
+class HandOverTest : public IoThreadTest {
+ protected:
+  /// Returns how often the engine was written to. Reads one line of the reply to `push`.
+  uint64_t hand_over(const std::string& push, std::string_view wait = "BLPOP q 0") {
+    EXPECT_EQ(waiter_.peer->call("PING\r\n" + std::string(wait)), "+PONG\r\n");
+    const uint64_t before = node_.engine.writes();
+    EXPECT_TRUE(pusher_.peer->call(push).starts_with(':'));
+    std::string line = waiter_.peer->read_line();
+    while (line.starts_with('*') || line.starts_with('$') || line == "q\r\n")
+      line = waiter_.peer->read_line();
+    EXPECT_EQ(line, "v\r\n");
+    return node_.engine.writes() - before;
+  }
+
+  const PoolPeer waiter_ = connect(pool_);
+  const PoolPeer pusher_ = connect(pool_);
+};
+
+TEST_F(HandOverTest, WritesNothing) {
+  EXPECT_EQ(hand_over("RPUSH q v"), 0U);
+  EXPECT_EQ(pusher_.peer->call("EXISTS q"), ":0\r\n");
+}
+
+TEST_F(HandOverTest, WritesWhatIsLeftOver) {
+  EXPECT_EQ(hand_over("RPUSH q v w"), 1U);
+  EXPECT_EQ(pusher_.peer->call("LLEN q"), ":1\r\n");
+}
+
+TEST_F(HandOverTest, WritesWhatIsMovedOn) {
+  EXPECT_EQ(hand_over("RPUSH q v", "BRPOPLPUSH q taken 0"), 1U);
+  EXPECT_EQ(pusher_.peer->call("LLEN taken"), ":1\r\n");
+}
+
+TEST_F(HandOverTest, WritesWhatIsDeletedBesideIt) {
+  ASSERT_EQ(pusher_.peer->call("RPUSH stored v"), ":1\r\n");
+  hand_over("DEL stored\r\nRPUSH q v");
+  ASSERT_EQ(pusher_.peer->read_line(), ":1\r\n");
+  EXPECT_EQ(pusher_.peer->call("EXISTS stored"), ":0\r\n");
+}
+
+TEST_F(HandOverTest, IsSeenByWatch) {
+  ASSERT_EQ(pusher_.peer->call("WATCH q"), kOk);
+  hand_over("RPUSH q v");
+  ASSERT_EQ(pusher_.peer->call("MULTI"), kOk);
+  EXPECT_EQ(pusher_.peer->call("EXEC"), kNullArray);
+  EXPECT_EQ(hand_over("RPUSH q v"), 0U);
+}
+
 TEST_F(IoThreadTest, WhoHasNotLoggedInLeavesLittleUnread) {
   const PoolPeer stranger = connect(pool_);
   pool_.next().post([client = stranger.client] { client->authenticated = false; });
