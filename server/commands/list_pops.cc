@@ -5,6 +5,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
 #include "server/commands/pops.h"
+#include "server/services/series.h"
 #include "storage/types/list.h"
 
 namespace syntropy {
@@ -12,10 +13,13 @@ namespace {
 
 /// Replies one element, or an array of at most `count`. The list isn't empty.
 void pop_elements(Call& call, List& list, bool from_end, std::optional<uint64_t> count) {
-  const std::vector<NamedValue> popped = list.pop(count.value_or(1), from_end);
-  if (count) call.reply.array(popped.size());
-  for (const NamedValue& element : popped) call.reply.bulk(element.value);
-  if (!popped.empty()) notify_removal(call, kListEvent, from_end ? "rpop" : "lpop", list.key());
+  if (count) call.reply.array(std::min(*count, list.size()));
+  if (count == 0U) return;
+  list.pop_while(count.value_or(1), from_end, [&](std::string_view, std::string_view value) {
+    call.reply.bulk(value);
+    return true;
+  });
+  notify_removal(call, kListEvent, from_end ? "rpop" : "lpop", list.key());
 }
 
 template <ListEnd kEnd>
@@ -30,6 +34,20 @@ void pop_command(Call& call) {
   if (!check_type(call, list)) return;
   if (list.size() == 0) return count ? call.reply.null_array() : call.reply.null();
   pop_elements(call, list, kEnd == ListEnd::kRight, count);
+}
+
+// Without a count, and as long as there are elements.
+template <ListEnd kEnd>
+void pop_series(Call& call, Series& series) {
+  if (call.argc() != 2) return;
+  List list(call.tick, call.db(), call.args[1]);
+  const size_t enough = call.reply.size() + Series::kEnoughBytes;
+  list.pop_while(series.size(), kEnd == ListEnd::kRight,
+                 [&](std::string_view, std::string_view value) {
+                   call.reply.bulk(value);
+                   series.note_reply(call.reply);
+                   return call.reply.size() < enough;
+                 });
 }
 
 void pop_first_list(Call& call, const PopRequest& request, std::optional<uint64_t> count) {
@@ -181,7 +199,8 @@ constexpr CommandSpec kListPopCommands[] = {
      .summary = "Pops elements from the beginning of a list.",
      .complexity = "O(log N) for each element.",
      .syntax = "key [count]",
-     .categories = "@write @list @fast"},
+     .categories = "@write @list @fast",
+     .series_handler = pop_series<ListEnd::kLeft>},
     {.name = "rpop",
      .arity = -2,
      .flags = kWrite | kFast,
@@ -192,7 +211,8 @@ constexpr CommandSpec kListPopCommands[] = {
      .summary = "Pops elements from the end of a list.",
      .complexity = "O(log N) for each element.",
      .syntax = "key [count]",
-     .categories = "@write @list @fast"},
+     .categories = "@write @list @fast",
+     .series_handler = pop_series<ListEnd::kRight>},
     {.name = "rpoplpush",
      .arity = 3,
      .flags = kWrite | kDenyOom,

@@ -4,6 +4,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
+#include "server/services/series.h"
 #include "storage/types/list.h"
 
 namespace syntropy {
@@ -20,6 +21,21 @@ void push_command(Call& call) {
   if (kMustExist && list.size() == 0) return call.reply.integer(0);
   reply_count(call, list.push(kEnd, call.args.subspan(2)));
   notify(call, kListEvent, kEnd == ListEnd::kLeft ? "lpush" : "rpush");
+}
+
+template <ListEnd kEnd>
+void push_series(Call& call, Series& series) {
+  List list(call.tick, call.db(), call.args[1]);
+  if (list.is_other_type()) return;
+  std::vector<std::string_view> values;
+  values.reserve(series.size() * (call.argc() - 2));
+  for (size_t i = 0; i < series.size(); ++i) {
+    const Series::Request request = series[i];
+    values.insert(values.end(), request.begin() + 2, request.end());
+    reply_count(call, list.size() + values.size());
+    series.note_reply(call.reply);
+  }
+  list.push(kEnd, values);
 }
 
 void llen_command(Call& call) {
@@ -219,7 +235,8 @@ constexpr CommandSpec kListCommands[] = {
      .summary = "Adds elements at the beginning of a list.",
      .complexity = "O(log N) for each element.",
      .syntax = "key element [element ...]",
-     .categories = "@write @list @fast"},
+     .categories = "@write @list @fast",
+     .series_handler = push_series<ListEnd::kLeft>},
     {.name = "lpushx",
      .arity = -3,
      .flags = kWrite | kDenyOom | kFast,
@@ -285,7 +302,8 @@ constexpr CommandSpec kListCommands[] = {
      .summary = "Adds elements at the end of a list.",
      .complexity = "O(log N) for each element.",
      .syntax = "key element [element ...]",
-     .categories = "@write @list @fast"},
+     .categories = "@write @list @fast",
+     .series_handler = push_series<ListEnd::kRight>},
     {.name = "rpushx",
      .arity = -3,
      .flags = kWrite | kDenyOom | kFast,

@@ -4,6 +4,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
 #include "server/commands/stream_arguments.h"
+#include "server/services/series.h"
 
 namespace syntropy {
 namespace {
@@ -124,6 +125,43 @@ void xadd_command(Call& call) {
   reply_id(call.reply, *id);
 }
 
+// Of "XADD key [MAXLEN [=|~] length] * ...", where the fields begin; 0: it is another form.
+size_t parse_plain_xadd(Series::Request args, std::optional<StreamTrim>* trim) {
+  size_t at = 2;
+  if (equals_ignoring_case(args[at], "maxlen")) {
+    const std::string_view sign = args[++at];
+    if (sign == "~" || sign == "=") ++at;
+    const int64_t length = parse_int64(args[at++]).value_or(-1);
+    if (length < 0) return 0;
+    *trim = {.max_length = static_cast<uint64_t>(length), .is_approximate = sign == "~"};
+  }
+  const bool has_pairs = at + 1 < args.size() && (args.size() - at) % 2 != 0;
+  return has_pairs && args[at] == "*" ? at + 1 : 0;
+}
+
+// To trim once, after the last entry, leaves as many entries as to trim after each.
+void xadd_series(Call& call, Series& series) {
+  std::optional<StreamTrim> trim;
+  const size_t fields_at = parse_plain_xadd(call.args, &trim);
+  if (fields_at == 0) return;
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (stream.is_other_type()) return;
+  if (trim && stream.length() > trim->max_length + StreamTrim::kStep) return;  // LIMIT may matter
+  std::vector<Stream::NewEntry> entries;
+  entries.reserve(series.size());
+  for (std::optional<EntryId> id = stream.last_id(); entries.size() < series.size();) {
+    const Series::Request request = series[entries.size()];
+    id = automatic_id(*id, call.now_ms);
+    if (!id || !std::ranges::equal(request.first(fields_at), call.args.first(fields_at))) break;
+    entries.push_back({*id, request.subspan(fields_at)});
+    reply_id(call.reply, *id);
+    series.note_reply(call.reply);
+  }
+  if (entries.empty()) return;
+  stream.add(entries);
+  if (trim) stream.trim(*trim);
+}
+
 void xtrim_command(Call& call) {
   TrimOptions options(call);
   const std::optional<size_t> end = options.parse();
@@ -218,7 +256,8 @@ constexpr CommandSpec kStreamCommands[] = {
      .syntax = "key [NOMKSTREAM] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]] id field value "
                "[field value ...]",
      .categories = "@write @stream @fast",
-     .tips = "nondeterministic_output"},
+     .tips = "nondeterministic_output",
+     .series_handler = xadd_series},
     {.name = "xdel",
      .arity = -3,
      .flags = kWrite | kFast,

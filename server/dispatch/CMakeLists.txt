@@ -7,9 +7,10 @@ syntropy_library(
     dispatcher_eviction.cc
     dispatcher_proxy.cc
     dispatcher_scripts.cc
+    dispatcher_series.cc
+    dispatcher_waiters.cc
     rehearsal.cc
     session.cc
-    dispatcher_waiters.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_dispatch 5)

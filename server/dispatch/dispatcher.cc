@@ -248,6 +248,9 @@ Session::Wait Dispatcher::proceed(Session& session, const Request& request, Repl
     session.worker_args_.assign(request.args.begin(), request.args.end());
     return Session::Wait::kWorker;
   }
+  if (request.spec->series_handler != nullptr) {
+    if (const auto wait = run_series(session, request, turn)) return *wait;
+  }
   return run(session, request, turn);
 }
 
@@ -291,7 +294,7 @@ bool Dispatcher::answer(Client& client, const Request& request, std::string* out
     if (outcome == RunOutcome::kMissed) return false;
     reply.error("ERR reading from disk failed: " + std::string(turn.tick.error().message()));
   }
-  account(client, request, std::string_view(*output).substr(mark), turn);
+  account(client, request, std::string_view(*output).substr(mark), turn.lap(), turn);
   return true;
 }
 
@@ -356,13 +359,14 @@ void Dispatcher::look_up_rows(const Client& client, std::span<const std::string_
   tick.end_shared();
 }
 
-void Dispatcher::warm_rows(const Client& client, std::span<const std::string_view> args,
-                           Tick& tick) {
+const CommandSpec* Dispatcher::warm_rows(const Client& client,
+                                         std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* spec = find_command(args[0]);
-  if (spec == nullptr) return;
+  if (spec == nullptr) return nullptr;
   for_each_key(*spec, args, [&](std::string_view key) { tick.warm(client.db, key); });
   if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size()))
     tick.warm_part(RowKind::kSortedSet, args.back());
+  return spec;
 }
 
 // A transaction is executed once and for all, so all its rows are brought into memory first.
@@ -412,7 +416,7 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
     } else {
       writer.error(denied);
     }
-    account(client, request, one, turn);
+    account(client, request, one, turn.lap(), turn);
     reply.raw(one);
     reply.set_protocol(client.protocol);
   }
@@ -420,11 +424,8 @@ void Dispatcher::call_transaction(Client& client, const Request& exec, ReplyWrit
 }
 
 void Dispatcher::account(Client& client, const Request& request, std::string_view reply,
-                         Turn& turn) {
+                         std::chrono::nanoseconds elapsed, Turn& turn) {
   const CommandSpec& spec = *request.spec;
-  const steady_clock::time_point now = steady_clock::now();
-  const auto elapsed = now - turn.last;
-  turn.last = now;
   const bool failed = !reply.empty() && reply.front() == '-';
   const Tally tally(server_, turn.stats, client);
   tally.command(spec, elapsed, failed ? reply.substr(0, reply.find('\r')) : std::string_view());

@@ -23,6 +23,7 @@
 #include "server/services/command.h"
 #include "server/services/context.h"
 #include "server/services/script_attempt.h"
+#include "server/services/series.h"
 #include "server/services/stats.h"
 
 namespace syntropy {
@@ -67,6 +68,11 @@ struct Turn {
   /// A long script has the keyspace (ScriptGate), so this turn must not touch rows.
   bool shut_out = false;
 
+  /// The time since `last`, which moves to the present.
+  Clock::duration lap() {
+    const Clock::time_point began = std::exchange(last, Clock::now());
+    return last - began;
+  }
   /// Time to commit, whoever is next.
   bool full() const { return tick.pending_bytes() > kMaxPendingBytes; }
   /// The client at hand has had its share.
@@ -102,8 +108,9 @@ class Dispatcher {
   /// Looks for the rows that a request will need, so that the tick notes those that aren't in
   /// memory.
   void look_up_rows(const Client& client, std::span<const std::string_view> args, Tick& tick) const;
-  /// Tells the tick which rows it will look up.
-  static void warm_rows(const Client& client, std::span<const std::string_view> args, Tick& tick);
+  /// Tells the tick which rows it will look up. Returns its command; null: there is none.
+  static const CommandSpec* warm_rows(const Client& client, std::span<const std::string_view> args,
+                                      Tick& tick);
 
   /// Every reply that depends on a commit or sync that failed becomes an error.
   static void fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error);
@@ -151,11 +158,20 @@ class Dispatcher {
   void call(Client& client, const Request& request, ReplyWriter& reply, Turn& turn);
   void call_transaction(Client& client, const Request& exec, ReplyWriter& reply, Turn& turn);
   bool load_transaction(Client& client, Tick& tick) const;
-  void account(Client& client, const Request& request, std::string_view reply, Turn& turn);
+  void account(Client& client, const Request& request, std::string_view reply,
+               std::chrono::nanoseconds elapsed, Turn& turn);
   void account_slot(const Request& request, size_t reply_bytes, std::chrono::nanoseconds elapsed,
                     Turn& turn);
   void reject(Client& client, const Request& request, std::string_view error, ReplyWriter& reply,
               Turn& turn);
+
+  // Requests that are executed together (dispatcher_series.cc).
+  /// As run(), with those that follow in the pipeline. Nullopt: nothing was done, and it runs alone.
+  std::optional<Session::Wait> run_series(Session& session, const Request& request, Turn& turn);
+  bool may_begin_series(const Client& client, const Request& request, const Turn& turn) const;
+  void gather_series(const Session& session, const Request& request, const Turn& turn);
+  /// The replies begin at `mark` in the session's output.
+  void end_series(Session& session, Request request, size_t mark, Turn& turn);
 
   // While the stored data are over their limit (dispatcher_eviction.cc).
   enum class Room : uint8_t { kEnough, kAwait, kNone };
@@ -179,6 +195,9 @@ class Dispatcher {
   ServerContext& server_;
   ScriptAttempt attempt_;
   std::set<std::string> unserved_keys_;
+  Series series_;
+  std::vector<size_t> series_bytes_;  // where each of its requests ends in Session::following_
+  std::vector<std::string_view> peeked_;
 };
 
 }  // namespace syntropy

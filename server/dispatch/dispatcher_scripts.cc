@@ -133,7 +133,7 @@ bool Dispatcher::attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client
     turn.tick.next_in_command();
     (void)turn.tick.take_lookups();
     call(caller, called, writer, turn);
-    account(caller, called, *reply, turn);
+    account(caller, called, *reply, turn.lap(), turn);
     turn.last = began;
   };
   const bool is_final = mode == ScriptAttempt::Mode::kFinal;

@@ -51,18 +51,20 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
     }
     if (warmed_ != 0) --warmed_;
     turn.tick.release_savepoints();
+    following_ = view.substr(used + consumed);
     wait_ = dispatcher.execute(*this, args_, turn);
     // What has to wait, waits behind those that are on their way to others.
     if (comes_again(wait_) && !forwards_.empty()) wait_ = Wait::kForward;
-    if (wait_ == Wait::kFetch) look_ahead(view.substr(used + consumed), dispatcher, turn);
+    if (wait_ == Wait::kFetch) look_ahead(following_, dispatcher, turn);
     // kForward: this one is for here, and comes after those that aren't.
-    if (!comes_again(wait_) && wait_ != Wait::kForward) used += consumed;
+    if (!comes_again(wait_) && wait_ != Wait::kForward) used = view.size() - following_.size();
     parser_.set_authenticated(client_->authenticated);
     const bool waits_there = !forwards_.empty() && forwards_.back().plan.waits;
     if (waits_there || forwards_.size() >= kMostForwards) wait_ = Wait::kForward;
   }
   if (wait_ == Wait::kNone && !forwards_.empty()) wait_ = Wait::kForward;
   needs_input_ = is_part || used == view.size();
+  following_ = {};
   keep(view, is_input, used);
   if (args_.capacity() > kKeptArgs) std::vector<std::string_view>().swap(args_);
 }
@@ -139,12 +141,18 @@ void Session::warm(std::string_view fresh, Tick& tick) {
     fresh = input_;
   }
   RequestParser parser = parser_;
-  for (; warmed_ < kMostWarm; ++warmed_) {
+  for (const CommandSpec* previous = nullptr; warmed_ < kMostWarm; ++warmed_) {
+    const size_t rows = tick.warmed();
     size_t consumed = 0;
     if (parser.parse(fresh, &consumed, &args_) != ParseResult::kCommand) break;
     if (args_.size() > kMostWarm) break;
     fresh.remove_prefix(consumed);
-    Dispatcher::warm_rows(*client_, args_, tick);
+    const CommandSpec* const spec = Dispatcher::warm_rows(*client_, args_, tick);
+    // Those behind the second request of a series are likely to be about the same row.
+    if (spec != nullptr && spec->series_handler != nullptr && spec == previous &&
+        tick.warmed() == rows)
+      break;
+    previous = spec;
   }
 }
 

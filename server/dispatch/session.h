@@ -128,11 +128,13 @@ class Session {
   std::string input_;   // not yet executed
   std::string output_;  // not yet taken by the kernel
   std::vector<std::string_view> args_;
+  std::string_view following_;  // in run(): the input behind the request at hand, or its series
 
   Wait wait_ = Wait::kNone;
   bool needs_input_ = true;
   bool awaited_room_ = false;       // the command at hand; it does so once
   size_t warmed_ = 0;               // of the next commands, those that warm() has seen
+  size_t alone_ = 0;                // so many more requests that could begin a series don't try to
   int fetches_ = 0;                 // in a row for the same command
   uint64_t unserved_since_ms_ = 0;  // the command at hand has waited for an owner; 0: it hasn't
   std::vector<std::string> misses_;

@@ -55,7 +55,7 @@ ParseResult RequestParser::parse(std::string_view input, size_t* consumed,
   if (failed_) return ParseResult::kError;
   if (inline_args_.capacity() > kKeptArgs) std::vector<std::string>().swap(inline_args_);
   if (position_ == 0 && scanned_ == 0 && authenticated_) {
-    *consumed = parse_whole(input, args);
+    *consumed = peek(input, args);
     if (*consumed != 0) return ParseResult::kCommand;
     args->clear();
   }
@@ -81,10 +81,8 @@ ParseResult RequestParser::parse(std::string_view input, size_t* consumed,
   }
 }
 
-// What nearly every command is: all there, and as clients write it. Returns its length. 0 says
-// nothing but "take the general way".
-size_t RequestParser::parse_whole(std::string_view input,
-                                  std::vector<std::string_view>* args) const {
+size_t RequestParser::peek(std::string_view input, std::vector<std::string_view>* args) const {
+  args->clear();
   const char* at = input.data();
   const char* const end = at + input.size();
   const auto read_header = [&](char type, int64_t most, int64_t* length) {

@@ -69,6 +69,10 @@ class RequestParser {
   ///   alike.
   ParseResult parse(std::string_view input, size_t* consumed, std::vector<std::string_view>* args);
 
+  /// Reads a command of an authenticated client, if it is as nearly all are: all there, and as client
+  /// libraries write it. Returns its length. 0 says nothing but "ask parse()", and `*args` is undefined then.
+  size_t peek(std::string_view input, std::vector<std::string_view>* args) const;
+
   /// After kNeedMore: the least number of bytes that must arrive before a parse() can get anywhere;
   /// at least 1. A hint for how much to read, announced by the client: never allocate by it.
   uint64_t bytes_needed() const { return bytes_needed_; }
@@ -96,7 +100,6 @@ class RequestParser {
     kError,
   };
 
-  size_t parse_whole(std::string_view input, std::vector<std::string_view>* args) const;
   // Each works on `rest`, the input from the command's first byte.
   Step parse_command(std::string_view rest, std::vector<std::string_view>* args);
   Step parse_inline(std::string_view rest, std::vector<std::string_view>* args);

@@ -19,6 +19,7 @@
 
 namespace syntropy {
 
+class Series;
 struct CommandSpec;
 struct ServerContext;
 
@@ -131,6 +132,9 @@ struct CommandSpec {
   /// more. It then runs on the I/O thread, unless that holds the keyspace's lock.
   bool (*is_light)(std::span<const std::string_view> args, const Client& client,
                    const ServerContext& server) = nullptr;
+  /// For a write with one key: executes several requests together (server/services/series.h).
+  /// `call` has the arguments of the first.
+  void (*series_handler)(Call& call, Series& series) = nullptr;
 };
 
 /// Whether requests of that command may name keys.

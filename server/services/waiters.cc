@@ -57,6 +57,12 @@ std::vector<WaiterPtr> Waiters::first(std::string_view key) const {
   return waiters;
 }
 
+bool Waiters::awaits(std::string_view key) const {
+  if (interest_.in_fills == 0) return false;
+  const std::lock_guard lock(mutex_);
+  return by_key_.contains(key);
+}
+
 void Waiters::signal(std::span<const std::string> keys, bool wakes) {
   if (keys.empty()) return;
   const std::lock_guard lock(mutex_);

@@ -66,6 +66,8 @@ class Waiters {
   WaiterPtr take(uint64_t client, std::optional<uint64_t> ticket = std::nullopt);
   /// The first of each queue at the key. There is a queue for each database and wish.
   std::vector<WaiterPtr> first(std::string_view key) const;
+  /// Whether anybody waits for a key of that name, in any database.
+  bool awaits(std::string_view key) const;
 
   /// The keys may have got elements. `wakes`: the caller won't serve them itself.
   void signal(std::span<const std::string> keys, bool wakes);

@@ -8,13 +8,23 @@ void OrderedValue::change(std::span<ElementChange> changes) {
 }
 
 std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
-  std::vector<NamedValue> popped = copy(all().part(0, count, from_end), from_end);
-  std::vector<ElementChange> changes;
-  changes.reserve(popped.size());
-  for (const NamedValue& element : popped)
-    changes.push_back({element.name, ElementChange::What::kRemove, {}});
-  change(changes);
+  std::vector<NamedValue> popped;
+  pop_while(count, from_end, [&](std::string_view name, std::string_view value) {
+    popped.push_back({std::string(name), std::string(value)});
+    return true;
+  });
   return popped;
+}
+
+void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
+  const RankRange ranks = all().part(0, count, from_end);
+  std::vector<std::string> names;
+  names.reserve(ranks.size());
+  walk(ranks, from_end, [&](std::string_view name, std::string_view value) {
+    names.emplace_back(name);
+    return visit(name, value);
+  });
+  remove(names);
 }
 
 void OrderedValue::remove(std::span<const std::string> names) {

@@ -22,6 +22,8 @@ class OrderedValue : public OrderedReader {
 
   /// Removes at most `count` from the beginning, or from the end, and returns them in that order.
   std::vector<NamedValue> pop(uint64_t count, bool from_end);
+  /// The same, but shows them to `visit`. The one for which that returns false is the last.
+  void pop_while(uint64_t count, bool from_end, const Visitor& visit);
   void remove(std::span<const std::string> names);
 
  protected:

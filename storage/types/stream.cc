@@ -6,7 +6,8 @@
 namespace syntropy {
 namespace {
 
-// No writer uses one twice, and writers are random numbers. There is room above it for twins.
+// No writer uses one twice with the same id, and writers are random numbers. There is room above it
+// for twins.
 uint64_t tag_of(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
 
 }  // namespace
@@ -62,15 +63,19 @@ void Stream::stage_removed_entries(uint64_t count, EntryId max_deleted_id) {
                            std::max(old.max_deleted_id, max_deleted_id)})});
 }
 
-void Stream::add(EntryId id, std::span<const std::string_view> fields) {
+void Stream::add(std::span<const NewEntry> entries) {
   stage_creation();
-  const TaggedId entry{id, tag_of(now())};
-  staged_.push_back({entry_name(entry), encode_entry_fields(fields), /*is_unique=*/true});
+  const Version version = now();
+  const uint64_t tag = tag_of(version);
+  for (const auto& [id, fields] : entries)
+    staged_.push_back({entry_name({id, tag}), encode_entry_fields(fields), /*is_unique=*/true});
   if (tick_.store().shared().has_copies()) {
     // A group may have come from another node ahead of the entries that it has read there.
     for (const auto& [name, state] : groups()) {
-      if (state.has_passed(id) && state.reader != now().writer)
-        staged_.push_back({entry_name(StreamSection::kLate, name, entry), ""});
+      for (const NewEntry& entry : entries) {
+        if (state.has_passed(entry.id) && state.reader != version.writer)
+          staged_.push_back({entry_name(StreamSection::kLate, name, {entry.id, tag}), ""});
+      }
     }
   }
   write();

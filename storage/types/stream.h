@@ -48,8 +48,16 @@ class Stream final : public StreamReader {
   Stream(Tick& tick, uint16_t db, std::string_view key)
       : StreamReader(tick, db, key), tick_(tick), db_(db), key_(key) {}
 
-  /// `id` is above last_id(). `fields` are names and values in turn, one pair at least. Makes the stream if there is none.
-  void add(EntryId id, std::span<const std::string_view> fields);
+  struct NewEntry {
+    EntryId id;
+    std::span<const std::string_view> fields;  // names and values in turn, one pair at least
+  };
+  /// The ids ascend, and are above last_id(). Makes the stream if there is none.
+  void add(std::span<const NewEntry> entries);
+  void add(EntryId id, std::span<const std::string_view> fields) {
+    const NewEntry entry{id, fields};
+    add(std::span(&entry, 1));
+  }
   // These two return how many entries were removed.
   uint64_t trim(const StreamTrim& trim);
   uint64_t remove(std::span<const EntryId> ids);

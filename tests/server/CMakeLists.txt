@@ -19,6 +19,7 @@ syntropy_test(
     replica_wait_test.cc
     reply_sender_test.cc
     sequential_model.cc
+    series_test.cc
     session_test.cc
     test_node.cc
     transaction_test.cc
