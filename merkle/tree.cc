@@ -163,11 +163,13 @@ void Tree::sum_up() {
   unsettled_.clear();
 }
 
+bool Tree::is_outgrown(uint16_t slot) const {
+  return depth_for(levels_.back()[slot].rows) > depth(slot);
+}
+
 bool Tree::wants_rebuild(uint16_t slot) const {
-  const uint64_t rows = levels_.back()[slot].rows;
-  const unsigned depth = slots_[slot].depth;
   // A margin below, so that a slot at a boundary isn't rebuilt again and again.
-  return depth_for(rows) > depth || depth_for(4 * rows) < depth;
+  return is_outgrown(slot) || depth_for(4 * levels_.back()[slot].rows) < depth(slot);
 }
 
 void Tree::rebuild(uint16_t slot, std::span<const RowMark> rows) {

@@ -96,7 +96,9 @@ class Tree {
   unsigned depth(uint16_t slot) const { return slots_[slot].depth; }
   /// Rows in the tree.
   uint64_t rows() const { return rows_; }
-  /// Whether the slot's rows have outgrown its depth, or become far fewer.
+  /// Whether the slot's rows have outgrown its depth.
+  bool is_outgrown(uint16_t slot) const;
+  /// Whether they have, or have become far fewer.
   bool wants_rebuild(uint16_t slot) const;
   /// Takes `rows` for all rows of the slot, in place of what it knew.
   void rebuild(uint16_t slot, std::span<const RowMark> rows);

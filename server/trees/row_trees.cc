@@ -189,9 +189,25 @@ void RowTrees::apply(const MarkChange& change) {
   }
   if (change.before.element != 0) tree_->remove(change.before);
   if (change.after.element != 0) tree_->add(change.after);
-  if (outgrown_[slot] || stale_[slot] || !tree_->wants_rebuild(slot)) return;
+  if (options_.background ? tree_->is_outgrown(slot) : tree_->wants_rebuild(slot))
+    note_outgrown(slot);
+}
+
+void RowTrees::note_outgrown(uint16_t slot) {
+  if (outgrown_[slot] || stale_[slot]) return;
   outgrown_[slot] = true;
   ++outgrown_slots_;
+}
+
+// A queue fills and drains again and again. To follow it would mean to read its rows, and to step
+// over all that were popped, several times in each round.
+void RowTrees::note_shrunk_slots() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now - shrunk_at_ < options_.shrink_interval) return;
+  shrunk_at_ = now;
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    if (tree_->wants_rebuild(slot)) note_outgrown(slot);
+  }
 }
 
 void RowTrees::Access::acquire() {
@@ -449,6 +465,7 @@ std::chrono::milliseconds RowTrees::upkeep() {
   std::optional<SlotRange> range;
   {
     const auto lock = catch_up();
+    note_shrunk_slots();
     range = next_to_read();
     const bool idle = std::exchange(applied_at_upkeep_, applied_) == applied_;
     upkeep_interval_ = idle ? std::min(2 * upkeep_interval_, kMostIdleInterval) : kUpkeepInterval;

@@ -55,6 +55,8 @@ struct RowTreesOptions {
   uint64_t save_after_changes = 1'000'000;
   /// False: nothing runs in the background. Whoever asks for the tree waits for what is missing.
   bool background = true;
+  /// How often, in the background, slots whose rows have become far fewer give memory back.
+  std::chrono::milliseconds shrink_interval = std::chrono::minutes(10);
   /// What a test breaks on purpose, to see that it is found.
   bool forget_what_was = false;  // of a row that is replaced or deleted
 };
@@ -218,6 +220,8 @@ class RowTrees final : private RowChangeListener {
   void clear(bool stale);
   Status check_ready(const SlotRanges& slots) const;
   void apply(const MarkChange& change);
+  void note_outgrown(uint16_t slot);
+  void note_shrunk_slots();
   std::optional<SlotRange> next_to_read();
   /// Adds to `more_keys`, if given, how many more keys the slots have than were counted.
   Status read_slots(const SlotRange& range, int64_t* more_keys = nullptr);
@@ -253,6 +257,7 @@ class RowTrees final : private RowChangeListener {
   std::vector<bool> outgrown_;  // the same
   uint64_t stale_slots_ = 0;
   uint64_t outgrown_slots_ = 0;
+  std::chrono::steady_clock::time_point shrunk_at_ = std::chrono::steady_clock::now();
   std::vector<MarkChange> spare_changes_;  // empty; its memory is for noted_
   size_t read_from_ = 0;                   // where next_to_read() looks first
 

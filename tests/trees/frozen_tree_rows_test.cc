@@ -59,7 +59,7 @@ TEST(FrozenTreeRows, NameTheClockOfTheirMoment) {
 
 // Writers, the trees' own upkeep, and several who freeze, all at once.
 TEST(FrozenTreeRows, BelongTogetherWhileOthersWrite) {
-  TreeNode node(/*replicated=*/true, /*background=*/true);
+  TreeNode node(/*replicated=*/true, /*shrink_interval=*/std::chrono::hours(1));
   std::atomic<bool> done{false};
   std::thread writer([&] {
     SeededRandom random(9);

@@ -5,9 +5,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <iterator>
 #include <string>
+#include <thread>
 #include <tuple>
 #include <vector>
 
@@ -420,6 +422,34 @@ TEST(RowTrees, AreMadeAnewBesideWriters) {
   for (int i = 0; i < 4000; ++i) node.put("key" + std::to_string(i % 2500), std::to_string(i));
   reader.join();
   EXPECT_EQ(node.expect_right(), 2500u);
+}
+
+// Fills a slot and empties it again.
+unsigned depth_after_a_burst(TreeNode& node) {
+  const auto key = [](int i) { return "{t}" + std::to_string(i); };
+  for (int i = 0; i < 1000; ++i) node.put(key(i), "value");
+  EXPECT_TRUE(node.trees().make_ready().ok());
+  const unsigned depth = node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}"));
+  EXPECT_GT(depth, 0u);
+  EXPECT_TRUE(node.run([&](Tick& tick) {
+    for (int i = 0; i < 1000; ++i) tick.erase(0, key(i));
+  }));
+  return depth;
+}
+
+TEST(RowTrees, KeepTheDepthOfASlotThatHasJustBeenEmptied) {
+  TreeNode node(/*replicated=*/false, std::chrono::hours(1));
+  const unsigned depth = depth_after_a_burst(node);
+  EXPECT_TRUE(node.trees().make_ready().ok());
+  EXPECT_EQ(node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}")), depth);
+}
+
+TEST(RowTrees, ShrinkItLater) {
+  TreeNode node(/*replicated=*/false, std::chrono::milliseconds(1));
+  depth_after_a_burst(node);
+  while (node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}")) != 0)
+    std::this_thread::yield();
+  EXPECT_EQ(node.expect_right(), 0u);
 }
 
 TEST_P(RowTreesOf, KnowThatTheyWereOffSinceTheStoreWasEmpty) {

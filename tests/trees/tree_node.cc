@@ -9,8 +9,8 @@
 
 namespace syntropy::testing {
 
-TreeNode::TreeNode(bool replicated, bool background)
-    : replicated_(replicated), background_(background) {
+TreeNode::TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval)
+    : replicated_(replicated), shrink_interval_(shrink_interval) {
   open();
 }
 
@@ -32,7 +32,8 @@ void TreeNode::open() {
   open_keyspace();
   RowTreesOptions trees;
   trees.dir = dir();
-  trees.background = background_;
+  trees.background = shrink_interval_.has_value();
+  if (shrink_interval_) trees.shrink_interval = *shrink_interval_;
   Result<std::unique_ptr<RowTrees>> opened = RowTrees::open(*keyspace_, trees);
   ASSERT_TRUE(opened.ok()) << opened.status().message();
   trees_ = std::move(*opened);

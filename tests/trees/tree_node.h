@@ -1,8 +1,10 @@
 // TreeNode: a keyspace on an engine in memory, with its trees on disk; restarts and crashes.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "server/trees/row_trees.h"
@@ -16,7 +18,8 @@ namespace syntropy::testing {
 
 class TreeNode {
  public:
-  explicit TreeNode(bool replicated, bool background = false);
+  /// With a `shrink_interval` the trees have their background thread.
+  explicit TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval = {});
   ~TreeNode() { close(); }
 
   Keyspace& keyspace() { return *keyspace_; }
@@ -46,7 +49,7 @@ class TreeNode {
   void open_keyspace();
 
   const bool replicated_;
-  const bool background_;
+  const std::optional<std::chrono::milliseconds> shrink_interval_;
   TempDir dir_;
   MemoryEngine engine_;
   ManualClock clock_;
