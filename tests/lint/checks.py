@@ -3,6 +3,7 @@
 import ast
 import posixpath
 import re
+from collections.abc import Iterator
 
 from source import functions
 
@@ -49,6 +50,8 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
 MACHINE_PATH = re.compile(r"(?<![\w.])/(?:work|home|root|Users)/\w")
 LINK = re.compile(r"\]\(([^)#:\s]+)[^):\s]*\)")
+EXAMPLE = re.compile(r"```cpp\n(.*?)```", re.S)
+CODE_NAME = re.compile(r"`(?:\w+::)?(\w+(?=\(\)`)|k[A-Z]\w*(?=`))")
 UNFINISHED = re.compile(r"\b(?:TO[D]O|FIX[M]E)\b")
 
 
@@ -132,13 +135,29 @@ def readmes(files, top_folders):
             yield path, f"a folder's README has at most {MAX_README_LINES} lines"
 
 
+def linked_place(path: str, target: str) -> str:
+    return posixpath.normpath(posixpath.join(posixpath.dirname(path), target))
+
+
+def names_in_guides(files: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """(path, complaint) for functions and constants that a guide's reader would not find."""
+    for path, text in files.items():
+        if not path.startswith("docs/adding-"):
+            continue
+        linked = (linked_place(path, target) for target in LINK.findall(text))
+        code = EXAMPLE.findall(text) + [files.get(place, "") for place in linked if is_cpp(place)]
+        known = set(re.findall(r"\w+", " ".join(code)))
+        for name in sorted(set(CODE_NAME.findall(text)) - known):
+            yield path, f"{name} is neither in an example nor in a file that the page links to"
+
+
 def links(files):
     """(path, complaint) for links in Markdown pages that lead nowhere in the tree."""
     for path, text in files.items():
         if not path.endswith(".md"):
             continue
         for target in LINK.findall(text):
-            place = posixpath.normpath(posixpath.join(posixpath.dirname(path), target))
+            place = linked_place(path, target)
             if place not in files and not any(name.startswith(place + "/") for name in files):
                 yield path, f"a link to {target}, which does not exist"
 

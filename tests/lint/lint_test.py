@@ -142,6 +142,11 @@ class Rules(unittest.TestCase):
         self.assert_bites("docs/a.md", "see [it](../storage/b.h)\n", "../storage/b.h")
         self.assert_fine("docs/a.md", "[a](../storage/README.md#x) [b](https://x.y/z) [c](../tests)\n")
 
+    def test_guides_name_what_is_there(self):
+        self.assert_bites("docs/adding-a.md", "Add it to `known_kind()`.\n", "known_kind")
+        self.assert_bites("docs/adding-a.md", "Add it to `kCommands`.\n", "kCommands")
+        self.assert_fine("docs/adding-a.md", "Call `Tick::put()`:\n```cpp\ntick.put();\n```\n")
+
 
 if __name__ == "__main__":
     unittest.main()
