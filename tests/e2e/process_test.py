@@ -92,6 +92,8 @@ class ProcessTest(E2ETest):
         self.assertIn("there is no such command", removed.stderr)
 
     def test_a_start_without_enough_descriptors_names_the_limit(self):
+        if os.environ.get("SYNTROPY_E2E_SANITIZER") == "undefined":
+            self.skipTest("this sanitizer needs a descriptor to check the type of an object")
         server = self.new_server()
         for limit in (8, 12, 16):
             with self.subTest(limit=limit):
