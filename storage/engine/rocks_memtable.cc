@@ -44,7 +44,12 @@ class Cursor : public MemTableRep::Iterator {
   void move_to(const MemtableNode* node) {
     node_ = node;
     if (node == nullptr) return;
-    __builtin_prefetch(node->next.load(std::memory_order_relaxed));
+    const auto* const next =
+        reinterpret_cast<const char*>(node->next.load(std::memory_order_relaxed));
+    if (next != nullptr) {
+      __builtin_prefetch(next);
+      __builtin_prefetch(next + kCacheLineBytes);  // most keys end there
+    }
     const std::string_view key = MemtableKey::field_at(node->entry());
     const std::string_view value = MemtableKey::field_at(key.data() + key.size());
     const char* end = value.data() + std::min(value.size(), kMostFetchedBytes);
