@@ -66,14 +66,18 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
   Parts parts(store_, owner_);
   if (parts.summary().floor != head.cleared) parts.follow_head();
   const bool was_empty = !parts.summary().has_living(present, terms_.now_ms);
+  std::vector<RowPlace> prefetched;
   if (changes.size() > 1) {
     constexpr size_t kMostPrefetched = 128;  // more would push each other out
-    parts.prefetch(changes.first(std::min(changes.size(), kMostPrefetched)));
+    if (!changes.front().is_unique)
+      prefetched = parts.prefetch(changes.first(std::min(changes.size(), kMostPrefetched)));
     parts.gather_changes();
   }
   size_t changed = 0;
+  auto next = prefetched.begin();
   for (ElementChange& change : changes) {
-    RowPlace at = change.is_unique ? parts.unused(change.name) : parts.find(change.name);
+    RowPlace at = next != prefetched.end() ? std::move(*next++) : parts.empty_place(change.name);
+    if (!change.is_unique) store_.rows().look_up(at);
     if (!at.known) continue;  // the command will be run again, or fail
     std::optional<std::string_view> before;
     if (const std::optional<RowView> part = parts.row_at(at);

@@ -62,14 +62,15 @@ void Parts::load() {
   summary_ = saved_;
 }
 
-void Parts::prefetch(std::span<const ElementChange> changes) const {
+std::vector<RowPlace> Parts::prefetch(std::span<const ElementChange> changes) const {
+  std::vector<RowPlace> places;
   std::vector<uint64_t> hashes;
-  for (const ElementChange& change : changes) {
-    if (change.is_unique) continue;
-    hashes.reserve(changes.size());
-    hashes.push_back(unused(change.name).hash);
-  }
+  places.reserve(changes.size());
+  hashes.reserve(changes.size());
+  for (const ElementChange& change : changes)
+    hashes.push_back(places.emplace_back(empty_place(change.name)).hash);
   store_.shared().cache.prefetch(hashes);
+  return places;
 }
 
 std::optional<RowView> Parts::row_at(const RowPlace& at) const {

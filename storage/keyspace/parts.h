@@ -46,12 +46,12 @@ class Parts {
   RowPlace find(std::string_view name) const {
     return rows_.find(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
-  /// The same for a name that no part has, dead or alive. Reads nothing.
-  RowPlace unused(std::string_view name) const {
-    return TickRows::unused(owner_.db, part_row_key(head_key_, owner_.kind, name));
+  /// See TickRows::empty_place().
+  RowPlace empty_place(std::string_view name) const {
+    return TickRows::empty_place(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
-  /// Asks the processor for the cached parts that the changes will replace, all at once.
-  void prefetch(std::span<const ElementChange> changes) const;
+  /// The empty place of each change. Asks the processor for the cached parts there, all at once.
+  std::vector<RowPlace> prefetch(std::span<const ElementChange> changes) const;
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const;
   /// Of a row that isn't flushed.

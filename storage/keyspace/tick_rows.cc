@@ -47,20 +47,19 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
 RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key) {
   if (located_.known && equal_short(located_.row_key, row_key)) return located_;
   located_.row_key = row_key;
+  located_.hash = XXH3_64bits(row_key.data(), row_key.size());
   located_.db = physical_db;
   look_up(located_);
   return located_;
 }
 
 RowPlace TickRows::find(uint16_t physical_db, std::string row_key) {
-  RowPlace at;
-  at.row_key = std::move(row_key);
-  at.db = physical_db;
+  RowPlace at = empty_place(physical_db, std::move(row_key));
   look_up(at);
   return at;
 }
 
-RowPlace TickRows::unused(uint16_t physical_db, std::string row_key) {
+RowPlace TickRows::empty_place(uint16_t physical_db, std::string row_key) {
   RowPlace at;
   at.hash = XXH3_64bits(row_key.data(), row_key.size());
   at.row_key = std::move(row_key);
@@ -70,7 +69,6 @@ RowPlace TickRows::unused(uint16_t physical_db, std::string row_key) {
 }
 
 void TickRows::look_up(RowPlace& at) {
-  at.hash = XXH3_64bits(at.row_key.data(), at.row_key.size());
   const Overlay::Entry* const entry = overlay_.find(at.hash, at.row_key);
   at.written = entry != nullptr;
   at.removed_up_to = at.written ? entry->removed_up_to : 0;

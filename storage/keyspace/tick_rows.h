@@ -57,8 +57,9 @@ class TickRows {
   uint64_t epoch() const { return epoch_; }
   /// The same, for who needs several places at a time.
   RowPlace find(uint16_t physical_db, std::string row_key);
-  /// The place of a row that is known not to exist. Reads nothing.
-  static RowPlace unused(uint16_t physical_db, std::string row_key);
+  /// A place without a row. Reads nothing: unless the row is known not to exist, look_up() must follow.
+  static RowPlace empty_place(uint16_t physical_db, std::string row_key);
+  void look_up(RowPlace& at);
   /// The committed row, whatever the tick has written. `known` as in RowPlace.
   RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known);
 
@@ -125,7 +126,6 @@ class TickRows {
   void note_uncommitted() { touched_uncommitted_ = true; }
 
  private:
-  void look_up(RowPlace& at);
   RowRef load_frozen(uint64_t hash, std::string_view key, bool* known);
 
   Engine& engine_;

@@ -1,5 +1,9 @@
 #include "storage/types/ordered_value.h"
 
+#include <algorithm>
+
+#include "storage/row/list_place.h"
+
 namespace syntropy {
 
 void OrderedValue::change(std::span<ElementChange> changes) {
@@ -18,13 +22,22 @@ std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
 
 void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
   const RankRange ranks = all().part(0, count, from_end);
-  std::vector<std::string> names;
-  names.reserve(ranks.size());
+  std::string names;  // one after the other
+  std::vector<size_t> ends;
+  ends.reserve(ranks.size());
   walk(ranks, from_end, [&](std::string_view name, std::string_view value) {
-    names.emplace_back(name);
+    if (names.empty()) names.reserve(ranks.size() * std::min(name.size(), kStepBytes));
+    ends.push_back(names.append(name).size());
     return visit(name, value);
   });
-  remove(names);
+  std::vector<ElementChange> changes;
+  changes.reserve(ends.size());
+  for (size_t begin = 0; const size_t end : ends) {
+    const std::string_view name(names.data() + begin, end - begin);
+    changes.push_back({name, ElementChange::What::kRemove, {}});
+    begin = end;
+  }
+  change(changes);
 }
 
 void OrderedValue::remove(std::span<const std::string> names) {
