@@ -26,9 +26,10 @@ void announce_new_keys(Call& call, size_t first_event, std::set<std::string_view
   }
 }
 
-void call_touching(Call& call) {
+template <class Handler>
+void call_touching(Call& call, const Handler& handler) {
   call.tick.set_touching(!call.client.shared.no_touch.load(std::memory_order_relaxed));
-  call.spec.handler(call);
+  handler(call);
   call.tick.set_touching(false);
 }
 
@@ -51,7 +52,7 @@ void call_handler(Call& call) {
   const uint32_t flags = call.spec.flags;
   const bool has_rows = (flags & (kReadOnly | kWrite)) != 0 && (flags & kStaysWhereItMoves) == 0;
   if (!has_rows) return call.spec.handler(call);
-  if (!call.tick.wants_events()) return call_touching(call);
+  if (!call.tick.wants_events()) return call_touching(call, call.spec.handler);
   KeyWatch& watch = *call.server.watch;
   const bool reads = (flags & kReadOnly) != 0;
   const bool looks = watch.publishes(reads ? kKeyMissEvent : kNewKeyEvent);
@@ -64,8 +65,12 @@ void call_handler(Call& call) {
   });
   (void)call.tick.take_lookups();
   const size_t first_event = call.tick.key_changes().events.size();
-  call_touching(call);
+  call_touching(call, call.spec.handler);
   if (looks && !reads) announce_new_keys(call, first_event, std::move(absent));
+}
+
+void call_series_handler(Call& call, Series& series) {
+  call_touching(call, [&](Call& first) { first.spec.series_handler(first, series); });
 }
 
 }  // namespace syntropy

@@ -34,5 +34,7 @@ void notify_store(Call& call, EventClass type, std::string_view name, std::strin
 /// Runs the command's handler. Adds the events "keymiss" and "new", and tracks the keys that it reads.
 /// Its keys count as used, unless the handler turns Tick::set_touching() off.
 void call_handler(Call& call);
+/// The same for a series, while nobody wants events.
+void call_series_handler(Call& call, Series& series);
 
 }  // namespace syntropy

@@ -1,6 +1,7 @@
 // The dispatcher for requests of a pipeline that are executed together (server/services/series.h).
 #include <algorithm>
 
+#include "server/commands/key_events.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/services/evictor.h"
 #include "server/services/key_watch.h"
@@ -47,9 +48,7 @@ std::optional<Session::Wait> Dispatcher::run_series(Session& session, const Requ
   const RunOutcome outcome =
       run_command(turn.tick, {turn.now_ms, RunLock::kExclusive, request.tier}, [&] {
         Call call{request.args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
-        turn.tick.set_touching(!client.shared.no_touch.load(std::memory_order_relaxed));
-        request.spec->series_handler(call, series_);
-        turn.tick.set_touching(false);
+        call_series_handler(call, series_);
       });
   if (outcome == RunOutcome::kDone && !series_.reply_ends().empty()) {
     end_series(session, request, mark, turn);
