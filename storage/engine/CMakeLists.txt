@@ -18,6 +18,7 @@ syntropy_library(
           rocks_options.cc
           rocks_salvage.cc
           rocks_setup.cc
+          table_blocks.cc
           wal_audit.cc
   LINK syntropy_row syntropy::xxhash syntropy::rocksdb Threads::Threads)
 

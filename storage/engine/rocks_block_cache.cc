@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <bit>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 #include "storage/engine/recent_evictions.h"
@@ -22,6 +23,8 @@ constexpr uint64_t kNearShare = 16;  // of the capacity: see storage/engine/memo
 // one holds none: it counts.
 class RocksBlockCache::Evicted final : public rocksdb::SecondaryCache {
  public:
+  explicit Evicted(std::shared_ptr<TableBlocks> tables) : tables_(std::move(tables)) {}
+
   const char* Name() const override { return "SyntropyEvictedBlocks"; }
 
   rocksdb::Status Insert(const rocksdb::Slice& key, void* block,
@@ -36,6 +39,7 @@ class RocksBlockCache::Evicted final : public rocksdb::SecondaryCache {
                                                               bool, bool,
                                                               bool& is_in_this_cache) override {
     is_in_this_cache = false;
+    tables_->note_miss(key.ToStringView());
     const std::lock_guard lock(mutex_);
     recent_.note_miss(hash_of(key));
     return nullptr;
@@ -57,11 +61,13 @@ class RocksBlockCache::Evicted final : public rocksdb::SecondaryCache {
  private:
   static uint64_t hash_of(const rocksdb::Slice& key) { return XXH3_64bits(key.data(), key.size()); }
 
+  const std::shared_ptr<TableBlocks> tables_;
   mutable std::mutex mutex_;
   RecentEvictions recent_;
 };
 
-RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes) : evicted_(std::make_shared<Evicted>()) {
+RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes)
+    : evicted_(std::make_shared<Evicted>(tables_)) {
   rocksdb::LRUCacheOptions options;
   options.capacity = capacity_bytes;
   const uint64_t shards = std::max<uint64_t>(1, capacity_bytes / kLeastShardBytes);
@@ -69,6 +75,7 @@ RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes) : evicted_(std::make_s
   options.high_pri_pool_ratio = 0.5;
   options.secondary_cache = evicted_;
   cache_ = rocksdb::NewLRUCache(options);
+  tables_->set_cache(cache_);
   evicted_->set_window(capacity_bytes / kNearShare);
 }
 

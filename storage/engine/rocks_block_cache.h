@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "storage/engine/memory_divider.h"
+#include "storage/engine/table_blocks.h"
 
 namespace syntropy {
 
@@ -20,12 +21,14 @@ class RocksBlockCache {
   ~RocksBlockCache();
 
   const std::shared_ptr<rocksdb::Cache>& cache() const { return cache_; }
+  const std::shared_ptr<TableBlocks>& tables() const { return tables_; }
   void set_capacity(uint64_t bytes);
   CacheUse use() const;
 
  private:
   class Evicted;
 
+  std::shared_ptr<TableBlocks> tables_ = std::make_shared<TableBlocks>();
   std::shared_ptr<Evicted> evicted_;
   std::shared_ptr<rocksdb::Cache> cache_;
 };

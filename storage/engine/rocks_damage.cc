@@ -154,7 +154,7 @@ IOStatus ReadsAroundDamage::NewRandomAccessFile(const std::string& path,
                                                 std::unique_ptr<FSRandomAccessFile>* file,
                                                 IODebugContext* dbg) {
   IOStatus status = target()->NewRandomAccessFile(path, options, file, dbg);
-  const uint64_t number = table_file_number(std::string_view(path).substr(path.rfind('/') + 1));
+  const uint64_t number = table_number_of_path(path);
   if (status.ok() && number != 0) {
     *file = std::make_unique<File>(std::move(*file), number, blocks_);
   }

@@ -19,14 +19,10 @@ namespace {
 constexpr uint64_t kFirstPauseMs = 10'000;
 constexpr uint64_t kLongestPauseMs = 3'600'000;
 
-uint64_t number_of(std::string_view path) {
-  return table_file_number(path.substr(path.rfind('/') + 1));
-}
-
 }  // namespace
 
 void RocksWatch::OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& file) {
-  if (file.status.ok()) damage_->forget(number_of(file.file_path));
+  if (file.status.ok()) damage_->forget(table_number_of_path(file.file_path));
 }
 
 // By an iterator: RocksDB 7.8 looks up the key in the hash index of a block, even of one without
@@ -56,7 +52,7 @@ std::vector<DamagedFile> RocksEngine::damaged_files() const {
   std::vector<DamagedFile> found;
   for (const DamagedBlocks::File& damaged : parts_.damage->files()) {
     const auto file = std::find_if(live.begin(), live.end(), [&](const auto& one) {
-      return number_of(one.name) == damaged.number;
+      return table_number_of_path(one.name) == damaged.number;
     });
     if (file == live.end()) {
       parts_.damage->forget(damaged.number);
@@ -71,7 +67,7 @@ std::vector<DamagedFile> RocksEngine::damaged_files() const {
 Status RocksEngine::replace_damaged(const DamagedFile& file, std::atomic<bool>* cancelled) {
   Status written = sync();
   if (!written.ok()) return written;
-  if (!parts_.damage->let_go(number_of(file.path), file.places)) {
+  if (!parts_.damage->let_go(table_number_of_path(file.path), file.places)) {
     return Status::unavailable("more of " + file.path + " is damaged than was known");
   }
   written = compact(file.first_key, file.last_key, cancelled);

@@ -27,6 +27,10 @@ namespace syntropy {
 /// The number in the name of a log (table) file; 0 for every other name. `name` has no directory.
 uint64_t log_file_number(std::string_view name);
 uint64_t table_file_number(std::string_view name);
+/// The same for a name that may have a directory.
+inline uint64_t table_number_of_path(std::string_view path) {
+  return table_file_number(path.substr(path.rfind('/') + 1));
+}
 
 /// Whether it is a file of which a store is made: a log, a table, a manifest or CURRENT.
 bool is_store_file(std::string_view name);

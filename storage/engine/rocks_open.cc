@@ -213,8 +213,8 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
 
   parts.files = std::make_shared<RecoverableFileSystem>(
       std::make_shared<ReadsAroundDamage>(
-          std::make_shared<StoreFiles>(
-              std::make_shared<PageCacheReads>(file_system, most_descriptors(options))),
+          std::make_shared<StoreFiles>(parts.block_cache->tables()->watch(
+              std::make_shared<PageCacheReads>(file_system, most_descriptors(options)))),
           parts.damage),
       options.dir);
   parts.env = rocksdb::NewCompositeEnv(parts.files);
@@ -223,7 +223,7 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   if (!file.ok()) return file.status();
   rocks->info_log = *std::move(file);
   parts.watch = std::make_shared<RocksWatch>(parts.damage);
-  rocks->listeners.push_back(parts.watch);
+  rocks->listeners = {parts.block_cache->tables(), parts.watch};
   rocks->wal_filter = parts.log_filter.get();
   if (purge != nullptr) {
     parts.purge = std::make_unique<PurgeAdapter>(purge);

@@ -36,6 +36,7 @@ syntropy_test(
           row_test.cc
           stream_merge_test.cc
           sync_order_test.cc
+          table_blocks_test.cc
           wal_audit_test.cc
           ../support/fault_file_system.cc
           ../support/page_cache.cc
