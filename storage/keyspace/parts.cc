@@ -192,9 +192,11 @@ void Parts::gather_changes() {
 }
 
 void Parts::gather(OrderEntry entry, bool removes) {
+  constexpr size_t kUsuallyGathered = 16;
   constexpr size_t kMostGathered = 256;
   if (removes != gathered_removals_ || gathered_.size() == kMostGathered) apply_gathered();
   gathered_removals_ = removes;
+  if (gathered_.empty()) gathered_.reserve(kUsuallyGathered);
   gathered_.push_back(std::move(entry));
   summary_.listed = removes ? summary_.listed - 1 : summary_.listed + 1;
 }
