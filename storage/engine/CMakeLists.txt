@@ -6,6 +6,7 @@ syntropy_library(
           memory_engine.cc
           memtable_list.cc
           page_cache_reads.cc
+          rocks_batch.cc
           rocks_block_cache.cc
           rocks_damage.cc
           rocks_engine.cc

@@ -11,6 +11,7 @@
 #include "storage/base/coding.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/page_cache_reads.h"
+#include "storage/engine/rocks_batch.h"
 #include "storage/engine/rocks_engine_impl.h"
 #include "storage/engine/rocks_setup.h"
 #include "storage/engine/wal_audit.h"
@@ -36,29 +37,6 @@ Status not_in_memory() {
   thread_local const Status kStatus = Status::incomplete("the row is not in memory");
   return kStatus;
 }
-
-class RocksBatch final : public EngineBatch {
- public:
-  void put(std::string_view key, std::string_view value) override { note(batch_.Put(key, value)); }
-  void erase(std::string_view key) override { note(batch_.Delete(key)); }
-  void clear() override {
-    batch_.Clear();
-    status_ = rocksdb::Status::OK();
-  }
-  bool empty() const override { return batch_.Count() == 0; }
-  size_t bytes() const override { return batch_.GetDataSize(); }
-
-  rocksdb::WriteBatch& batch() { return batch_; }
-  const rocksdb::Status& status() const { return status_; }
-
- private:
-  void note(rocksdb::Status status) {
-    if (status_.ok()) status_ = std::move(status);
-  }
-
-  rocksdb::WriteBatch batch_;
-  rocksdb::Status status_;  // the first change that could not be taken in (above 4 GiB)
-};
 
 class RocksSnapshot final : public EngineSnapshot {
  public:
@@ -225,15 +203,15 @@ std::unique_ptr<EngineBatch> RocksEngine::new_batch() { return std::make_unique<
 Status RocksEngine::write(EngineBatch& batch) {
   const std::shared_lock gate(gate_);
   if (degraded()) return health();
-  auto& rocks = static_cast<RocksBatch&>(batch);
-  if (!rocks.status().ok()) return from_rocks(rocks.status());
-  if (rocks.empty()) return {};
-  add_claim(durable_through_.load(std::memory_order_relaxed), &rocks.batch());
-  const rocksdb::Status status = db_->Write(write_options_, &rocks.batch());
-  // The batch is applied, but it or one before it may not be in the log.
-  if (parts_.files->log_torn()) degrade(parts_.files->log_failure());
-  if (!status.ok()) degrade(status);
-  return from_rocks(status);
+  if (batch.empty()) return {};
+  return from_rocks(static_cast<RocksBatch&>(batch).lend([this](rocksdb::WriteBatch* rocks) {
+    add_claim(durable_through_.load(std::memory_order_relaxed), rocks);
+    rocksdb::Status status = db_->Write(write_options_, rocks);
+    // The batch is applied, but it or one before it may not be in the log.
+    if (parts_.files->log_torn()) degrade(parts_.files->log_failure());
+    if (!status.ok()) degrade(status);
+    return status;
+  }));
 }
 
 Status RocksEngine::sync() {

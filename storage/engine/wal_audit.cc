@@ -168,7 +168,7 @@ uint64_t first_sequence(const rocksdb::WriteBatch& batch) {
 void add_claim(uint64_t durable_through, rocksdb::WriteBatch* batch) {
   char claim[1 + sizeof(uint64_t)] = {kClaimTag};
   store_le<uint64_t>(claim + 1, durable_through);
-  // Fails only for a batch that is too large, which put() would have noticed.
+  // Fails only for a batch with a limit on its size.
   batch->PutLogData(rocksdb::Slice(claim, sizeof(claim))).PermitUncheckedError();
 }
 

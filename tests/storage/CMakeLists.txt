@@ -24,6 +24,7 @@ syntropy_test(
           purge_scan_test.cc
           purge_test.cc
           replication_log_test.cc
+          rocks_batch_test.cc
           rocks_crc32c_test.cc
           rocks_damage_test.cc
           rocks_fault_test.cc
