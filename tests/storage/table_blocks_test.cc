@@ -20,6 +20,7 @@ class TableBlocksTest : public ::testing::Test {
     Result<std::unique_ptr<Engine>> opened = open_rocks_engine(options, nullptr);
     ASSERT_TRUE(opened.ok()) << opened.status().message();
     engine_ = *std::move(opened);
+    ASSERT_TRUE(engine_->flush().ok());  // or its own records would widen the first file
   }
 
   // Into new files, which replace those that had these rows.
