@@ -3,10 +3,12 @@
 // stream.
 //
 // Properties: how the stream is cut into reads changes nothing; what was parsed, sent again as a
-// client would, is parsed alike; memory follows the bytes that arrived.
+// client would, is parsed alike; memory follows the bytes that arrived; peek() sees only what parsing
+// would give.
 
 #include <cstdint>
 #include <random>
+#include <vector>
 
 #include "server/resp/parser.h"
 #include "tests/fuzz/check.h"
@@ -41,6 +43,20 @@ Parsed parse_in_pieces(std::string_view stream, uint8_t options, size_t mean_pie
   return feeder.parsed();
 }
 
+void check_peek(uint8_t options, std::string_view stream) {
+  const RequestParser parser = make_parser(options & 2);       // a client's first command has run
+  const std::vector<char> copy(stream.begin(), stream.end());  // no byte behind it may be read
+  std::string_view rest(copy.data(), copy.size());
+  std::vector<std::string_view> args;
+  while (const size_t bytes = parser.peek(rest, &args)) {
+    SYNTROPY_CHECK(bytes <= rest.size());
+    const Parsed parsed = parse_whole(rest.substr(0, bytes), make_parser(options & 2));
+    SYNTROPY_CHECK(parsed.error.empty() && parsed.left == 0);
+    SYNTROPY_CHECK(parsed.commands == std::vector<Command>(1, Command(args.begin(), args.end())));
+    rest.remove_prefix(bytes);
+  }
+}
+
 void check_stream(uint8_t options, std::string_view stream) {
   const Parsed whole = parse_whole(stream, make_parser(options));
   for (const Command& command : whole.commands) SYNTROPY_CHECK(!command.empty());
@@ -71,5 +87,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     stream.insert(1, syntropy::RequestParser::kMaxLineBytes - 8, stream[1]);
   }
   syntropy::check_stream(data[0], stream);
+  syntropy::check_peek(data[0], stream);
   return 0;
 }
