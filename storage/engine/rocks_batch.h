@@ -1,5 +1,5 @@
-// RocksBatch: the changes of one write, in the bytes that RocksDB logs. WriteBatch::Put() costs three
-// times as much for a small row, because it provides for savepoints, timestamps and column families.
+// RocksBatch: the changes of one write, in the bytes that RocksDB logs. WriteBatch::Put() costs over
+// twice as much for a small row, because it provides for savepoints, timestamps and column families.
 //
 //   batch  := sequence:u64le count:u32le record*
 //   record := 0x01 bytes(key) bytes(value) | 0x00 bytes(key)
