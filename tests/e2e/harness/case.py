@@ -4,6 +4,7 @@ import os
 import sys
 import unittest
 
+from harness.peers import Peer
 from harness.resp import Connection
 from harness.server import Server, server_under_test, wait_until
 
@@ -39,6 +40,12 @@ class E2ETest(unittest.TestCase):
     def start_server(self, *args, **options):
         """A running server. Positional arguments are command line options."""
         return self.new_server(*args, **options).start()
+
+    def start_peer(self, name, *args, **options):
+        """A running server of tests/e2e/peers.txt. Skips the test if the peers aren't installed."""
+        peer = Peer(name, args, **options)
+        self._servers.append(peer)
+        return peer.start()
 
     def connect(self, server, **options):
         connection = Connection(server.port, **options)
