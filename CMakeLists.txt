@@ -13,6 +13,7 @@ if(SYNTROPY_BUILD_TESTS AND NOT SYNTROPY_BUILD_PROGRAMS)
 endif()
 option(SYNTROPY_INSTALL "Have 'cmake --install' install Syntropy" ${PROJECT_IS_TOP_LEVEL})
 option(SYNTROPY_BUILD_FUZZERS "Build the libFuzzer targets instead of the tests (needs clang)" OFF)
+option(SYNTROPY_COVERAGE "Count which lines and branches run (needs GCC)" OFF)
 option(SYNTROPY_SHARED_ROCKSDB "Link RocksDB's shared library though there is an archive" OFF)
 set(SYNTROPY_SANITIZE
     ""

@@ -21,16 +21,18 @@ endif()
 find_package(GTest 1.12 REQUIRED)
 include(GoogleTest)
 
-# Sanitizers run several times slower; a test that hangs is still ended.
-set(SYNTROPY_TEST_TIMEOUT 120)
-if(SYNTROPY_SANITIZE)
-  set(SYNTROPY_TEST_TIMEOUT 600)
+# Instrumented code runs several times slower; a test that hangs is still ended.
+set(SYNTROPY_TEST_SLOWDOWN 1)
+if(SYNTROPY_SANITIZE OR SYNTROPY_COVERAGE)
+  set(SYNTROPY_TEST_SLOWDOWN 5)
 endif()
+math(EXPR SYNTROPY_TEST_TIMEOUT "120 * ${SYNTROPY_TEST_SLOWDOWN}")
 
 # Tests spend their time in our libraries; their own code is optimized less and compiled sooner.
 # There GCC's warnings that follow from its optimizer are often wrong.
 add_library(syntropy_test_flags INTERFACE)
-target_compile_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-Og>)
+target_compile_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-Og>
+                                                     $<$<BOOL:${SYNTROPY_COVERAGE}>:-O0>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(
     syntropy_test_flags INTERFACE -Wno-array-bounds -Wno-maybe-uninitialized -Wno-restrict

@@ -50,9 +50,7 @@ function(syntropy_e2e_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
-  if(SYNTROPY_SANITIZE)
-    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 5")
-  endif()
+  math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * ${SYNTROPY_TEST_SLOWDOWN}")
   add_test(NAME e2e_${name} COMMAND ${SYNTROPY_E2E_PYTHON}
                                     ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(

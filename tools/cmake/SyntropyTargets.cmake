@@ -16,8 +16,13 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 if(PROJECT_IS_TOP_LEVEL)
-  # A build with a compiler that we have not met may turn this off.
-  option(CMAKE_COMPILE_WARNING_AS_ERROR "Stop at warnings in our own code" ON)
+  # Each new compiler has new warnings, which must not stop a user's build. tools/test --newer
+  # builds with the newest one that is named here.
+  set(compiler_is_tested OFF)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
+    set(compiler_is_tested ON)
+  endif()
+  option(CMAKE_COMPILE_WARNING_AS_ERROR "Stop at warnings in our own code" ${compiler_is_tested})
 
   get_property(multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
   if(NOT CMAKE_BUILD_TYPE AND NOT multi_config)
@@ -68,6 +73,15 @@ if(SYNTROPY_SANITIZE)
     # Asio orders its queues with fences, which GCC's sanitizer doesn't follow and warns of.
     target_compile_options(syntropy_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-tsan>)
   endif()
+endif()
+
+if(SYNTROPY_COVERAGE)
+  set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1")
+  # Counters that threads share must be atomic, which is slow. So only the product's code has any.
+  target_compile_options(
+    syntropy_flags INTERFACE --coverage -fprofile-update=atomic -Wno-maybe-uninitialized
+                             "-fprofile-exclude-files=^/usr/|/tests/")
+  target_link_options(syntropy_flags INTERFACE --coverage)
 endif()
 
 if(SYNTROPY_BUILD_FUZZERS)
