@@ -4,6 +4,8 @@ The checks, and stores that the release wrote, are not part of the project. They
 that SYNTROPY_RELEASE names, or in shared/release beside the project. Exits with 77 (skipped, for
 ctest) if there is no such folder.
 
+An option that begins with @ names a file of that folder.
+
 allowed.txt excuses changes that break nobody, by lines of `beginning of the message # reason`.
 """
 
@@ -21,7 +23,9 @@ SKIPPED = 77
 
 def main():
     name, *options = sys.argv[1:]
-    check = os.path.join(os.environ.get("SYNTROPY_RELEASE") or BESIDE, name)
+    folder = os.environ.get("SYNTROPY_RELEASE") or BESIDE
+    check = os.path.join(folder, name)
+    options = [os.path.join(folder, word[1:]) if word[0] == "@" else word for word in options]
     if not os.path.exists(check):
         print(f"skipped: there is no {check}; SYNTROPY_RELEASE names the folder of these checks")
         sys.exit(SKIPPED)
