@@ -8,6 +8,8 @@
 #include <cstring>
 #include <utility>
 
+#include "storage/engine/rocks_damage.h"
+
 namespace syntropy {
 
 using rocksdb::FileOptions;
@@ -66,6 +68,9 @@ class DiskFile final : public FSRandomAccessFile {
   }
 
   IOStatus Prefetch(uint64_t offset, size_t bytes, const IOOptions&, IODebugContext*) override {
+    // From version 8.5 on, a compaction whose file prefetches reads each block by itself. Otherwise
+    // it fills a buffer of its own with one read.
+    if (is_compacting()) return IOStatus::NotSupported();
     return advise(offset, bytes, POSIX_FADV_WILLNEED);
   }
   IOStatus InvalidateCache(size_t offset, size_t bytes) override {

@@ -27,6 +27,7 @@ class RocksBlockCache {
 
  private:
   class Evicted;
+  class Observer;  // reports to Evicted what the cache does
 
   std::shared_ptr<TableBlocks> tables_ = std::make_shared<TableBlocks>();
   std::shared_ptr<Evicted> evicted_;

@@ -14,6 +14,7 @@
 #include "storage/engine/rocks_batch.h"
 #include "storage/engine/rocks_engine_impl.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/engine/wal_audit.h"
 #include "storage/row/local_keys.h"
 
@@ -280,9 +281,7 @@ rocksdb::Status RocksEngine::move_to_new_files() {
   // After an error of the manifest RocksDB keeps all files, because it doesn't know which of them
   // the manifest on the disk names; and after one of a compaction it goes on doing so. The flush
   // that succeeded has begun a new manifest.
-  if (status.ok() && failures_so_far() == failures) {
-    status = db_->EnableFileDeletions(/*force=*/true);
-  }
+  if (status.ok() && failures_so_far() == failures) status = resume_file_deletions(*db_);
   if (!status.ok()) return status;
   const std::lock_guard lock(health_mutex_);
   if (failures_ != failures) return rocksdb::Status::Aborted("the disk failed again meanwhile");
@@ -396,6 +395,13 @@ uint64_t RocksEngine::property(const std::string& name) const {
   return db_->GetIntProperty(name, &value) ? value : 0;
 }
 
+// RocksDB gives this property only as text.
+uint64_t RocksEngine::files_at_level(int level) const {
+  std::string files;
+  db_->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + std::to_string(level), &files);
+  return std::strtoull(files.c_str(), nullptr, 10);
+}
+
 std::vector<uint64_t> RocksEngine::sizes(const std::vector<std::string>& bounds) const {
   if (bounds.size() < 2) return {};
   std::vector<rocksdb::Range> ranges;
@@ -424,10 +430,9 @@ EngineStats RocksEngine::stats() const {
                         property(Properties::kActualDelayedWriteRate) != 0;
   std::string levels;
   for (int level = 0; level < db_->NumberLevels(); ++level) {
-    std::string files;
-    db_->GetProperty(Properties::kNumFilesAtLevelPrefix + std::to_string(level), &files);
-    stats.files += std::strtoull(files.c_str(), nullptr, 10);
-    levels += (level == 0 ? "" : ",") + files;
+    const uint64_t files = files_at_level(level);
+    stats.files += files;
+    levels += (level == 0 ? "" : ",") + std::to_string(files);
   }
   const auto add = [&stats](const char* name, std::string value) {
     stats.more.emplace_back(name, std::move(value));

@@ -91,7 +91,7 @@ void RocksEngine::tend(uint64_t now_ms) {
              (now_ms >= next_compaction_ms_ || !parts_.damage->any())) {
     set_compaction(Compaction::kCatchesUp);
   } else if (compaction_ == Compaction::kCatchesUp && !parts_.damage->any()) {
-    const uint64_t files = property(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0");
+    const uint64_t files = files_at_level(0);
     if (files > static_cast<uint64_t>(usual_.level0_file_num_compaction_trigger)) return;
     set_compaction(Compaction::kUsual);
     pause_ms_ = 0;

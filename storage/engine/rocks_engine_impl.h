@@ -109,6 +109,7 @@ class RocksEngine final : public Engine {
   rocksdb::Status flush_memtables();
   uint64_t failures_so_far() const;
   uint64_t property(const std::string& name) const;
+  uint64_t files_at_level(int level) const;
 
   Parts parts_;
   const rocksdb::ReadOptions read_options_;

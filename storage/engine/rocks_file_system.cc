@@ -178,6 +178,9 @@ class RecoverableFileSystem::Diary final : public FSWritableFile {
   IOStatus Close(const IOOptions& options, IODebugContext* dbg) override {
     return taken(file_ ? file_->Close(options, dbg) : IOStatus::OK());
   }
+  uint64_t GetFileSize(const IOOptions& options, IODebugContext* dbg) override {
+    return file_ ? file_->GetFileSize(options, dbg) : 0;
+  }
 
  private:
   static IOStatus taken(const IOStatus& status) {

@@ -11,6 +11,7 @@
 #include "storage/engine/rocks_names.h"
 #include "storage/engine/rocks_open.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/engine/salvage_mark.h"
 #include "storage/engine/wal_audit.h"
 
@@ -45,9 +46,9 @@ Result<rocksdb::Options> inspection_options(const std::string& dir) {
 
 Result<std::unique_ptr<rocksdb::DB>> open_read_only(const rocksdb::Options& options,
                                                     const std::string& dir) {
-  rocksdb::DB* made = nullptr;
-  const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, dir, &made);
-  if (status.ok()) return std::unique_ptr<rocksdb::DB>(made);
+  std::unique_ptr<rocksdb::DB> db;
+  const rocksdb::Status status = open_database_read_only(options, dir, &db);
+  if (status.ok()) return db;
   return explain_open(status, dir);
 }
 

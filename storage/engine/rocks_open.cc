@@ -13,6 +13,7 @@
 #include "storage/engine/rocks_file_system.h"
 #include "storage/engine/rocks_names.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/engine/salvage_mark.h"
 #include "storage/engine/wal_audit.h"
 #include "storage/row/local_keys.h"
@@ -72,10 +73,10 @@ class Opening {
       if (!judged.ok()) return judged;
     }
     rocks_.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
-    rocksdb::DB* made = nullptr;
-    const rocksdb::Status status = rocksdb::DB::Open(rocks_, ours_.dir, &made);
+    std::unique_ptr<rocksdb::DB> db;
+    const rocksdb::Status status = open_database(rocks_, ours_.dir, &db);
     if (!status.ok()) return refuse_open(status, ours_.dir);
-    return std::unique_ptr<rocksdb::DB>(made);
+    return db;
   }
 
   bool dropped_tail() const { return survey_.damaged; }
@@ -88,9 +89,9 @@ class Opening {
     reading.wal_filter = &numbers;
     reading.listeners.clear();
     reading.max_open_files = 64;  // it doesn't read tables, so it needn't open them all
-    rocksdb::DB* made = nullptr;
-    const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(reading, ours_.dir, &made);
-    delete made;
+    std::unique_ptr<rocksdb::DB> db;
+    const rocksdb::Status status = open_database_read_only(reading, ours_.dir, &db);
+    db.reset();
     if (!status.ok()) return refuse_open(status, ours_.dir);
     Result<std::vector<std::string>> logs = list_logs(*rocks_.env, ours_.dir, numbers.first_log());
     if (!logs.ok()) return logs.status();

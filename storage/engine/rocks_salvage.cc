@@ -13,6 +13,7 @@
 #include "storage/engine/rocks_names.h"
 #include "storage/engine/rocks_open.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/engine/salvage_mark.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -94,9 +95,8 @@ Status rebuild(const std::string& dir) {
   if (!status.ok()) return from_rocks(status);
 
   options->create_if_missing = false;
-  rocksdb::DB* made = nullptr;
-  status = rocksdb::DB::Open(*options, dir, &made);
-  const std::unique_ptr<rocksdb::DB> db(made);
+  std::unique_ptr<rocksdb::DB> db;
+  status = open_database(*options, dir, &db);
   if (!status.ok()) return explain_open(status, dir);
   rocksdb::CompactRangeOptions compaction;
   compaction.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;

@@ -13,6 +13,7 @@
 #include "storage/engine/rocks_block_cache.h"
 #include "storage/engine/rocks_file_system.h"
 #include "storage/engine/rocks_memtable.h"
+#include "storage/engine/rocks_versions.h"
 
 namespace syntropy {
 namespace {
@@ -139,6 +140,7 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
   rocks.max_background_compactions = std::max(1, static_cast<int>(options.max_background_jobs) - 1);
   rocks.bytes_per_sync = options.bytes_per_sync;
   rocks.compaction_readahead_size = kCompactionReadBytes;
+  allow_compactions_to_skip_blocks(&rocks);
   rocks.max_open_files = -1;  // descriptors are another matter: storage/engine/descriptor_pool.h
 
   // A recycled log could not tell its torn tail from the records of its former life.

@@ -1,5 +1,9 @@
 #include "storage/engine/table_blocks.h"
 
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>
+#endif
+
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,7 +72,7 @@ void TableBlocks::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) {
   if (deleted.empty() || cache == nullptr) return;
   std::vector<std::string> keys;  // the cache is locked while it shows an entry
   cache->ApplyToAllEntries(
-      [&](const rocksdb::Slice& key, void*, size_t, rocksdb::Cache::DeleterFn) {
+      [&](const rocksdb::Slice& key, void*, size_t, auto /*deleter*/) {
         if (key.size() >= sizeof(Prefix) && deleted.contains(load_le<Prefix>(key.data())))
           keys.push_back(key.ToString());
       },

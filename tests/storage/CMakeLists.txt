@@ -25,6 +25,7 @@ syntropy_test(
           purge_test.cc
           replication_log_test.cc
           rocks_batch_test.cc
+          rocks_compaction_test.cc
           rocks_crc32c_test.cc
           rocks_damage_test.cc
           rocks_fault_test.cc

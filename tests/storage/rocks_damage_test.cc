@@ -15,6 +15,7 @@
 #include "storage/engine/rocks_engine.h"
 #include "storage/engine/rocks_inspection.h"
 #include "storage/engine/rocks_salvage.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
@@ -527,9 +528,8 @@ TEST_F(RocksDamage, DatabaseOfAnotherProgramIsRefused) {
   const std::string dir = dir_ / "foreign";
   rocksdb::Options options;
   options.create_if_missing = true;
-  rocksdb::DB* made = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(options, dir, &made).ok());
-  const std::unique_ptr<rocksdb::DB> db(made);
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(open_database(options, dir, &db).ok());
   ASSERT_TRUE(db->Put(rocksdb::WriteOptions(), "theirs", "x").ok());
   ASSERT_TRUE(db->Close().ok());
   const Opened opened = open(dir);

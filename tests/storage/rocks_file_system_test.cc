@@ -15,6 +15,7 @@
 
 #include "storage/engine/rocks_engine.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/fault_file_system.h"
 #include "tests/support/temp_dir.h"
@@ -35,9 +36,7 @@ class FailingFile : public ::testing::TestWithParam<Fault> {
     ASSERT_TRUE(open_rocks_engine(options_, nullptr).ok());  // makes a store of ours
     rocksdb::Options rocks = *rocks_setup(options_);
     rocks.env = env_.get();
-    rocksdb::DB* made = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(rocks, options_.dir, &made).ok());
-    db_.reset(made);
+    ASSERT_TRUE(open_database(rocks, options_.dir, &db_).ok());
   }
 
   rocksdb::Status put(const std::string& key) {

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "storage/base/random.h"
+#include "storage/engine/rocks_versions.h"
 #include "tests/support/temp_dir.h"
 
 namespace syntropy {
@@ -47,10 +48,8 @@ class RocksMemtable : public ::testing::TestWithParam<uint64_t> {
     options.max_write_buffer_number = 18;
     options.memtable_whole_key_filtering = true;
     options.memtable_prefix_bloom_size_ratio = 0.02;
-    rocksdb::DB* db = nullptr;
-    const rocksdb::Status status = rocksdb::DB::Open(options, dir_.path(), &db);
+    const rocksdb::Status status = open_database(options, dir_.path(), &db_);
     ASSERT_TRUE(status.ok()) << status.ToString();
-    db_.reset(db);
   }
 
   void close() {

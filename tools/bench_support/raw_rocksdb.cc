@@ -26,6 +26,7 @@
 
 #include "storage/engine/rocks_options.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -124,9 +125,7 @@ class Bench {
     auto options = rocks_setup(arguments.rocks);
     if (!options.ok()) fail("cannot set up RocksDB");
     options->create_if_missing = true;
-    rocksdb::DB* db = nullptr;
-    check(rocksdb::DB::Open(*options, arguments.rocks.dir, &db));
-    db_.reset(db);
+    check(open_database(*options, arguments.rocks.dir, &db_));
   }
 
   void run() {
