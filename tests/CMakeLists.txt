@@ -89,6 +89,7 @@ foreach(
   upkeep
   trees
   server
+  races
   scripts
   eviction
   cli

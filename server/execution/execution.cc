@@ -11,6 +11,7 @@
 #include "server/config/config_store.h"
 #include "server/services/evictor.h"
 #include "server/services/follower.h"
+#include "storage/base/stop_point.h"
 
 namespace syntropy {
 namespace {
@@ -62,8 +63,10 @@ std::string disk_error(const Status& why) {
 
 Commit commit_tick(Tick& tick, Durability& durability) {
   const bool has_writes = tick.has_writes();
+  const Durability::Committing committing(durability, has_writes);
   Commit commit{.status = tick.commit()};
   assert(!tick.holds_lock());
+  pass_stop_point(StopPoint::kTickCommitted);
   if (!commit.status.ok()) return commit;
   commit.applied = true;
   commit.wrote = has_writes;

@@ -54,8 +54,9 @@ bool Durability::overdue() const {
 }
 
 Result<Durability::Point> Durability::end_tick(bool wrote) {
-  if (wrote) note_write();
   const bool always = policy() == SyncPolicy::kAlways;
+  // What this tick has read of an uncounted commit is in the engine, so the next sync covers it.
+  if (wrote || (always && uncounted_commits_.load() != 0)) note_write();
   // Under "always", what another tick wrote and isn't synced may have been read by this one.
   const bool depends = wrote || (always && has_unsynced());
   if (!depends) return Point{0};

@@ -66,6 +66,24 @@ class Durability {
   void set_policy(SyncPolicy policy) { policy_.store(policy, std::memory_order_relaxed); }
   SyncPolicy policy() const { return policy_.load(std::memory_order_relaxed); }
 
+  /// Lives from before a tick's commit until after its end_tick(). Other ticks can read what it
+  /// writes before it is counted, and under "always" they must wait for a sync all the same.
+  class Committing {
+   public:
+    Committing(Durability& durability, bool writes)
+        : commits_(writes ? &durability.uncounted_commits_ : nullptr) {
+      if (commits_ != nullptr) commits_->fetch_add(1);
+    }
+    ~Committing() {
+      if (commits_ != nullptr) commits_->fetch_sub(1);
+    }
+    Committing(const Committing&) = delete;
+    Committing& operator=(const Committing&) = delete;
+
+   private:
+    std::atomic<int>* const commits_;  // null: the tick writes nothing
+  };
+
   /// A tick is executed and committed; `wrote`: it wrote to the engine. The point that its replies
   /// have to wait for as far as the policy is concerned. An error: what it wrote may not be stored,
   /// or, under "always", what it read.
@@ -117,6 +135,7 @@ class Durability {
   std::atomic<SyncPolicy> policy_;
   std::atomic<int> busy_{0};            // I/O threads
   std::atomic<bool> gathering_{false};  // the thread waits for them to become idle
+  std::atomic<int> uncounted_commits_{0};
   std::atomic<Point> written_{0};
   std::atomic<Point> synced_{0};                 // of written_
   std::atomic<uint64_t> oldest_unsynced_us_{0};  // monotonic; 0: none

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <optional>
 
+#include "storage/base/stop_point.h"
 #include "storage/keyspace/key_uses.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/tick.h"
@@ -236,6 +237,7 @@ Status Keyspace::fetch(const std::vector<std::string>& row_keys) {
     if (cached.row || cached.absent) continue;
     const Status read = shared_.engine.get(row_key, ReadTier::kDisk, &value);
     if (read.ok()) {
+      pass_stop_point(StopPoint::kRowRead);
       shared_.cache.fill(RowBlock::make(hash, row_key, value), cached.generation);
     } else if (!read.is(StatusCode::kNotFound)) {
       return read;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/stop_point.h"
 #include "storage/keyspace/derived_events.h"
 #include "storage/keyspace/size_changes.h"
 #include "storage/row/library_row.h"
@@ -108,6 +109,7 @@ Status TickCommit::write_batch() {
   if (changes_databases) shared_.databases.epoch.fetch_add(1);
   const Status written = shared_.engine.write(*batch_);
   if (written.ok()) {
+    pass_stop_point(StopPoint::kBatchWritten);
     publish();
   } else {
     for_each_cached([&](Overlay::Entry& entry) {

@@ -6,6 +6,7 @@
 
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
+#include "storage/base/stop_point.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -27,6 +28,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   const Status read = engine_.get(row_key, tier, &scratch_);
   if (read.ok()) {
     RowRef row = RowBlock::make(hash, row_key, scratch_);
+    pass_stop_point(StopPoint::kRowRead);
     cache_.fill(row, cached.generation);
     return row;
   }
