@@ -13,15 +13,18 @@ syntropy_test(
     expiry_test.cc
     hashes_test.cc
     info_test.cc
+    key_moves_test.cc
     keys_test.cc
     latency_test.cc
     lcs_test.cc
+    ordered_values_test.cc
     replication_test.cc
     scan_test.cc
     sentinel_test.cc
     server_test.cc
     sets_test.cc
     slowlog_test.cc
+    streams_test.cc
     strings_numeric_test.cc
     strings_partial_test.cc
     strings_test.cc
@@ -32,3 +35,16 @@ syntropy_test(
     ../support/test_services.cc
   LINK syntropy_commands syntropy_services
   ALONE client_test.cc cluster_view_test.cc server_test.cc)
+
+# The same tests under the other conditions of command_fixture.h, but for those that the arguments name.
+function(syntropy_command_condition name)
+  list(JOIN ARGN ":" left_out)
+  add_test(NAME commands_tests.${name} COMMAND commands_tests --gtest_brief=1 --gtest_filter=-${left_out})
+  set_tests_properties(commands_tests.${name} PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT}
+                                                         ENVIRONMENT SYNTROPY_TEST_CONDITION=${name})
+endfunction()
+
+syntropy_command_condition(cold)
+syntropy_command_condition(listener)
+syntropy_command_condition(pipelined)
+syntropy_command_condition(swapped)

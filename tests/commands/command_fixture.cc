@@ -1,11 +1,37 @@
 #include "tests/commands/command_fixture.h"
 
+#include <cstdlib>
+#include <utility>
+
+#include "server/commands/key_events.h"
 #include "server/commands/table.h"
 #include "server/resp/quoting.h"
 #include "server/services/command.h"
+#include "server/services/key_watch.h"
 #include "storage/keyspace/tick.h"
 
 namespace syntropy {
+namespace {
+
+// Of RESP2.
+std::string take_shown_reply(std::string_view* replies) {
+  const char type = replies->front();
+  const std::string line(replies->substr(1, replies->find("\r\n") - 1));
+  replies->remove_prefix(line.size() + 3);
+  if (type != '$' && type != '*') return line;
+  if (line == "-1") return "nil";
+  const size_t size = std::stoul(line);
+  std::string shown;
+  if (type == '$') {
+    shown = replies->substr(0, size);
+    replies->remove_prefix(size + 2);
+    return shown;
+  }
+  for (size_t i = 0; i < size; ++i) shown += (i == 0 ? "" : " ") + take_shown_reply(replies);
+  return "[" + shown + "]";
+}
+
+}  // namespace
 
 std::string integer(int64_t value) { return ":" + std::to_string(value) + "\r\n"; }
 
@@ -19,6 +45,29 @@ std::string array(const std::vector<std::string>& elements) {
   std::string reply = "*" + std::to_string(elements.size()) + "\r\n";
   for (const std::string& element : elements) reply += element;
   return reply;
+}
+
+CommandFixture::Condition CommandFixture::condition_from_environment() {
+  const char* const set = std::getenv("SYNTROPY_TEST_CONDITION");
+  const std::string_view name = set == nullptr ? "" : set;
+  if (name == "swapped") return Condition::kSwapped;
+  if (name == "cold") return Condition::kCold;
+  if (name == "listener") return Condition::kListener;
+  if (name == "pipelined") return Condition::kPipelined;
+  EXPECT_EQ(name, "") << "no such condition";
+  return Condition::kPlain;
+}
+
+CommandFixture::CommandFixture() {
+  if (condition_ == Condition::kListener) services_.context.watch->set_notifications(UINT32_MAX);
+  if (condition_ == Condition::kSwapped) {
+    client_.db = 1;
+    Tick tick(*services_.keyspace);
+    tick.begin_command(now_ms(), ReadTier::kMemory);
+    tick.begin_write();
+    tick.swap_dbs(1, 2);
+    EXPECT_TRUE(tick.commit().ok());
+  }
 }
 
 std::string CommandFixture::run(std::string_view line) {
@@ -42,28 +91,62 @@ std::string CommandFixture::run_args(const std::vector<std::string>& args) {
     return error("ERR wrong number of arguments for '" + name + "' command");
   }
 
+  const bool shares_tick = (spec->flags & (kNoRows | kAsksLoop | kWorker)) == 0;
+  if (!shares_tick) commit();
+  if (!tick_) tick_.emplace(*services_.keyspace);
   std::string out;
-  Tick tick(*services_.keyspace);
   ReplyWriter reply(&out, client_.protocol);
-  Call call{views, *spec, client_, tick, reply, server(), now_ms()};
-  const int runs = (spec->flags & (kNoRows | kAsksLoop)) != 0 ? 1 : 2;
-  for (int i = 0; i < runs; ++i) {
-    out.clear();
-    tick.begin_command(now_ms(), ReadTier::kMemory);
-    if ((spec->flags & kWrite) != 0) {
+  Call call{views, *spec, client_, *tick_, reply, services_.context, now_ms()};
+  execute(call, &out);
+  if (condition_ != Condition::kPipelined || !shares_tick) commit();
+  return out;
+}
+
+void CommandFixture::execute(Call& call, std::string* out) {
+  constexpr int kMaxFetches = 4;
+  Tick& tick = call.tick;
+  Keyspace& keyspace = *services_.keyspace;
+  const bool is_cold = condition_ == Condition::kCold && (call.spec.flags & kWorker) == 0;
+  if (is_cold && random_.one_in(2)) {
+    keyspace.set_row_cache_bytes(0);
+    keyspace.set_row_cache_bytes(testing::TestServices::kRowCacheBytes);
+  }
+  services_.engine.set_cold(is_cold);
+  bool is_rehearsal = (call.spec.flags & (kNoRows | kAsksLoop)) == 0;
+  ReadTier tier = ReadTier::kMemory;
+  for (int fetches = 0;; tick.rollback_command()) {
+    out->clear();
+    tick.begin_command(now_ms(), tier);
+    if ((call.spec.flags & kWrite) != 0) {
       tick.begin_write();
-    } else if ((spec->flags & kManyRows) != 0) {
+    } else if ((call.spec.flags & kManyRows) != 0) {
       tick.begin_shared();
     }
-    spec->handler(call);
-    if (i + 1 < runs) tick.rollback_command();
+    condition_ == Condition::kListener ? call_handler(call) : call.spec.handler(call);
+    tick.end_shared();
+    std::vector<std::string> misses = tick.misses();
+    if (misses.empty() && !std::exchange(is_rehearsal, false)) break;
+    if (misses.empty()) continue;
+    ASSERT_TRUE(is_cold && tier == ReadTier::kMemory);
+    misses.resize((misses.size() + 1) / 2);
+    EXPECT_TRUE(keyspace.fetch(misses).ok());
+    if (++fetches == kMaxFetches) tier = ReadTier::kDisk;
   }
-  tick.end_shared();
-  EXPECT_TRUE(tick.misses().empty());
+  services_.engine.set_cold(false);
   EXPECT_TRUE(tick.error().ok()) << tick.error().message();
-  const Status committed = tick.commit();
+}
+
+void CommandFixture::commit() {
+  if (!tick_) return;
+  const Status committed = tick_->commit();
   EXPECT_TRUE(committed.ok()) << committed.message();
-  return out;
+  tick_.reset();
+}
+
+std::string CommandFixture::show(std::string_view line) {
+  const std::string reply = run(line);
+  std::string_view rest = reply;
+  return take_shown_reply(&rest);
 }
 
 void CommandFixture::put_hash(std::string_view key) {
@@ -71,6 +154,7 @@ void CommandFixture::put_hash(std::string_view key) {
 }
 
 void CommandFixture::put_row(std::string_view key, RowKind kind, std::string_view payload) {
+  commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
   tick.begin_write();
@@ -79,6 +163,7 @@ void CommandFixture::put_row(std::string_view key, RowKind kind, std::string_vie
 }
 
 Status CommandFixture::read_error(std::string_view key) {
+  commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
   EXPECT_FALSE(tick.get(client_.db, key));
@@ -86,6 +171,7 @@ Status CommandFixture::read_error(std::string_view key) {
 }
 
 RowKind CommandFixture::kind_of(std::string_view key) {
+  commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
   const std::optional<RowView> row = tick.get(client_.db, key);
@@ -93,12 +179,14 @@ RowKind CommandFixture::kind_of(std::string_view key) {
 }
 
 uint64_t CommandFixture::fingerprint(std::string_view key) {
+  commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
   return tick.fingerprint(client_.db, key, 0);
 }
 
 int64_t CommandFixture::ttl_ms(std::string_view key) {
+  commit();
   Tick tick(*services_.keyspace);
   tick.begin_command(now_ms(), ReadTier::kMemory);
   const std::optional<RowView> row = tick.get(client_.db, key);

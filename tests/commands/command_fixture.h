@@ -5,6 +5,13 @@
 // happens to a command that met a row which wasn't in memory: a handler with an effect outside of
 // its tick shows.
 //
+// SYNTROPY_TEST_CONDITION names a condition under which the same tests must pass, and ctest runs them
+// under each:
+//   swapped    the client is in database 1, which SWAPDB has exchanged with database 2
+//   cold       rows leave memory now and then, and only half of the missed rows are fetched at a time
+//   listener   all keyspace events are wanted
+//   pipelined  commands share one tick, so that they read what is not committed yet
+//
 // Thread safety: one thread.
 #pragma once
 
@@ -12,11 +19,15 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "server/services/client.h"
+#include "server/services/command.h"
+#include "storage/base/random.h"
+#include "storage/keyspace/tick.h"
 #include "storage/row/row.h"
 #include "tests/support/test_services.h"
 
@@ -33,10 +44,15 @@ std::string array(const std::vector<std::string>& elements);
 
 class CommandFixture : public ::testing::Test {
  protected:
+  CommandFixture();
+
   /// Runs a line, split and unquoted like one of redis-cli; returns the raw reply.
   std::string run(std::string_view line);
   /// Runs arguments as they are.
   std::string run_args(const std::vector<std::string>& args);
+
+  /// The reply as redis-cli would show it on one line: "OK", "3", "nil", "[a [b c]]", "ERR ...".
+  std::string show(std::string_view line);
 
   /// Makes a key that no string command may touch.
   void put_hash(std::string_view key);
@@ -55,12 +71,25 @@ class CommandFixture : public ::testing::Test {
   uint64_t now_ms() const { return services_.clock.wall_ms(); }
   void set_config(const std::string& name, const std::string& value);
   /// What handlers reach beyond rows.
-  ServerContext& server() { return services_.context; }
+  ServerContext& server() {
+    commit();
+    return services_.context;
+  }
 
   Client client_;
 
  private:
+  enum class Condition { kPlain, kSwapped, kCold, kListener, kPipelined };
+  static Condition condition_from_environment();
+
+  /// Runs the handler until it has all the rows that it needs.
+  void execute(Call& call, std::string* out);
+  void commit();
+
+  const Condition condition_ = condition_from_environment();
+  Random random_{1};
   testing::TestServices services_;
+  std::optional<Tick> tick_;  // not committed yet
 };
 
 }  // namespace syntropy

@@ -7,6 +7,8 @@ OBJECT ENCODING is compared for values as they were set: how Redis holds one tha
 place depends on how it came about, and nothing but memory follows from it.
 """
 
+from harness.streams import steady
+
 TOLERANCE_S = 15  # between the two servers' turns; a loaded machine has taken 5 s
 UNIT_PER_SECOND = {b"TTL": 1, b"EXPIRETIME": 1, b"PTTL": 1000, b"PEXPIRETIME": 1000}
 # Compared by shape: the types of the replies and of their elements, not the contents.
@@ -44,6 +46,8 @@ def compare(args, left, right):
         return _compare_times(UNIT_PER_SECOND[name], int(left[1]), int(right[1]))
     if name in UNORDERED:
         return None if sorted(left[1]) == sorted(right[1]) else "other elements"
+    if name in (b"XINFO", b"XPENDING") and not is_help(args):
+        return None if steady(left) == steady(right) else "replies differ"
     if name == b"HGETALL":
         return None if pairs(left[1]) == pairs(right[1]) else "other fields"
     if name in (b"HSCAN", b"SSCAN"):

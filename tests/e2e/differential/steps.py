@@ -7,9 +7,16 @@ A step is a tuple whose first element is its kind:
   ("cross_dump", client, key, to)  DUMP on each, RESTORE each dump on the other, compare
   ("vanish", client, key)          PEXPIRE key 1, then waits until both say that it is gone
   ("reconnect", client)            a fresh connection
-  ("state",)                       the contents of all databases must be equal
+  ("state",)                       all keys of all databases must be equal, with their expiry
+  ("evict",)                       the subject's rows leave its caches and the kernel's
+  ("listen",)                      both publish keyspace events from now on, until reset()
+  ("events",)                      the events since the last such step must be equal
 Steps are plain data, so that a failing list can be replayed, shrunk and printed.
 """
+
+import contextlib
+import glob
+import os
 
 from differential import rules
 from harness.resp import DEFAULT_TIMEOUT_S, Connection, ConnectionClosed, encode
@@ -114,6 +121,7 @@ class Runner:
     def __init__(self, reference, subject, clients=2):
         self.reference, self.subject = reference, subject
         self.clients = [Client(self.ports()) for _ in range(clients)]
+        self.listener = None
         self.executed = 0
 
     def ports(self):
@@ -122,12 +130,16 @@ class Runner:
     def close(self):
         for client in self.clients:
             client.close()
+        if self.listener:
+            self.listener.close()
+        self.listener = None
 
     def reset(self):
         """Both servers empty, all connections new. A subject that doesn't become empty is replaced,
         so that what one sequence broke is not held against the next; one that has ended as well."""
-        for client in self.clients:
-            client.close()
+        if self.listener:
+            self._call_both(b"CONFIG", b"SET", b"notify-keyspace-events", b"")
+        self.close()
         if self.subject.process.poll() is not None:
             print(f"the server has ended:\n{self.subject.log_tail()}", flush=True)
             self.subject.process = None
@@ -240,6 +252,31 @@ class Runner:
     def _step_reconnect(self, _, step):
         self.clients[step[1]].reconnect()
 
+    def _step_evict(self, *_):
+        with Connection(self.subject.port) as connection:
+            connection.text("DEBUG", "RELOAD")
+        for path in glob.glob(os.path.join(self.subject.directory, "*.sst")):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as table:
+                os.posix_fadvise(table.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def _call_both(self, *args):
+        with contextlib.closing(Client(self.ports())) as client:
+            return client.call(*args)
+
+    def _step_listen(self, *_):
+        self._call_both(b"CONFIG", b"SET", b"notify-keyspace-events", b"KEA")
+        self.listener = Client(self.ports())
+        self.listener.call(b"PSUBSCRIBE", b"*")
+
+    def _step_events(self, index, step):
+        if not self.listener:  # in a shrunk sequence
+            return
+        self._call_both(b"PUBLISH", b"end", b"")
+        events = [list(iter(lambda one=one: one.read()[1][2:], [("$", b"end"), ("$", b"")]))
+                  for one in self.listener.connections]
+        same = len(os.path.commonprefix(events))
+        self._expect_equal(index, step, *(some[same:] for some in events), why="events differ")
+
     def _step_state(self, index, step):
         """Compares every key of every database over connections of its own."""
         client = Client(self.ports())
@@ -256,8 +293,9 @@ class Runner:
 
     @staticmethod
     def _compare_key(index, step, client, key):
-        for name in (b"TYPE", b"GET", b"HGETALL", b"SMEMBERS", b"PEXPIRETIME"):
-            args = [name, key]
+        for args in ([b"TYPE", key], [b"GET", key], [b"HGETALL", key], [b"SMEMBERS", key],
+                     [b"LRANGE", key, b"0", b"-1"], [b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"],
+                     [b"XINFO", b"STREAM", key, b"FULL", b"COUNT", b"0"], [b"PEXPIRETIME", key]):
             left, right = client.call(*args)
             why = rules.compare(args, left, right)
             if why:
