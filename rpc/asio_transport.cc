@@ -48,6 +48,9 @@ Result<TlsContext> make_tls(const TlsFiles& files) {
     return Status::unavailable(std::string("TLS cannot be set up: ") + error.what());
   }
   ::SSL_CTX_set_min_proto_version(tls->native_handle(), TLS1_2_VERSION);
+  if (files.choose_algorithms) {
+    if (Status chosen = files.choose_algorithms(tls->native_handle()); !chosen.ok()) return chosen;
+  }
   // Each connection proves itself in full.
   ::SSL_CTX_set_session_cache_mode(tls->native_handle(), SSL_SESS_CACHE_OFF);
   ::SSL_CTX_set_num_tickets(tls->native_handle(), 0);

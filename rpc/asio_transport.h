@@ -12,6 +12,8 @@
 
 #include "rpc/bus.h"
 
+struct ssl_ctx_st;
+
 namespace syntropy {
 
 /// PEM files. All three or none.
@@ -20,6 +22,8 @@ struct TlsFiles {
   std::string key;          // cluster-tls-key-file
   std::string authority;    // who issues the certificates of all nodes: cluster-tls-ca-cert-file
   std::string key_password = {};
+  /// Restricts the protocols and ciphers of a new context. Empty: TLS 1.2 or newer, as OpenSSL likes.
+  std::function<Status(ssl_ctx_st* context)> choose_algorithms = {};
   bool any() const { return !certificate.empty() || !key.empty() || !authority.empty(); }
 };
 

@@ -21,7 +21,7 @@ uint8_t known_flags(const ServerContext& server, const CommandSpec& spec, std::s
     if (const auto script = sha ? cache.find(*sha) : nullptr) return script->flags;
   } else if (spec.name.starts_with("eval")) {
     if (const Result<uint8_t> flags = parse_script_flags(source); flags.ok()) return *flags;
-  } else if (const auto libraries = cached_libraries(server)) {
+  } else if (const auto libraries = server.scripting->last_libraries()) {
     if (const auto* entry = libraries->find_function(source)) return entry->function->flags;
   }
   return kScriptUndeclared;

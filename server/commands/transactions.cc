@@ -4,6 +4,7 @@
 #include <array>
 #include <cassert>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "server/commands/arguments.h"
@@ -43,13 +44,13 @@ void watch(Call& call) {
   if (call.client.in_multi) return call.reply.error("ERR WATCH inside MULTI is not allowed");
   std::vector<WatchedKey> added;
   const HlcStamp since = call.tick.latest_stamp();
+  // One pass over each list: comparing every key with all others takes minutes for a long WATCH.
+  std::set<std::string_view> fresh(call.args.begin() + 1, call.args.end());
+  for (const WatchedKey& watched : call.client.watched) {
+    if (watched.db == call.db()) fresh.erase(watched.key);
+  }
   for (std::string_view key : call.args.subspan(1)) {
-    const auto watches = [&](const WatchedKey& watched) {
-      return watched.db == call.db() && watched.key == key;
-    };
-    const std::vector<WatchedKey>& watched = call.client.watched;
-    if (std::any_of(watched.begin(), watched.end(), watches)) continue;
-    if (std::any_of(added.begin(), added.end(), watches)) continue;
+    if (fresh.erase(key) == 0) continue;
     added.push_back(
         {call.db(), std::string(key), call.tick.fingerprint(call.db(), key, since), since});
   }

@@ -112,7 +112,8 @@ class DashboardRoutes final : public Dashboard {
 
   ServerContext& server_;
   std::atomic<bool> stopping_{false};
-  TlsContext tls_;  // these two belong to the thread that accepts
+  TlsContext tls_;  // these three belong to the thread that accepts
+  TlsSettings tls_settings_;
   uint64_t tls_loaded_ms_ = 0;
   Logins logins_{server_};
   Survey survey_{server_, stopping_};
@@ -146,7 +147,8 @@ Status DashboardRoutes::listen(const Config& config) {
 
 Status DashboardRoutes::load_certificate() {
   tls_loaded_ms_ = server_.clock.monotonic_us() / 1000;
-  TlsSettings settings = server_.config.current()->tls.server;
+  tls_settings_ = server_.config.current()->tls.server;
+  TlsSettings settings = tls_settings_;
   settings.check = PeerCheck::kNo;  // a password is required instead (logins.h)
   const Result<TlsContext> loaded = TlsContext::load(settings, TlsContext::Side::kServer);
   if (loaded.ok()) tls_ = *loaded;
@@ -154,7 +156,8 @@ Status DashboardRoutes::load_certificate() {
 }
 
 TlsContext DashboardRoutes::certificate() {
-  if (tls_ && server_.clock.monotonic_us() / 1000 - tls_loaded_ms_ > kCertificateKeptMs) {
+  const bool is_old = server_.clock.monotonic_us() / 1000 - tls_loaded_ms_ > kCertificateKeptMs;
+  if (tls_ && (is_old || server_.config.current()->tls.server != tls_settings_)) {
     const Status loaded = load_certificate();
     if (!loaded.ok()) spdlog::warn("dashboard: keeping the old certificate: {}", loaded.message());
   }

@@ -16,6 +16,7 @@
 #include "server/commands/transactions.h"
 #include "server/commands/unknown_command.h"
 #include "server/dispatch/tally.h"
+#include "server/proxy/link_protocol.h"
 #include "server/services/evictor.h"
 #include "server/services/latency.h"
 #include "server/services/monitor.h"
@@ -93,7 +94,7 @@ std::string Dispatcher::refusal(Client& client, Request& request, Turn& turn) co
     return std::string(*busy);
   }
   request.may_write = request.writes = writes(client, *spec);
-  note_scripts(client, request);
+  note_scripts(client, request, turn);
   // What a client that knows no cluster queues is looked at with EXEC.
   const bool queues = client.proxied && client.in_multi && !is_exec(*spec);
   if (server_.cluster != nullptr && !queues) {
@@ -167,10 +168,6 @@ void Dispatcher::queue(Client& client, const Request& request) const {
 Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_view> args,
                                   Turn& turn) {
   Client& client = session.client();
-  Request request{args};
-  request.tier = session.fetches_ < kMaxFetches ? ReadTier::kMemory : ReadTier::kDisk;
-  ReplyWriter reply(&session.output_, client.protocol);
-  const size_t mark = reply.size();
   if (client.reply_mode == Client::ReplyMode::kSkipNext) {
     client.reply_mode = Client::ReplyMode::kSkipThis;
   }
@@ -183,6 +180,23 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
     client.close_unanswered = true;
     return Session::Wait::kNone;
   }
+  if (args[0] == kCheckpoint && answer_checkpoint(session, args)) return Session::Wait::kNone;
+  Request request{args};
+  request.tier = session.fetches_ < kMaxFetches ? ReadTier::kMemory : ReadTier::kDisk;
+  const Session::Wait wait = dispatch(session, request, turn);
+  if (wait == Session::Wait::kPause) {
+    const CommandSpec* const spec = find_command(args[0]);
+    session.paused_blocking_ = spec != nullptr && (spec->flags & kBlocking) != 0 &&
+                               client.authenticated && !client.in_multi;
+  }
+  return wait;
+}
+
+Session::Wait Dispatcher::dispatch(Session& session, Request& request, Turn& turn) {
+  Client& client = session.client();
+  const std::span<const std::string_view> args = request.args;
+  ReplyWriter reply(&session.output_, client.protocol);
+  const size_t mark = reply.size();
   if (client.proxied && server_.proxy != nullptr) {
     if (const auto forwarded = forward(session, args, false, turn)) return *forwarded;
   }
@@ -202,6 +216,7 @@ Session::Wait Dispatcher::execute(Session& session, std::span<const std::string_
   }
   if (!error.empty()) {
     session.fetches_ = 0;
+    if (session.is_link_) reply.raw(kRefusalMark);
     reject(client, request, error, reply, turn);
   } else if (request.undecided) {
     return wait_for_rows(session, turn);
@@ -320,7 +335,7 @@ Session::Wait Dispatcher::run(Session& session, const Request& request, Turn& tu
   if (client.waiter) return begin_wait(client);
   // A reply that is not sent has nothing to be replaced.
   if (turn.tick.touched_uncommitted() && !is_silent(client)) {
-    turn.dependents.push_back({&session, {mark, session.output_.size()}});
+    turn.dependents.push_back({&session, {mark, session.output_.size()}, request.spec});
   }
   if (!turn.tick.key_changes().filled.empty()) serve_waiters(turn);
   return client.replica_wait ? Session::Wait::kReplicas : Session::Wait::kNone;
@@ -331,6 +346,17 @@ Session::Wait Dispatcher::wait_for_rows(Session& session, Turn& turn) {
   ++session.fetches_;
   turn.stats.add(kFetches);
   return Session::Wait::kFetch;
+}
+
+void Dispatcher::reply_error(Session& session, std::string_view error, ThreadStats& stats) const {
+  server_.stats.record_error(stats, error);
+  ReplyWriter(&session.output_, session.client().protocol).error(error);
+}
+
+void Dispatcher::count_late_reply(const CommandSpec* spec, std::string_view reply,
+                                  ThreadStats& stats) const {
+  if (spec != nullptr && reply.starts_with('-'))
+    server_.stats.record_late_error(stats, command_index(*spec), reply.substr(1));
 }
 
 void Dispatcher::reply_replicas(Session& session, uint64_t replicas) {
@@ -466,7 +492,7 @@ void Dispatcher::account_slot(const Request& request, size_t reply_bytes,
 
 std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
                                                          const std::vector<std::string>& args,
-                                                         Turn& turn) {
+                                                         Turn& turn, bool is_link) {
   std::string output;
   const std::vector<std::string_view> views(args.begin(), args.end());
   Request request{views, nullptr, ReadTier::kDisk};
@@ -476,6 +502,7 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
   if (request.redirected) return std::nullopt;
   turn.last = steady_clock::now();
   if (!error.empty()) {
+    if (is_link) reply.raw(kRefusalMark);
     reject(client, request, error, reply, turn);
   } else {
     const WriteAcks acks = request.may_write
@@ -493,8 +520,11 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
     const Status durable = wait_until_durable(commit, server_, acks);
     if (!durable.ok()) {
       const bool lacks_copies = durable.message().starts_with("NOREPLICAS ");
+      const bool was_counted = output.starts_with('-');
       reply.truncate(0);
       reply.error(lacks_copies ? std::string(durable.message()) : disk_error(durable));
+      if (!was_counted) count_late_reply(request.spec, output, turn.stats);
+      if (is_link && !commit.applied) output.insert(0, kRefusalMark);
     }
   }
   use_up_prefixes(client);
@@ -506,7 +536,8 @@ std::optional<std::string> Dispatcher::execute_on_worker(Client& client,
   return output;
 }
 
-void Dispatcher::fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error) {
+void Dispatcher::fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error,
+                                 bool undone) {
   std::vector<Session::Span> spans;
   for (size_t i = 0; i < dependents.size();) {
     Session* session = dependents[i].session;
@@ -516,7 +547,7 @@ void Dispatcher::fail_dependents(std::vector<Turn::Dependent>& dependents, std::
       spans.push_back(dependents[j].span);
       dependents[j].session = nullptr;
     }
-    session->replace_replies(spans, std::string(error));
+    session->replace_replies(spans, std::string(error), undone);
     while (i < dependents.size() && dependents[i].session == nullptr) ++i;
   }
   dependents.clear();

@@ -45,6 +45,7 @@ struct Turn {
   struct Dependent {
     Session* session;
     Session::Span span;
+    const CommandSpec* spec;
   };
   std::vector<Dependent> dependents;
 
@@ -94,13 +95,19 @@ class Dispatcher {
   /// Executes the request of a session that waits for a worker, on the worker's thread; returns
   /// the reply when it may leave: what the request read and wrote is durable. Nullopt if its slot
   /// is no longer served here: nothing was done, and Session::repeat_worker_request() is next.
+  /// `is_link`: as Session::is_link().
   std::optional<std::string> execute_on_worker(Client& client, const std::vector<std::string>& args,
-                                               Turn& turn);
+                                               Turn& turn, bool is_link = false);
 
   /// Runs the requests of the waiting clients whose keys have elements, into Turn::served (dispatcher_waiters.cc).
   void serve_waiters(Turn& turn);
   /// Signals the keys again whose waiters could not be served, as during a pause.
   void retry_waiters();
+
+  /// Replies with an error that belongs to no command, and counts it.
+  void reply_error(Session& session, std::string_view error, ThreadStats& stats) const;
+  /// If `reply` is an error, counts it as that of a command that has been counted as a call already.
+  void count_late_reply(const CommandSpec* spec, std::string_view reply, ThreadStats& stats) const;
 
   /// The reply to a WAIT: so many replicas hold what was written.
   static void reply_replicas(Session& session, uint64_t replicas);
@@ -112,8 +119,10 @@ class Dispatcher {
   static const CommandSpec* warm_rows(const Client& client, std::span<const std::string_view> args,
                                       Tick& tick);
 
-  /// Every reply that depends on a commit or sync that failed becomes an error.
-  static void fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error);
+  /// Every reply that depends on a commit or sync that failed becomes an error. `undone`: nothing
+  /// of the tick was applied.
+  static void fail_dependents(std::vector<Turn::Dependent>& dependents, std::string_view error,
+                              bool undone = false);
 
  private:
   struct Request {
@@ -142,6 +151,9 @@ class Dispatcher {
   bool login_must_wait(Client& client, const Request& request) const;
   void queue(Client& client, const Request& request) const;
 
+  /// True if the request is a link's checkpoint, which is then answered (dispatcher_proxy.cc).
+  bool answer_checkpoint(Session& session, std::span<const std::string_view> args) const;
+  Session::Wait dispatch(Session& session, Request& request, Turn& turn);
   /// Forwards the request if it is for another node; nullopt: it isn't (dispatcher_proxy.cc).
   /// `even_here`: also if it is for this one, for whom it then comes back until it can be served.
   std::optional<Session::Wait> forward(Session& session, std::span<const std::string_view> args,
@@ -179,7 +191,7 @@ class Dispatcher {
   bool is_refused_when_full(const Client& client, const Request& request) const;
 
   // Requests that run scripts (dispatcher_scripts.cc).
-  void note_scripts(const Client& client, Request& request) const;
+  void note_scripts(const Client& client, Request& request, Turn& turn) const;
   /// In a turn that is shut out. Nullopt: the request may run. Empty: it waits.
   std::optional<std::string_view> busy_refusal(const Request& request, const Turn& turn) const;
   /// On the I/O thread. kNone: it is answered.

@@ -30,6 +30,19 @@ bool lost_right(const ServerContext& server, const Client& client) {
 
 }  // namespace
 
+// A connection that a request has changed gets an error, by which its proxy notices that.
+bool Dispatcher::answer_checkpoint(Session& session, std::span<const std::string_view> args) const {
+  const Client& client = session.client();
+  const bool is_unchanged = client.authenticated && !client.proxied && !client.in_multi &&
+                            !is_silent(client) && !is_listening(client);
+  if (server_.cluster == nullptr || !is_unchanged || args.size() != 2 ||
+      args[1].find_first_of("\r\n") != std::string_view::npos)
+    return false;
+  session.is_link_ = true;
+  ReplyWriter(&session.output_, client.protocol).simple_string(args[1]);
+  return true;
+}
+
 std::optional<Session::Wait> Dispatcher::forward(Session& session,
                                                  std::span<const std::string_view> args,
                                                  bool even_here, Turn& turn) {
@@ -93,7 +106,7 @@ std::optional<Session::Wait> Dispatcher::forward(Session& session,
   session.forwards_elsewhere_ = session.forwards_elsewhere_ && plan.one_slot;
   std::vector<std::string> watched = std::move(plan.watched);
   session.forwards_.push_back(
-      {session.output_.size(), std::move(plan), silent, std::move(watched)});
+      {session.output_.size(), std::move(plan), silent, std::move(watched), spec});
   return Session::Wait::kNone;
 }
 

@@ -11,6 +11,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/commands/arguments.h"
+#include "server/commands/script_loading.h"
 #include "server/commands/script_rules.h"
 #include "server/commands/table.h"
 #include "server/commands/transactions.h"
@@ -73,6 +74,15 @@ class SavedTransaction {
   uint16_t db_;
 };
 
+// A function's flags decide whether it is admitted. They are read again after a library has changed.
+void refresh_libraries(const ServerContext& server, Turn& turn) {
+  if (cached_libraries(server) != nullptr) return;
+  // An error shows again when the function is called.
+  (void)run_command(turn.tick, {turn.now_ms, RunLock::kShared},
+                    [&] { (void)current_libraries(server, turn.tick); });
+  (void)turn.tick.take_lookups();
+}
+
 // Of the commands that Redis allows then, WATCH reads rows.
 bool runs_beside_script(const CommandSpec& spec, std::span<const std::string_view> args) {
   if (spec.name != "shutdown") return (spec.flags & kAllowBusy) != 0 && !takes_keys(spec);
@@ -82,7 +92,7 @@ bool runs_beside_script(const CommandSpec& spec, std::span<const std::string_vie
 
 }  // namespace
 
-void Dispatcher::note_scripts(const Client& client, Request& request) const {
+void Dispatcher::note_scripts(const Client& client, Request& request, Turn& turn) const {
   if ((request.spec->flags & kRunsScript) == 0) {
     if (!client.in_multi || client.exec_aborted || !is_exec(*request.spec)) return;
     const auto is_script = [](const QueuedCommand& one) { return one.spec->flags & kRunsScript; };
@@ -91,6 +101,7 @@ void Dispatcher::note_scripts(const Client& client, Request& request) const {
   request.runs_scripts = true;
   for_each_command(client, *request.spec, request.args, [&](const auto& spec, const auto& args) {
     if ((spec.flags & kRunsScript) == 0) return;
+    if (spec.name.starts_with("fcall")) refresh_libraries(server_, turn);
     const ScriptWrites writes = script_writes(server_, spec, args);
     request.writes = request.writes || writes == ScriptWrites::kDeclared;
     request.may_write = request.may_write || writes != ScriptWrites::kNever;

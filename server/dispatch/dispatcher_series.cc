@@ -69,7 +69,7 @@ void Dispatcher::end_series(Session& session, Request request, size_t mark, Turn
     request.args = series_[i];
     turn.tick.set_changes(1);
     account(session.client(), request, {&session.output_[mark], ends[i] - mark}, elapsed, turn);
-    turn.dependents.push_back({&session, {mark, ends[i]}});
+    turn.dependents.push_back({&session, {mark, ends[i]}, request.spec});
   }
   const size_t further = ends.size() - 1;
   turn.commands_left -= static_cast<uint32_t>(further);

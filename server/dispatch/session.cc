@@ -1,8 +1,10 @@
 #include "server/dispatch/session.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/dispatch/dispatcher.h"
+#include "server/proxy/link_protocol.h"
 #include "server/resp/reply.h"
 #include "server/services/waiters.h"
 
@@ -18,20 +20,22 @@ constexpr size_t kMaxTurnOutput = 1024 * 1024;
 constexpr size_t kMostAhead = 256;
 // Commands of which warm() takes note, and arguments of one.
 constexpr size_t kMostWarm = 64;
-// Requests on their way to other nodes.
+// Requests on their way to other nodes. The number starts small, and grows while the replies are small.
+constexpr size_t kFirstForwards = 4;
+constexpr size_t kForwardsGrowth = 4;
 constexpr size_t kMostForwards = 256;
 
 }  // namespace
 
 Session::Session(std::shared_ptr<Client> client, const RequestLimits& limits)
-    : client_(std::move(client)), parser_(limits) {
+    : client_(std::move(client)), parser_(limits), max_forwards_(kFirstForwards) {
   parser_.set_authenticated(client_->authenticated);
 }
 
 void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
   const bool is_input = !input_.empty();
   if (is_input) input_.append(fresh);
-  const std::string_view view = is_input ? std::string_view(input_) : fresh;
+  const std::string_view view = is_input ? unexecuted() : fresh;
   size_t used = 0;
   const size_t most_output = output_.size() + kMaxTurnOutput;
   bool is_part = false;  // what is left
@@ -40,7 +44,7 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
     size_t consumed = 0;
     const ParseResult result = parser_.parse(view.substr(used), &consumed, &args_);
     if (result == ParseResult::kError) {
-      ReplyWriter(&output_, client_->protocol).error("ERR " + parser_.message());
+      dispatcher.reply_error(*this, "ERR " + parser_.message(), turn.stats);
       client_->close_after_reply = true;
       break;
     }
@@ -59,8 +63,9 @@ void Session::run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn) {
     // kForward: this one is for here, and comes after those that aren't.
     if (!comes_again(wait_) && wait_ != Wait::kForward) used = view.size() - following_.size();
     parser_.set_authenticated(client_->authenticated);
-    const bool waits_there = !forwards_.empty() && forwards_.back().plan.waits;
-    if (waits_there || forwards_.size() >= kMostForwards) wait_ = Wait::kForward;
+    if (forwards_.empty()) continue;
+    const ProxyPlan& last = forwards_.back().plan;
+    if (last.waits || last.probes || forwards_.size() >= max_forwards_) wait_ = Wait::kForward;
   }
   if (wait_ == Wait::kNone && !forwards_.empty()) wait_ = Wait::kForward;
   needs_input_ = is_part || used == view.size();
@@ -74,6 +79,10 @@ void Session::resume() {
   wait_ = Wait::kNone;
 }
 
+bool Session::waits_to_take() const {
+  return wait_ == Wait::kElements || (wait_ == Wait::kPause && paused_blocking_);
+}
+
 void Session::repeat_worker_request() { repeat(worker_args_); }
 
 void Session::repeat_waiting_request() { repeat(client_->waiter->args); }
@@ -83,12 +92,14 @@ void Session::repeat(const std::vector<std::string>& args) {
   ReplyWriter writer(&request, 2);
   writer.array(args.size());
   for (const std::string& arg : args) writer.bulk(arg);
-  input_.insert(0, request);
+  const size_t reused = std::min(executed_, request.size());
+  executed_ -= reused;
+  input_.replace(executed_, reused, request);
   needs_input_ = false;
 }
 
 size_t Session::other_bytes() const {
-  size_t bytes = input_.capacity() - input_.size() + args_.capacity() * sizeof(args_.front());
+  size_t bytes = input_.capacity() - unexecuted().size() + args_.capacity() * sizeof(args_.front());
   if (output_.empty()) bytes += output_.capacity();
   for (const std::string& arg : worker_args_) bytes += sizeof(arg) + arg.size();
   if (!client_->waiter) return bytes;
@@ -123,7 +134,9 @@ size_t Session::Forwards::bytes() const {
 
 void Session::append_forwarded(const Forwards& forwards) {
   size_t done = 0;
+  size_t largest = 1;
   for (const Forwards::Request& request : forwards.requests) {
+    largest = std::max(largest, request.reply.size());
     output_.append(forwards.behind, done, request.at - done);
     done = request.at;
     const std::string reply = request.watched.empty()
@@ -132,13 +145,16 @@ void Session::append_forwarded(const Forwards& forwards) {
     if (!request.silent) output_.append(reply);
   }
   output_.append(forwards.behind, done);
+  if (forwards.requests.size() >= max_forwards_) max_forwards_ *= kForwardsGrowth;
+  const size_t fitting = std::clamp<size_t>(kMaxUnreadBytes / largest, 1, kMostForwards);
+  max_forwards_ = std::min(max_forwards_, fitting);
 }
 
 void Session::warm(std::string_view fresh, Tick& tick) {
   if (wait_ != Wait::kNone || !client_->authenticated || warmed_ != 0) return;
   if (!input_.empty()) {
     if (!fresh.empty()) return;  // of the first request a part was here before
-    fresh = input_;
+    fresh = unexecuted();
   }
   RequestParser parser = parser_;
   for (const CommandSpec* previous = nullptr; warmed_ < kMostWarm; ++warmed_) {
@@ -177,15 +193,17 @@ void Session::keep(std::string_view view, bool is_input, size_t used) {
   if (client_->close_after_reply) used = view.size();
   if (!is_input) {
     input_.assign(view.substr(used));
-  } else if (used != 0) {
-    input_.erase(0, used);
+  } else {
+    executed_ += used;
   }
+  // Moving the rest each time would take quadratic time for a long pipeline that was read ahead.
+  if (executed_ >= input_.size() - executed_) input_.erase(0, std::exchange(executed_, 0));
   if (input_.capacity() > kKeptBuffer && input_.size() < input_.capacity() / 4) {
     input_.shrink_to_fit();
   }
 }
 
-void Session::replace_replies(const std::vector<Span>& spans, std::string_view error) {
+void Session::replace_replies(const std::vector<Span>& spans, std::string_view error, bool undone) {
   std::string replaced;
   size_t done = 0;
   size_t next = 0;  // of forwards_
@@ -198,6 +216,7 @@ void Session::replace_replies(const std::vector<Span>& spans, std::string_view e
   for (const Span& span : spans) {
     move_up_to(span.begin);
     replaced.append(output_, done, span.begin - done);
+    if (undone && is_link_) replaced.append(kRefusalMark);
     ReplyWriter(&replaced, client_->protocol).error(error);
     done = span.end;
   }

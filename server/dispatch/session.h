@@ -28,6 +28,9 @@ struct Turn;
 
 class Session {
  public:
+  /// While a client has so many bytes of replies to read, none of its requests is executed.
+  static constexpr size_t kMaxUnreadBytes = size_t{16} << 20;
+
   /// A session of `client`, which must be authenticated already if it needs no password.
   Session(std::shared_ptr<Client> client, const RequestLimits& limits);
 
@@ -66,6 +69,10 @@ class Session {
   /// The same for the request that waits for elements.
   void repeat_waiting_request();
   Wait wait() const { return wait_; }
+  /// Whether the request that waits is a blocking command, which would take an element or an entry.
+  bool waits_to_take() const;
+  /// Whether the client is a node's proxy, for which refusals are marked (link_protocol.h).
+  bool is_link() const { return is_link_; }
   const std::vector<std::string>& misses() const { return misses_; }
   const std::vector<std::string>& worker_args() const { return worker_args_; }
 
@@ -77,6 +84,7 @@ class Session {
       ProxyPlan plan;
       bool silent;                       // its reply isn't wanted
       std::vector<std::string> watched;  // if it is WATCH: the keys
+      const CommandSpec* spec;
       std::string reply = {};
     };
     std::vector<Request> requests;
@@ -97,7 +105,7 @@ class Session {
   /// True when run() left commands in the input only because the turn was spent.
   bool has_more() const { return wait_ == Wait::kNone && !needs_input_; }
   /// Bytes of input held: an incomplete command, or commands behind one that waits.
-  size_t input_bytes() const { return input_.size() + parser_.memory_usage(); }
+  size_t input_bytes() const { return unexecuted().size() + parser_.memory_usage(); }
   /// Bytes held beside input and unsent replies: spare room of buffers, a worker's arguments.
   size_t other_bytes() const;
   /// At least so many more bytes must come for the next command.
@@ -110,28 +118,33 @@ class Session {
   void set_limits(const RequestLimits& limits) { parser_.set_limits(limits); }
 
   /// Replaces the replies [begin, end) of a command whose write did not last by an error.
+  /// `undone`: nothing of the commands was applied.
   struct Span {
     size_t begin;
     size_t end;
   };
-  void replace_replies(const std::vector<Span>& spans, std::string_view error);
+  void replace_replies(const std::vector<Span>& spans, std::string_view error, bool undone = false);
 
  private:
   friend class Dispatcher;
 
+  std::string_view unexecuted() const { return std::string_view(input_).substr(executed_); }
   void keep(std::string_view view, bool is_input, size_t used);
   void repeat(const std::vector<std::string>& args);
   void look_ahead(std::string_view view, const Dispatcher& dispatcher, Turn& turn);
 
   std::shared_ptr<Client> client_;
   RequestParser parser_;
-  std::string input_;   // not yet executed
-  std::string output_;  // not yet taken by the kernel
+  std::string input_;
+  size_t executed_ = 0;  // bytes at the front of input_; less than all, or 0
+  std::string output_;   // not yet taken by the kernel
   std::vector<std::string_view> args_;
   std::string_view following_;  // in run(): the input behind the request at hand, or its series
 
   Wait wait_ = Wait::kNone;
   bool needs_input_ = true;
+  bool is_link_ = false;
+  bool paused_blocking_ = false;    // with kPause: the request is a blocking command
   bool awaited_room_ = false;       // the command at hand; it does so once
   size_t warmed_ = 0;               // of the next commands, those that warm() has seen
   size_t alone_ = 0;                // so many more requests that could begin a series don't try to
@@ -141,6 +154,7 @@ class Session {
   std::vector<std::string> worker_args_;
   std::vector<Forwards::Request> forwards_;  // `at` in output_
   bool forwards_elsewhere_ = true;           // each of them is for a slot of another node, alone
+  size_t max_forwards_;                      // on their way at a time
 };
 
 }  // namespace syntropy

@@ -37,6 +37,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   bool held = false;
   bool sendable = false;  // while held: the socket took everything so far
   bool closed = false;
+  bool stalled = false;             // its requests wait until it has read more of its replies
   bool waits_elsewhere = false;     // for elements, through the proxy
   uint64_t wait_ends_ms = 0;        // monotonic; of a wait for elements here; 0: never
   std::string pushed;               // for behind the output, while that is held
@@ -44,6 +45,10 @@ struct Connection : std::enable_shared_from_this<Connection> {
   uint64_t over_soft_since_ms = 0;  // the output is above its soft limit since then; 0: it isn't
 
   size_t unsent() const { return session.sendable() - sent; }
+  /// Whether it has too much to read. A replica's acknowledgements never wait for that.
+  bool is_backed_up() {
+    return unsent() >= Session::kMaxUnreadBytes && !session.client().shared.replica;
+  }
 };
 
 using ConnectionPtr = std::shared_ptr<Connection>;

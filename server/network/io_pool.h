@@ -36,6 +36,9 @@ class IoPool {
 
   /// The home of a new connection: the threads in use in turn.
   IoThread& next();
+  /// Takes over a socket that doesn't block, on which this node's proxy sends the node its own part of
+  /// a request. That client has all rights, and is not among the registered clients.
+  void serve_own_proxy(Descriptor socket);
 
  private:
   struct Sample {
@@ -47,6 +50,7 @@ class IoPool {
   std::optional<Sample> sample() const;
   void share_connections();
 
+  ClientRegistry& clients_;
   const bool fixed_;
   IoBalance balance_;
   std::vector<std::unique_ptr<IoThread>> threads_;

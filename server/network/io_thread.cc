@@ -33,13 +33,6 @@ constexpr size_t kRowsTogether = 32;
 constexpr uint64_t kShortLoginMs = 10'000;
 constexpr auto kPauseInterval = std::chrono::milliseconds(2);
 
-/// A connection that waits isn't read from; a wait that may last for ever has to look.
-bool has_hung_up(Connection& connection) {
-  if (connection.stream.is_tls()) return connection.ended;
-  char byte = 0;
-  return ::recv(connection.socket.get(), &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
-}
-
 }  // namespace
 
 IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability& durability,
@@ -192,18 +185,30 @@ size_t IoThread::execute_together(size_t first, TickBudget& budget, Turn& turn) 
   for (size_t i = served; i < arrivals_.size(); ++i) {
     const ConnectionPtr& connection = current_[first + i];
     connection->session.keep_for_later(arrivals_[i].fresh);
-    if (!arrivals_[i].open) close(connection, kClientClosed);
+    if (!arrivals_[i].open) connection->readable = true;  // its turn finds the end again
   }
   return served;
 }
 
 void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, Turn& turn) {
   if (connection->closed) return;
-  if (!arrival.open) return close(connection, kClientClosed);
   Client& client = connection->session.client();
+  if (!arrival.open) {
+    // A client that has only ended its own half of the connection still gets its replies.
+    client.close_after_reply = true;
+    if (connection->unsent() == 0) close(connection, kClientClosed);
+    return;
+  }
   client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
+  if (connection->is_backed_up()) return connection->session.keep_for_later(arrival.fresh);
   connection->session.run(arrival.fresh, dispatcher_, turn);
+  // A push later in this tick must not serve a client that has left.
+  if (connection->ended && withdraw(*connection)) {
+    client.close_after_reply = true;
+    client.waiter.reset();
+    connection->session.resume();
+  }
 }
 
 // False when the connection is at its end.
@@ -230,16 +235,10 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
   Session& session = connection->session;
   if (session.wait() == Session::Wait::kForward) start_forward(connection);
   sender_.flush(connection);
-  if (connection->closed) return;
-  note_memory(session);
-  const size_t held = session.input_bytes() + session.client().held_bytes;
-  if (session.client().close_after_reply) return;
-  if (held > config_->clients.query_buffer_limit) {
-    stats_.add(kQueryLimitClosed);
-    spdlog::warn("closing client {}: its query exceeds client-query-buffer-limit ({} bytes)",
-                 session.client().address, config_->clients.query_buffer_limit);
-    return close(connection, "query limit");
-  }
+  if (connection->closed || !check_input(connection) || session.client().close_after_reply) return;
+  connection->stalled = session.wait() == Session::Wait::kNone && connection->is_backed_up();
+  read_ahead(connection);
+  if (connection->closed || close_if_left(connection)) return;
   session.client().shared.blocked.store(session.wait() != Session::Wait::kNone,
                                         std::memory_order_relaxed);
   switch (session.wait()) {
@@ -262,6 +261,7 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
     case Session::Wait::kNone:
       break;
   }
+  if (connection->stalled) return;
   if (session.has_more() || connection->readable) {
     if (!connection->queued) ready_.add_again(connection);
     connection->queued = true;
@@ -270,11 +270,19 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
   }
 }
 
-void IoThread::note_memory(Session& session) {
+bool IoThread::check_input(const ConnectionPtr& connection) {
+  Session& session = connection->session;
   ClientShared& shared = session.client().shared;
   shared.query_bytes.store(session.input_bytes(), std::memory_order_relaxed);
   shared.transaction_bytes.store(session.client().held_bytes, std::memory_order_relaxed);
   shared.other_bytes.store(session.other_bytes(), std::memory_order_relaxed);
+  const size_t held = session.input_bytes() + session.client().held_bytes;
+  if (held <= config_->clients.query_buffer_limit) return true;
+  stats_.add(kQueryLimitClosed);
+  spdlog::warn("closing client {}: its query exceeds client-query-buffer-limit ({} bytes)",
+               session.client().address, config_->clients.query_buffer_limit);
+  close(connection, "query limit");
+  return false;
 }
 
 void IoThread::make_ready(const ConnectionPtr& connection) {
@@ -291,13 +299,19 @@ void IoThread::on_socket(Connection& connection, EventLoop::SocketEvent event) {
     connection.readable = true;
     connection.ended = connection.ended || event.ended;
     connection.urgent = connection.urgent || event.urgent;
-    // No element must go to a client that has left, even in the next tick.
-    if (event.ended && (connection.waits_elsewhere || withdraw(connection)))
-      loop_.post([this, alive] { close(alive, kClientClosed); });
-    // While it waits, what the client sends stays in the kernel.
-    if (!connection.held && connection.session.wait() == Session::Wait::kNone) make_ready(alive);
+    read_ahead(alive);
+    close_if_left(alive);
+    // While it waits a moment, what the client sends stays in the kernel.
+    if (!connection.held && !connection.stalled &&
+        connection.session.wait() == Session::Wait::kNone)
+      make_ready(alive);
   }
-  if (event.writable && std::exchange(connection.writing, false)) sender_.flush(alive);
+  if ((event.writable || event.ended) && std::exchange(connection.writing, false))
+    sender_.flush(alive);
+  if (connection.stalled && !connection.is_backed_up()) {
+    connection.stalled = false;
+    make_ready(alive);
+  }
 }
 
 void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
@@ -423,8 +437,8 @@ void IoThread::start_worker(const ConnectionPtr& connection) {
     Session& session = connection->session;
     Tick tick(server_.keyspace);
     Turn turn{tick, stats, *config, server_.clock.wall_ms(), Turn::Clock::now(), 1, {}};
-    auto reply = std::make_shared<std::optional<std::string>>(
-        Dispatcher(server_).execute_on_worker(session.client(), session.worker_args(), turn));
+    auto reply = std::make_shared<std::optional<std::string>>(Dispatcher(server_).execute_on_worker(
+        session.client(), session.worker_args(), turn, session.is_link()));
     loop_.post([this, connection, reply] {
       resume_shut_out();  // before this client can start another long script
       if (*reply) {
@@ -435,36 +449,6 @@ void IoThread::start_worker(const ConnectionPtr& connection) {
       resume(connection);
     });
   });
-}
-
-// Replies come in any order; they leave in that of the requests, when all are there.
-void IoThread::start_forward(const ConnectionPtr& connection) {
-  auto forwards = std::make_shared<Session::Forwards>(connection->session.take_forwards());
-  auto missing = std::make_shared<size_t>(forwards->requests.size());
-  const int protocol = connection->session.client().protocol;
-  ClientShared& shared = connection->session.client().shared;
-  shared.forwarded_bytes.store(forwards->bytes(), std::memory_order_relaxed);
-  for (Session::Forwards::Request& request : forwards->requests) {
-    // All on the pool's thread.
-    const auto answered = [this, connection, forwards, missing, &request,
-                           &shared](std::string reply) {
-      shared.forwarded_bytes.fetch_add(reply.size(), std::memory_order_relaxed);
-      if (!shared.closing.load(std::memory_order_relaxed)) request.reply = std::move(reply);
-      if (--*missing != 0) return;
-      loop_.post([this, connection, forwards, &shared] {
-        shared.forwarded_bytes.store(0, std::memory_order_relaxed);
-        connection->waits_elsewhere = false;
-        connection->session.append_forwarded(*forwards);
-        resume(connection);
-      });
-    };
-    connection->waits_elsewhere = request.plan.waits;
-    forwards_.push_back(
-        {std::move(request.plan), protocol, answered,
-         connection->waits_elsewhere ? connection->session.shared_client() : nullptr});
-  }
-  if (connection->waits_elsewhere && connection->ended)
-    loop_.post([this, connection] { close(connection, kClientClosed); });
 }
 
 void IoThread::resume(const ConnectionPtr& connection) {
@@ -567,7 +551,6 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
     return "shutdown: it does not read its replies";
   }
   const Session::Wait wait = connection.session.wait();
-  if (wait == Session::Wait::kReplicas && has_hung_up(connection)) return kClientClosed;
   const Client& client = connection.session.client();
   if (!connection.stream.is_established() && now_ms > client.connected_ms + kShortLoginMs)
     return "the TLS handshake timed out";
@@ -579,7 +562,8 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const uint64_t idle_ms = now_ms - shared.last_active_ms.load(std::memory_order_relaxed);
   const auto timeout_ms = static_cast<uint64_t>(config_->clients.timeout_s) * 1000;
   if (timeout_ms != 0 && idle_ms > timeout_ms && wait == Session::Wait::kNone &&
-      !shared.monitor.load(std::memory_order_relaxed) && !shared.replica) {
+      !shared.monitor.load(std::memory_order_relaxed) && !shared.replica &&
+      !connection.session.is_link()) {
     return "idle for longer than 'timeout'";
   }
   return {};

@@ -1,9 +1,13 @@
 // IoThread: one event loop with its connections. In a loop: take all sockets that are ready,
 // execute what they sent in one tick, commit it, send the replies.
 //
-// Two reads of one socket never happen in a tick, and a connection that has to wait (session.h)
-// isn't read from, so that a client cannot make the server hold more than its limits. Bytes are
-// read into one buffer of the thread; only an incomplete command is kept per connection.
+// Two reads of one socket never happen in a tick, and a connection that has to wait a moment
+// (session.h) isn't read from. Bytes are read into one buffer of the thread; only an incomplete
+// command is kept per connection.
+//
+// A connection that may wait for ever is *read ahead*, up to client-query-buffer-limit: the end of its
+// stream comes only behind all that it sent. So is one that is stalled by its unread replies, for
+// its client may not read before it has sent its whole pipeline.
 //
 // Thread safety: start, stop, adopt, post and the counters from any thread; everything else on the
 // thread itself.
@@ -76,7 +80,8 @@ class IoThread {
   size_t execute_together(size_t first, TickBudget& budget, Turn& turn);
   void execute(const ConnectionPtr& connection, const Arrival& arrival, Turn& turn);
   void after_tick(const ConnectionPtr& connection);
-  static void note_memory(Session& session);
+  /// False if the connection was closed, because it holds too much input.
+  bool check_input(const ConnectionPtr& connection);
 
   void adopt(const ConnectionPtr& connection);
   void forget(const ConnectionPtr& connection);
@@ -87,7 +92,10 @@ class IoThread {
   bool receive(Connection& connection, std::span<char> room, std::string_view* fresh);
   void close(const ConnectionPtr& connection, std::string_view why);
 
-  // Clients that wait for elements or replicas (io_thread_waits.cc).
+  // Clients that wait for elements, replicas or other nodes (io_thread_waits.cc).
+  void read_ahead(const ConnectionPtr& connection);
+  bool close_if_left(const ConnectionPtr& connection);
+  void start_forward(const ConnectionPtr& connection);
   void start_replica_wait(const ConnectionPtr& connection);
   void start_wait(const ConnectionPtr& connection);
   void deliver(const Waiter& waiter, std::string reply);
@@ -103,7 +111,6 @@ class IoThread {
   void start_fetch(const ConnectionPtr& connection);
   void await_room(const ConnectionPtr& connection);
   void start_worker(const ConnectionPtr& connection);
-  void start_forward(const ConnectionPtr& connection);
 
   void resume(const ConnectionPtr& connection);
   void resume_logins();

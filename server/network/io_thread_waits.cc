@@ -1,7 +1,9 @@
-// The I/O thread for clients that wait: for elements (server/services/waiters.h), or for replicas.
+// The I/O thread for clients that wait: for elements (server/services/waiters.h), for replicas, or
+// for other nodes.
 #include "server/cluster/cluster.h"
 #include "server/cluster/redirect.h"
 #include "server/network/io_thread.h"
+#include "server/proxy/link_protocol.h"
 #include "server/services/key_watch.h"
 #include "server/services/replica_feed.h"
 #include "storage/base/clock.h"
@@ -11,6 +13,14 @@ namespace {
 
 constexpr std::string_view kSteppedDown =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+
+// Reads of one connection before the others have a turn. They empty the buffers of both kernels.
+constexpr size_t kMaxReadsAhead = 64;
+
+bool may_wait_for_ever(const Connection& connection) {
+  return connection.waits_elsewhere || connection.session.waits_to_take() ||
+         connection.session.wait() == Session::Wait::kReplicas;
+}
 
 bool may_serve(const ServerContext& server) {
   return server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
@@ -61,6 +71,66 @@ struct FeedWait {
 
 }  // namespace
 
+// Between two ticks. Once the stream has ended, the kernel holds all of it, and the client can read.
+void IoThread::read_ahead(const ConnectionPtr& connection) {
+  if (connection->held || connection->closed) return;
+  if (!connection->stalled && !may_wait_for_ever(*connection)) return;
+  for (size_t reads = 0; connection->readable && !connection->ended; ++reads) {
+    if (reads == kMaxReadsAhead) {
+      return on_home(connection, [connection](IoThread& home) {
+        home.read_ahead(connection);
+        home.close_if_left(connection);
+      });
+    }
+    std::string_view fresh;
+    connection->ended = !receive(*connection, buffer_, &fresh);
+    // A read makes room for what the client's kernel holds back, so only an empty one is the last.
+    connection->readable = connection->ended || !fresh.empty();
+    connection->session.keep_for_later(fresh);
+    if (!check_input(connection)) return;
+  }
+}
+
+// No element must go to a client that has left, even in the next tick. One that has been served
+// already is closed when it has its reply.
+bool IoThread::close_if_left(const ConnectionPtr& connection) {
+  if (connection->closed || !connection->ended || !may_wait_for_ever(*connection)) return false;
+  if (connection->session.wait() == Session::Wait::kElements && !withdraw(*connection))
+    return false;
+  close(connection, kClientClosed);
+  return true;
+}
+
+// Replies come in any order; they leave in that of the requests, when all are there.
+void IoThread::start_forward(const ConnectionPtr& connection) {
+  auto forwards = std::make_shared<Session::Forwards>(connection->session.take_forwards());
+  auto missing = std::make_shared<size_t>(forwards->requests.size());
+  const int protocol = connection->session.client().protocol;
+  ClientShared& shared = connection->session.client().shared;
+  shared.forwarded_bytes.store(forwards->bytes(), std::memory_order_relaxed);
+  for (Session::Forwards::Request& request : forwards->requests) {
+    // All on the pool's thread.
+    const auto answered = [this, connection, forwards, missing, &request,
+                           &shared](std::string reply) {
+      shared.forwarded_bytes.fetch_add(reply.size(), std::memory_order_relaxed);
+      if (!shared.closing.load(std::memory_order_relaxed)) request.reply = std::move(reply);
+      if (--*missing != 0) return;
+      loop_.post([this, connection, forwards, &shared] {
+        shared.forwarded_bytes.store(0, std::memory_order_relaxed);
+        connection->waits_elsewhere = false;
+        for (const Session::Forwards::Request& one : forwards->requests)
+          dispatcher_.count_late_reply(one.spec, one.reply, stats_);
+        connection->session.append_forwarded(*forwards);
+        resume(connection);
+      });
+    };
+    connection->waits_elsewhere = request.plan.waits;
+    forwards_.push_back(
+        {std::move(request.plan), protocol, answered,
+         connection->waits_elsewhere ? connection->session.shared_client() : nullptr});
+  }
+}
+
 // What the connection wrote is committed by now.
 void IoThread::start_replica_wait(const ConnectionPtr& connection) {
   const Client::ReplicaWait wait = *connection->session.client().replica_wait;
@@ -73,7 +143,10 @@ void IoThread::start_replica_wait(const ConnectionPtr& connection) {
     const auto routing = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
     if (replicas < wanted && routing != nullptr && routing->primary) {
       Client& client = alive->session.client();
-      ReplyWriter(&alive->session.output(), client.protocol).error(kSteppedDown);
+      std::string reply;
+      ReplyWriter(&reply, client.protocol).error(kSteppedDown);
+      dispatcher_.count_late_reply(client.shared.last_command, reply, stats_);
+      alive->session.output() += reply;
       client.close_after_reply = true;
     } else {
       Dispatcher::reply_replicas(alive->session, replicas);
@@ -95,7 +168,6 @@ void IoThread::start_replica_wait(const ConnectionPtr& connection) {
 }
 
 void IoThread::start_wait(const ConnectionPtr& connection) {
-  if (connection->ended && withdraw(*connection)) return close(connection, kClientClosed);
   const Client& client = connection->session.client();
   if (!waiting_.emplace(client.id, connection).second) return;
   if (const uint64_t timeout_ms = client.waiter->timeout_ms; timeout_ms != 0) {
@@ -128,6 +200,11 @@ void IoThread::end_wait(const ConnectionPtr& connection, std::string_view reply)
   client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
   session.resume();
+  dispatcher_.count_late_reply(client.shared.last_command, reply, stats_);
+  // A blocking command runs no script, so each of its errors is this node's own.
+  const bool marks = session.is_link() && reply.starts_with('-');
+  const std::string marked = marks ? std::string(kRefusalMark).append(reply) : std::string();
+  if (marks) reply = marked;
   sender_.push(connection, is_silent(client) ? "" : reply);
   if (client.reply_mode == Client::ReplyMode::kSkipThis) client.reply_mode = Client::ReplyMode::kOn;
   if (!connection->held && (session.has_more() || connection->readable)) make_ready(connection);

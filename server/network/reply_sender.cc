@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "server/cluster/cluster.h"
+#include "server/commands/table.h"
 #include "server/execution/execution.h"
 #include "server/services/key_watch.h"
 #include "server/services/latency.h"
@@ -57,6 +58,7 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   }
   Status ended = commit.status;
   Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served)};
+  tick.undone = !commit.applied;
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
@@ -153,7 +155,14 @@ void ReplySender::release(Held& held, const Status& ended) {
 }
 
 void ReplySender::release(Held& held, std::string_view error) {
-  if (!error.empty()) Dispatcher::fail_dependents(held.dependents, error);
+  if (!error.empty()) {
+    for (const Turn::Dependent& dependent : held.dependents) {
+      const bool was_counted = dependent.session->output()[dependent.span.begin] == '-';
+      if (!was_counted)
+        server_.stats.record_late_error(stats_, command_index(*dependent.spec), error);
+    }
+    Dispatcher::fail_dependents(held.dependents, error, held.undone);
+  }
   for (auto& [waiter, reply] : held.served)
     events_.served(*waiter, error.empty() ? std::move(reply) : waiter->refusal(error));
   stats_.add(kOutputBytes, held.bytes);

@@ -67,6 +67,7 @@ class ReplySender {
     std::vector<Turn::Served> served = {};
     uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
     uint64_t sends = 0;
+    bool undone = false;  // the commit failed, and nothing of it was applied
   };
 
   void hold(Held tick, Durability::Point point);

@@ -1,5 +1,7 @@
 #include "server/node/certificates.h"
 
+#include "server/system/tls_algorithms.h"
+
 namespace syntropy {
 
 Result<TlsContexts::Set> load_certificates(const TlsConfig& tls) {
@@ -30,11 +32,16 @@ Result<TlsContexts::Set> load_certificates(const TlsConfig& tls) {
 
 TlsFiles bus_certificates(const Config& config) {
   const ClusterTls& own = config.cluster.tls;
-  if (own != ClusterTls{} || !config.tls.between_nodes())
-    return {own.cert_file, own.key_file, own.ca_cert_file};
-  const TlsIdentity& identity = config.tls.server.identity;
-  return {identity.cert_file, identity.key_file, config.tls.server.ca_cert_file,
-          identity.key_password};
+  TlsFiles files{own.cert_file, own.key_file, own.ca_cert_file};
+  if (own == ClusterTls{} && config.tls.between_nodes()) {
+    const TlsIdentity& identity = config.tls.server.identity;
+    files = {identity.cert_file, identity.key_file, config.tls.server.ca_cert_file,
+             identity.key_password};
+  }
+  files.choose_algorithms = [settings = config.tls.server](ssl_ctx_st* context) {
+    return choose_algorithms(context, settings);
+  };
+  return files;
 }
 
 }  // namespace syntropy

@@ -299,7 +299,8 @@ Status Server::start_cluster() {
   const Status started = cluster_->start(*config_.current(), port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
-  proxy_ = std::make_unique<ProxyPool>(*context_);
+  proxy_ = std::make_unique<ProxyPool>(
+      *context_, [this](Descriptor socket) { threads_->serve_own_proxy(std::move(socket)); });
   context_->proxy = proxy_.get();
   return Status();
 }

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <iterator>
 #include <map>
@@ -40,10 +41,6 @@ std::string request_of(std::span<const std::string_view> args) {
   return request;
 }
 
-std::string address_of(const Routing::Node& node) {
-  return fmt::format("{}:{}", node.host, node.port);
-}
-
 ProxyPlan refused(std::string_view error) {
   ProxyPlan plan;
   plan.error = std::string(error);
@@ -73,6 +70,10 @@ bool owns_slots(const Routing& routing) {
 }
 
 bool is_read(const CommandSpec& spec) { return (spec.flags & kReadOnly) != 0; }
+
+ProxyPart::Kind kind_of(const CommandSpec& spec) {
+  return spec.group == "scripting" ? ProxyPart::Kind::kScript : ProxyPart::Kind::kPlain;
+}
 
 ProxyPlan to_slot(const Routing& routing, uint16_t slot, std::string requests, bool repeatable) {
   const Routing::Node* const owner = routing.owner_of(slot);
@@ -117,6 +118,7 @@ ProxyPlan to_every_primary(const Routing& routing, const CommandSpec& spec,
                            std::span<const std::string_view> args) {
   ProxyPlan plan;
   plan.join = spec.join;
+  plan.probes = (spec.flags & kWrite) != 0;
   std::vector<bool> seen(routing.nodes.size());
   for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
     const uint16_t owner = routing.owner[slot];
@@ -267,20 +269,23 @@ std::string scanned(const ProxyPlan& plan, const std::string& reply) {
 
 ProxyPart enclosed(ProxyPart part, const std::vector<std::string_view>& before,
                    const std::vector<std::string_view>& after) {
-  part.requests = request_of(before) + part.requests + request_of(after);
-  part.replies += 2;
+  const std::string lead = request_of(before);
+  const std::string trail = after.empty() ? std::string() : request_of(after);
+  part.requests = lead + part.requests + trail;
+  part.replies += after.empty() ? 1 : 2;
   ++part.counts;
+  ++part.lead_replies;
+  part.lead_bytes += lead.size();
+  part.trail_bytes += trail.size();
   return part;
 }
 
-}  // namespace
-
-ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
-                     std::span<const std::string_view> args, bool always_forward) {
+ProxyPlan plan_request(const Routing& routing, const CommandSpec& spec,
+                       std::span<const std::string_view> args, bool always_forward) {
+  if (spec.name != "watch" && !leaves_connection_unchanged(spec)) return local();
   if (spec.join == Join::kScan) return scan(routing, args);
   const bool has_keys = spec.keys.first != 0;
   if (spec.join != Join::kOne && !has_keys) return to_every_primary(routing, spec, args);
-  if ((spec.flags & kPubSub) != 0 && (spec.flags & kNoScript) != 0) return local();
   RequestKeys keys;
   for_each_key(spec, args, [&keys](std::string_view key) { keys.add(key); });
   // Only the owners of slots have got SCRIPT LOAD.
@@ -304,6 +309,67 @@ ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
   return split_by_slot(routing, spec, args);
 }
 
+}  // namespace
+
+bool leaves_connection_unchanged(const CommandSpec& spec) {
+  if ((spec.flags & (kReadOnly | kWrite | kRunsScript)) != 0) return true;
+  // A container stands for all its subcommands. A cluster has only one database to SELECT.
+  constexpr auto kOthers =
+      std::to_array<std::string_view>({"bgrewriteaof", "bgsave",   "client|watch-state",
+                                       "cluster",      "command",  "config",
+                                       "echo",         "function", "info",
+                                       "lastsave",     "latency",  "memory",
+                                       "module",       "object",   "ping",
+                                       "publish",      "pubsub",   "role",
+                                       "script",       "select",   "sentinel",
+                                       "slowlog",      "spublish", "time",
+                                       "unwatch",      "wait",     "xgroup",
+                                       "xinfo"});
+  const std::string_view name = full_name(spec);
+  return std::ranges::any_of(kOthers, [name](std::string_view other) {
+    return other == name || other == name.substr(0, name.find('|'));
+  });
+}
+
+std::string address_of(const Routing::Node& node) {
+  return fmt::format("{}:{}", node.host, node.port);
+}
+
+const Routing::Node* member_at(const Routing& routing, std::string_view address) {
+  const Routing::Node* found = nullptr;
+  for (const Routing::Node& node : routing.nodes) {
+    if (address_of(node) != address) continue;
+    if (node.id == routing.self) return &node;
+    if (found == nullptr || found->failed) found = &node;
+  }
+  return found;
+}
+
+bool is_passing_refusal(std::string_view error) {
+  constexpr auto kCodes = std::to_array<std::string_view>(
+      {"-MOVED ", "-ASK ", "-TRYAGAIN ", "-CLUSTERDOWN ", "-READONLY ", "-UNBLOCKED force "});
+  return std::ranges::any_of(kCodes,
+                             [error](std::string_view code) { return error.starts_with(code); });
+}
+
+// "-MOVED 1234 host:port\r\n"
+const Routing::Node* redirected_to(const Routing& routing, std::string_view error) {
+  if (!error.starts_with("-MOVED ") && !error.starts_with("-ASK ")) return nullptr;
+  error.remove_prefix(error.rfind(' ') + 1);
+  return member_at(routing, error.substr(0, error.find('\r')));
+}
+
+std::string encode_request(std::initializer_list<std::string_view> words) {
+  return request_of({words.begin(), words.size()});
+}
+
+ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
+                     std::span<const std::string_view> args, bool always_forward) {
+  ProxyPlan plan = plan_request(routing, spec, args, always_forward);
+  for (ProxyPart& part : plan.parts) part.kind = kind_of(spec);
+  return plan;
+}
+
 ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   RequestKeys keys;
   bool reads = true;
@@ -325,15 +391,17 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   if (here && watches_here) return local();
   for (const WatchedKey& key : client.watched) keys.add(key.key);
   if (keys.crosses_slots()) return refused(kCrossSlot);
-  // They would change a connection that other clients share.
-  if (std::ranges::any_of(client.queue, [](const QueuedCommand& queued) {
-        return (queued.spec->flags & kNoAuth) != 0;
-      }))
-    return refused("-ERR AUTH and HELLO can't be part of a transaction for another node\r\n");
+  for (const QueuedCommand& queued : client.queue) {
+    if (leaves_connection_unchanged(*queued.spec)) continue;
+    return refused(fmt::format(
+        "-ERR '{}' can't be part of a transaction for another node. Send it outside of MULTI\r\n",
+        full_name(*queued.spec)));
+  }
   append_request(&requests, std::vector<std::string_view>{"EXEC"});
   ProxyPlan plan = to_slot(routing, keys.slot(), std::move(requests), reads);
   if (plan.forwards()) {
     const size_t before = client.watched.empty() ? 1 : 2;
+    plan.parts[0].kind = ProxyPart::Kind::kTransaction;
     plan.parts[0].replies = before + client.queue.size() + 1;
     plan.parts[0].counts = before + client.queue.size();
   }
@@ -356,13 +424,7 @@ std::string take_watched(const std::vector<std::string>& keys, std::string reply
   return "+OK\r\n";
 }
 
-ProxyPart asking(const ProxyPart& part) {
-  ProxyPart asked = part;
-  asked.requests = request_of(std::vector<std::string_view>{"ASKING"}) + part.requests;
-  ++asked.replies;
-  ++asked.counts;
-  return asked;
-}
+ProxyPart asking(const ProxyPart& part) { return enclosed(part, {"ASKING"}, {}); }
 
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks) {
   const std::string_view level = acks == WriteAcks::kOne        ? "1"

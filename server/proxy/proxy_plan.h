@@ -12,11 +12,14 @@
 //   WATCH                       here, or nowhere
 //   what has no keys            here
 //
+// Only commands that leave a connection as it is are forwarded, for clients share the connections.
+//
 // Thread safety: values and pure functions.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +35,14 @@ namespace syntropy {
 struct ProxyPart {
   static constexpr uint16_t kEveryPrimary = UINT16_MAX;
 
+  /// Says who can choose the text of an error (reply_matcher.h).
+  enum class Kind : uint8_t {
+    kPlain,
+    kTransaction,
+    kScript,      // it runs or loads a client's code
+    kBareScript,  // the same, and it must not be put into a transaction
+  };
+
   uint16_t slot = 0;     // whose owner it is for, wherever that is by then
   std::string node;      // host:port at the time of the plan
   std::string requests;  // encoded
@@ -40,6 +51,11 @@ struct ProxyPart {
   bool repeatable = false;     // reads: may be sent again when nobody knows whether it arrived
   std::vector<size_t> places;  // of its elements in the joined reply
   bool pinned = false;         // for `node` alone, whoever owns the slot; sent once
+  Kind kind = Kind::kPlain;
+  // What the proxy has put before and behind the client's own requests.
+  size_t lead_replies = 0;
+  size_t lead_bytes = 0;
+  size_t trail_bytes = 0;
 };
 
 struct ProxyPlan {
@@ -59,6 +75,8 @@ struct ProxyPlan {
   /// Nobody is known to own what it is about; yet, if this node has just begun.
   bool unserved = false;
   bool waits = false;  // for elements, perhaps for ever
+  /// It changes all primaries, so it is sent only when each of them has answered a probe.
+  bool probes = false;
 };
 
 /// A request on its way (proxy_pool.h).
@@ -69,6 +87,24 @@ struct ProxyRequest {
   /// Set if the plan waits. It then has a connection of its own, until ProxyPool::leave().
   std::shared_ptr<const Client> waiter = nullptr;
 };
+
+/// Whether the command is declared to leave its connection as it is: it has one reply, and changes
+/// nothing for later requests. That holds for commands on data, for scripts, and for a few others.
+bool leaves_connection_unchanged(const CommandSpec& spec);
+
+/// host:port of the node's port for clients.
+std::string address_of(const Routing::Node& node);
+/// The member with that address, and this node if several have it. Null if there is none.
+const Routing::Node* member_at(const Routing& routing, std::string_view address);
+
+/// Of an error with which an owner itself refused a request: whether another node, or the same one
+/// later, may take the request.
+bool is_passing_refusal(std::string_view error);
+/// The member to which such an error sends the request by MOVED or ASK. Null if it names none.
+const Routing::Node* redirected_to(const Routing& routing, std::string_view error);
+
+/// The words as a client sends them.
+std::string encode_request(std::initializer_list<std::string_view> words);
 
 /// `spec` must allow the arguments. `always_forward`: not even to this node's own slots is it local.
 ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,

@@ -9,7 +9,8 @@
 // What an I/O thread has for others in a turn comes in one go, and what goes to one node then is
 // written in one go: waking a thread and calling the kernel cost more than the rest.
 //
-// What another node answers is followed: MOVED and ASK to where they lead, TRYAGAIN after a moment.
+// An owner's own refusal (reply_matcher.h) is followed: MOVED and ASK to the member that they name,
+// TRYAGAIN after a moment. Only a pinned part goes to an address that is no member's.
 // A part that was never sent, or only reads, is sent again, to whoever owns its slot by then, when a
 // node can't be reached; else the reply says that it may have been done. All within a time that a
 // failover takes.
@@ -31,7 +32,9 @@
 #include <vector>
 
 #include "server/proxy/proxy_plan.h"
+#include "server/proxy/reply_matcher.h"
 #include "server/services/context.h"
+#include "server/system/descriptor.h"
 
 namespace syntropy {
 
@@ -39,8 +42,11 @@ class ProxyLink;
 
 class ProxyPool {
  public:
-  /// `server` outlives it, and is part of a cluster.
-  explicit ProxyPool(ServerContext& server);
+  /// Takes over a connected socket, and serves it as a client with all rights. On the pool's thread.
+  using ServeHere = std::function<void(Descriptor socket)>;
+
+  /// `server` outlives it, and is part of a cluster. `serve_here` gets this node's own parts.
+  ProxyPool(ServerContext& server, ServeHere serve_here);
   /// No `done` is called any more.
   ~ProxyPool();
 
@@ -76,19 +82,28 @@ class ProxyPool {
     const ProxyPart& part() const { return job->request.plan.parts[index]; }
   };
 
+  // What became of an errand whose link has ended.
+  enum class Loss : uint8_t {
+    kNotSent,
+    kPerhapsDone,
+    kDenied,  // not sent, because the node refuses this node's login
+  };
+
+  void start(ProxyRequest request);
+  void probe_and_start(ProxyRequest request);
   void watch();
   void close_links(const LinkKey& from, const LinkKey& to, const std::string& why);
   void renew_patience(const Errand& errand) const;
   void send(Errand errand);
   void send_later(Errand errand);
-  void answered(Errand errand, std::string reply);
-  /// `sent`: it may have arrived.
-  void broke(Errand errand, bool sent, const std::string& why);
+  void answered(Errand errand, ProxyAnswer answer);
+  void broke(Errand errand, Loss loss, const std::string& why);
   static void finish(const Errand& errand, std::string reply);
   bool late(const Errand& errand) const;
   uint64_t now_ms() const;
 
   ServerContext& server_;
+  const ServeHere serve_here_;
   boost::asio::io_context loop_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   boost::asio::steady_timer watch_;

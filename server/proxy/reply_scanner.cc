@@ -1,5 +1,6 @@
 #include "server/proxy/reply_scanner.h"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -14,6 +15,9 @@ Status not_a_reply(std::string_view bytes) {
                             "'");
 }
 
+/// A status, an error or a big number. A script may make these as long as a bulk.
+bool is_text(char type) { return type == '+' || type == '-' || type == '('; }
+
 /// The number behind the type; -1 for null, nullopt when it isn't one.
 std::optional<int64_t> length_of(std::string_view line) {
   int64_t length = 0;
@@ -27,9 +31,12 @@ std::optional<int64_t> length_of(std::string_view line) {
 
 Result<size_t> ReplyScanner::scan(std::string_view bytes) {
   while (true) {
-    const size_t end = bytes.find("\r\n", at_);
+    const size_t end = bytes.find("\r\n", std::max(at_, searched_));
+    searched_ = 0;
     if (end == std::string_view::npos) {
-      if (bytes.size() - at_ > kMostLine) return not_a_reply(bytes.substr(at_));
+      if (bytes.size() - at_ > kMostLine && !is_text(bytes[at_]))
+        return not_a_reply(bytes.substr(at_));
+      searched_ = std::max<size_t>(bytes.size(), 1) - 1;
       return size_t{0};
     }
     const std::string_view line = bytes.substr(at_, end - at_);

@@ -25,6 +25,7 @@ class ReplyScanner {
 
  private:
   size_t at_ = 0;               // what is before it has been seen
+  size_t searched_ = 0;         // no line from at_ on ends before it
   std::vector<uint64_t> left_;  // elements to come, of the aggregates that are open
 };
 

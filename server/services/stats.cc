@@ -134,6 +134,11 @@ void ServerStats::record_error(ThreadStats& slot, std::string_view error) {
   }
 }
 
+void ServerStats::record_late_error(ThreadStats& slot, size_t command, std::string_view error) {
+  command_slot(slot, command).failed.add();
+  record_error(slot, error);
+}
+
 void ServerStats::sample(uint64_t now_ms) {
   const Totals sums = sum_counters();
   std::lock_guard lock(mutex_);

@@ -146,6 +146,8 @@ class ServerStats {
   void record_slot(ThreadStats& thread, uint16_t slot, const SlotTotals& spent);
   /// `error` is an error reply's text without the leading '-'; its first word is what counts.
   void record_error(ThreadStats& slot, std::string_view error);
+  /// The same for a command that was recorded as kOk, and has failed at the end of a wait.
+  void record_late_error(ThreadStats& slot, size_t command, std::string_view error);
 
   /// The option latency-tracking.
   void set_latency_tracking(bool on) { latency_tracking_.store(on, std::memory_order_relaxed); }

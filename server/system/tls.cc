@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "server/system/tls_algorithms.h"
+
 namespace syntropy {
 namespace {
 
@@ -51,6 +53,17 @@ Status load_authorities(SSL_CTX* context, const TlsSettings& settings) {
   return {};
 }
 
+Status closed_by_peer() { return Status::unavailable("it closed the connection"); }
+
+Result<size_t> socket_outcome(ssize_t bytes) {
+  if (bytes > 0) return static_cast<size_t>(bytes);
+  if (bytes == 0) return closed_by_peer();
+  if (errno == EAGAIN || errno == EINTR) return size_t{0};
+  return Status::unavailable(std::strerror(errno));
+}
+
+}  // namespace
+
 Status choose_algorithms(SSL_CTX* context, const TlsSettings& settings) {
   const auto allows = [&](const char* name) {
     return settings.protocols.empty() || ::strcasestr(settings.protocols.c_str(), name) != nullptr;
@@ -68,17 +81,6 @@ Status choose_algorithms(SSL_CTX* context, const TlsSettings& settings) {
   SSL_CTX_set_dh_auto(context, 1);
   return {};
 }
-
-Status closed_by_peer() { return Status::unavailable("it closed the connection"); }
-
-Result<size_t> socket_outcome(ssize_t bytes) {
-  if (bytes > 0) return static_cast<size_t>(bytes);
-  if (bytes == 0) return closed_by_peer();
-  if (errno == EAGAIN || errno == EINTR) return size_t{0};
-  return Status::unavailable(std::strerror(errno));
-}
-
-}  // namespace
 
 Result<TlsContext> TlsContext::load(const TlsSettings& settings, Side side) {
   SSL_CTX* const context = SSL_CTX_new(TLS_method());

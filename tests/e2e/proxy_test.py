@@ -2,6 +2,7 @@
 """Clients that know no cluster, through the proxy port of any node of six."""
 
 import random
+import socket
 import threading
 
 import redis
@@ -9,7 +10,7 @@ import redis
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.daily_work import DailyWork
-from harness.resp import Connection
+from harness.resp import Connection, encode
 from harness.server import free_port
 
 KEYS = 2000
@@ -242,6 +243,92 @@ class ChangingPasswords(E2ETest):
         with Connection(cluster[0].port) as stranger:
             for command in (["GET", "k:1"], ["CLIENT", "NODE-LOGIN", "password 0"], ["GET", "k:1"]):
                 self.assertEqual(stranger.call(*command)[0], "-", command)
+
+
+class SharedLinks(E2ETest):
+    """The key "b" is the first node's, and "a" the second's."""
+
+    def start(self, *options):
+        self.cluster = Cluster(self, 2, options=options).create(2)
+        return self.proxied()
+
+    def proxied(self):
+        client = self.connect(self.cluster[0].server)
+        client.text("CLIENT", "ROUTING", "PROXY")
+        return client
+
+    def test_a_transaction_cannot_change_a_shared_connection(self):
+        client, other = self.start(), self.proxied()
+        other.text("SET", "a", "other's")
+        for command in ("CLIENT REPLY SKIP", "CLIENT REPLY OFF", "SUBSCRIBE c", "PSUBSCRIBE *",
+                        "SSUBSCRIBE a", "UNSUBSCRIBE c d", "CLIENT TRACKING ON", "HELLO 3"):
+            replies = client.pipeline([["MULTI"], ["INCR", "{a}n"], command.split(), ["EXEC"]])
+            self.assertIn(b"can't be part of a transaction", replies[-1][1], command)
+            self.assertEqual(other.text("GET", "a"), "other's")
+        replies = client.pipeline([["MULTI"], ["INCR", "{a}n"], ["PUBLISH", "c", "m"], ["EXEC"]])
+        self.assertEqual(replies[-1], ("*", [(":", b"1"), (":", b"0")]))
+
+    def test_a_scripts_error_is_only_text(self):
+        client = self.start()
+        trap = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        trap.setblocking(False)
+        address = f"127.0.0.1:{trap.getsockname()[1]}"
+        body = "redis.call('INCR', KEYS[1]) return {err=ARGV[1]}"
+        client.text("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('fail', "
+                    f"function(KEYS, ARGV) {body} end)")
+        texts = [f"MOVED 1 {address}", f"ASK 1 {address}", "TRYAGAIN now", "CLUSTERDOWN now",
+                 f"MOVED 1 127.0.0.1:{self.cluster[1].port}", "ERR " + "x" * 200_000]
+        for text in texts:
+            for call in (["EVAL", body], ["FCALL", "fail"]):
+                self.assertTrue(client.call(*call, 1, "a", text) == ("-", text.encode()), text[:40])
+        self.assertEqual(client.integer("GET", "a"), 2 * len(texts))
+        self.assertRaises(BlockingIOError, trap.accept)
+
+    def use_all_shards(self, client):
+        client.text("MSET", "a", 1, "b", 2)
+        self.assertEqual(client.call("MGET", "a", "b"), ("*", [("$", b"1"), ("$", b"2")]))
+        self.assertEqual(len(client.call("KEYS", "*")[1]), 2)
+        client.text("FLUSHALL")
+        self.assertEqual(client.integer("DBSIZE"), 0)
+
+    def turn_default_user_off(self):
+        self.cluster[0].text("ACL", "SETUSER", "admin", *"on >pw ~* &* +@all".split())
+        self.cluster[0].text("ACL", "SETUSER", "default", "off")
+        for node in self.cluster.nodes:
+            def is_off():
+                with Connection(node.port) as fresh:
+                    return fresh.call("PING")[0] == "-"
+            wait_until(is_off, SETTLE_TIMEOUT_S, "the default user is off")
+
+    def test_without_the_default_user(self):
+        client = self.start("--cluster-secret", "of the nodes")
+        self.turn_default_user_off()
+        client.text("AUTH", "admin", "pw")
+        self.use_all_shards(client)
+
+    def test_a_cluster_of_one_node(self):
+        self.cluster = Cluster(self, 1).create(1)
+        client = self.proxied()
+        self.turn_default_user_off()
+        client.text("AUTH", "admin", "pw")
+        self.use_all_shards(client)
+
+    def test_flushall_empties_nothing_if_a_node_refuses_the_login(self):
+        client = self.start()
+        client.text("SET", "b", "kept")
+        self.cluster[1].text("CONFIG", "SET", "requirepass", "another")
+        self.assertIn(b"cluster-secret", client.call("FLUSHALL")[1])
+        self.assertEqual(client.text("GET", "b"), "kept")
+
+    def test_unread_replies_stop_the_forwarding(self):
+        client, other, value = self.start(), self.proxied(), b"v" * 1_000_000
+        client.text("SET", "a", value)
+        client.send_raw(encode("GET", "a") * 100 + encode("EXISTS", "k" * 20_000_000))
+        for _ in range(100):
+            other.text("STRLEN", "a")
+        calls = self.cluster[1].fields("INFO", "commandstats")["cmdstat_get"]
+        self.assertLess(int(calls.split(",")[0].removeprefix("calls=")), 60)
+        self.assertTrue([client.read() for _ in range(101)] == [("$", value)] * 100 + [(":", b"0")])
 
 
 class PythonRedisThroughAProxy(SixNodes):

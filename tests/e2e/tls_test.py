@@ -71,7 +71,10 @@ class Tls(E2ETest):
             waiter.send_raw(bytes([byte]))
         client.text("RPUSH", "list", "x")
         self.assertEqual([waiter.read() for _ in range(201)][-1], (":", b"200"))
-        waiter.send("BLPOP", "list", 0)
+        # The whole pipeline is sent before the first reply is read.
+        replies = client.pipeline([["GET", "k"]] * 4 + [["SET", "k", LARGE]] * 3)
+        self.assertTrue(replies == [("$", LARGE)] * 4 + [("+", b"OK")] * 3)
+        waiter.send_raw(encode("BLPOP", "list", 0) + encode("ECHO", LARGE))
         waiter.close()
         wait_until(lambda: "connected_clients:1\r" in client.text("INFO"), 30, "it has left")
 
@@ -88,6 +91,31 @@ class Tls(E2ETest):
         self.assertTrue(self.serves(server.tls_port, old))
         admin.text("CONFIG", "SET", "tls-protocols", "TLSv1.3")
         self.assertFalse(self.serves(server.tls_port, old))
+
+    def negotiated(self, port, version):
+        """The cipher that the port chooses for that version of TLS; None if it refuses."""
+        context = self.own.context(self.own)
+        context.minimum_version = context.maximum_version = version
+        try:
+            with Connection(port, tls=context) as connection:
+                return connection.socket.cipher()[0]
+        except OSError:
+            return None
+
+    def test_every_port_obeys_protocols_and_ciphers(self):
+        bus, dashboard = free_port(), free_port()
+        old, new = "ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_CHACHA20_POLY1305_SHA256"
+        server = self.start("--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port",
+                            bus, "--dashboard-port", dashboard, "--tls-protocols", "TLSv1.3",
+                            "--tls-ciphersuites", new)
+        versions = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
+
+        def ciphers():
+            return [[self.negotiated(port, version) for version in versions]
+                    for port in (server.tls_port, bus, dashboard)]
+        self.assertEqual(ciphers(), [[None, new]] * 3)
+        self.secure(server).text("CONFIG", "SET", "tls-protocols", "TLSv1.2", "tls-ciphers", old)
+        self.assertEqual(ciphers(), [[old, None]] * 3)
 
     def test_certificates_and_port_change_at_run_time(self):
         server = self.start()

@@ -6,6 +6,7 @@ import concurrent.futures
 from harness.case import main, wait_until
 from harness.cli import node
 from harness.cluster import Cluster
+from harness.resp import encode
 from harness.waiting import WaitingCase, plain
 
 
@@ -59,6 +60,16 @@ class Alone(WaitingCase):
         self.assertEqual(self.run_all("RPUSH q a; LPOP q"), ["1", "a"])
         self.client.text("REPLICAOF", "127.0.0.1", self.start_server().port)
         self.assertRegex(plain(staying.read()), "^UNBLOCKED force unblock")
+
+    def test_a_client_that_sent_more_and_left_takes_nothing(self):
+        self.client.text("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+        for more in (140_000, 20_000_000):
+            for leaving in self.waiters(self.server, "BLPOP q 99", "BZPOPMIN z 99",
+                                        "XREADGROUP GROUP g c BLOCK 99000 STREAMS s >"):
+                leaving.send_raw(encode("ECHO", "x" * more))
+                leaving.close()
+            self.await_waiters(self.client, 0)
+        self.assertEqual(self.run_all("RPUSH q a; LPOP q"), ["1", "a"])
 
     def test_each_element_goes_to_one_client_while_waits_time_out(self):
         def consume(client):
@@ -123,6 +134,7 @@ class InACluster(WaitingCase):
             client.send("BLPOP", "b", 99)
         self.await_waiters(self.owner, 4)
         self.assertEqual(self.proxied(self.other).integer("LLEN", "b"), 0)
+        leaving.send_raw(encode("ECHO", "x" * 5_000_000))
         leaving.close()
         self.await_waiters(self.owner, 3)
         slot = self.owner.text("CLUSTER", "KEYSLOT", "b")

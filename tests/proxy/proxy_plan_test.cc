@@ -181,6 +181,68 @@ TEST(ProxyPlan, ATransactionGoesAsAWhole) {
   EXPECT_TRUE(plan_transaction(routing(), client).local);
 }
 
+TEST(ProxyPlan, ATransactionThatWouldChangeTheConnectionIsRefused) {
+  for (const std::vector<std::string>& words :
+       std::vector<std::vector<std::string>>{{"CLIENT", "REPLY", "SKIP"},
+                                             {"CLIENT", "TRACKING", "ON"},
+                                             {"CLIENT", "ROUTING", "PROXY"},
+                                             {"CLIENT", "WRITE-ACKS", "1"},
+                                             {"CLIENT", "SETNAME", "n"},
+                                             {"SUBSCRIBE", "c"},
+                                             {"SSUBSCRIBE", "a"},
+                                             {"UNSUBSCRIBE"},
+                                             {"HELLO", "3"},
+                                             {"AUTH", "pw"},
+                                             {"MONITOR"},
+                                             {"READONLY"},
+                                             {"ASKING"},
+                                             {"REPLCONF"},
+                                             {"ACL", "WHOAMI"},
+                                             {"DEBUG", "HELP"}}) {
+    const CommandSpec* spec = find_command(words[0]);
+    if (!spec->subcommands.empty()) spec = find_subcommand(*spec, words[1]);
+    Client client;
+    client.queue = {{find_command("get"), {"GET", "a"}}, {spec, words}};
+    const ProxyPlan refused = plan_transaction(routing(), client);
+    EXPECT_FALSE(refused.forwards()) << words[0];
+    EXPECT_THAT(refused.error, HasSubstr("'" + std::string(full_name(*spec)) + "' can't be part"));
+  }
+}
+
+// A command that is left out here would get MOVED through the proxy, or change a shared connection
+// from within a script.
+TEST(ProxyPlan, WhatHasKeysOrRunsInScriptsLeavesTheConnectionUnchanged) {
+  std::vector<std::string_view> with_keys;
+  std::vector<std::string_view> in_scripts;
+  for (size_t i = 0; i < command_count(); ++i) {
+    const CommandSpec& spec = command_at(i);
+    if (spec.handler == nullptr || leaves_connection_unchanged(spec) || spec.name == "help")
+      continue;
+    if (takes_keys(spec)) with_keys.push_back(full_name(spec));
+    if ((spec.flags & (kNoScript | kNoMulti)) == 0) in_scripts.push_back(full_name(spec));
+  }
+  EXPECT_THAT(with_keys, ::testing::UnorderedElementsAre("watch", "client|watch-at", "ssubscribe",
+                                                         "sunsubscribe"));
+  // What these change ends with the script.
+  EXPECT_THAT(in_scripts, ::testing::UnorderedElementsAre("asking", "readonly", "readwrite"));
+}
+
+TEST(ProxyPlan, ARedirectionLeadsToMembersOnly) {
+  const Routing known = routing();
+  EXPECT_EQ(redirected_to(known, "-MOVED 1 10.0.0.2:7002\r\n"), &known.nodes[1]);
+  EXPECT_EQ(redirected_to(known, "-ASK 1 10.0.0.1:7001\r\n"), &known.nodes[0]);
+  EXPECT_EQ(redirected_to(known, "-MOVED 1 10.0.0.2:7003\r\n"), nullptr);
+  EXPECT_EQ(redirected_to(known, "-TRYAGAIN 10.0.0.2:7002\r\n"), nullptr);
+}
+
+TEST(ProxyPlan, ScriptsAreKnownAndWritesToAllAreProbed) {
+  EXPECT_EQ(plan({"EVAL", "return 1", "1", "a"}).parts.at(0).kind, ProxyPart::Kind::kScript);
+  EXPECT_EQ(plan({"FUNCTION", "LOAD", "code"}).parts.at(0).kind, ProxyPart::Kind::kScript);
+  EXPECT_EQ(plan({"GET", "a"}).parts.at(0).kind, ProxyPart::Kind::kPlain);
+  EXPECT_TRUE(plan({"FLUSHALL"}).probes);
+  EXPECT_FALSE(plan({"DBSIZE"}).probes);
+}
+
 TEST(ProxyPlan, ASlotThatNobodyHasIsAnError) {
   Routing holes = routing();
   holes.owner[15495] = Routing::kNobody;

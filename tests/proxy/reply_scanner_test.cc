@@ -57,10 +57,21 @@ TEST(ReplyScanner, FindsEveryReplyInAStreamHoweverItIsCut) {
 TEST(ReplyScanner, RefusesWhatIsNoReply) {
   for (const std::string& bytes :
        {std::string("hello\r\n"), std::string("\r\n"), std::string("$x\r\n"),
-        std::string("*-2\r\n"), std::string("$9999999999999999999\r\n"), std::string(100'000, '+'),
+        std::string("*-2\r\n"), std::string("$9999999999999999999\r\n"), std::string(100'000, '$'),
         std::string("*99999999999\r\n")}) {
     EXPECT_TRUE(ReplyScanner().scan(bytes).status().is(StatusCode::kCorruption)) << bytes;
   }
+}
+
+TEST(ReplyScanner, AnErrorMayBeAsLongAsABulk) {
+  const std::string reply = "-" + std::string(200'000, 'x') + "\r\n";
+  ReplyScanner scanner;
+  for (const size_t part : {size_t{100'000}, reply.size() - 1}) {
+    const Result<size_t> size = scanner.scan(std::string_view(reply).substr(0, part));
+    ASSERT_TRUE(size.ok());
+    EXPECT_EQ(*size, 0U);
+  }
+  EXPECT_EQ(*scanner.scan(reply), reply.size());
 }
 
 TEST(ReplyScanner, TakesArraysApart) {

@@ -1,6 +1,7 @@
 syntropy_test(
   server_tests
   SOURCES
+    admission_test.cc
     changes_test.cc
     cluster_routing_test.cc
     cold_read_test.cc
@@ -24,6 +25,7 @@ syntropy_test(
     test_node.cc
     transaction_test.cc
     turn_order_test.cc
+    waiting_clients_test.cc
     ../support/fake_cluster.cc
     ../support/test_services.cc
   LINK syntropy_node syntropy::jemalloc)

@@ -324,7 +324,7 @@ TEST_F(ClusterRoutingTest, RestoreAskingNeedsNoAskingBefore) {
 }
 
 TEST_F(ClusterRoutingTest, WhatIsForwardedKeepsItsPlaceWhenAReplyBecomesAnError) {
-  ProxyPool pool(node_.context);
+  ProxyPool pool(node_.context, {});
   node_.context.proxy = &pool;
   session_.client().proxied = true;
   node_.begin_tick();
@@ -336,6 +336,27 @@ TEST_F(ClusterRoutingTest, WhatIsForwardedKeepsItsPlaceWhenAReplyBecomesAnError)
   for (Session::Forwards::Request& forward : forwards.requests) forward.reply = "$1\r\nx\r\n";
   session_.append_forwarded(forwards);
   EXPECT_EQ(TestNode::take_output(session_), error("MISCONF no") + bulk("x") + bulk("x"));
+  node_.context.proxy = nullptr;
+}
+
+TEST_F(ClusterRoutingTest, FewRequestsAreForwardedAtATimeWhileTheirRepliesAreLarge) {
+  ProxyPool pool(node_.context, {});
+  node_.context.proxy = &pool;
+  session_.client().proxied = true;
+  std::string pipeline;
+  for (int i = 0; i < 1000; ++i) pipeline += "GET a\r\n";
+  const auto forward = [&](size_t reply_bytes) {
+    node_.exchange(session_, std::exchange(pipeline, {}));
+    Session::Forwards forwards = session_.take_forwards();
+    forwards.requests.front().reply = bulk(std::string(reply_bytes, 'v'));
+    session_.append_forwarded(forwards);
+    session_.output().clear();
+    session_.resume();
+    return forwards.requests.size();
+  };
+  for (const size_t expected : {4U, 16U, 64U, 256U}) EXPECT_EQ(forward(1), expected);
+  EXPECT_EQ(forward(Session::kMaxUnreadBytes / 2), 256U);
+  EXPECT_EQ(forward(1), 1U);
   node_.context.proxy = nullptr;
 }
 

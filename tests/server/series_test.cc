@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <random>
 
+#include "server/services/key_watch.h"
 #include "tests/server/test_node.h"
 
 namespace syntropy {
@@ -145,6 +146,16 @@ TEST_F(SeriesTest, AClientThatWaitsIsServedBetweenTwoPushes) {
   node_.run(a_, repeated(push_, 3));
   ASSERT_TRUE(node_.end_tick().ok());
   EXPECT_EQ(TestNode::take_output(a_), integer(1) + integer(1) + integer(2));
+}
+
+TEST_F(SeriesTest, EachPushOfAPipelineSendsItsEvent) {
+  ASSERT_TRUE(node_.config.set({{"notify-keyspace-events", "El"}}).ok());
+  node_.context.watch->set_notifications(node_.config.current()->monitor.keyspace_events);
+  std::string events;
+  b_.client().push = [&events](const std::string& bytes) { events += bytes; };
+  node_.exchange(b_, "SUBSCRIBE __keyevent@0__:rpush\r\n");
+  EXPECT_EQ(node_.exchange(a_, repeated(push_, 3)), integer(1) + integer(2) + integer(3));
+  EXPECT_EQ(events, repeated(array({bulk("message"), bulk("__keyevent@0__:rpush"), bulk("q")}), 3));
 }
 
 TEST_F(SeriesTest, OnlyTheReplyThatIsToBeSkippedIsSkipped) {
