@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
 #include "server/cluster/redirect.h"
 #include "server/commands/access_checks.h"
@@ -49,6 +50,13 @@ bool drains(const Client& client) {
   });
 }
 
+// Whether a node that has logged in by the secret queues a command that would change the connection,
+// which that node's clients share. The proxy of an older version forwards such commands.
+bool changes_link(const ServerContext& server, const Client& client, const CommandSpec& spec) {
+  return !client.user && server.cluster != nullptr && !runs_inside_multi(spec) &&
+         !leaves_connection_unchanged(spec) && server.cluster->node_login() != nullptr;
+}
+
 // ASKING and CLIENT CACHING go for one command, or one transaction.
 void use_up_prefixes(Client& client) {
   if (client.asking != 0 && !client.in_multi) --client.asking;
@@ -86,7 +94,8 @@ std::string Dispatcher::refusal(Client& client, Request& request, Turn& turn) co
            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
            "context";
   }
-  if (client.in_multi && !may_join_transaction(client, *spec)) {
+  if (client.in_multi &&
+      (!may_join_transaction(client, *spec) || changes_link(server_, client, *spec))) {
     return "ERR Command not allowed inside a transaction";
   }
   if (const auto busy = turn.shut_out ? busy_refusal(request, turn) : std::nullopt) {

@@ -139,10 +139,12 @@ void Session::append_forwarded(const Forwards& forwards) {
     largest = std::max(largest, request.reply.size());
     output_.append(forwards.behind, done, request.at - done);
     done = request.at;
-    const std::string reply = request.watched.empty()
-                                  ? request.reply
-                                  : take_watched(request.watched, request.reply, client_.get());
-    if (!request.silent) output_.append(reply);
+    if (!request.watched.empty()) {
+      const std::string reply = take_watched(request.watched, request.reply, client_.get());
+      if (!request.silent) output_.append(reply);
+    } else if (!request.silent) {
+      output_.append(request.reply);
+    }
   }
   output_.append(forwards.behind, done);
   if (forwards.requests.size() >= max_forwards_) max_forwards_ *= kForwardsGrowth;
