@@ -87,6 +87,9 @@ void IoThread::read_ahead(const ConnectionPtr& connection) {
     // A read makes room for what the client's kernel holds back, so only an empty one is the last.
     connection->readable = connection->ended || !fresh.empty();
     connection->session.keep_for_later(fresh);
+    // A client that is still sending its pipeline is not idle.
+    connection->session.client().shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
+                                                             std::memory_order_relaxed);
     if (!check_input(connection)) return;
   }
 }
