@@ -27,13 +27,12 @@ uint8_t known_flags(const ServerContext& server, const CommandSpec& spec, std::s
   return kScriptUndeclared;
 }
 
-// Redis sends these to its replicas, and so keeps them out of read-only scripts.
+}  // namespace
+
 bool counts_as_write(const CommandSpec& spec) {
   return (spec.flags & kWrite) != 0 || spec.name == "publish" || spec.name == "spublish" ||
          spec.name == "pfcount";
 }
-
-}  // namespace
 
 ScriptWrites script_writes(const ServerContext& server, const CommandSpec& spec,
                            std::span<const std::string_view> args) {

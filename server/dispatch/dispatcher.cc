@@ -12,6 +12,7 @@
 #include "server/commands/connection.h"
 #include "server/commands/key_events.h"
 #include "server/commands/pubsub.h"
+#include "server/commands/script_rules.h"
 #include "server/commands/script_run.h"
 #include "server/commands/table.h"
 #include "server/commands/transactions.h"
@@ -48,6 +49,12 @@ bool drains(const Client& client) {
   return std::any_of(client.queue.begin(), client.queue.end(), [](const QueuedCommand& queued) {
     return (queued.spec->flags & kWorker) != 0;
   });
+}
+
+// Whether the command, or the transaction that it ends, waits while writes are paused.
+bool replicates(const Client& client, const CommandSpec& spec) {
+  const auto is_held = [](const QueuedCommand& queued) { return counts_as_write(*queued.spec); };
+  return is_exec(spec) ? std::ranges::any_of(client.queue, is_held) : counts_as_write(spec);
 }
 
 // Whether a node that has logged in by the secret queues a command that would change the connection,
@@ -265,7 +272,10 @@ Session::Wait Dispatcher::proceed(Session& session, const Request& request, Repl
     reply.simple_string("QUEUED");
     return Session::Wait::kNone;
   }
-  if (server_.pause.holds(turn.now_ms, request.may_write)) return Session::Wait::kPause;
+  if (server_.pause.holds(turn.now_ms, /*is_write=*/true)) {
+    const bool is_write = request.may_write || replicates(client, *request.spec);
+    if (server_.pause.holds(turn.now_ms, is_write)) return Session::Wait::kPause;
+  }
   if (login_must_wait(client, request)) return Session::Wait::kLogin;
   if (((request.spec->flags & kWorker) != 0 && !is_light(client, request, turn)) ||
       (is_exec(*request.spec) && asks_loop(client))) {

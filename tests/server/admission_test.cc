@@ -99,6 +99,16 @@ TEST_F(ScriptAdmission, ScriptsAndTransactionsWithoutWritesPassAPauseOfWrites) {
   EXPECT_EQ(send(request({"EVAL", "return 4", "0"})), "");
 }
 
+TEST_F(ScriptAdmission, WhatRedisReplicatesWaitsInAPauseOfWrites) {
+  pause_writes();
+  for (const char* line :
+       {"PUBLISH c m\r\n", "PFCOUNT k\r\n", "MULTI\r\nSPUBLISH c m\r\nEXEC\r\n"}) {
+    Session& session = node_.connect();
+    node_.exchange(session, line);
+    EXPECT_EQ(session.wait(), Session::Wait::kPause) << line;
+  }
+}
+
 TEST_F(ScriptAdmission, AFunctionThatIsReplacedHasItsNewFlags) {
   ASSERT_EQ(send("FCALL look 0\r\n"), integer(1));
   ASSERT_EQ(send(request({"FUNCTION", "LOAD", "REPLACE",
