@@ -39,5 +39,6 @@ syntropy_library(
           voter.cc
           voter_set.cc
           witnesses.cc
+          announced_formats.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "membership/announced_formats.h"
 #include "membership/membership.h"
 
 namespace syntropy {
@@ -133,6 +134,11 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication};
   if (change.keys.intersects(kStored)) ready_.store = true;
   if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
+  constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};
+  if (change.keys.intersects(kFormats) && change.before != nullptr &&
+      formats_read_by(*change.before) != formats_read_by(*change.after)) {
+    ready_.store = ready_.routing_changed = true;
+  }
 }
 
 // Its own word, or what the others remember of it.

@@ -14,6 +14,7 @@ syntropy_library(
           cluster_node_unheard.cc
           health_log.cc
           make_routing.cc
+          oldest_reader.cc
           own_address.cc
           purger.cc
           replication_codec.cc

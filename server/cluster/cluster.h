@@ -50,6 +50,8 @@ struct ReplicationStatus {
     uint64_t lag_ms = 0;  // since its last acknowledgement
     /// Since it was last found to hold the same rows; UINT64_MAX: not yet, since it connected.
     uint64_t equal_ms = UINT64_MAX;
+    /// It is online, and has acknowledged all that the log had when it connected.
+    bool caught_up = false;
   };
   /// A replica's side of the stream from its primary.
   struct Link {

@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "membership/announced_formats.h"
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/node_name.h"
+#include "server/cluster/oldest_reader.h"
 
 namespace syntropy {
 namespace {
@@ -33,6 +35,12 @@ StateStore::Keep joining_after_load(const StateStore::Stored& stored, const Memb
   return moved ? StateStore::Keep::kForeignRows : stored.joining;
 }
 
+MembershipOptions announcing(const ClusterNodeOptions& options) {
+  MembershipOptions membership = options.membership;
+  membership.software = announce_formats(membership.software, options.formats);
+  return membership;
+}
+
 }  // namespace
 
 Result<StateStore::Stored> ClusterNode::identity(Engine& engine, Random& random) {
@@ -54,7 +62,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       random_(parts.random),
       options_(options),
       states_(parts.keyspace.engine()),
-      membership_(std::make_unique<Membership>(options.membership, stored.membership, parts.random,
+      membership_(std::make_unique<Membership>(announcing(options), stored.membership, parts.random,
                                                parts.transport.now())),
       replication_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.random,
                    options.replication,
@@ -117,7 +125,7 @@ void ClusterNode::set_options(const ClusterNodeOptions& options) {
     options_ = options;
     replication_.set_options(options.replication);
     mover_.set_options(options.mover);
-    membership_->set_options(options.membership, now());
+    membership_->set_options(announcing(options), now());
     membership_->set_address(options.address, now());
     routing_due_ = true;
     obey_membership();
@@ -168,7 +176,12 @@ void ClusterNode::on_stranger(const PeerAddress& address, const Status& why) {
 // what is acknowledged or purged would depend on a node that doesn't count.
 std::string ClusterNode::refusal_of(const NodeId& replica) const {
   if (membership_->has_lost_data()) return "the primary has lost its data";
-  if (membership_->members().find(replica) != nullptr) return {};
+  if (const MemberRecordPtr* const member = membership_->members().find(replica)) {
+    // A node that announces nothing may try, because its level is only inferred.
+    const FormatLevel level = announced_formats(**member).value_or(kNewestFormatLevel);
+    if (level >= keyspace_.shared().formats.held()) return {};
+    return "its version can't read the data of this shard: upgrade it";
+  }
   if (membership_->has_forgotten(replica)) {
     return "CLUSTER FORGET has removed it from the cluster; use CLUSTER MEET to add it again";
   }
@@ -186,6 +199,7 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
     taken = replication_.refuse(stream, remote, purpose, std::move(refusal));
   }
   if (!taken) transport_.close_stream(stream);
+  limit_formats();  // a replica may connect before gossip brings its role
   obey_membership();
 }
 
@@ -422,7 +436,15 @@ void ClusterNode::log_events(const MembershipReady& ready) const {
 
 // --- for clients ---------------------------------------------------------------------------------
 
+void ClusterNode::limit_formats() {
+  target_shard_ = mover_.target_shard();
+  const NodeId shards[] = {membership_->shard(), target_shard_};
+  const OldestReader oldest = oldest_reader(*membership_, shards, replication_.followers());
+  keyspace_.shared().formats.set_limit(oldest.level, node_name(*membership_, oldest.node));
+}
+
 void ClusterNode::publish() {
+  if (routing_due_ || target_shard_ != mover_.target_shard()) limit_formats();
   // Who has given all its slots away is still the writer for a moment.
   keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
                             membership_->epochs().slots.empty());
@@ -550,7 +572,8 @@ Status ClusterNode::reset(bool hard) {
   const Status stored = states_.save(fresh.membership, joining_);
   if (!stored.ok()) return stored;
   if (fresh.membership.id != membership_->self()) transport_.set_self(fresh.membership.id);
-  membership_ = std::make_unique<Membership>(options_.membership, fresh.membership, random_, now());
+  membership_ =
+      std::make_unique<Membership>(announcing(options_), fresh.membership, random_, now());
   membership_->set_wall_ms(clock_.wall_ms());
   membership_->set_address(options_.address, now());
   if (yielded && !hard) membership_->yield_to_twin();

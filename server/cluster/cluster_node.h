@@ -66,6 +66,8 @@ struct ClusterNodeOptions {
   SlotMover::Options mover;
   /// What others are told. An empty host: what they see.
   AddressFact address;
+  /// What this node announces that it reads.
+  FormatLevel formats = kNewestFormatLevel;
   /// OwnAddress::doubt.
   std::vector<std::string> listening;
   /// Makes the writes of clients wait for so long, and ends that (manual failover).
@@ -172,6 +174,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void secure(std::function<void(const Status&)> done);
   void resume_writes();
   void log_events(const MembershipReady& ready) const;
+  void limit_formats();
   void publish();
   void publish_lease(TimeMs at);
   void rearm();
@@ -192,6 +195,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
 
   StateStore::Keep joining_;          // until the log has changed its role
   NodeId shard_;                      // when the role changed last
+  NodeId target_shard_;               // of a move, when the formats were limited last
   std::vector<NodeId> known_others_;  // others_of_shard(), when that could be told last
   MembershipReady ready_;
   bool lead_due_ = false;  // a primary since the start, that hasn't served yet

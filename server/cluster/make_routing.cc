@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "membership/announced_formats.h"
+
 namespace syntropy {
 namespace {
 
@@ -53,6 +55,10 @@ std::shared_ptr<const Routing> make_routing(const Membership& membership, bool f
       node.port = address->port;
     }
     node.failed = membership.liveness(member->id) == Liveness::kFailed;
+    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
+    if (role.ok()) node.primary = role->primary;
+    // A contact has told nothing yet, and this node's own record may be of its last start.
+    if (role.ok() && member->id != routing->self) node.formats = formats_read_by(*member);
     routing->nodes.push_back(std::move(node));
   }
   routing->owner.fill(Routing::kNobody);

@@ -201,6 +201,7 @@ ReplicationDriver::Downstream& ReplicationDriver::serve(StreamId stream, const N
   Downstream& replica = replicas_.try_emplace(stream, StreamPipe(transport_, stream)).first->second;
   replica.node = node;
   replica.serial = ++serial_;
+  replica.connected_at_offset = log().offset();
   replica.session =
       std::make_unique<PrimarySession>(log(), rows_, options_.primary, transport_.now());
   has_replicas_ = true;

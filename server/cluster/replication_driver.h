@@ -118,6 +118,8 @@ class ReplicationDriver {
   void expect_unheard();
   /// Whether that node was found equal since it is connected. Of a primary.
   bool proved(const NodeId& node) const;
+  /// The nodes that are connected as replicas, and weren't refused.
+  std::vector<NodeId> followers() const;
 
   // --- streams -----------------------------------------------------------------------------------
 
@@ -167,6 +169,7 @@ class ReplicationDriver {
     bool unserved = false;                  // refused at the door: it comes again and again
     std::optional<ReplicaMessage> waiting;  // its Follow, while another hands over
     bool counted = false;                   // in the figures of syncs
+    uint64_t connected_at_offset = 0;       // where the log ended then
     uint64_t mended_rows = 0;               // of the session, as counted so far
   };
   struct Upstream {
@@ -188,6 +191,7 @@ class ReplicationDriver {
       bool following;
       TimeMs heard;
       TimeMs equal;  // 0: never
+      bool caught_up;
     };
     std::vector<Replica> replicas;
     ReplicaSession::State link = ReplicaSession::State::kIdle;

@@ -14,6 +14,14 @@ uint64_t ReplicationDriver::good_replicas(TimeMs now, uint64_t max_lag_ms) const
       }));
 }
 
+std::vector<NodeId> ReplicationDriver::followers() const {
+  std::vector<NodeId> nodes;
+  for (const auto& [stream, replica] : replicas_) {
+    if (!replica.unserved) nodes.push_back(replica.node);
+  }
+  return nodes;
+}
+
 OwnReplication ReplicationDriver::own(TimeMs now) const {
   const LogPosition position = log().position();
   OwnReplication own;
@@ -34,8 +42,11 @@ void ReplicationDriver::show() {
   shown_.replicas.clear();
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
+    const bool caught_up =
+        session.following() && session.acknowledged() >= replica.connected_at_offset;
     shown_.replicas.push_back({replica.node, session.state(), session.acknowledged(),
-                               session.following(), session.last_heard(), session.proof().at});
+                               session.following(), session.last_heard(), session.proof().at,
+                               caught_up});
   }
   shown_.link = ReplicaSession::State::kIdle;
   shown_.link_pulled = 0;
@@ -68,6 +79,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
                     : shown.state == PrimarySession::State::kWaiting ? Replica::State::kWaiting
                                                                      : Replica::State::kSyncing;
     replica.offset = shown.offset;
+    replica.caught_up = shown.caught_up;
     replica.lag_ms = now - std::min(now, shown.heard);
     if (shown.equal != 0) replica.equal_ms = now - std::min(now, shown.equal);
     status.replicas.push_back(replica);

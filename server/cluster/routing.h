@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "membership/node_id.h"
+#include "storage/base/format_level.h"
 #include "storage/base/slot.h"
 #include "storage/base/slot_ranges.h"
 
@@ -29,6 +30,8 @@ struct Routing {
     std::string host;
     uint16_t port = 0;
     bool failed = false;
+    NodeId primary = {};                       // that it replicates; no node: it is a primary
+    FormatLevel formats = kNewestFormatLevel;  // that it reads
   };
 
   static constexpr uint16_t kNobody = UINT16_MAX;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/node_name.h"
+#include "server/cluster/oldest_reader.h"
 #include "storage/keyspace/purge_scan.h"
 
 namespace syntropy {
@@ -215,6 +217,10 @@ void SlotMover::look_at_claims() {
     (void)session.cancel("the target is now in this node's shard");
   } else if (!membership().primary_of_shard(export_->shard)) {
     (void)session.cancel("the target isn't a primary any more");
+  } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
+             oldest.level < keyspace_.shared().formats.held()) {
+    (void)session.cancel("node " + node_name(membership(), oldest.node) +
+                         " of the target's shard can't read this shard's data: upgrade it first");
   }
 }
 

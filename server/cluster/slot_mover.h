@@ -102,6 +102,9 @@ class SlotMover final : public SlotMoves {
   std::vector<SlotMigration> migrations() const override;
   SlotRanges leaving() const override;
 
+  /// The shard to which slots are being moved; no node: there is no such move.
+  NodeId target_shard() const { return export_ ? export_->shard : NodeId(); }
+
   /// This node leads no more, or is another one: all moves are over.
   void leave_role();
   /// It is forgotten: the streams with it are at their end.

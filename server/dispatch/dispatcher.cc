@@ -326,7 +326,7 @@ bool Dispatcher::answer(Client& client, const Request& request, std::string* out
     reply.truncate(mark);
     client.waiter.reset();
     if (outcome == RunOutcome::kMissed) return false;
-    reply.error("ERR reading from disk failed: " + std::string(turn.tick.error().message()));
+    reply.error(tick_error(turn.tick.error()));
   }
   account(client, request, std::string_view(*output).substr(mark), turn.lap(), turn);
   return true;

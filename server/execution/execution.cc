@@ -61,6 +61,12 @@ std::string disk_error(const Status& why) {
          ". Writes are refused until the disk recovers; reads continue.";
 }
 
+std::string tick_error(const Status& why) {
+  // Not the disk: the command wants to write what the FormatGate doesn't allow.
+  if (why.is(StatusCode::kInvalidArgument)) return "ERR " + std::string(why.message());
+  return "ERR reading from disk failed: " + std::string(why.message());
+}
+
 Commit commit_tick(Tick& tick, Durability& durability) {
   const bool has_writes = tick.has_writes();
   const Durability::Committing committing(durability, has_writes);

@@ -52,6 +52,9 @@ Status write_refusal(const ServerContext& server, const Config& config);
 /// refused.
 std::string disk_error(const Status& why);
 
+/// The reply to a command that Tick::error() has failed.
+std::string tick_error(const Status& why);
+
 // --- run -----------------------------------------------------------------------------------------
 
 /// How the keyspace is locked before a command starts.

@@ -2,11 +2,17 @@
 
 #include <algorithm>
 #include <cassert>
+#include <charconv>
 
 namespace syntropy {
 namespace {
 
 constexpr uint32_t kMaxRanges = kSlotCount / 2;
+
+bool read_slot(std::string_view text, uint16_t* slot) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *slot);
+  return error == std::errc() && end == text.data() + text.size() && *slot < kSlotCount;
+}
 
 // The first range that ends at `slot` or above.
 auto first_ending_at(const std::vector<SlotRange>& ranges, uint32_t slot) {
@@ -125,6 +131,26 @@ std::string SlotRanges::text() const {
     if (range.last != range.first) out += '-' + std::to_string(range.last);
   }
   return out;
+}
+
+Result<SlotRanges> SlotRanges::parse(std::string_view text) {
+  SlotRanges slots;
+  while (!text.empty()) {
+    const std::string_view part = text.substr(0, text.find_first_of(", \t\r\n"));
+    text.remove_prefix(std::min(part.size() + 1, text.size()));
+    if (part.empty()) continue;
+    const size_t dash = part.find('-');
+    SlotRange range;
+    if (!read_slot(part.substr(0, dash), &range.first) ||
+        !read_slot(dash == part.npos ? part : part.substr(dash + 1), &range.last) ||
+        range.first > range.last) {
+      return Status::invalid_argument("'" + std::string(part) +
+                                      "' is not a slot or a range within 0-16383.");
+    }
+    slots.add(range);
+  }
+  if (slots.empty()) return Status::invalid_argument("Name the slots, for example 0-99, 200.");
+  return slots;
 }
 
 void SlotRanges::encode(std::string* out) const {

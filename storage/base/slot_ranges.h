@@ -59,6 +59,9 @@ class SlotRanges {
 
   /// "0-2 4 16383", as in CLUSTER NODES; empty for none.
   std::string text() const;
+  /// Reads that form, also with commas, in any order. kInvalidArgument names the part that is no
+  /// slot or range; a text without any slot is an error too.
+  static Result<SlotRanges> parse(std::string_view text);
 
   /// Appends the bytes of the grammar above.
   void encode(std::string* out) const;

@@ -42,6 +42,7 @@ syntropy_library(
           tick_store.cc
           tick_write.cc
           version_clock.cc
+          format_gate.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)

@@ -95,6 +95,8 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
     keyspace->log_ = std::move(*log);
     keyspace->shared_.log = keyspace->log_.get();
     keyspace->shared_.expiry.role = ExpiryRole::kUnknown;
+    const Status gated = keyspace->shared_.formats.load(engine, keyspace->shared_.parts.any);
+    if (!gated.ok()) return gated;
   }
   Status loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();

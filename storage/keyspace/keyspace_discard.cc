@@ -118,7 +118,7 @@ Status Keyspace::discard_rows() {
   shared_.sizes->count_again();
   if (shared_.row_listener != nullptr) shared_.row_listener->emptied();
   if (CommitObserver* const observer = shared_.interest.observer) observer->lost_track();
-  return Status();
+  return shared_.has_copies() ? shared_.formats.forget(shared_.engine) : Status();
 }
 
 }  // namespace syntropy

@@ -47,7 +47,7 @@ Status write_library(TickStore& store, std::string_view name,
   store.shared().databases.library_epoch |= 1;
   const RowKind kind = code ? RowKind::kString : RowKind::kTombstone;
   store.write_row(at, RowView{kind, store.next_version(at), 0, code.value_or("")});
-  return {};
+  return store.rows().error();
 }
 
 }  // namespace syntropy

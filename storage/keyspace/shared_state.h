@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "storage/engine/engine.h"
+#include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/key_changes.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/row_cache.h"
@@ -124,6 +125,7 @@ struct SharedState {
   CommittedDatabases databases;
   PartLimits part_limits{};
   CommittedParts parts{};
+  FormatGate formats{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{};
   KeyspaceLock lock{};

@@ -11,6 +11,23 @@
 #include "storage/row/life.h"
 
 namespace syntropy {
+namespace {
+
+// Fails the command if a node of the shard can't read the row. The writer of the log has decided
+// that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
+void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
+  FormatGate& formats = shared.formats;
+  if (formats.held() == kNewestFormatLevel) return;
+  const FormatLevel level = format_level_of_row(at.row_key, row);
+  if (level <= formats.held()) return;
+  const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&
+                         format_level_of_row(at.row_key, at.row->value()) >= level;
+  const Status allowed = rows.follows_log() || is_stored ? Status() : formats.check(level);
+  if (!allowed.ok()) return rows.fail(allowed);
+  formats.hold(shared.engine, level);
+}
+
+}  // namespace
 
 // A command names its key several times.
 const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_view key) {
@@ -184,6 +201,7 @@ void TickStore::write_encoded(RowPlace& at, std::string_view row) {
 }
 
 void TickStore::write_head(RowPlace& at, std::string_view row) {
+  admit_format(shared_, rows_, at, row);
   note_filled(at.row_key, row);
   rows_.set(at, entry_over(at), row);
 }

@@ -28,7 +28,8 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
   RowPlace& at = store_.locate(db, key);
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
-  if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes) {
+  if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
+      shared_.formats.allows(FormatLevel::kAllTypes)) {
     ++key_changes_;
     return StringPieces::create(store_to_write(), at, key, payload, expires_at_ms);
   }

@@ -52,7 +52,8 @@ void write_range(Tick& tick, uint16_t db, std::string_view key, uint64_t offset,
     DigitsBuffer digits;
     const std::string_view whole = string_value(row, &digits);
     const uint64_t size = std::max<uint64_t>(whole.size(), offset + bytes.size());
-    if (size <= store.shared().part_limits.changed_string_bytes) {
+    if (size <= store.shared().part_limits.changed_string_bytes ||
+        !store.shared().formats.allows(FormatLevel::kAllTypes)) {
       std::string value(size, '\0');
       whole.copy(value.data(), whole.size());
       bytes.copy(value.data() + offset, bytes.size());

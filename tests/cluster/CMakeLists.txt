@@ -20,6 +20,7 @@ syntropy_test(
     cluster_node_test.cc
     purger_test.cc
     replication_driver_test.cc
+    rolling_upgrade_test.cc
     slot_mover_test.cc
   LINK simulation)
 

@@ -31,6 +31,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   ClusterNodeOptions options;
   options.membership.detector.node_timeout = settings_.node_timeout;
   options.membership.software = "simulation";
+  options.formats = formats_;
   if (settings_.no_linger) options.membership.linger_ms = 0;
   ReplicationSessionOptions session;
   session.stream = {.window_bytes = 8 * 1024, .piece_bytes = 2 * 1024, .retry_ms = 2000};

@@ -65,6 +65,8 @@ class SimNode {
   TimeMs began() const { return began_; }  // its present life
   bool running() const { return up() && !process_->stopped(); }
   void start();
+  /// While down: comes back as a version that announces this level.
+  void install(FormatLevel formats) { formats_ = formats; }
   /// While down: comes back with another address.
   void change_address();
   /// The end of the process: what was written stays.
@@ -117,6 +119,7 @@ class SimNode {
   const size_t index_;
   std::string host_;
   int addresses_ = 1;  // that it has had
+  FormatLevel formats_ = kNewestFormatLevel;
   MemoryNetwork& network_;
   const SimSettings& settings_;
   SeededRandom random_;

@@ -1,0 +1,21 @@
+// FormatLevel: which rows, log records and messages a version of Syntropy reads. A version that
+// reads a level reads all lower ones. docs/replication.md ("Versions in one shard") has the rules,
+// and the steps that add a level.
+//
+// Thread safety: values.
+#pragma once
+
+#include <cstdint>
+
+namespace syntropy {
+
+/// The numbers are gossiped and stored. A newer node may name a level that has no name here.
+enum class FormatLevel : uint32_t {
+  kStrings = 1,   // strings in one row, counters, tombstones, flushes and purges
+  kAllTypes = 2,  // collections, streams, HyperLogLogs, values in parts, libraries of functions
+};
+
+/// What this version reads.
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kAllTypes;
+
+}  // namespace syntropy

@@ -1,0 +1,86 @@
+#include "storage/keyspace/format_gate.h"
+
+#include <memory>
+#include <utility>
+
+#include "storage/row/library_row.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
+#include "storage/row/row.h"
+
+namespace syntropy {
+namespace {
+
+std::string held_level_key() { return meta_key("format-level"); }
+
+Status write_held_level(Engine& engine, FormatLevel level) {
+  const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+  batch->put(held_level_key(), encode_u64(static_cast<uint64_t>(level)));
+  return engine.write(*batch);
+}
+
+}  // namespace
+
+FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
+  if (has_subkey(row_key) || is_library_row(row_key)) return FormatLevel::kAllTypes;
+  switch (decode_row(row)->kind) {
+    case RowKind::kTombstone:
+    case RowKind::kString:
+    case RowKind::kCounter:
+      return FormatLevel::kStrings;
+    case RowKind::kHash:
+    case RowKind::kSet:
+    case RowKind::kSortedSet:
+    case RowKind::kList:
+    case RowKind::kStream:
+    case RowKind::kLongString:
+    case RowKind::kSketch:
+    case RowKind::kPiece:
+      return FormatLevel::kAllTypes;
+  }
+  return kNewestFormatLevel;
+}
+
+Status FormatGate::load(Engine& engine, bool has_parts) {
+  std::string record;
+  Status read = engine.get(held_level_key(), ReadTier::kDisk, &record);
+  if (read.is(StatusCode::kNotFound)) {
+    held_ = has_parts ? FormatLevel::kAllTypes : FormatLevel::kStrings;
+    return {};
+  }
+  if (!read.ok()) return read;
+  const Result<uint64_t> level = decode_u64(record);
+  if (!level.ok()) return level.status();
+  if (*level > static_cast<uint64_t>(kNewestFormatLevel)) {
+    return Status::invalid_argument("the store holds data of format level " +
+                                    std::to_string(*level) +
+                                    ", which a newer version wrote: start that version");
+  }
+  held_ = static_cast<FormatLevel>(*level);
+  return {};
+}
+
+void FormatGate::set_limit(FormatLevel level, std::string reader) {
+  const std::lock_guard lock(mutex_);
+  reader_ = std::move(reader);
+  limit_ = level;
+}
+
+Status FormatGate::check(FormatLevel level) const {
+  const std::lock_guard lock(mutex_);
+  if (allows(level)) return {};
+  return Status::invalid_argument("this write needs a format that node " + reader_ +
+                                  " can't read: upgrade that node, or remove it from the cluster");
+}
+
+void FormatGate::hold(Engine& engine, FormatLevel level) {
+  if (level > held() && write_held_level(engine, level).ok()) held_ = level;
+}
+
+Status FormatGate::forget(Engine& engine) {
+  Status written = write_held_level(engine, FormatLevel::kStrings);
+  if (written.ok()) held_ = FormatLevel::kStrings;
+  return written;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,59 @@
+// FormatGate: the newest format level that a store may write, so that no other node of its shard
+// gets what it can't read.
+//
+// The gate knows two levels. The *limit* is what all readers have announced; the cluster sets it.
+// The *held* level is the highest that the store has ever been given. A node that reads less can't
+// copy the store anyway, so such a node takes no format away. The higher of the two is allowed.
+//
+// Invariants
+//   1. The record of the held level is written before the first row of that level.
+//   2. The held level falls only when the store discards all rows.
+//   3. A store that isn't replicated may write all formats.
+//
+// Thread safety: any thread, but hold() and forget() need the keyspace's lock, held exclusively.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <mutex>
+#include <string>
+#include <string_view>
+
+#include "storage/base/format_level.h"
+#include "storage/base/status.h"
+#include "storage/engine/engine.h"
+
+namespace syntropy {
+
+/// The lowest level that reads this row. Both arguments are encoded and well-formed.
+FormatLevel format_level_of_row(std::string_view row_key, std::string_view row);
+
+class FormatGate {
+ public:
+  /// Called once, for a replicated store. `has_parts`: it has held a value in parts. Errors are the
+  /// engine's, or kCorruption.
+  Status load(Engine& engine, bool has_parts);
+
+  /// `reader` names a node that reads no more than `level`, for the error of check().
+  void set_limit(FormatLevel level, std::string reader);
+
+  FormatLevel held() const { return held_.load(); }
+  /// A writer that has an older form for its data asks this, and uses that form if it is false.
+  bool allows(FormatLevel level) const { return level <= std::max(limit_.load(), held()); }
+  /// Ok if allows(). Otherwise kInvalidArgument, with a text for the client.
+  Status check(FormatLevel level) const;
+
+  /// Notes that the store is about to get data of that level. If the engine fails, nothing changes;
+  /// the commit of the data then fails too.
+  void hold(Engine& engine, FormatLevel level);
+  /// Notes that the store has discarded all rows. Errors are the engine's.
+  Status forget(Engine& engine);
+
+ private:
+  std::atomic<FormatLevel> limit_{kNewestFormatLevel};
+  std::atomic<FormatLevel> held_{kNewestFormatLevel};
+  mutable std::mutex mutex_;  // guards reader_
+  std::string reader_;
+};
+
+}  // namespace syntropy
