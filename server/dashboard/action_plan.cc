@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <sstream>
 
 namespace syntropy {
 namespace {
@@ -17,24 +16,6 @@ constexpr double kBalancedPercent = 2;
 bool read_uint16(std::string_view text, uint16_t* number) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *number);
   return error == std::errc() && end == text.data() + text.size();
-}
-
-Result<SlotRanges> read_slot_list(std::string text) {
-  std::replace(text.begin(), text.end(), ',', ' ');
-  std::istringstream parts(text);
-  SlotRanges slots;
-  for (std::string part; parts >> part;) {
-    const size_t dash = part.find('-');
-    SlotRange range;
-    if (!read_uint16(part.substr(0, dash), &range.first) ||
-        !read_uint16(dash == part.npos ? part : part.substr(dash + 1), &range.last) ||
-        range.first > range.last || range.last >= kSlotCount) {
-      return Status::invalid_argument("'" + part + "' is not a slot or a range within 0-16383.");
-    }
-    slots.add(range);
-  }
-  if (slots.empty()) return Status::invalid_argument("Name the slots, for example 0-99, 200.");
-  return slots;
 }
 
 Result<const ClusterMember*> live_member(const ActionInput& input, std::string_view name) {
@@ -82,7 +63,7 @@ Result<ActionPlan> rebalance_action(const ActionInput& input) {
 }
 
 Result<ActionPlan> move_action(const ActionInput& input) {
-  Result<SlotRanges> slots = read_slot_list(field_text(input.fields, "slots"));
+  Result<SlotRanges> slots = SlotRanges::parse(field_text(input.fields, "slots"));
   if (!slots.ok()) return slots.status();
   const auto to = live_primary(input, field_text(input.fields, "to"));
   if (!to.ok()) return to.status();
@@ -202,10 +183,11 @@ Result<ActionPlan> add_action(const ActionInput& input) {
   const auto primary = live_primary(input, wanted);
   if (!primary.ok()) return primary.status();
   return ActionPlan{{join,
-                     {StepKind::kInsist,
+                     {StepKind::kFollow,
                       *node,
                       {"CLUSTER", "REPLICATE", (*primary)->id},
-                      "Make " + address + " a replica of " + (*primary)->address() + "."}}};
+                      "Make " + address + " a replica of " + (*primary)->address() +
+                          ", and wait for its copy."}}};
 }
 
 Result<ActionPlan> serve_rest_action(const ActionInput& input) {

@@ -20,6 +20,7 @@ struct ActionStep {
     kFailover,  // sends them and waits until `node` is a primary
     kSnapshot,  // sends them and waits for the snapshot
     kJoin,      // gives `node` the secret, runs `words` here, and waits until it knows the cluster
+    kFollow,    // as kInsist, and waits until `node` has copied the primary that they name last
     kCopyFunctions,  // from this node to `node`
   };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "server/health/cluster_problems.h"
 #include "server/resp/rdb_string.h"
 
 namespace syntropy {
@@ -90,6 +91,22 @@ Status join_node(NodeCalls& calls, const ActionStep& step) {
   });
 }
 
+NodeReport report_of(NodeCalls& calls, const ClusterMember& node) {
+  const Result<std::string> reply = calls.ask(node, {"INFO", "default", "problems"});
+  return {node, parse_info(reply_text(reply)), std::string(reply.status().message())};
+}
+
+Status await_copy(NodeCalls& calls, const ActionStep& step) {
+  const auto members = calls.members();
+  const auto primary = members.ok() ? find_member(*members, step.words.back()) : members.status();
+  if (!primary.ok()) return primary.status();
+  CopyWatch watch;
+  return repeat_until_ok(calls, [&] {
+    const NodeReport source = report_of(calls, **primary);
+    return watch.check(source, report_of(calls, step.node));
+  });
+}
+
 Status copy_functions(NodeCalls& calls, const ClusterMember& node) {
   const Result<std::string> dump = calls.ask_self({"FUNCTION", "DUMP"});
   const std::string functions(reply_text(dump));
@@ -106,6 +123,10 @@ Status run_action_step(NodeCalls& calls, const ActionStep& step) {
   if (calls.stopping()) return Status::unavailable("This node is shutting down.");
   const auto tell = [&] { return calls.ask(step.node, step.words).status(); };
   if (step.kind == Kind::kInsist) return repeat_until_ok(calls, tell);
+  if (step.kind == Kind::kFollow) {
+    const Status told = repeat_until_ok(calls, tell);
+    return told.ok() ? await_copy(calls, step) : told;
+  }
   if (step.kind == Kind::kJoin) return join_node(calls, step);
   if (step.kind == Kind::kCopyFunctions) return copy_functions(calls, step.node);
   if (const Status told = tell(); !told.ok()) return told;

@@ -172,6 +172,10 @@ HttpResponse DashboardRoutes::route(const HttpRequest& request) {
     return response;
   }
   if (request.path == "/healthz") return healthz();
+  if (request.path == "/healthz/cluster") {
+    const std::string kinds = survey_.problem_kinds();
+    return kinds.empty() ? HttpResponse{200, "ok\n"} : HttpResponse{503, kinds};
+  }
   if (request.path != "/metrics" && !request.path.starts_with("/api/"))
     return file_response(request.path);
   const Result<UserPtr> user = logins_.identify(request);
@@ -247,7 +251,7 @@ HttpResponse DashboardRoutes::act(const InfoFields& fields, const User& user) {
 HttpResponse DashboardRoutes::healthz() const {
   const HealthFacts facts =
       health_facts(server_, write_refusal(server_, *server_.config.current()));
-  if (facts.serving() && facts.disk_error.empty()) return {200, "ok\n"};
+  if (facts.serving() && !facts.copying && facts.disk_error.empty()) return {200, "ok\n"};
   HttpResponse response{503, ""};
   for (const HealthProblem& problem : find_problems(facts)) {
     if (problem.level == Severity::kCritical) response.body += problem.kind + "\n";

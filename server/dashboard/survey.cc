@@ -4,12 +4,11 @@
 
 #include <algorithm>
 #include <numeric>
-#include <set>
 
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster_view.h"
 #include "server/config/config_store.h"
-#include "server/health/problems.h"
+#include "server/health/cluster_problems.h"
 #include "server/proxy/reply_scanner.h"
 #include "storage/base/clock.h"
 
@@ -79,17 +78,7 @@ json shards_json(Cluster& cluster) {
   return shards;
 }
 
-json problems_json(const InfoById& infos) {
-  std::vector<HealthProblem> all;
-  std::set<std::string> seen;
-  for (const auto& entry : infos) {
-    for (const HealthProblem& problem :
-         read_problems(entry.second).value_or(std::vector<HealthProblem>())) {
-      if (seen.insert(problem.kind + " " + problem.node).second) all.push_back(problem);
-    }
-  }
-  std::stable_sort(all.begin(), all.end(),
-                   [](const auto& a, const auto& b) { return a.level < b.level; });
+json problems_json(const std::vector<HealthProblem>& all, uint64_t now_ms) {
   json list = json::array();
   for (const HealthProblem& problem : all) {
     json& entry = list.emplace_back();
@@ -98,7 +87,7 @@ json problems_json(const InfoById& infos) {
     entry["node"] = problem.node;
     entry["title"] = problem.title;
     entry["advice"] = problem.advice;
-    entry["since_ms"] = problem.since_ms;
+    entry["since_ms"] = problem.since_ms != 0 ? problem.since_ms : now_ms;
   }
   return list;
 }
@@ -170,7 +159,7 @@ json Survey::survey_cluster(const Members& members) {
   std::vector<NodeCalls::Question> questions;
   for (const ClusterMember& member : members) {
     if (member.myself) result["self"] = member.id;
-    if (!member.myself && (member.failed || member.handshake)) continue;
+    if (!can_be_asked(member)) continue;
     questions.push_back({member, {"INFO", "default", "problems", "recent"}});
     if (!member.slots.empty()) questions.push_back({member, {"CLUSTER", "GETSLOTMIGRATIONS"}});
   }
@@ -185,15 +174,30 @@ json Survey::survey_cluster(const Members& members) {
     infos[questions[i].node.id] = parse_info(reply_text(replies[i]));
     errors[questions[i].node.id] = replies[i].status().message();
   }
+  std::vector<NodeReport> reports;
   for (const ClusterMember& member : members) {
+    reports.push_back({member, infos[member.id], errors[member.id]});
     result["nodes"][member.id] = node_json(member, infos[member.id], infos[member.primary]);
     result["nodes"][member.id]["error"] = errors[member.id];
   }
-  result["problems"] = problems_json(infos);
+  result["problems"] = problems_json(cluster_problems(reports), server_.clock.wall_ms());
   result["events"] = events_json(infos);
   result["at_ms"] = server_.clock.wall_ms();
   result["anti_entropy_interval_s"] = server_.config.current()->replication.anti_entropy_interval_s;
   return result;
+}
+
+std::string Survey::problem_kinds() {
+  const Result<json> surveyed = cluster();
+  if (!surveyed.ok()) return "unreachable\n";
+  std::string kinds;
+  for (const json& problem : surveyed->at("problems")) {
+    const std::string line = problem.at("kind").get<std::string>() + "\n";
+    const bool is_notice =
+        problem.at("level").get<std::string>() == severity_name(Severity::kNotice);
+    if (!is_notice && kinds.find(line) == kinds.npos) kinds += line;
+  }
+  return kinds;
 }
 
 json Survey::survey_slots(const Members& members) {

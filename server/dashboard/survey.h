@@ -20,6 +20,8 @@ class Survey {
 
   /// Nodes, shards, problems, moves and events. Kept for 1 s.
   Result<nlohmann::json> cluster() { return cached(cluster_, 1000, &Survey::survey_cluster); }
+  /// The kinds of all nodes' problems that need attention, a line each. Empty: the cluster is ok.
+  std::string problem_kinds();
   /// Keys, bytes and traffic in parts of 128 slots. Kept for 30 s.
   Result<nlohmann::json> slots() { return cached(slots_, 30'000, &Survey::survey_slots); }
   /// INFO of one member, and its slow commands if wanted. kInvalidArgument: there is no such member.

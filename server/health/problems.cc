@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint64_t kLeastFreeBytes = uint64_t{256} << 20;
 constexpr uint64_t kMissedProofs = 10;
+constexpr const char* kCatchUpAdvice = "Wait for it to catch up. If it doesn't, read its log.";
 
 class ProblemFinder {
  public:
@@ -97,6 +98,10 @@ void ProblemFinder::check_service() {
     add_own(Severity::kCritical, "loading", "refuses clients until it has copied its primary",
             "Wait for the copy. INFO replication shows the progress.");
   }
+  if (facts_.copying) {
+    add_own(Severity::kCritical, "incomplete-copy", "has not finished copying its primary",
+            "Wait for the copy. INFO replication shows the progress.");
+  }
   if (facts_.store_full) {
     add_own(Severity::kCritical, "store-full", "is at its size limit and refuses new data",
             "Delete keys or raise 'max-stored-bytes'.");
@@ -123,8 +128,20 @@ void ProblemFinder::check_service() {
 void ProblemFinder::check_replication() {
   if (!facts_.lost_primary.empty()) {
     add_own(Severity::kWarning, "not-following",
-            "is not in sync with its primary " + facts_.lost_primary,
-            "Wait for it to catch up. If it doesn't, read its log.");
+            "is not in sync with its primary " + facts_.lost_primary +
+                (facts_.primary_refusal.empty() ? "" : ": " + facts_.primary_refusal),
+            kCatchUpAdvice);
+  }
+  for (const HealthFacts::Member& member : facts_.members) {
+    if (member.is_behind && !member.failed) {
+      add(Severity::kWarning, "not-following", member.address,
+          member.address + " is not in sync with its primary " + facts_.address, kCatchUpAdvice);
+    }
+    if (member.is_old) {
+      add(Severity::kWarning, "old-version", member.address,
+          member.address + " runs a version that can't read all formats",
+          "Upgrade it. Until then its shard refuses the writes that need a newer format.");
+    }
   }
   for (const HealthFacts::Replica& replica : facts_.replicas) {
     if (facts_.proof_interval_s == 0 ||
@@ -190,6 +207,36 @@ void ProblemFinder::check_shard(const Shard& shard) {
   }
 }
 
+// What the INFO of a node without a list tells.
+HealthFacts facts_in(const InfoFields& info, const std::string& address) {
+  const auto number = [&](std::string_view name) {
+    return static_cast<uint64_t>(field_number(info, name));
+  };
+  const auto is_not = [&](std::string_view name, std::string_view good) {
+    return info.contains(name) && field_text(info, name) != good;
+  };
+  HealthFacts facts;
+  facts.address = address;
+  if (is_not("storage_status", "ok")) {
+    facts.disk_error = field_text(info, "storage_error");
+    if (facts.disk_error.empty()) facts.disk_error = "no reason given";
+  }
+  facts.sync_failed = is_not("aof_last_write_status", "ok");
+  facts.snapshot_failed = is_not("rdb_last_bgsave_status", "ok");
+  facts.write_stalled = number("storage_write_stalled") != 0;
+  facts.tail_dropped = number("storage_rocksdb_unsynced_tail_dropped_at_start") != 0;
+  facts.disk_recoveries = number("storage_rocksdb_recoveries");
+  facts.clients = number("connected_clients");
+  facts.max_clients = number("maxclients");
+  if (number("clock_refused_stamps") != 0)
+    facts.refused_drift_ms = std::max<uint64_t>(1, number("clock_worst_drift_ms"));
+  facts.loading = number("loading") != 0;
+  facts.copying = number("master_sync_in_progress") != 0;
+  if (is_not("master_link_status", "up"))
+    facts.lost_primary = field_text(info, "master_host") + ":" + field_text(info, "master_port");
+  return facts;
+}
+
 }  // namespace
 
 std::string_view severity_name(Severity level) {
@@ -218,6 +265,18 @@ std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info) 
     problem.title = field_text(info, name + "_title");
     problem.advice = field_text(info, name + "_advice");
   }
+}
+
+std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address) {
+  if (std::optional<std::vector<HealthProblem>> listed = read_problems(info)) return *listed;
+  std::vector<HealthProblem> problems = find_problems(facts_in(info, address));
+  const auto is_notice = [](const auto& problem) { return problem.level == Severity::kNotice; };
+  problems.insert(
+      std::ranges::find_if(problems, is_notice),
+      {Severity::kWarning, "old-version", address,
+       (address.empty() ? "This node" : address) + " runs a version that doesn't list its problems",
+       "Upgrade it. Until then only some of its problems are seen."});
+  return problems;
 }
 
 }  // namespace syntropy

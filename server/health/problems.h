@@ -40,6 +40,8 @@ struct HealthFacts {
     std::string shard;   // equal for the members of one shard
     uint32_t slots = 0;  // that it owns
     bool failed = false;
+    bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
+    bool is_old = false;     // it reads fewer formats than this node
   };
   struct Replica {
     std::string address;
@@ -61,7 +63,9 @@ struct HealthFacts {
   uint64_t max_clients = 0;       // 0: no limit
   uint64_t refused_drift_ms = 0;  // of the stamp that was furthest ahead; 0: none was refused
   bool loading = false;           // copies a redis-server, and serves no keys meanwhile
+  bool copying = false;           // a replica in a cluster whose copy isn't complete
   std::string lost_primary;       // address of a primary that it should follow and doesn't
+  std::string primary_refusal;    // why that primary doesn't serve this node; empty: unknown
 
   std::vector<Member> members;    // with this node; empty outside a cluster
   std::vector<Replica> replicas;  // of this node, if they have a proof
@@ -79,5 +83,9 @@ std::vector<HealthProblem> find_problems(const HealthFacts& facts);
 
 /// From INFO problems. Nothing if the node is too old to have that section.
 std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info);
+
+/// The list in a node's INFO. If the node is too old to have one: what its other fields show, and a
+/// warning that says so. `address` is that of HealthFacts.
+std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address);
 
 }  // namespace syntropy

@@ -2,6 +2,8 @@
 
 #include <sys/statvfs.h>
 
+#include <algorithm>
+
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
 #include "server/health/health_board.h"
@@ -39,16 +41,24 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
   facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
                                                 server.clock.lease_ms(), server.clock.wall_ms());
   facts->covered = routing.covered;
+  const ReplicationStatus replication = server.cluster->replication();
   for (const Routing::Node& node : routing.nodes) {
     const std::string address = known_address(node);
     if (node.id == routing.self) facts->address = address;
-    facts->members.push_back({address.empty() ? node.id.hex() : address,
-                              server.health->shard_of(node.id).hex(), 0, node.failed});
+    const auto has_caught_up = [&](const ReplicationStatus::Replica& replica) {
+      return replica.id == node.id && replica.caught_up;
+    };
+    facts->members.push_back(
+        {.address = address.empty() ? node.id.hex() : address,
+         .shard = server.health->shard_of(node.id).hex(),
+         .failed = node.failed,
+         .is_behind = node.primary == routing.self &&
+                      std::ranges::none_of(replication.replicas, has_caught_up),
+         .is_old = node.formats < kNewestFormatLevel});
   }
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;
   }
-  const ReplicationStatus replication = server.cluster->replication();
   facts->repaired_rows = replication.mended_rows;
   for (const ReplicationStatus::Replica& replica : replication.replicas) {
     if (replica.equal_ms != UINT64_MAX)
@@ -56,8 +66,14 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
   }
   if (!routing.primary) return;
   facts->lacks_replicas = false;
-  if (replication.primary.state != ReplicationStatus::Link::State::kConnected)
-    facts->lost_primary = known_address(replication.primary);
+  if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
+  facts->lost_primary = known_address(replication.primary);
+  if (facts->lost_primary.empty()) facts->lost_primary = routing.primary.hex();
+  facts->primary_refusal = replication.primary.refusal;
+  // A replica has no history until its first copy is complete, even if the copy has broken off.
+  const ReplicationLog* const log = server.keyspace.replication_log();
+  facts->copying = replication.primary.state == ReplicationStatus::Link::State::kSyncing ||
+                   (log != nullptr && log->position().history.empty());
 }
 
 }  // namespace

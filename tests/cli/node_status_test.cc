@@ -60,20 +60,26 @@ TEST(NodeStatusTest, RedisIsNoSyntropyNode) {
 }
 
 TEST(NodeStatusTest, HealthyNodeHasNothingToReport) {
-  const NodeStatus status = status_with({}, {});
+  const NodeStatus status = status_with("problems", "0");
   EXPECT_THAT(status.problems(), IsEmpty());
   EXPECT_THAT(status.warnings(), IsEmpty());
   EXPECT_THAT(status_text(status, "h:1"), HasSubstr("h:1: healthy\n"));
+}
+
+TEST(NodeStatusTest, NodeWithoutAListIsNotPlainlyHealthy) {
+  const NodeStatus status = status_with({}, {});
+  EXPECT_THAT(status.warnings(), ElementsAre(HasSubstr("doesn't list its problems")));
+  EXPECT_THAT(status_text(status, "h:1"), HasSubstr("h:1: healthy, with warnings\n"));
 }
 
 TEST(NodeStatusTest, EachFailureIsAProblem) {
   EXPECT_THAT(status_with("storage_status", "degraded").problems(),
               ElementsAre(HasSubstr("writes are refused")));
   EXPECT_THAT(status_with("aof_last_write_status", "err").problems(),
-              ElementsAre(HasSubstr("last sync")));
+              ElementsAre(HasSubstr("could not sync")));
   EXPECT_THAT(status_with("rdb_last_bgsave_status", "err").problems(),
-              ElementsAre(HasSubstr("last snapshot failed")));
-  EXPECT_THAT(status_with("loading", "1").problems(), ElementsAre(HasSubstr("starting")));
+              ElementsAre(HasSubstr("could not make its last snapshot")));
+  EXPECT_THAT(status_with("loading", "1").problems(), ElementsAre(HasSubstr("refuses clients")));
 }
 
 TEST(NodeStatusTest, DegradedNodeSaysWhyAndIsUnhealthy) {
@@ -84,7 +90,7 @@ TEST(NodeStatusTest, DegradedNodeSaysWhyAndIsUnhealthy) {
   ASSERT_TRUE(status.ok());
   const std::string text = status_text(*status, "h:1");
   EXPECT_THAT(text, HasSubstr("h:1: UNHEALTHY\n"));
-  EXPECT_THAT(text, HasSubstr("PROBLEM  the disk failed"));
+  EXPECT_THAT(text, HasSubstr("PROBLEM  This node has a failed disk"));
   EXPECT_THAT(text, HasSubstr("No space left on device"));
   EXPECT_EQ(status_json(*status, "h:1")["healthy"], false);
 }
@@ -96,7 +102,7 @@ TEST(NodeStatusTest, WhatSomebodyShouldLookAtIsAWarningOnly) {
                                      {"storage_rocksdb_unsynced_tail_dropped_at_start", "1"},
                                      {"connected_clients", "9500"}}) {
     const NodeStatus status = status_with(field, value);
-    EXPECT_EQ(status.warnings().size(), 1u) << field;
+    EXPECT_EQ(status.warnings().size(), 2u) << field;  // and that the node has no list
     EXPECT_THAT(status.problems(), IsEmpty()) << field;
   }
 }

@@ -96,6 +96,8 @@ class LoneNode(DashboardCase):
         self.assertEqual(code, 1)
         self.assertIn("PROBLEM  " + title, text)
         self.assertEqual(node.http("/healthz")[0], 503)
+        status, kinds = node.http("/healthz/cluster")
+        self.assertEqual((status, "slots-unassigned" in kinds.split()), (503, True))
         self.assertIn('kind="slots-unassigned"', node.http("/metrics")[1])
         self.assertIn(title, str(node.overview()["problems"]))
         self.assertRegex(node.log(), r"\.\d{3}[+-]\d\d:\d\d warning health")
@@ -132,9 +134,9 @@ class InACluster(DashboardCase):
         removal["plan"] = first.http("/api/actions", removal)[1]["plan"]
         self.assertIn("To confirm", first.http("/api/actions", removal)[1]["error"])
         self.act(first, name="add", address=spare.address, primary=second.address)
+        self.assertTrue(spare.is_linked())
         removal["confirm"] = third.address
         self.assertIn("has changed", first.http("/api/actions", removal)[1]["error"])
-        eventually(spare.is_linked, "the new node follows")
         cluster.wait_ok()
         self.act(first, name="move", slots="3300, 7-9", to=third.address)
         eventually(lambda: plain(third.call("GET", "b")) == "kept", "the key has moved")

@@ -62,6 +62,8 @@ syntropy_executable(
     version.cc
     backup.cc
     restore.cc
+    cluster_waits.cc
+    lost_shard.cc
   LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
 syntropy_lump(syntropy 6)

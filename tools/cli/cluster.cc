@@ -13,8 +13,10 @@
 #include "server/cluster/cluster_plan.h"
 #include "server/resp/rdb_string.h"
 #include "tools/cli/cluster_client.h"
+#include "tools/cli/cluster_waits.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/endpoint.h"
+#include "tools/cli/lost_shard.h"
 #include "tools/cli/node_connection.h"
 #include "tools/cli/progress.h"
 
@@ -24,7 +26,6 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kPoll{100};
-constexpr std::chrono::seconds kPatience{60};  // for the nodes to agree
 
 struct ClusterOptions {
   NodeAddress entry;  // any node of the cluster
@@ -32,27 +33,13 @@ struct ClusterOptions {
   std::vector<std::string> nodes;
   size_t replicas = 0;
   std::string target;
+  std::string lost;
   std::vector<std::string> weights;
   double threshold = 2;
   SlotLoad by = SlotLoad::kCount;
   bool force = false;
   bool takeover = false;
 };
-
-Status wait_until(const std::string& what, const std::function<Result<bool>()>& done) {
-  Progress progress;
-  const SteadyClock::time_point give_up = SteadyClock::now() + kPatience;
-  while (true) {
-    const Result<bool> now = done();
-    if (now.ok() && *now) return {};
-    if (SteadyClock::now() > give_up) {
-      return now.ok() ? Status::unavailable("timed out after 60 s while waiting until " + what)
-                      : now.status();
-    }
-    progress.show("waiting until " + what, 0, 0);
-    std::this_thread::sleep_for(kPoll);
-  }
-}
 
 // --- telling -------------------------------------------------------------------------------------
 
@@ -95,15 +82,37 @@ Result<bool> confirmed(const ClusterOptions& options) {
   return answer == "y" || answer == "Y" || answer == "yes";
 }
 
-int end(const Status& done) {
-  if (!done.ok()) return report_failure(done);
-  std::puts("done");
-  return kExitOk;
+// Prints those that need attention. False if there is none.
+bool print_problems(const std::vector<HealthProblem>& problems) {
+  for (const HealthProblem& problem : problems) {
+    if (!needs_attention(problem)) continue;
+    std::printf("%s  %s\n", problem.level == Severity::kCritical ? "PROBLEM" : "WARNING",
+                problem.text().c_str());
+  }
+  return std::ranges::any_of(problems, needs_attention);
 }
 
-/// Kept for the answer no, which is nobody's failure.
-int stopped() {
-  std::puts("nothing was changed");
+/// Makes the change if it is confirmed. `watcher` reaches a node that is in the cluster afterwards.
+int carry_out(const ClusterOptions& options, const ClusterClient& watcher,
+              const std::function<Status()>& change) {
+  const auto yes = confirmed(options);
+  if (!yes.ok()) return report_failure(yes.status());
+  if (!*yes) {
+    std::puts("nothing was changed");
+    return kExitOk;
+  }
+  std::fflush(stdout);
+  const auto members = watcher.members();
+  if (!members.ok()) return report_failure(members.status());
+  const std::vector<HealthProblem> before = watcher.problems(*members);
+  if (const Status done = change(); !done.ok()) return report_failure(done);
+  const auto after = problems_after_change(watcher, before);
+  if (!after.ok()) {
+    std::printf("done, but the cluster can't be checked: %s\n",
+                std::string(after.status().message()).c_str());
+  } else {
+    std::puts(print_problems(*after) ? "done, but the cluster has the problems above" : "done");
+  }
   return kExitOk;
 }
 
@@ -181,10 +190,12 @@ int show_cluster(const ClusterOptions& options) {
   const bool ok = info->find("cluster_state:ok") != std::string::npos;
   const bool down = std::any_of(members->begin(), members->end(),
                                 [](const ClusterMember& member) { return member.failed; });
-  std::printf("the cluster is %s\n", !ok    ? "NOT SERVING"
-                                     : down ? "serving, with nodes down"
-                                            : "ok");
-  return ok && !down ? kExitOk : kExitUnhealthy;
+  const bool has_problems = print_problems(cluster.problems(*members));
+  std::printf("the cluster is %s\n", !ok            ? "NOT SERVING"
+                                     : down         ? "serving, with nodes down"
+                                     : has_problems ? "serving, with problems"
+                                                    : "ok");
+  return ok && !down && !has_problems ? kExitOk : kExitUnhealthy;
 }
 
 Status check_new(const NodeAddress& address) {
@@ -212,23 +223,6 @@ Status meet(const NodeAddress& who, const NodeAddress& whom) {
   if (self == members->end()) return Status::corruption(whom.text() + " does not list itself");
   return ClusterClient::tell(who, {"CLUSTER", "MEET", whom.host, std::to_string(whom.port),
                                    std::to_string(self->bus_port)});
-}
-
-// All of them see `count` nodes, none of which is a stranger, and all slots owned.
-Result<bool> agreed(const std::vector<NodeAddress>& nodes, size_t count, bool serving) {
-  for (const NodeAddress& node : nodes) {
-    const auto text = ClusterClient::ask(node, {"CLUSTER", "NODES"});
-    if (!text.ok()) return text.status();
-    const auto members = parse_cluster_nodes(*text);
-    if (!members.ok()) return members.status();
-    const bool strangers = std::any_of(members->begin(), members->end(),
-                                       [](const auto& member) { return member.handshake; });
-    if (members->size() != count || strangers) return false;
-    const auto info = ClusterClient::ask(node, {"CLUSTER", "INFO"});
-    if (!info.ok()) return info.status();
-    if (serving && info->find("cluster_state:ok") == std::string::npos) return false;
-  }
-  return true;
 }
 
 Result<std::string> id_of(const NodeAddress& node) {
@@ -273,7 +267,11 @@ Status make_cluster(const ClusterClient& cluster, const PlannedCluster& plan) {
     const Status follows = ClusterClient::tell(replica, {"CLUSTER", "REPLICATE", *id});
     if (!follows.ok()) return follows;
   }
-  return wait_until("the cluster serves", [&] { return agreed(all, all.size(), true); });
+  Status done = wait_until("the cluster serves", [&] { return agreed(all, all.size(), true); });
+  for (const auto& [replica, primary] : replicas) {
+    if (done.ok()) done = wait_for_copy(cluster, primary, replica);
+  }
+  return done;
 }
 
 int create_cluster(const ClusterOptions& options) {
@@ -291,38 +289,64 @@ int create_cluster(const ClusterOptions& options) {
       std::printf("    replica %s\n", replica.c_str());
     }
   }
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  return *yes ? end(make_cluster(cluster, *plan)) : stopped();
+  return carry_out(options, ClusterClient(*cluster.at(options.nodes.front())),
+                   [&] { return make_cluster(cluster, *plan); });
 }
 
-Status add_node(ClusterClient& cluster, const std::vector<ClusterMember>& members,
-                const NodeAddress& added, const ClusterMember* primary) {
-  const auto entry = std::find_if(members.begin(), members.end(),
-                                  [](const ClusterMember& member) { return member.myself; });
-  if (const Status copied = copy_secret(cluster.at(*entry), added); !copied.ok()) return copied;
-  const Status met = meet(cluster.at(*entry), added);
-  if (!met.ok()) return met;
+// Makes the node a member, as a primary without slots.
+Status join_cluster(const ClusterClient& cluster, const std::vector<ClusterMember>& members,
+                    const NodeAddress& added) {
+  const NodeAddress entry = cluster.at(*std::ranges::find_if(members, &ClusterMember::myself));
+  if (const Status copied = copy_secret(entry, added); !copied.ok()) return copied;
+  if (const Status met = meet(entry, added); !met.ok()) return met;
   std::vector<NodeAddress> all = {added};
   for (const ClusterMember& member : members) {
     if (!member.failed) all.push_back(cluster.at(member));
   }
-  const Status known = wait_until(
-      "all nodes know it", [&] { return agreed(all, members.size() + 1, /*serving=*/false); });
-  if (!known.ok()) return known;
-  if (primary != nullptr) {
-    const Status follows = ClusterClient::tell(added, {"CLUSTER", "REPLICATE", primary->id});
-    if (!follows.ok()) return follows;
-  }
-  const Status serves =
-      wait_until("it serves", [&] { return agreed({added}, members.size() + 1, true); });
-  if (!serves.ok() || primary != nullptr) return serves;
-  // Each shard has its own functions.
-  const Result<std::string> functions =
-      ClusterClient::ask(cluster.at(*entry), {"FUNCTION", "DUMP"});
-  if (!functions.ok()) return functions.status();
-  if (*functions == seal_dump_payload({})) return {};
-  return ClusterClient::tell(added, {"FUNCTION", "RESTORE", *functions, "REPLACE"});
+  return wait_until("all nodes know it",
+                    [&] { return agreed(all, members.size() + 1, /*serving=*/false); });
+}
+
+// Each shard has its own functions.
+Status copy_functions(const NodeAddress& from, const NodeAddress& to) {
+  const Result<std::string> functions = ClusterClient::ask(from, {"FUNCTION", "DUMP"});
+  if (!functions.ok() || *functions == seal_dump_payload({})) return functions.status();
+  return insist("it has the functions", to, {"FUNCTION", "RESTORE", *functions, "REPLACE"});
+}
+
+Status add_node(const ClusterOptions& options, const std::vector<ClusterMember>& members,
+                const NodeAddress& added, const ClusterMember* primary) {
+  const ClusterClient cluster(options.entry);
+  // A cluster that doesn't serve now won't do so because a node is added.
+  const Result<bool> serves = agreed({options.entry}, members.size(), /*serving=*/true);
+  Status done = serves.ok() ? join_cluster(cluster, members, added) : serves.status();
+  if (done.ok() && primary != nullptr)
+    done = ClusterClient::tell(added, {"CLUSTER", "REPLICATE", primary->id});
+  if (done.ok())
+    done = wait_until("it serves", [&] { return agreed({added}, members.size() + 1, *serves); });
+  if (!done.ok()) return done;
+  return primary != nullptr ? wait_for_copy(cluster, cluster.at(*primary), added)
+                            : copy_functions(options.entry, added);
+}
+
+int replace_shard(const ClusterOptions& options, const std::vector<ClusterMember>& members,
+                  const NodeAddress& added) {
+  const ClusterClient cluster(options.entry);
+  const Result<LostShard> lost = find_lost_shard(cluster, members, options.lost);
+  if (!lost.ok()) return report_failure(lost.status());
+  std::printf("add %s as the empty primary of slots %s\n", added.text().c_str(),
+              slots_text(lost->slots).c_str());
+  for (const ClusterMember& node : lost->nodes)
+    std::printf("remove %s, and give up its data\n", node.address().c_str());
+  return carry_out(options, cluster, [&] {
+    Status done = join_cluster(cluster, members, added);
+    if (done.ok()) done = take_over_lost_shard(*lost, added);
+    if (done.ok()) done = copy_functions(options.entry, added);
+    if (!done.ok()) return done;
+    std::printf("next: syntropy restore FOLDER -h %s -p %u --slots %s --missing\n",
+                added.host.c_str(), unsigned{added.port}, slots_text(lost->slots).c_str());
+    return done;
+  });
 }
 
 int add_to_cluster(const ClusterOptions& options) {
@@ -332,22 +356,24 @@ int add_to_cluster(const ClusterOptions& options) {
   const auto added = cluster.at(options.nodes.front());
   const Status fresh = added.ok() ? check_new(*added) : added.status();
   if (!fresh.ok()) return report_failure(fresh);
+  if (!options.lost.empty()) return replace_shard(options, *members, *added);
   const ClusterMember* primary = nullptr;
   if (!options.target.empty()) {
     const auto found = find_member(*members, options.target);
     if (!found.ok()) return report_failure(found.status());
     primary = *found;
-    if (!primary->is_primary()) {
-      return report_failure(Status::invalid_argument(options.target + " is not a primary"));
+    if (!primary->is_primary() || primary->failed) {
+      return report_failure(Status::invalid_argument(
+          options.target + (primary->failed ? " is down, so it can't be copied. If its whole shard "
+                                              "is lost, use --in-place-of"
+                                            : " is not a primary")));
     }
   }
   std::printf("add %s as %s\n", added->text().c_str(),
               primary == nullptr ? "a primary without slots ('syntropy cluster rebalance' gives it "
                                    "its share)"
                                  : ("a replica of " + primary->address()).c_str());
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  return *yes ? end(add_node(cluster, *members, *added, primary)) : stopped();
+  return carry_out(options, cluster, [&] { return add_node(options, *members, *added, primary); });
 }
 
 Status remove_node(ClusterClient& cluster, const std::vector<ClusterMember>& members,
@@ -356,11 +382,8 @@ Status remove_node(ClusterClient& cluster, const std::vector<ClusterMember>& mem
   if (!moved.ok()) return moved;
   const ClusterMember* const other = other_primary(members, leaving);
   if (other == nullptr) return Status::invalid_argument("no other primary would be left");
-  const Status forgotten = wait_until("it can be forgotten", [&]() -> Result<bool> {
-    const Status told = ClusterClient::tell(cluster.at(*other), {"CLUSTER", "FORGET", leaving.id});
-    if (!told.ok()) return told;
-    return true;
-  });
+  const Status forgotten =
+      insist("it can be forgotten", cluster.at(*other), {"CLUSTER", "FORGET", leaving.id});
   if (!forgotten.ok() || leaving.failed) return forgotten;
   return ClusterClient::tell(cluster.at(leaving), {"CLUSTER", "RESET", "SOFT"});
 }
@@ -372,13 +395,19 @@ int remove_from_cluster(const ClusterOptions& options) {
   const auto found = find_member(*members, options.nodes.front());
   if (!found.ok()) return report_failure(found.status());
   const ClusterMember& leaving = **found;
+  if (leaving.failed && !leaving.slots.empty()) {
+    return report_failure(Status::invalid_argument(
+        leaving.address() +
+        " is down and still owns slots. Start it or promote its replica. If its "
+        "whole shard is lost, use 'syntropy cluster add --in-place-of'"));
+  }
   const auto moves = plan_removal(*members, leaving);
   if (!moves.ok()) return report_failure(moves.status());
   print_moves(*members, *moves);
   std::printf("remove %s\n", leaving.address().c_str());
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  return *yes ? end(remove_node(cluster, *members, leaving, *moves)) : stopped();
+  const ClusterMember* const other = other_primary(*members, leaving);
+  return carry_out(options, other != nullptr ? ClusterClient(cluster.at(*other)) : cluster,
+                   [&] { return remove_node(cluster, *members, leaving, *moves); });
 }
 
 Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMember>& members,
@@ -429,9 +458,7 @@ int rebalance(const ClusterOptions& options) {
     return kExitOk;
   }
   print_moves(*members, *moves);
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  return *yes ? end(run_moves(cluster, *members, *moves)) : stopped();
+  return carry_out(options, cluster, [&] { return run_moves(cluster, *members, *moves); });
 }
 
 int fail_over(const ClusterOptions& options) {
@@ -447,9 +474,6 @@ int fail_over(const ClusterOptions& options) {
   const auto primary = find_member(*members, (*replica)->primary);
   std::printf("promote %s to replace its primary%s\n", (*replica)->address().c_str(),
               primary.ok() ? (", " + (*primary)->address()).c_str() : "");
-  const auto yes = confirmed(options);
-  if (!yes.ok()) return report_failure(yes.status());
-  if (!*yes) return stopped();
   std::vector<std::string> words = {"CLUSTER", "FAILOVER"};
   if (options.takeover) {
     words.emplace_back("TAKEOVER");
@@ -457,17 +481,27 @@ int fail_over(const ClusterOptions& options) {
     words.emplace_back("FORCE");
   }
   const NodeAddress address = cluster.at(**replica);
-  const Status begun = ClusterClient::tell(address, words);
-  if (!begun.ok()) return report_failure(begun);
-  return end(wait_until("it is the primary", [&]() -> Result<bool> {
-    const auto text = ClusterClient::ask(address, {"CLUSTER", "NODES"});
-    if (!text.ok()) return text.status();
-    const auto now = parse_cluster_nodes(*text);
+  const auto is_promoted = [&]() -> Result<bool> {
+    const auto now = ClusterClient(address).members();
     if (!now.ok()) return now.status();
     return std::any_of(now->begin(), now->end(), [](const ClusterMember& member) {
       return member.myself && member.is_primary() && !member.slots.empty();
     });
-  }));
+  };
+  return carry_out(options, ClusterClient(address), [&] {
+    const Status begun = ClusterClient::tell(address, words);
+    return begun.ok() ? wait_until("it is the primary", is_promoted) : begun;
+  });
+}
+
+void add_join_options(CLI::App* command, ClusterOptions* options) {
+  command->add_option("node", options->nodes, "host:port of the node")->required()->expected(1);
+  command->add_option("--replica-of", options->target,
+                      "Primary to replicate; by default the node is a primary without slots");
+  command
+      ->add_option("--in-place-of", options->lost,
+                   "A node of a shard that is lost: take its slots, empty, and remove its nodes")
+      ->excludes("--replica-of");
 }
 
 void add_load_option(CLI::App& command, SlotLoad* by) {
@@ -508,9 +542,9 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   };
   {
     auto [command, options] =
-        declare("status", "Show the nodes, their roles and their slots", show_cluster,
+        declare("status", "Show the nodes, their slots and their problems", show_cluster,
                 /*changes=*/false);
-    command->footer("Exit code: 0 ok, 1 not serving or nodes down, 2 unreachable.");
+    command->footer("Exit code: 0 ok, 1 a node has a problem or a warning, 2 unreachable.");
   }
   {
     auto [command, options] =
@@ -522,9 +556,7 @@ void add_cluster_command(CLI::App& app, int* exit_code) {
   }
   {
     auto [command, options] = declare("add", "Add an empty node to the cluster", add_to_cluster);
-    command->add_option("node", options->nodes, "host:port of the node")->required()->expected(1);
-    command->add_option("--replica-of", options->target,
-                        "Primary to replicate; by default the node is a primary without slots");
+    add_join_options(command, options.get());
   }
   {
     auto [command, options] =

@@ -1,5 +1,9 @@
 #include "tools/cli/cluster_client.h"
 
+#include <algorithm>
+#include <atomic>
+#include <thread>
+
 #include "rpc/crypto.h"
 
 namespace syntropy {
@@ -29,6 +33,29 @@ Result<NodeAddress> ClusterClient::at(const std::string& text) const {
     return Status::invalid_argument("'" + text + "' is not a host:port");
   }
   return at(endpoint->address.host, endpoint->address.port);
+}
+
+NodeReport ClusterClient::report_of(const ClusterMember& member) const {
+  if (!can_be_asked(member)) return {member};
+  Result<NodeConnection> node = NodeConnection::open(member.myself ? entry_ : at(member));
+  const Result<std::string> info =
+      node.ok() ? node->call_text({"INFO", "default", "problems"}) : node.status();
+  if (!info.ok()) return {member, {}, std::string(info.status().message())};
+  return {member, parse_info(*info)};
+}
+
+std::vector<HealthProblem> ClusterClient::problems(
+    const std::vector<ClusterMember>& members) const {
+  constexpr size_t kMaxThreads = 32;  // nodes that hang take their timeouts side by side
+  std::vector<NodeReport> reports(members.size());
+  std::atomic<size_t> next = 0;
+  const auto ask_members = [&] {
+    for (size_t i = next++; i < members.size(); i = next++) reports[i] = report_of(members[i]);
+  };
+  std::vector<std::thread> threads(std::min(kMaxThreads, members.size()));
+  for (std::thread& thread : threads) thread = std::thread(ask_members);
+  for (std::thread& thread : threads) thread.join();
+  return cluster_problems(reports);
 }
 
 Result<std::string> ClusterClient::ask(const NodeAddress& address,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "server/cluster/cluster_plan.h"
+#include "server/health/cluster_problems.h"
 #include "storage/base/status.h"
 #include "tools/cli/endpoint.h"
 #include "tools/cli/node_connection.h"
@@ -27,6 +28,11 @@ class ClusterClient {
   NodeAddress at(const std::string& host, uint16_t port) const;
   /// kInvalidArgument: the text is no host:port.
   Result<NodeAddress> at(const std::string& text) const;
+
+  /// Asks the member for its problems. If it doesn't answer, the report says why.
+  NodeReport report_of(const ClusterMember& member) const;
+  /// Asks all members, several at a time, and returns cluster_problems().
+  std::vector<HealthProblem> problems(const std::vector<ClusterMember>& members) const;
 
   static Result<std::string> ask(const NodeAddress& address, const std::vector<std::string>& words);
   static Status tell(const NodeAddress& address, const std::vector<std::string>& words) {

@@ -1,11 +1,7 @@
 #include "tools/cli/node_status.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <charconv>
-
-#include "tools/cli/progress.h"
 
 namespace syntropy {
 namespace {
@@ -122,53 +118,18 @@ Result<NodeStatus> read_node_status(const InfoFields& fields, std::string_view s
   status.write_stalled = info.flag("storage_write_stalled");
   status.sync_policy = sync_policy;
   read_durability(info, &status);
-  status.listed = read_problems(fields);
+  status.listed = problems_of_node(fields, {});
   return status;
 }
 
 std::vector<std::string> NodeStatus::problems() const {
-  if (listed) return problem_texts(*listed, /*critical=*/true);
-  std::vector<std::string> found;
-  if (loading) found.emplace_back("it is still starting");
-  if (degraded) {
-    found.push_back(fmt::format("the disk failed and writes are refused until it recovers: {}",
-                                degraded_why.empty() ? "no reason given" : degraded_why));
-  } else if (!last_sync_ok) {
-    found.emplace_back("the last sync to disk failed: the newest writes may not be durable");
-  }
-  if (!snapshot_ok) {
-    found.emplace_back("the last snapshot failed; the node's log says why");
-  }
-  return found;
+  return problem_texts(listed, /*critical=*/true);
 }
 
 std::vector<std::string> NodeStatus::warnings() const {
-  if (listed) return problem_texts(*listed, /*critical=*/false);
-  std::vector<std::string> found;
-  if (clock_refusals != 0) {
-    found.push_back(fmt::format(
-        "clock: {} stamps of other nodes were too far ahead, by up to {}; compare the clocks of "
-        "the machines",
-        with_separators(clock_refusals), duration_text(clock_worst_drift_ms / 1000)));
-  }
-  if (write_stalled) {
-    found.push_back(
-        fmt::format("writes are slowed down: {} wait for compaction; the disk cannot keep up",
-                    bytes_text(pending_compaction_bytes)));
-  }
-  if (recoveries != 0) {
-    found.push_back(
-        fmt::format("the disk failed and recovered {} times since the start", recoveries));
-  }
-  if (tail_dropped) {
-    found.emplace_back(
-        "a power loss or kernel crash before this start lost writes that had never been synced; "
-        "none was promised to be durable");
-  }
-  if (max_clients != 0 && clients * 10 >= max_clients * 9) {
-    found.push_back(fmt::format("{} of {} allowed clients are connected", clients, max_clients));
-  }
-  return found;
+  std::vector<std::string> texts = problem_texts(listed, /*critical=*/false);
+  for (const HealthProblem& problem : elsewhere) texts.push_back(problem.text());
+  return texts;
 }
 
 }  // namespace syntropy

@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <nlohmann/json_fwd.hpp>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -73,8 +72,9 @@ struct NodeStatus {
   uint64_t clock_refusals = 0;  // stamps of others too far ahead to be followed
   uint64_t clock_worst_drift_ms = 0;
 
-  /// Nothing if the node is too old to list its problems. Then they are judged from the fields above.
-  std::optional<std::vector<HealthProblem>> listed;
+  std::vector<HealthProblem> listed;  // problems_of_node()
+  /// What only other nodes of its cluster know. These are warnings, whatever their level.
+  std::vector<HealthProblem> elsewhere;
 
   /// What is wrong, one sentence each. Empty: the node is healthy.
   std::vector<std::string> problems() const;

@@ -1,8 +1,10 @@
 // NodeStatus on a screen and as JSON.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "server/health/cluster_problems.h"
 #include "tools/cli/node_status.h"
 #include "tools/cli/progress.h"
 
@@ -65,8 +67,12 @@ void add_durability(const NodeStatus& status, Screen* screen) {
 
 std::string status_text(const NodeStatus& status, std::string_view address) {
   const std::vector<std::string> problems = status.problems();
+  const bool warns = !status.elsewhere.empty() || std::ranges::any_of(status.listed, needs_attention);
+  const char* const verdict = !problems.empty() ? "UNHEALTHY"
+                              : warns           ? "healthy, with warnings"
+                                                : "healthy";
   Screen screen;
-  screen.text() = fmt::format("{}: {}\n", address, problems.empty() ? "healthy" : "UNHEALTHY");
+  screen.text() = fmt::format("{}: {}\n", address, verdict);
   screen.line("node", "Syntropy {} (Redis {}), {}, up {}, process {}", status.version,
               status.redis_version, status.role, duration_text(status.uptime_s), status.process_id);
   screen.line("clients", "{} of {}, {} of them waiting", with_separators(status.clients),

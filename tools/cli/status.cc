@@ -1,8 +1,10 @@
 // `syntropy status`: is a running node well?
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/node_connection.h"
 #include "tools/cli/node_status.h"
@@ -15,6 +17,28 @@ struct StatusOptions {
   bool json = false;
 };
 
+// The problems of the node's cluster that need attention, and that the node doesn't list itself.
+std::vector<HealthProblem> problems_elsewhere(NodeAddress address, const NodeStatus& status) {
+  constexpr double kOthersTimeoutS = 2;  // a node that hangs must not fail the check of this one
+  address.timeout_s = std::min(address.timeout_s, kOthersTimeoutS);
+  const ClusterClient cluster(address);
+  const auto members = cluster.members();
+  if (!members.ok()) {
+    return {{Severity::kWarning, "unreachable", {},
+             "The other nodes can't be asked: " + std::string(members.status().message()),
+             "Run this as a user that may use CLUSTER NODES."}};
+  }
+  const auto self = std::ranges::find_if(*members, &ClusterMember::myself);
+  std::vector<HealthProblem> problems = cluster.problems(*members);
+  std::erase_if(problems, [&](const HealthProblem& problem) {
+    const bool is_own = self != members->end() && problem.node == self->address();
+    return !needs_attention(problem) || std::ranges::any_of(status.listed, [&](const auto& listed) {
+      return listed.is_same(problem) || (is_own && listed.node.empty() && listed.kind == problem.kind);
+    });
+  });
+  return problems;
+}
+
 Result<NodeStatus> ask(const NodeAddress& address) {
   Result<NodeConnection> node = NodeConnection::open(address);
   if (!node.ok()) return node.status();
@@ -23,7 +47,11 @@ Result<NodeStatus> ask(const NodeAddress& address) {
   // CONFIG may have been renamed away; then the policy stays unknown.
   const auto policy = node->call({"CONFIG", "GET", "appendfsync"});
   const bool known = policy.ok() && policy->size() == 2;
-  return read_node_status(parse_info(*info), known ? (*policy)[1] : std::string());
+  const InfoFields fields = parse_info(*info);
+  Result<NodeStatus> status = read_node_status(fields, known ? (*policy)[1] : std::string());
+  if (status.ok() && field_number(fields, "cluster_enabled") != 0)
+    status->elsewhere = problems_elsewhere(address, *status);
+  return status;
 }
 
 /// Error texts may hold bytes that are no UTF-8.
@@ -57,7 +85,8 @@ void add_status_command(CLI::App& app, int* exit_code) {
   add_address_options(*command, &options->address);
   command->add_flag("--json", options->json, "Print JSON, for programs");
   command->footer(
-      "Exit code: 0 healthy, 1 unhealthy (see the PROBLEM lines), 2 unreachable.\n\n"
+      "Exit code: 0 healthy, 1 unhealthy (see the PROBLEM lines), 2 unreachable.\n"
+      "Problems of other nodes of its cluster are warnings; 'syntropy cluster status' judges all.\n\n"
       "Examples:\n"
       "  syntropy status -h db1 -p 7379\n"
       "  syntropy status --json | jq .durability\n"
