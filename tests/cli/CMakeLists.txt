@@ -13,6 +13,7 @@ syntropy_test(
     tree_problems_test.cc
     ${PROJECT_SOURCE_DIR}/tests/trees/tree_node.cc
     backup_catalog_test.cc
+    archive_copy_test.cc
   LINK syntropy_backup syntropy_cli syntropy::jemalloc
   ALONE endpoint_test.cc)
 

@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """`syntropy backup` and `restore` against real nodes: all types, load, failover, moves, damage."""
 
+import datetime
 import itertools
 import json
 import os
 import pathlib
+import random
+import re
 import signal
 import subprocess
 import tempfile
@@ -167,6 +170,23 @@ class SingleNode(BackupCase):
         self.assertEqual(plain(self.client.call("MGET", "{b}1", "{b}2", "c", "d")),
                          ["old", "old", "new", "old"])
 
+    def test_missing_keeps_what_exists_but_finishes_an_interrupted_value(self):
+        write_all_types(self.client)
+        self.create(self.source)
+        run(self.copy, "SET counter new", "RPUSH list600 mine", "SADD set600 part",
+            "SET syntropy-restore-unfinished:set600 1", ["FUNCTION", "LOAD", LIBRARY % 2])
+        for _ in range(2):
+            self.restore(self.target, "--missing")
+        self.assertEqual([plain(self.copy.call(*command.split())) for command in
+                          ("GET counter", "LRANGE list600 0 -1", "KEYS syntropy-restore*")],
+                         ["new", ["mine"], []])
+        self.assertEqual(self.copy.integer("FCALL", "answer", 0), 2)
+        for client in (self.client, self.copy):
+            run(client, "DEL counter list600", "FUNCTION FLUSH")
+        self.assert_same(self.source, self.target)
+        for wrong in ("", "9-8", "16384"):
+            self.assertIn("--slots", self.restore(self.target, "--slots", wrong, code=2))
+
     def test_damage_to_any_file_is_found_before_anything_is_written(self):
         fill(self.client, 100)
         archiver = self.archive(self.source)
@@ -305,6 +325,75 @@ class Shards(BackupCase):
         self.assert_has_first_steps(target, acknowledged, acknowledged + 1)
         self.restore(target[1], "--replace")
         self.assert_same(source[0], target[0])
+
+    def test_a_copy_of_a_running_archive_restores_the_moment_that_it_names(self):
+        source, target = Cluster(self, 2, PATIENT_MS).create(2), self.start_server()
+        anywhere, copy = self.connect(source[0]), self.connect(target)
+        run(anywhere, "CLIENT ROUTING PROXY")
+        archiver = self.archive(source[0], "--every", "2")
+        writes, versions = [], {}  # (sent, acknowledged) of each write; each file's contents
+        while len(versions.get("backup-000003.coverage", ())) < 1:
+            sent = now_ms()
+            run(anywhere, ["RPUSH", "ab"[len(writes) % 2], len(writes)])
+            writes.append((sent, now_ms()))
+            moment(10)
+            for path in self.folder.glob("backup-*"):
+                if path.suffix != ".new":
+                    versions.setdefault(path.name, {})[path.read_bytes()] = None
+        archiver.kill()
+        self.folder, chance = self.temp / "copy", random.Random(1)
+        self.folder.mkdir()
+        for _ in range(8):
+            torn = chance.choice(sorted(set(versions) - {"backup-000001.manifest"}))
+            for name, contents in versions.items():
+                content = chance.choice(list(contents))
+                length = chance.randint(0, len(content)) if name == torn else None
+                (self.folder / name).write_bytes(content[:length])
+            run(copy, "FLUSHALL")
+            named = re.search(r"state of (.*) UTC", self.restore(target))[1]
+            then = round(datetime.datetime.fromisoformat(named + "+00:00").timestamp() * 1000)
+            lists = (plain(copy.call("LRANGE", name, 0, -1)) for name in "ab")
+            found = sorted(map(int, itertools.chain(*lists)))
+            self.assertEqual(found, list(range(len(found))))
+            self.assertGreaterEqual(len(found), sum(done <= then for _, done in writes))
+            self.assertLessEqual(len(found), sum(sent <= then for sent, _ in writes))
+
+    def lose_a_shard(self, primaries):
+        """Follows "Restoring a lost shard" of docs/operating.md."""
+        cluster, model = Cluster(self, 2 * primaries + 2), self.start_server()
+        spares = [cluster.nodes.pop() for _ in range(2)]
+        entry, lost = cluster.create(primaries)[1], [cluster[0], cluster[primaries]]
+        anywhere, expected = self.connect(entry), self.connect(model)
+        run(anywhere, "CLIENT ROUTING PROXY")
+        for client in (anywhere, expected):
+            fill(client, 300)
+            run(client, "MSET b old {b}2 old", "SET a old", ["FUNCTION", "LOAD", LIBRARY % 1])
+        self.create(entry)
+        for client in (anywhere, expected):
+            run(client, "DEL a", "SET {a}2 later")
+        adding = ["cluster", "add", node(spares[0]), "--in-place-of", node(lost[0]),
+                  "-p", entry.port, "--yes"]
+        lost[0].kill()
+        self.assertIn("not lost", self.tool(*adding, code=2))
+        lost[1].kill()
+        wait_until(lambda: sum(bool({"fail", "fail?"} & known["flags"])
+                               for known in entry.nodes().values()) == 2, SETTLE_TIMEOUT_S, "down")
+        self.tool("cluster", "status", "-p", entry.port, code=1)
+        advice = re.search(r"next: syntropy restore FOLDER (.*)", self.tool(*adding))[1]
+        run(spares[0], "SET b new")
+        run(expected, "SET b new")
+        self.tool("restore", self.folder, *advice.split())
+        self.tool("cluster", "add", node(spares[1]), "--replica-of", node(spares[0]),
+                  "-p", entry.port, "--yes")
+        self.assert_same(model, entry)
+        self.assertEqual(int(spares[0].text("FCALL", "answer", 0)), 1)
+        self.assertIn("the cluster is ok", self.tool("cluster", "status", "-p", entry.port))
+
+    def test_one_of_three_shards_is_lost(self):
+        self.lose_a_shard(3)
+
+    def test_one_of_two_shards_is_lost(self):
+        self.lose_a_shard(2)
 
     def test_the_archiver_follows_moves_and_failover_and_refuses_the_gaps(self):
         source, target = Cluster(self, 3, PATIENT_MS).create(2), self.start_server()

@@ -28,6 +28,7 @@ syntropy_test(
     waiting_clients_test.cc
     ../support/fake_cluster.cc
     ../support/test_services.cc
+    backup_session_test.cc
   LINK syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.

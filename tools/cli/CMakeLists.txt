@@ -31,6 +31,7 @@ syntropy_lump(syntropy_cli 10)
 
 add_library(
   syntropy_backup STATIC
+  archive_reach.cc
   backup_catalog.cc
   backup_file.cc
   backup_folder.cc
@@ -41,7 +42,7 @@ add_library(
   restore_target.cc)
 target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy_types syntropy::lzf syntropy::xxhash)
 syntropy_use_precompiled(syntropy_backup precompiled_cli)
-syntropy_lump(syntropy_backup 8)
+syntropy_lump(syntropy_backup 9)
 
 syntropy_executable(
   syntropy

@@ -31,6 +31,10 @@ Status known_damage(const BackupCatalog& catalog, const Backup& backup) {
   return chain.ok() ? backup.archive_damage : chain;
 }
 
+bool is_whole(const BackupCatalog& catalog, const Backup& backup) {
+  return known_damage(catalog, backup).ok() && backup.archive_cut.ok();
+}
+
 void print_backup_table(const BackupCatalog& catalog) {
   constexpr std::string_view kColumns = "{:>6}  {:<11}  {:<27}  {:>6}  {:>13}  {:>10}  {}\n";
   fmt::print(kColumns, "backup", "kind", "as of", "shards", "keys", "size", "archived until");
@@ -48,6 +52,7 @@ void print_backup_table(const BackupCatalog& catalog) {
                moment_text(backup.time_ms), backup.shards.size(), with_separators(backup.keys),
                bytes_text(backup.rows_bytes + backup.changes_bytes),
                archived_ms == 0 ? "-" : moment_text(backup.last_ms()));
+    if (!backup.archive_cut.ok()) fmt::print("        {}\n", backup.archive_cut.message());
   }
 }
 
@@ -56,7 +61,7 @@ void print_backup_json(const BackupCatalog& catalog) {
   for (const auto& [number, backup] : catalog) {
     fmt::print(R"({}{{"backup": {}, "damaged": {}, "full": {}, "time_ms": {}, "last_ms": {}, )"
                R"("shards": {}, "keys": {}, "rows_bytes": {}, "changes_bytes": {}}})",
-               std::exchange(before, ",\n "), number, !known_damage(catalog, backup).ok(),
+               std::exchange(before, ",\n "), number, !is_whole(catalog, backup),
                backup.parent_id == 0, backup.time_ms, backup.last_ms(), backup.shards.size(),
                backup.keys, backup.rows_bytes, backup.changes_bytes);
   }
@@ -68,7 +73,7 @@ int list_backups(const std::string& path, bool as_json) {
   if (!folder.ok()) return report_failure(folder.status());
   (as_json ? print_backup_json : print_backup_table)(folder->catalog());
   for (const auto& [number, backup] : folder->catalog()) {
-    if (!known_damage(folder->catalog(), backup).ok()) return kExitUnhealthy;
+    if (!is_whole(folder->catalog(), backup)) return kExitUnhealthy;
   }
   return kExitOk;
 }
@@ -83,7 +88,12 @@ int verify_backups(const std::string& path, std::optional<uint64_t> only) {
   int exit_code = kExitOk;
   for (const auto& [number, backup] : folder->catalog()) {
     if (only && only != number) continue;
-    const Status verified = verify_backup(*folder, backup, pulse);
+    Status verified = verify_backup(*folder, backup, pulse);
+    if (verified.ok() && !backup.archive_cut.ok()) {
+      verified = Status::corruption(fmt::format("{}; it can be restored up to {}",
+                                                backup.archive_cut.message(),
+                                                moment_text(backup.last_ms())));
+    }
     line.clear();
     if (!verified.ok() && !verified.is(StatusCode::kCorruption)) return report_failure(verified);
     fmt::print("backup {}: {}\n", number, verified.ok() ? "ok" : verified.message());

@@ -1,6 +1,7 @@
 #include "tools/cli/backup_catalog.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -24,9 +25,12 @@ Result<RestorePoint> find_moment(const BackupCatalog& catalog, uint64_t time_ms)
   std::string notes;
   for (auto at = catalog.rbegin(); at != catalog.rend(); ++at) {
     const Backup& backup = at->second;
-    const Status& damage = backup.damage.ok() ? backup.archive_damage : backup.damage;
-    if (!damage.ok()) notes += fmt::format("\n  {}", damage.message());
-    if (!backup.damage.ok()) continue;
+    const Status chain = chain_of(catalog, backup).status();
+    for (const Status& damage : {chain, backup.archive_damage, backup.archive_cut}) {
+      if (!damage.ok() && notes.find(damage.message()) == notes.npos)
+        notes += fmt::format("\n  {}", damage.message());
+    }
+    if (!chain.ok()) continue;
     if (time_ms < backup.time_ms) {
       after = std::min(after, backup.time_ms);
     } else if (time_ms > backup.last_ms()) {
@@ -38,6 +42,47 @@ Result<RestorePoint> find_moment(const BackupCatalog& catalog, uint64_t time_ms)
   if (before != 0) notes += "\n  nearest moment before it: " + moment_text(before);
   if (after != UINT64_MAX) notes += "\n  nearest moment after it:  " + moment_text(after);
   return Status::not_found("no backup or archive covers " + moment_text(time_ms) + notes);
+}
+
+// Whether chain_of() fails only because files are missing or cut short.
+bool lacks_files(const BackupCatalog& catalog, const Backup& backup) {
+  const Backup* link = &backup;
+  while (link->damage.ok() && link->parent_id != 0) {
+    const auto parent = catalog.find(link->number - 1);
+    if (parent == catalog.end()) return true;
+    if (parent->second.damage.ok() && parent->second.id != link->parent_id) return false;
+    link = &parent->second;
+  }
+  return link->is_incomplete;
+}
+
+Result<RestorePoint> find_newest(const BackupCatalog& catalog) {
+  std::vector<std::string> shortfalls;
+  const Backup* newest = nullptr;
+  for (auto at = catalog.rbegin(); at != catalog.rend(); ++at) {
+    const Backup& backup = at->second;
+    Status usable = chain_of(catalog, backup).status();
+    if (lacks_files(catalog, backup)) {
+      if (newest == nullptr && std::ranges::count(shortfalls, usable.message()) == 0)
+        shortfalls.emplace_back(usable.message());
+      continue;
+    }
+    if (usable.ok()) usable = backup.archive_damage;
+    if (!usable.ok() && newest == nullptr) return usable;
+    if (!usable.ok()) break;
+    if (!backup.archive_cut.ok()) shortfalls.emplace_back(backup.archive_cut.message());
+    if (newest == nullptr || backup.last_ms() > newest->last_ms()) newest = &backup;
+    // An archive goes on until the next backup is complete, so it may reach further than what a
+    // copy has of the next archive. Otherwise numbers decide, because a clock may have been set back.
+    const bool is_unsaved = backup.has_changes_file && backup.archived_ms == 0;
+    if (backup.archive_cut.ok() && !is_unsaved) break;
+  }
+  if (newest == nullptr)
+    return Status::corruption(
+        fmt::format("no backup in the folder is complete: {}", fmt::join(shortfalls, "; ")));
+  RestorePoint point{newest, {}, std::move(shortfalls)};
+  if (newest->last_ms() > newest->time_ms) point.changes_until_ms = newest->last_ms();
+  return point;
 }
 
 // Takes ".25" off the front, if there is a fraction.
@@ -108,7 +153,7 @@ bool covers_each_slot_once(const std::vector<BackupShard>& shards) {
 
 Result<std::vector<const Backup*>> chain_of(const BackupCatalog& catalog, const Backup& backup) {
   std::vector<const Backup*> chain = {&backup};
-  while (chain.back()->parent_id != 0) {
+  while (chain.back()->damage.ok() && chain.back()->parent_id != 0) {
     const Backup& child = *chain.back();
     const auto parent = catalog.find(child.number - 1);
     if (parent == catalog.end() ||
@@ -144,16 +189,13 @@ Result<RestorePoint> find_restore_point(const BackupCatalog& catalog,
                                         std::optional<uint64_t> number,
                                         std::optional<uint64_t> time_ms) {
   if (catalog.empty()) return Status::not_found("the folder holds no backup");
-  if (!number && time_ms) return find_moment(catalog, *time_ms);
-  const uint64_t wanted = number.value_or(catalog.rbegin()->first);
-  if (!catalog.contains(wanted))
+  if (!number) return time_ms ? find_moment(catalog, *time_ms) : find_newest(catalog);
+  if (!catalog.contains(*number))
     return Status::not_found(
-        fmt::format("there is no backup {}; see 'syntropy backup list'", wanted));
-  const Backup& backup = catalog.at(wanted);
+        fmt::format("there is no backup {}; see 'syntropy backup list'", *number));
+  const Backup& backup = catalog.at(*number);
   if (!backup.damage.ok()) return backup.damage;
-  if (number) return RestorePoint{&backup};
-  if (!backup.archive_damage.ok()) return backup.archive_damage;
-  return find_moment(catalog, backup.last_ms());
+  return RestorePoint{&backup};
 }
 
 std::string moment_text(uint64_t time_ms) {

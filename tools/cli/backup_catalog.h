@@ -31,11 +31,16 @@ struct Backup {
   uint64_t digest = 0;  // the sum of backup_row_hash(), likewise
   uint64_t rows_bytes = 0;
   std::vector<BackupShard> shards;  // each slot is in exactly one
-  Status damage;                    // of its manifest; if set, only `number` is known
+  Status damage;  // of its manifest, or of the size of its rows; if set, only `number` is sure
+  /// The damage is a file that is missing or cut short, as in a copy of a folder that was in use.
+  bool is_incomplete = false;
 
   uint64_t archived_ms = 0;  // all changes up to then are archived; 0: none are
   uint64_t changes_bytes = 0;
   Status archive_damage;  // if set, these two are unknown
+  /// If set, a file of the archive is missing or cut short. These two then describe what is left.
+  Status archive_cut;
+  bool has_changes_file = false;
 
   uint64_t last_ms() const { return archived_ms > time_ms ? archived_ms : time_ms; }
 };
@@ -60,11 +65,14 @@ struct RestorePoint {
   const Backup* backup = nullptr;
   std::optional<uint64_t> changes_until_ms =
       {};  // inclusive; nullopt: the backup without its changes
+  /// Why no newer moment was taken: the files that are missing or cut short, one sentence each.
+  std::vector<std::string> shortfalls = {};
 
   uint64_t time_ms() const { return changes_until_ms.value_or(backup->time_ms); }
 };
-/// The backup of that number, or else that moment, or else the newest moment. Never takes another
-/// moment instead: kNotFound names the nearest ones.
+/// The backup of that number, or else that moment. Never takes another moment instead: kNotFound
+/// names the nearest ones. Without either, the newest moment whose files are complete; a damaged file
+/// of a newer moment is an error.
 Result<RestorePoint> find_restore_point(const BackupCatalog& catalog,
                                         std::optional<uint64_t> number,
                                         std::optional<uint64_t> time_ms);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <lzf.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <xxhash.h>
 
 #include <cerrno>
@@ -91,7 +92,8 @@ Status BlockReader::read(uint64_t count, std::string* out) {
   if (offset_ + filled + count > bytes_) return damaged();
   out->resize(filled + count);
   while (filled < out->size()) {
-    const ssize_t got = ::read(file_.get(), out->data() + filled, out->size() - filled);
+    const ssize_t got = ::pread(file_.get(), out->data() + filled, out->size() - filled,
+                                static_cast<off_t>(offset_ + filled));
     if (got == 0) return damaged();
     if (got < 0 && errno != EINTR) return file_error("read", path_);
     if (got > 0) filled += static_cast<size_t>(got);
@@ -115,6 +117,16 @@ Result<std::string> BlockReader::next() {
   }
   offset_ += block.size();
   return content;
+}
+
+bool lacks_first_block(const std::string& path) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  struct stat about {};
+  if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return errno == ENOENT;
+  const auto size = static_cast<uint64_t>(about.st_size);
+  std::string header(kBlockHeaderBytes, '\0');
+  if (::read(file.get(), header.data(), header.size()) < 0) return false;
+  return size < kBlockHeaderBytes + load_le<uint32_t>(&header[kStoredSizeAt]);
 }
 
 Status sync_folder(const std::string& path) {

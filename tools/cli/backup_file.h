@@ -40,6 +40,8 @@ class BlockReader {
   /// Reads the first `bytes` of the file. kCorruption: it is missing or shorter. Otherwise kIoError.
   static Result<BlockReader> open(std::string path, uint64_t seed, uint64_t bytes);
 
+  /// Goes on at the block that begins at this offset, which is within the bytes to read.
+  void seek(uint64_t offset) { offset_ = offset; }
   bool at_end() const { return offset_ == bytes_; }
   /// The content of the next block. kCorruption or kIoError.
   Result<std::string> next();
@@ -60,6 +62,8 @@ class BlockReader {
 Status replace_block_file(const std::string& path, uint64_t seed, std::string_view content);
 /// Errors as of BlockReader.
 Result<std::string> read_block_file(const std::string& path, uint64_t seed);
+/// Whether the file is missing, or ends within its first block. A copy that broke off leaves that.
+bool lacks_first_block(const std::string& path);
 /// Makes the names in the folder durable.
 Status sync_folder(const std::string& path);
 

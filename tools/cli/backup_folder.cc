@@ -9,6 +9,7 @@
 #include <charconv>
 #include <filesystem>
 
+#include "tools/cli/archive_reach.h"
 #include "tools/cli/backup_file.h"
 
 namespace syntropy {
@@ -27,6 +28,11 @@ Result<BackupFolder> BackupFolder::open(const std::string& path) {
   folder.path_ = path;
   if (Status read = folder.read_catalog(); !read.ok()) return read;
   if (folder.catalog_.empty()) return Status::not_found(path + " holds no backup");
+  for (auto& [number, backup] : folder.catalog_) {
+    if (!backup.damage.ok() || !backup.archive_damage.ok()) continue;
+    if (Status measured = measure_archive(folder.changes_path(number), &backup); !measured.ok())
+      return measured;
+  }
   return folder;
 }
 
@@ -63,7 +69,15 @@ Status BackupFolder::read_catalog() {
     Backup& backup = catalog_[number];
     backup.number = number;
     backup.damage = read.status();
-    if (read.ok()) backup = std::move(*read);
+    if (!read.ok()) {
+      backup.is_incomplete = lacks_first_block(at->path());
+      continue;
+    }
+    backup = std::move(*read);
+    read_coverage(&backup);
+    const Status rows = BlockReader::open(rows_path(number), backup.id, backup.rows_bytes).status();
+    backup.is_incomplete = rows.is(StatusCode::kCorruption);
+    if (backup.is_incomplete) backup.damage = rows;
   }
   return error ? Status::io_error("cannot read " + path_ + ": " + error.message()) : Status();
 }
@@ -78,14 +92,23 @@ Result<Backup> BackupFolder::read_backup(uint64_t number) const {
                   fmt::format("{}: {}", manifest, backup.status().message()));
   if (backup->number != number)
     return Status::corruption(fmt::format("{} belongs to backup {}", manifest, backup->number));
-  const std::string path = file(number, "coverage");
+  return backup;
+}
+
+void BackupFolder::read_coverage(Backup* backup) const {
+  const std::string path = file(backup->number, "coverage");
   const Result<std::string> coverage = read_block_file(path, backup->id);
-  backup->archive_damage = coverage.status();
-  if (!coverage.ok()) return backup;
+  if (!coverage.ok()) {
+    if (lacks_first_block(path)) {
+      backup->archive_cut = Status::corruption(path + " is missing or cut short");
+    } else {
+      backup->archive_damage = coverage.status();
+    }
+    return;
+  }
   ByteReader in(*coverage);
   if (!in.read_fixed64_le(&backup->changes_bytes) || !in.read_fixed64_le(&backup->archived_ms))
     backup->archive_damage = Status::corruption(path + " is malformed");
-  return backup;
 }
 
 Status BackupFolder::add(const Backup& backup) {

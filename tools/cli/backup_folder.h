@@ -18,7 +18,9 @@ namespace syntropy {
 
 class BackupFolder {
  public:
-  /// Reads the catalog, damaged entries included. kNotFound: it holds no backup. Otherwise kIoError.
+  /// Reads the catalog, damaged entries included. The folder may be a copy whose files are of
+  /// different moments: an archive reaches as far as its changes show (tools/cli/archive_reach.h).
+  /// kNotFound: it holds no backup. Otherwise kIoError.
   static Result<BackupFolder> open(const std::string& path);
   /// Creates the folder, but not its parent, and locks it while this lives. kUnavailable: it is locked.
   static Result<BackupFolder> open_for_writing(const std::string& path);
@@ -43,6 +45,7 @@ class BackupFolder {
   std::string file(uint64_t number, std::string_view kind) const;
   Status read_catalog();
   Result<Backup> read_backup(uint64_t number) const;
+  void read_coverage(Backup* backup) const;
   Status write_coverage(const Backup& backup) const;
   Status remove(uint64_t number);
 

@@ -8,6 +8,7 @@
 
 #include "storage/base/clock.h"
 #include "storage/base/random.h"
+#include "tools/cli/archive_reach.h"
 #include "tools/cli/backup_source.h"
 #include "tools/cli/progress.h"
 
@@ -109,13 +110,22 @@ class OpenBackup {
                steady_ms()) {
       ended_ = Status::unavailable(link.address() + " is cut off from its cluster");
     }
+    if (!reply->elements[0].text.empty())
+      newest_change_ms_ = std::max(newest_change_ms_, complete_ms_[shard] + 1);
     return {};
   }
 
   Status save() {
     if (!changes_ || !folder_.catalog().contains(backup_.number)) return {};
-    Status done = changes_->sync();
     const uint64_t archived_ms = *std::min_element(complete_ms_.begin(), complete_ms_.end());
+    Status done;
+    // The marks of idle shards matter only once another shard has changed.
+    if (marked_ms_ < newest_change_ms_ && marked_ms_ < archived_ms) {
+      for (size_t shard = 0; shard < complete_ms_.size() && done.ok(); ++shard)
+        done = changes_->append(archive_mark(shard, complete_ms_[shard]));
+      marked_ms_ = archived_ms;
+    }
+    if (done.ok()) done = changes_->sync();
     if (done.ok()) done = folder_.set_coverage(backup_.number, archived_ms, changes_->bytes());
     saved_ms_ = steady_ms();
     return done;
@@ -128,6 +138,8 @@ class OpenBackup {
   std::vector<uint64_t> complete_ms_;      // by shard, on its own clock
   std::map<size_t, uint64_t> cut_off_ms_;  // by shard: since when it may have been replaced
   const uint64_t timeout_ms_;
+  uint64_t newest_change_ms_ = 0;  // no fetched change is later, on the nodes' clocks
+  uint64_t marked_ms_ = 0;         // the marks in the file reach this far
   uint64_t polled_ms_ = 0;
   uint64_t saved_ms_ = 0;
   bool is_behind_ = false;

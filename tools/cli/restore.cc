@@ -21,8 +21,18 @@ struct RestoreRequest {
   RestoreSelection selection;
   std::optional<std::string> new_name;
   std::string temp_dir = "/var/tmp";
+  std::optional<uint16_t> slot;
+  std::optional<std::string> slot_list;
   bool replace = false;
+  bool missing = false;
   bool dry_run = false;
+
+  RestoreTarget::Existing existing() const {
+    using Existing = RestoreTarget::Existing;
+    return replace ? Existing::kReplace : missing ? Existing::kKeep : Existing::kUnexpected;
+  }
+  // Libraries belong to no slot. A shard that was lost needs them too.
+  bool has_libraries() const { return !selection.slots || (missing && !selection.key); }
 };
 
 Result<RestorePoint> requested_point(const RestoreRequest& request, const BackupCatalog& catalog) {
@@ -40,10 +50,11 @@ Status check_restore_target(const RestoreRequest& request, const RestoreState::S
           "cannot restore database {}: {}. Nothing was written. --db restores one database", db,
           present.status().message()));
     }
-    if (*present != 0 && !request.replace && !request.selection.slot) {
+    if (*present != 0 && !request.replace && !request.missing && !request.selection.slots) {
       return Status::invalid_argument(
-          fmt::format("database {} at {} is not empty. Nothing was written. Empty it, or use "
-                      "--replace to overwrite the keys that the backup has",
+          fmt::format("database {} at {} is not empty. Nothing was written. Empty it, use "
+                      "--replace to overwrite the keys that the backup has, or use --missing to "
+                      "restore only the keys that don't exist",
                       db, request.address.text()));
     }
   }
@@ -51,7 +62,7 @@ Status check_restore_target(const RestoreRequest& request, const RestoreState::S
 }
 
 Status write_restored(const RestoreRequest& request, RestoreState& state, RestoreTarget& target) {
-  if (!request.selection.slot) {
+  if (request.has_libraries()) {
     for (const std::string& code : state.libraries()) {
       if (Status loaded = target.load_library(code); !loaded.ok()) return loaded;
     }
@@ -72,8 +83,9 @@ int report_restored(const RestoreRequest& request, const RestoreTarget::Counts& 
                       counts.kept);
   print_restore_count("failed", counts.failed);
   for (const std::string& failure : counts.failures) fmt::print("    {}\n", failure);
-  const bool lacks_key = request.selection.key && counts.written == 0;
-  return counts.kept + counts.failed != 0 || lacks_key ? kExitUnhealthy : kExitOk;
+  const bool lacks_key = request.selection.key && counts.written + counts.kept == 0;
+  const bool kept_unasked = counts.kept != 0 && !request.missing;
+  return counts.failed != 0 || kept_unasked || lacks_key ? kExitUnhealthy : kExitOk;
 }
 
 uint64_t vanished_keys(const RestoreState::Survey& survey, const RestoreTarget::Counts& counts) {
@@ -89,10 +101,13 @@ Result<int> restore_backup(const RestoreRequest& request) {
       folder.ok() ? requested_point(request, folder->catalog()) : folder.status();
   if (!point.ok()) return point.status();
   // A wrong address shows before the long reading. This connection would be idle during it.
-  if (Status reached = RestoreTarget(request.address, false).key_count(0).status(); !reached.ok())
+  if (Status reached = RestoreTarget(request.address, request.existing()).key_count(0).status();
+      !reached.ok())
     return reached;
   fmt::print("state of {}, from backup {}{}\n", moment_text(point->time_ms()),
              point->backup->number, point->changes_until_ms ? " and its archive" : "");
+  for (const std::string& shortfall : point->shortfalls)
+    fmt::print("  this is the newest whole moment in the folder: {}\n", shortfall);
   std::fflush(stdout);
   Progress line;
   RestoreState state(*folder, *point, request.selection, pulse_until_signal(line));
@@ -104,7 +119,7 @@ Result<int> restore_backup(const RestoreRequest& request) {
   for (const auto& [db, keys] : survey->keys)
     print_restore_count(fmt::format("keys in database {}", db), keys);
   print_restore_count("keys that have expired since", survey->expired);
-  if (!request.selection.slot)
+  if (request.has_libraries())
     print_restore_count("libraries of functions", state.libraries().size());
   if (request.selection.key && survey->keys.empty()) {
     if (survey->expired == 0)
@@ -112,7 +127,7 @@ Result<int> restore_backup(const RestoreRequest& request) {
                  quote_arg(*request.selection.key));
     return kExitUnhealthy;
   }
-  RestoreTarget target(request.address, request.replace);
+  RestoreTarget target(request.address, request.existing());
   if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
   if (request.dry_run) return kExitOk;
   const Status written = write_restored(request, state, target);
@@ -123,9 +138,24 @@ Result<int> restore_backup(const RestoreRequest& request) {
                         vanished_keys(*survey, target.counts()));
     return exit_code;
   }
-  return Status::unavailable(
-      fmt::format("{}. The restore is incomplete: run it again with --at '{}' --replace",
-                  written.message(), moment_text(point->time_ms())));
+  return Status::unavailable(fmt::format(
+      "{}. The restore is incomplete: run it again with --at '{}' {}", written.message(),
+      moment_text(point->time_ms()), request.replace ? "--replace" : "--missing"));
+}
+
+Status select_slots(RestoreRequest* request) {
+  RestoreSelection& selection = request->selection;
+  if (selection.key) {
+    request->slot = slot_of(*selection.key);
+    selection.db = selection.db.value_or(0);
+  }
+  if (request->slot) selection.slots = SlotRanges{{*request->slot, *request->slot}};
+  if (!request->slot_list) return {};
+  const Result<SlotRanges> slots = SlotRanges::parse(*request->slot_list);
+  if (!slots.ok())
+    return Status::invalid_argument("--slots: " + std::string(slots.status().message()));
+  selection.slots = *slots;
+  return {};
 }
 
 // An empty argument is a value too. It must not select everything.
@@ -133,6 +163,22 @@ CLI::Option* add_optional_text(CLI::App& command, const std::string& name,
                                std::optional<std::string>* text, const std::string& help) {
   return command.add_option_function<std::string>(
       name, [text](const std::string& given) { *text = given; }, help);
+}
+
+void add_selection_options(CLI::App& command, RestoreRequest* request) {
+  command
+      .add_option("--db", request->selection.db,
+                  "Restore only this database (with --only-key: default 0)")
+      ->check(CLI::Range(0, UINT16_MAX));
+  command.add_option("--only-slot", request->slot, "Restore only the keys of this slot")
+      ->check(CLI::Range(0, int{kSlotCount} - 1));
+  add_optional_text(command, "--slots", &request->slot_list,
+                    "Restore only the keys of these slots, such as 0-5460,6000")
+      ->excludes("--only-slot");
+  add_optional_text(command, "--only-key", &request->selection.key, "Restore only this key")
+      ->excludes("--only-slot", "--slots");
+  add_optional_text(command, "--as", &request->new_name, "Give that key another name")
+      ->needs("--only-key");
 }
 
 }  // namespace
@@ -149,17 +195,12 @@ void add_restore_command(CLI::App& app, int* exit_code) {
   add_optional_text(*command, "--at", &request->moment,
                     "Restore this moment, such as '2026-01-31 23:59:59 UTC'")
       ->excludes("--backup");
-  command
-      ->add_option("--db", request->selection.db,
-                   "Restore only this database (with --only-key: default 0)")
-      ->check(CLI::Range(0, UINT16_MAX));
-  command->add_option("--only-slot", request->selection.slot, "Restore only the keys of this slot")
-      ->check(CLI::Range(0, int{kSlotCount} - 1));
-  add_optional_text(*command, "--only-key", &request->selection.key, "Restore only this key")
-      ->excludes("--only-slot");
-  add_optional_text(*command, "--as", &request->new_name, "Give that key another name")
-      ->needs("--only-key");
+  add_selection_options(*command, request.get());
   command->add_flag("--replace", request->replace, "Overwrite keys and functions that exist");
+  command
+      ->add_flag("--missing", request->missing,
+                 "Restore only keys and functions that don't exist, and keep the others")
+      ->excludes("--replace");
   command->add_flag("--dry-run", request->dry_run,
                     "Check the backup and the target, and write nothing");
   command
@@ -167,8 +208,10 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       ->envname("TMPDIR")
       ->capture_default_str();
   command->footer(
-      "Without --backup or --at, the newest moment is restored. The target may have any number of\n"
-      "shards. If the backup is damaged or lacks the moment, nothing is written. Keys keep their\n"
+      "Without --backup or --at, the newest whole moment is restored. The target may have any "
+      "number\n"
+      "of shards. If the backup is damaged or lacks the moment, nothing is written. Keys keep "
+      "their\n"
       "expiry times. Keys that are only in the target are never deleted.\n"
       "\n"
       "Exit code: 0 restored; 1 some keys were not restored; 2 failed.\n"
@@ -176,13 +219,11 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       "Examples:\n"
       "  syntropy restore backups -h new1\n"
       "  syntropy restore backups -h new1 --at '2026-01-31 23:59:59 UTC'\n"
+      "  syntropy restore backups -h db1 --slots 5461-10921 --missing\n"
       "  syntropy restore backups --backup 1 --only-key cart:7 --as cart:7:old");
   command->callback([request, exit_code] {
-    if (RestoreSelection& selection = request->selection; selection.key) {
-      selection.slot = slot_of(*selection.key);
-      selection.db = selection.db.value_or(0);
-    }
-    const Result<int> done = restore_backup(*request);
+    const Status selected = select_slots(request.get());
+    const Result<int> done = selected.ok() ? restore_backup(*request) : selected;
     std::fflush(stdout);
     *exit_code = done.ok() ? *done : report_failure(done.status());
   });

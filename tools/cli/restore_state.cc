@@ -89,7 +89,7 @@ Status RestoreState::apply(Shard& shard, const BackupItem& item, EngineBatch& ba
     shard.libraries[std::string(item.key)] = item.value;
     return check_backup_row(item.key, item.value);
   }
-  if (selection_.slot && selection_.slot != slot_of_row(item.key)) return {};
+  if (!selection_.has_slot(slot_of_row(item.key))) return {};
   batch.put(item.key, item.value);
   if (batch.bytes() < kTempBatchBytes) return {};
   const Status written = changes_->write(batch);
@@ -119,8 +119,7 @@ std::optional<uint16_t> RestoreState::database_of(const RowKeyView& key) const {
 }
 
 Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor& visit) {
-  if (item.value.empty() || (selection_.slot && selection_.slot != slot_of_row(item.key)))
-    return {};
+  if (item.value.empty() || !selection_.has_slot(slot_of_row(item.key))) return {};
   if (Status checked = check_backup_row(item.key, item.value); !checked.ok()) return checked;
   const RowKeyView key = *decode_row_key(item.key);
   const RowView row = *decode_row(item.value);
@@ -145,7 +144,7 @@ Status RestoreState::walk(std::string_view work, const RowVisitor& visit) {
     const BackupItem item =
         is_changed ? BackupItem{.key = changed->key(), .value = changed->value()} : saved.row();
     const uint16_t slot = slot_of_row(item.key);
-    if (slot > selection_.slot.value_or(kSlotCount)) return {};
+    if (selection_.slots && slot > selection_.slots->ranges().back().last) return {};
     Status done = visit_if_selected(item, visit);
     if (done.ok() && count % kRowsPerPulse == 0) done = pulse_(work, slot, kSlotCount);
     if (!done.ok()) return done;

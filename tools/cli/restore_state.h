@@ -25,8 +25,10 @@ namespace syntropy {
 /// Which keys are restored. An unset field selects all.
 struct RestoreSelection {
   std::optional<uint16_t> db;
-  std::optional<uint16_t> slot;  // must be set if `key` is
+  std::optional<SlotRanges> slots;  // not empty; must be set if `key` is
   std::optional<std::string> key;
+
+  bool has_slot(uint16_t slot) const { return !slots || slots->contains(slot); }
 };
 
 class RestoreState {

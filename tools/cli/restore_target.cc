@@ -71,6 +71,18 @@ std::vector<RespCommand> commands_to_add(const std::string& key, const RdbValue&
   return commands;
 }
 
+RespCommand restore_command(const std::string& key, const RdbValue& value, uint64_t expires_at_ms,
+                            bool replaces) {
+  RespCommand command = {"RESTORE", key, std::to_string(expires_at_ms)};
+  command.push_back(encode_dump_value(value));
+  command.emplace_back("ABSTTL");
+  if (replaces) command.emplace_back("REPLACE");
+  return command;
+}
+
+// It has the key's hash tag, if there is one.
+std::string marker_of(const std::string& key) { return "syntropy-restore-unfinished:" + key; }
+
 }  // namespace
 
 Result<RespRouter*> RestoreTarget::router(uint16_t db) {
@@ -100,12 +112,14 @@ Status RestoreTarget::load_library(const std::string& code) {
   const Result<RespRouter*> nodes = router(0);
   if (!nodes.ok()) return nodes.status();
   RespCommand command = {"FUNCTION", "LOAD", code};
-  if (replaces_) command.insert(command.end() - 1, "REPLACE");
+  if (existing_ == Existing::kReplace) command.insert(command.end() - 1, "REPLACE");
   std::string refusal;
   for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
     const Result<RespReply> reply = (*nodes)->ask_node(node, command);
     if (!reply.ok()) return reply.status();
-    if (reply->is_error()) refusal = reply->text;
+    const bool is_kept = existing_ == Existing::kKeep && reply->is_error("ERR Library ") &&
+                         reply->text.ends_with("already exists");
+    if (reply->is_error() && !is_kept) refusal = reply->text;
   }
   if (!refusal.empty()) note_failure(code.substr(0, code.find('\n')), refusal);
   return {};
@@ -125,13 +139,32 @@ bool RestoreTarget::was_taken(const std::string& key, const RespReply& reply) {
   return !reply.is_error();
 }
 
-RespCommand RestoreTarget::restore_command(const std::string& key, const RdbValue& value,
-                                           uint64_t expires_at_ms) const {
-  RespCommand command = {"RESTORE", key, std::to_string(expires_at_ms)};
-  command.push_back(encode_dump_value(value));
-  command.emplace_back("ABSTTL");
-  if (replaces_) command.emplace_back("REPLACE");
-  return command;
+Result<RespReply> RestoreTarget::ask(uint16_t db, const RespCommand& command) {
+  const Result<RespRouter*> nodes = router(db);
+  Result<std::vector<RespReply>> replies = nodes.ok() ? (*nodes)->ask({command}) : nodes.status();
+  if (!replies.ok()) return replies.status();
+  if (replies->front().is_error())
+    return Status::unavailable(address_.text() + ": " + replies->front().text);
+  return std::move(replies->front());
+}
+
+// False: the key is kept, or the node has refused it.
+Result<bool> RestoreTarget::begin_steps(uint16_t db, const std::string& key,
+                                        const RdbValue& first) {
+  const Result<RespReply> unfinished = ask(db, {"EXISTS", marker_of(key)});
+  const Result<RespReply> exists = unfinished.ok() ? ask(db, {"EXISTS", key}) : unfinished;
+  if (!exists.ok()) return exists.status();
+  const bool replaces = existing_ == Existing::kReplace || unfinished->integer != 0;
+  // A marker beside a key that is kept would let a later restore replace that key.
+  if (exists->integer != 0 && !replaces) {
+    ++counts_.kept;
+    return false;
+  }
+  if (Status marked = ask(db, {"SET", marker_of(key), "1"}).status(); !marked.ok()) return marked;
+  Result<bool> taken = send_step(db, {restore_command(key, first, 0, replaces)});
+  if (!taken.ok() || *taken || unfinished->integer != 0) return taken;
+  if (Status unmarked = ask(db, {"DEL", marker_of(key)}).status(); !unmarked.ok()) return unmarked;
+  return false;
 }
 
 // False: the node has refused it.
@@ -151,8 +184,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
   Result<bool> taken = true;
   const RdbValue rest = read_in_steps(tick, value, [&](const RdbValue& step) {
     if (!taken.ok() || !*taken) return;
-    taken = send_step(db, steps++ == 0 ? std::vector<RespCommand>{restore_command(key, step, 0)}
-                                       : commands_to_add(key, step));
+    taken = steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
   });
   if (!taken.ok() || !*taken) return taken.status();
   if (!tick.error().ok()) {
@@ -162,11 +194,12 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
     std::vector<RespCommand> last = commands_to_add(key, rest);
     if (expires_at_ms != 0) last.push_back({"PEXPIREAT", key, std::to_string(expires_at_ms)});
     taken = send_step(db, last);
-    if (!taken.ok()) return taken.status();
-    counts_.written += *taken;
+    if (!taken.ok() || !*taken) return taken.status();
+    if (Status done = ask(db, {"DEL", marker_of(key)}).status(); !done.ok()) return done;
+    ++counts_.written;
   } else if (!rest.is_empty()) {
-    const RespCommand& command =
-        batches_[db].emplace_back(restore_command(key, rest, expires_at_ms));
+    const RespCommand& command = batches_[db].emplace_back(
+        restore_command(key, rest, expires_at_ms, existing_ == Existing::kReplace));
     batched_bytes_ += key.size() + command[3].size() + kEntryCostBytes;
   }
   return batched_bytes_ >= kCommandBytes ? flush() : Status();

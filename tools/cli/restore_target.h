@@ -1,7 +1,8 @@
 // RestoreTarget: writes restored keys to a node or cluster, by ordinary commands.
 //
 // A key is written by one RESTORE. A large hash, set, sorted set or list then gets its further elements
-// in steps, so its size has no limit.
+// in steps, so its size has no limit. Until its last step, a marker key says that it is unfinished. So a
+// later restore doesn't take what an interrupted one has left for a key that exists.
 //
 // Errors are those of RespRouter. A key that a node refuses is counted, and is no error.
 //
@@ -28,9 +29,15 @@ class RestoreTarget {
     std::vector<std::string> failures;  // the first ten, with their reasons
   };
 
-  /// `replaces`: existing keys and libraries are overwritten.
-  RestoreTarget(NodeAddress address, bool replaces)
-      : address_(std::move(address)), replaces_(replaces) {}
+  /// What becomes of keys and libraries that exist.
+  enum class Existing : uint8_t {
+    kUnexpected,  // they stay; a library counts as failed
+    kKeep,        // they stay
+    kReplace,
+  };
+
+  RestoreTarget(NodeAddress address, Existing existing)
+      : address_(std::move(address)), existing_(existing) {}
 
   /// How many keys the database has on all primaries. kInvalidArgument if there is no such database.
   Result<uint64_t> key_count(uint16_t db);
@@ -43,14 +50,14 @@ class RestoreTarget {
 
  private:
   Result<RespRouter*> router(uint16_t db);
-  RespCommand restore_command(const std::string& key, const RdbValue& value,
-                              uint64_t expires_at_ms) const;
+  Result<RespReply> ask(uint16_t db, const RespCommand& command);
+  Result<bool> begin_steps(uint16_t db, const std::string& key, const RdbValue& first);
   Result<bool> send_step(uint16_t db, const std::vector<RespCommand>& commands);
   bool was_taken(const std::string& key, const RespReply& reply);
   void note_failure(const std::string& name, std::string_view why);
 
   const NodeAddress address_;
-  const bool replaces_;
+  const Existing existing_;
   std::map<uint16_t, RespRouter> routers_;                // by database
   std::map<uint16_t, std::vector<RespCommand>> batches_;  // the same
   size_t batched_bytes_ = 0;
