@@ -18,6 +18,11 @@ HealthProblem silence_of(const NodeReport& report) {
     return {Severity::kWarning, "not-joined", node, node + " has not joined yet",
             "Wait for it. If it doesn't join, check its bus port and its 'cluster-secret'."};
   }
+  if (report.member.port == 0) {
+    const std::string id = report.member.id.substr(0, 8);
+    return {Severity::kWarning, "unreachable", id, "Another node has the address of node " + id,
+            "If node " + id + " has lost its disk, replace it. Name it by this id."};
+  }
   return {report.member.slots.empty() ? Severity::kWarning : Severity::kCritical, "unreachable",
           node,
           node + (report.error.empty() ? " doesn't answer the other nodes"

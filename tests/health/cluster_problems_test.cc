@@ -36,6 +36,9 @@ TEST(ClusterProblems, ANodeThatDoesNotAnswerIsNotOk) {
       merged_kinds(
           {answer_of("a", "problems:1\nproblem0:level=warning,kind=node-down,node=b:1"), silent}),
       "node-down@b:1 ");
+  NodeReport displaced;
+  displaced.member.id = "0123456789";
+  EXPECT_EQ(merged_kinds({displaced}), "unreachable@01234567 ");
   silent.member.handshake = true;
   EXPECT_EQ(merged_kinds({silent}), "not-joined@b:1 ");
 }

@@ -337,7 +337,8 @@ int replace_shard(const ClusterOptions& options, const std::vector<ClusterMember
   std::printf("add %s as the empty primary of slots %s\n", added.text().c_str(),
               slots_text(lost->slots).c_str());
   for (const ClusterMember& node : lost->nodes)
-    std::printf("remove %s, and give up its data\n", node.address().c_str());
+    std::printf("remove node %s, and give up its data\n", node.id.substr(0, 8).c_str());
+  std::puts("stop the archiver first, or its newest backup will have these slots empty");
   return carry_out(options, cluster, [&] {
     Status done = join_cluster(cluster, members, added);
     if (done.ok()) done = take_over_lost_shard(*lost, added);

@@ -28,7 +28,11 @@ Result<LostShard> find_lost_shard(const ClusterClient& cluster,
   Result<const ClusterMember*> primary = find_member(members, name);
   if (primary.ok() && !(*primary)->primary.empty())
     primary = find_member(members, (*primary)->primary);
-  if (!primary.ok()) return primary.status();
+  if (!primary.ok()) {
+    return Status::invalid_argument(std::string(primary.status().message()) +
+                                    ". If a new node has the lost node's address, give the id "
+                                    "that 'syntropy cluster status' shows");
+  }
   LostShard lost{(*primary)->slots, {}};
   if (lost.slots.empty()) {
     return Status::invalid_argument(

@@ -127,6 +127,9 @@ Result<int> restore_backup(const RestoreRequest& request) {
                  quote_arg(*request.selection.key));
     return kExitUnhealthy;
   }
+  if (request.slot_list && survey->keys.empty())
+    fmt::print(
+        "  these slots had no keys then; if they were lost before, name a moment with --at\n");
   RestoreTarget target(request.address, request.existing());
   if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
   if (request.dry_run) return kExitOk;
