@@ -5,6 +5,7 @@
 #include "server/access/user_files.h"
 #include "server/config/config_store.h"
 #include "server/config/load.h"
+#include "server/config/paths.h"
 #include "server/config/rewrite.h"
 #include "storage/base/clock.h"
 
@@ -48,6 +49,14 @@ std::string rules_of(const UserPtr& user) { return user ? user->text() : ""; }
 
 }  // namespace
 
+Status check_user_changes(const std::string& dir) {
+  for (const std::string_view file : {kChangesFile, kConfiguredFile}) {
+    const Result<UserChanges> changes = read_changes(fmt::format("{}/{}", dir, file));
+    if (!changes.ok()) return changes.status();
+  }
+  return {};
+}
+
 AccessControl::AccessControl(ConfigStore& config, Clock& clock) : config_(config), clock_(clock) {
   users_.emplace(kDefaultUser, std::make_shared<User>(User::open_default()));
 }
@@ -60,7 +69,7 @@ Status AccessControl::open(CommandCatalog catalog, std::function<void(std::strin
   const auto lock = enter();
   catalog_ = std::move(catalog);
   broadcast_ = std::move(broadcast);
-  const Result<Users> configured = read_users(config_.current()->security, catalog_);
+  const Result<Users> configured = read_users(*config_.current(), catalog_);
   if (!configured.ok()) return configured.status();
   install(*configured);
   return broadcast_ ? restore() : Status();
@@ -193,7 +202,7 @@ Status AccessControl::load_file() {
   const auto lock = enter();
   const auto config = config_.current();
   if (config->security.acl_file.empty()) return no_acl_file();
-  const Result<Users> configured = read_users(config->security, catalog_);
+  const Result<Users> configured = read_users(*config, catalog_);
   if (!configured.ok()) return configured.status();
   Users changed = *configured;
   for (const auto& [name, user] : users_) changed.emplace(name, nullptr);
@@ -203,7 +212,8 @@ Status AccessControl::load_file() {
 
 Status AccessControl::save_file() {
   const auto lock = enter();
-  const std::string file = config_.current()->security.acl_file;
+  const auto config = config_.current();
+  const std::string file = locate_file(*config, config->security.acl_file);
   if (file.empty()) return no_acl_file();
   std::string text;
   for (const auto& [name, user] : users_) text += user_line(*user) + '\n';

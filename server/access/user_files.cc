@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <sstream>
 
 #include "server/config/load.h"
+#include "server/config/paths.h"
+#include "server/config/text_file.h"
 
 namespace syntropy {
 namespace {
@@ -19,15 +20,20 @@ Status define_user(std::span<const std::string_view> words, const CommandCatalog
   return Status::invalid_argument(fmt::format("Duplicate user '{}' found", words[0]));
 }
 
-Status read_acl_file(const SecurityConfig& security, const CommandCatalog& catalog, Users* users) {
-  const Result<std::string> text = read_config_file(security.acl_file);
+Status read_acl_file(const std::string& path, const SecurityConfig& security,
+                     const CommandCatalog& catalog, Users* users) {
+  const Result<std::string> bytes = read_config_file(path);
+  const Result<std::string> text = bytes.ok() ? decode_text(*bytes) : bytes.status();
   if (!text.ok())
-    return Status::invalid_argument(fmt::format("Error loading ACLs, opening file '{}': {}",
-                                                security.acl_file, text.status().message()));
-  std::istringstream lines(text->substr(byte_order_mark_size(*text)));
-  std::string line;
-  for (size_t number = 1; std::getline(lines, line); ++number) {
-    const std::vector<std::string_view> words = split_words(line);
+    return Status::invalid_argument(
+        fmt::format("Error loading ACLs, opening file '{}': {}", path, text.status().message()));
+  LineReader lines(*text);
+  for (TextLine line; lines.next(&line);) {
+    if (line.text.find('\0') != line.text.npos) {
+      return Status::invalid_argument(
+          fmt::format("{}:{}: the line holds a NUL byte", path, line.number));
+    }
+    const std::vector<std::string_view> words = split_words(line.text);
     if (words.empty() || words[0].starts_with('#')) continue;
     const Status defined =
         words.size() < 2 || words[0] != "user"
@@ -35,17 +41,19 @@ Status read_acl_file(const SecurityConfig& security, const CommandCatalog& catal
             : define_user(std::span(words).subspan(1), catalog, security.acl_all_channels, users);
     if (!defined.ok())
       return Status::invalid_argument(
-          fmt::format("{}:{}: {}", security.acl_file, number, defined.message()));
+          fmt::format("{}:{}: {}", path, line.number, defined.message()));
   }
   return {};
 }
 
 }  // namespace
 
-Result<Users> read_users(const SecurityConfig& security, const CommandCatalog& catalog) {
+Result<Users> read_users(const Config& config, const CommandCatalog& catalog) {
+  const SecurityConfig& security = config.security;
   Users users;
   if (!security.acl_file.empty()) {
-    if (const Status read = read_acl_file(security, catalog, &users); !read.ok()) return read;
+    const std::string path = locate_file(config, security.acl_file);
+    if (const Status read = read_acl_file(path, security, catalog, &users); !read.ok()) return read;
   }
   for (const std::vector<std::string>& line : security.users) {
     const std::vector<std::string_view> words(line.begin(), line.end());

@@ -15,8 +15,10 @@ syntropy_library(syntropy_config
     option_table_cluster.cc
     option_table_redis.cc
     options.cc
+    paths.cc
     rewrite.cc
     secrets.cc
+    text_file.cc
     values.cc
   LINK syntropy_membership syntropy_resp fmt::fmt)
 syntropy_lump(syntropy_config 12 help.cc load.cc option_table.cc option_table_cluster.cc

@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "server/config/glob.h"
 #include "server/config/options.h"
+#include "server/config/paths.h"
 #include "server/config/rewrite.h"
 #include "server/config/values.h"
 
@@ -35,6 +38,59 @@ Result<std::vector<const Option*>> resolve(const std::vector<ConfigStore::Pair>&
     options.push_back(option);
   }
   return options;
+}
+
+/// What a running node must get before an option can take effect, in the order in which it asks.
+enum class Need : uint8_t { kDescriptors, kCertificates, kPorts, kNothing };
+
+struct Change {
+  const Option* option;
+  const ConfigStore::Pair* pair;
+
+  Status make(Config& config) const {
+    if (option->adds_up) static_cast<void>(option->set(config, {""}).ok());
+    Status made = set_from_string(*option, config, pair->second);
+    if (need() == Need::kCertificates) locate_socket_and_certificates(config);
+    return made;
+  }
+
+  Need need() const {
+    const std::string_view name = option->name;
+    if (name == "maxclients") return Need::kDescriptors;
+    if (name == "port" || name == "tls-port" || name == "bind") return Need::kPorts;
+    return name.starts_with("tls-") ? Need::kCertificates : Need::kNothing;
+  }
+};
+
+/// If a listener refuses, those before it are told to go back.
+Status apply_change(const std::vector<ConfigStore::Listener>& listeners, const Config& previous,
+                    const Config& next) {
+  for (std::size_t i = 0; i < listeners.size(); ++i) {
+    Status status = listeners[i](previous, next);
+    if (status.ok()) continue;
+    while (i-- > 0) static_cast<void>(listeners[i](next, previous).ok());
+    return status;
+  }
+  return {};
+}
+
+/// Of changes that were refused together, the first with the need that can't be met. If they have
+/// several needs, each but the last is tried alone and taken back. No other option is ever tried: a
+/// limit that holds for a moment could evict keys.
+const ConfigStore::Pair& refused_pair(const std::vector<ConfigStore::Listener>& listeners,
+                                      const Config& previous, std::vector<Change> changes) {
+  std::ranges::stable_sort(changes, {}, &Change::need);
+  for (auto first = changes.begin();;) {
+    const auto behind = std::ranges::upper_bound(changes, first->need(), {}, &Change::need);
+    if (behind == changes.end() || behind->need() == Need::kNothing) return *first->pair;
+    Config tried = previous;
+    for (const Change& change : std::span(first, behind)) {
+      static_cast<void>(change.make(tried).ok());
+    }
+    if (!apply_change(listeners, previous, tried).ok()) return *first->pair;
+    static_cast<void>(apply_change(listeners, tried, previous).ok());
+    first = behind;
+  }
 }
 
 /// A secret that CONFIG SET can't change is no business of its clients.
@@ -79,19 +135,20 @@ Status ConfigStore::set(const std::vector<Pair>& pairs) {
   const auto options = resolve(pairs);
   if (!options.ok()) return options.status();
   const Snapshot previous = current();
+  std::vector<Change> changes;
   auto next = std::make_shared<Config>(*previous);
   for (std::size_t i = 0; i < pairs.size(); ++i) {
-    const Option& option = *(*options)[i];
-    if (option.adds_up) static_cast<void>(option.set(*next, {""}).ok());
-    const Status status = set_from_string(option, *next, pairs[i].second);
-    if (!status.ok()) return set_failed(pairs[i].first, status.message());
+    const Change change{(*options)[i], &pairs[i]};
+    if (const Status made = change.make(*next); !made.ok()) {
+      return set_failed(pairs[i].first, made.message());
+    }
+    if (change.option->get(*previous) != change.option->get(*next)) changes.push_back(change);
   }
   if (*next == *previous) return {};
-  for (std::size_t i = 0; i < listeners_.size(); ++i) {
-    const Status status = listeners_[i](*previous, *next);
-    if (status.ok()) continue;
-    while (i-- > 0) static_cast<void>(listeners_[i](*next, *previous).ok());
-    return set_failed(pairs.front().first, status.message());
+  if (const Status refusal = apply_change(listeners_, *previous, *next); !refusal.ok()) {
+    const Pair& refused =
+        changes.empty() ? pairs.front() : refused_pair(listeners_, *previous, changes);
+    return set_failed(refused.first, refusal.message());
   }
   {
     const std::lock_guard publish(snapshot_mutex_);

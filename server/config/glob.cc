@@ -1,6 +1,8 @@
 #include "server/config/glob.h"
 
 #include <cstddef>
+#include <cstring>
+#include <optional>
 #include <utility>
 
 namespace syntropy {
@@ -55,6 +57,28 @@ bool match_one(std::string_view pattern, std::size_t* at, char text_byte, bool n
   }
 }
 
+/// How many bytes the pattern matches from `at` on; nullopt if it has a star there. The count
+/// ends above `most`.
+std::optional<std::size_t> fixed_length(std::string_view pattern, std::size_t at,
+                                        std::size_t most) {
+  std::size_t length = 0;
+  for (; at < pattern.size() && length <= most; ++length) {
+    if (pattern[at] == '*') return std::nullopt;
+    match_one(pattern, &at, '\0', false);
+  }
+  return length;
+}
+
+/// The first place from `from` on where the text has the plain bytes that `pattern` begins with.
+std::size_t find_plain_start(std::string_view pattern, std::string_view text, std::size_t from) {
+  const std::string_view plain = pattern.substr(0, pattern.find_first_of("*?[\\"));
+  // Unlike string_view::find(), memmem() takes linear time.
+  const void* const found =
+      ::memmem(text.data() + from, text.size() - from, plain.data(), plain.size());
+  return found == nullptr ? text.npos
+                          : static_cast<std::size_t>(static_cast<const char*>(found) - text.data());
+}
+
 }  // namespace
 
 bool glob_match(std::string_view pattern, std::string_view text, bool nocase) {
@@ -70,6 +94,15 @@ bool glob_match(std::string_view pattern, std::string_view text, bool nocase) {
       star = ++p;
       star_text = t;
       if (star == pattern.size()) return true;
+      if (const std::optional<std::size_t> length = fixed_length(pattern, p, text.size() - t)) {
+        // What follows the last star can only match the end of the text.
+        if (*length > text.size() - t) return false;
+        t = text.size() - *length;
+        star = kNoStar;
+      } else if (!nocase) {
+        star_text = t = find_plain_start(pattern.substr(p), text, t);
+        if (t == text.npos) return false;
+      }
       continue;
     }
     std::size_t behind = p;

@@ -1,15 +1,11 @@
 #include "server/config/load.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <glob.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -17,6 +13,8 @@
 #include "server/config/command_line.h"
 #include "server/config/contradictions.h"
 #include "server/config/options.h"
+#include "server/config/paths.h"
+#include "server/config/text_file.h"
 #include "server/config/values.h"
 #include "server/resp/quoting.h"
 
@@ -25,15 +23,6 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n\v\f";
 constexpr std::size_t kMaxErrors = 100;
-
-/// With a mark, or with a NUL in each of the first characters, as ASCII has it.
-bool is_utf16(std::string_view text) {
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) return true;
-  if (text.size() < 4) return false;
-  const bool even = text[0] == '\0' && text[2] == '\0';
-  const bool odd = text[1] == '\0' && text[3] == '\0';
-  return even != odd;
-}
 
 std::string_view trim(std::string_view text) {
   const std::size_t begin = text.find_first_not_of(kBlanks);
@@ -68,18 +57,16 @@ class Reader {
   void read_text(std::string_view text, const std::string& label, const std::string& path) {
     total_bytes_ += text.size();
     if (total_bytes_ > kMaxTotalBytes) return give_up(too_long(label));
-    if (is_utf16(text)) {
-      return refuse(Status::invalid_argument(label + ": the text is UTF-16: save it as UTF-8"));
+    const Result<std::string> decoded = decode_text(text);
+    if (!decoded.ok()) {
+      return refuse(
+          Status::invalid_argument(fmt::format("{}: {}", label, decoded.status().message())));
     }
     open_files_.push_back(path.empty() ? std::string() : canonical_path(path));
-    std::size_t number = 0;
-    for (std::size_t begin = byte_order_mark_size(text); begin < text.size() && !gave_up_;) {
-      const std::size_t end = std::min(text.find('\n', begin), text.size());
-      ++number;
-      const std::string place = fmt::format("{}:{}", label, number);
-      const Status read = read_line(text.substr(begin, end - begin), place);
+    LineReader lines(*decoded);
+    for (TextLine line; !gave_up_ && lines.next(&line);) {
+      const Status read = read_line(line.text, fmt::format("{}:{}", label, line.number));
       if (!read.ok()) refuse(read);
-      begin = end + 1;
     }
     open_files_.pop_back();
   }
@@ -191,7 +178,7 @@ class Reader {
       return Status::invalid_argument(
           fmt::format("{}: includes are more than {} deep", where, kMaxIncludeDepth));
     }
-    for (const std::string& match : expand(values.front())) {
+    for (const std::string& match : included_files(values.front())) {
       if (gave_up_) break;
       const std::string path = absolute_path(match);
       const std::string canonical = canonical_path(path);
@@ -205,6 +192,18 @@ class Reader {
       }
     }
     return {};
+  }
+
+  /// Those at the working directory; if there are none, those at `dir`, where Redis looks for them.
+  std::vector<std::string> included_files(const std::string& pattern) const {
+    const auto are_there = [](const std::vector<std::string>& paths) {
+      std::error_code ignored;
+      return !paths.empty() && std::filesystem::exists(paths.front(), ignored);
+    };
+    std::vector<std::string> here = expand(pattern);
+    if (are_there(here)) return here;
+    std::vector<std::string> in_dir = expand(std::filesystem::path(config_.storage.dir) / pattern);
+    return are_there(in_dir) ? in_dir : here;
   }
 
   /// The files that a path stands for: itself, or what its wildcards match, in alphabetical order.
@@ -265,35 +264,18 @@ std::string shown(std::string_view text) {
   return out;
 }
 
-std::size_t byte_order_mark_size(std::string_view text) {
-  constexpr std::string_view kMark = "\xef\xbb\xbf";
-  return text.starts_with(kMark) ? kMark.size() : 0;
-}
-
 Result<std::string> read_config_file(const std::string& path) {
-  const auto failed = [&path](int error) {
-    const auto code = error == ENOENT ? StatusCode::kNotFound : StatusCode::kIoError;
-    return Status(
-        code, fmt::format("cannot read the configuration file {}: {}", path, std::strerror(error)));
-  };
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return failed(errno);
-  std::string text;
-  std::array<char, 16384> chunk;
-  ssize_t count = 0;
-  while ((count = ::read(fd, chunk.data(), chunk.size())) != 0) {
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0 || text.size() > kMaxTotalBytes) break;
-    text.append(chunk.data(), static_cast<std::size_t>(count));
-  }
-  const int error = errno;
-  ::close(fd);
-  if (count < 0) return failed(error);
-  if (text.size() > kMaxTotalBytes) return too_long(path);
-  return text;
+  Result<std::string> bytes = read_file_bytes(path, kMaxTotalBytes);
+  if (bytes.ok()) return bytes;
+  if (bytes.status().is(StatusCode::kInvalidArgument)) return too_long(path);
+  return Status(bytes.status().code(), fmt::format("cannot read the configuration file {}: {}",
+                                                   path, bytes.status().message()));
 }
 
-void make_paths_absolute(Config& config) { config.storage.dir = absolute_path(config.storage.dir); }
+void make_paths_absolute(Config& config) {
+  config.storage.dir = absolute_path(config.storage.dir);
+  locate_socket_and_certificates(config);
+}
 
 Result<Config> load_config_text(std::string_view text, const std::string& path) {
   Config config;

@@ -5,8 +5,8 @@
 //
 // File: one option per line, `name value [value ...]`, quoted as server/resp/quoting.h says; empty
 // lines and lines that begin with '#' say nothing; names are read in any case; a later line
-// overrides an earlier one. A byte order mark and carriage returns are no part of the text. `include path` reads another file at that place; a relative path starts
-// at the working directory.
+// overrides an earlier one. text_file.h has the encodings and line ends. `include path` reads another
+// file at that place; a relative path starts at the working directory, or at `dir` if nothing is there.
 // Order: file, then standard input (an argument `-`, first or last), then flags; later ones win.
 // Flags: the argument behind `--name` is a value whatever it looks like, so `--requirepass --x`
 // works; `--save` alone means `--save ""`; "--port 7400" may be one argument.
@@ -61,13 +61,11 @@ Result<std::string> read_config_file(const std::string& path);
 /// `path` from the working directory, without "." and "..".
 std::string absolute_path(const std::string& path);
 
-/// Of the UTF-8 mark that some editors put before a text; 0 when there is none.
-std::size_t byte_order_mark_size(std::string_view text);
-
 /// `text` from the user as a message may hold it: one line, of bounded length.
 std::string shown(std::string_view text);
 
-/// Resolves `storage.dir` against the working directory, as load_config does.
+/// Resolves `storage.dir` against the working directory, and the socket and the certificates as
+/// paths.h says. load_config does that.
 void make_paths_absolute(Config& config);
 
 }  // namespace syntropy

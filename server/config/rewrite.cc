@@ -16,6 +16,7 @@
 
 #include "server/config/load.h"
 #include "server/config/options.h"
+#include "server/config/text_file.h"
 #include "server/resp/quoting.h"
 
 namespace syntropy {
@@ -30,6 +31,7 @@ struct Line {
   const Option* option = nullptr;  // nullptr for comments, empty lines and includes
   Arguments words;                 // the values behind the name
   bool removed = false;
+  std::string_view end = {};  // empty: as the first line's
 };
 
 Line classify(std::string text) {
@@ -50,18 +52,24 @@ Line classify(std::string text) {
 
 std::vector<Line> split_lines(std::string_view text) {
   std::vector<Line> lines;
-  for (std::size_t begin = 0; begin < text.size();) {
-    const std::size_t end = std::min(text.find('\n', begin), text.size());
-    lines.push_back(classify(std::string(text.substr(begin, end - begin))));
-    begin = end + 1;
+  LineReader reader(text);
+  for (TextLine line; reader.next(&line);) {
+    lines.push_back(classify(std::string(line.text)));
+    // The rarer line ends depend on the lines around them, which may change.
+    if (line.end.starts_with('\r') || line.end == "\n") lines.back().end = line.end;
   }
   return lines;
+}
+
+std::string_view usual_end(const std::vector<Line>& lines) {
+  return lines.empty() || lines.front().end.empty() ? "\n" : lines.front().end;
 }
 
 std::string join_lines(const std::vector<Line>& lines) {
   std::string text;
   for (const Line& line : lines) {
-    if (!line.removed) text += line.text + '\n';
+    if (line.removed) continue;
+    text.append(line.text).append(line.end.empty() ? usual_end(lines) : line.end);
   }
   return text;
 }
@@ -115,8 +123,7 @@ void update_slots(const Option& option, const Config& config, std::vector<Line>&
   for (std::size_t i = 0; i < wanted.size(); ++i) {
     if (superseded + i < slots.size()) {
       Line& line = lines[slots[superseded + i]];
-      const std::string_view end = line.text.ends_with('\r') ? "\r" : "";
-      line.text = line_text(option, wanted[i]) + std::string(end);
+      line.text = line_text(option, wanted[i]);
       line.words = wanted[i];
     } else {
       const auto behind = static_cast<std::ptrdiff_t>(slots.back() + 1 + i - slots.size());
@@ -127,20 +134,21 @@ void update_slots(const Option& option, const Config& config, std::vector<Line>&
 }
 
 /// Appends what `loaded`, the result of loading `*text`, lacks.
-void append_missing(const Config& config, const Config& loaded, std::string* text) {
+void append_missing(const Config& config, const Config& loaded, std::string_view end,
+                    std::string* text) {
   std::string missing;
   for (const Option& option : all_options()) {
     if (!option.set || same_value(option, loaded, config)) continue;
     const auto present = option.lines(loaded);
     for (const Arguments& piece : option.lines(config)) {
       if (std::find(present.begin(), present.end(), piece) == present.end()) {
-        missing += line_text(option, piece) + '\n';
+        missing.append(line_text(option, piece)).append(end);
       }
     }
   }
   if (missing.empty()) return;
   const bool marked = text->find(kMarker) != std::string::npos;
-  if (!marked) *text += fmt::format("{}{}\n", text->empty() ? "" : "\n", kMarker);
+  if (!marked) *text += fmt::format("{}{}{}", text->empty() ? "" : end, kMarker, end);
   *text += missing;
 }
 
@@ -198,15 +206,17 @@ Result<std::string> rewritten_config_text(std::string_view text, const std::stri
                                           const Config& config) {
   const auto original = load_config_text(text, path);
   if (!original.ok()) return original.status();
-  const std::size_t mark = byte_order_mark_size(text);
-  auto lines = split_lines(text.substr(mark));
+  const Result<std::string> decoded = decode_text(text);
+  if (!decoded.ok()) return decoded.status();
+  auto lines = split_lines(*decoded);
   for (const Option& option : all_options()) {
     if (option.set && !same_value(option, *original, config)) update_slots(option, config, lines);
   }
-  std::string rewritten = std::string(text.substr(0, mark)) + join_lines(lines);
+  std::string rewritten(decoded->starts_with(kByteOrderMark) ? kByteOrderMark : "");
+  rewritten += join_lines(lines);
   const auto loaded = load_config_text(rewritten, path);
   if (!loaded.ok()) return loaded.status();
-  append_missing(config, *loaded, &rewritten);
+  append_missing(config, *loaded, usual_end(lines), &rewritten);
   const auto verified = load_config_text(rewritten, path);
   if (!verified.ok()) return verified.status();
   for (const Option& option : all_options()) {

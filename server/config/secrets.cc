@@ -3,44 +3,53 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstddef>
 #include <cstring>
-#include <fstream>
+#include <optional>
 #include <string_view>
 
 #include "server/config/options.h"
+#include "server/config/text_file.h"
 
 namespace syntropy {
 namespace {
 
 constexpr std::size_t kLongestSecret = size_t{64} * 1024;
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+
+/// A secret that is no text, as from /dev/urandom, may hold any byte but LF. Nullopt: it is text.
+std::optional<std::string_view> random_bytes(std::string_view bytes) {
+  if (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
+  if (bytes.ends_with('\n')) bytes.remove_suffix(1);
+  if (bytes.ends_with('\r')) bytes.remove_suffix(1);
+  const auto is_binary = [](unsigned char c) { return c < '\t' || (c > '\r' && c < ' '); };
+  if (bytes.find('\n') != bytes.npos || std::ranges::none_of(bytes, is_binary)) return std::nullopt;
+  return bytes;
+}
 
 void overwrite(char* text) { std::fill_n(text, std::strlen(text), '*'); }
 
 }  // namespace
 
 Result<std::string> read_secret_file(const std::string& path) {
-  errno = 0;
-  std::ifstream file(path, std::ios::binary);
-  std::string secret(kLongestSecret + 1, '\0');
-  if (file) file.read(secret.data(), static_cast<std::streamsize>(secret.size()));
-  if (!file.is_open() || file.bad()) {
-    return Status::invalid_argument(
-        fmt::format("cannot read the file: {}", std::strerror(errno != 0 ? errno : EIO)));
-  }
-  secret.resize(static_cast<std::size_t>(file.gcount()));
-  if (secret.size() > kLongestSecret)
+  const Result<std::string> bytes = read_file_bytes(path, kLongestSecret);
+  if (bytes.status().is(StatusCode::kInvalidArgument)) {
     return Status::invalid_argument("the file is too long for a secret");
-  if (secret.starts_with(kByteOrderMark)) secret.erase(0, kByteOrderMark.size());
-  if (secret.ends_with('\n')) secret.pop_back();
-  if (secret.ends_with('\r')) secret.pop_back();
-  if (secret.empty()) return Status::invalid_argument("the file holds no secret");
-  if (secret.find('\n') != std::string::npos) {
-    return Status::invalid_argument("the file holds more than one line");
   }
-  return secret;
+  if (!bytes.ok()) {
+    return Status::invalid_argument(
+        fmt::format("cannot read the file: {}", bytes.status().message()));
+  }
+  const Result<std::string> text = decode_text(*bytes);
+  if (!text.ok()) return text.status();
+  if (const std::optional<std::string_view> key = random_bytes(*text)) return std::string(*key);
+  LineReader lines(*text);
+  TextLine secret;
+  lines.next(&secret);
+  for (TextLine more; lines.next(&more);) {
+    if (!more.text.empty()) return Status::invalid_argument("the file holds more than one line");
+  }
+  if (secret.text.empty()) return Status::invalid_argument("the file holds no secret");
+  return std::string(secret.text);
 }
 
 void hide_secret_arguments(int argc, char** argv) {

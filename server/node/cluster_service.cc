@@ -57,6 +57,15 @@ Status store_secret(const Config& config, std::string_view secret) {
   return error ? Status::io_error(error.message()) : Status();
 }
 
+// Puts the key of the cluster into `bus`. The transport doesn't listen yet.
+Result<std::unique_ptr<AsioTransport>> make_transport(const Config& config, BusOptions* bus) {
+  const Result<std::string> secret =
+      config.cluster.secret.empty() ? stored_secret(config) : config.cluster.secret;
+  if (!secret.ok()) return secret.status();
+  bus->key = ClusterKey::derive(*secret);
+  return AsioTransport::make(*bus, bus_certificates(config));
+}
+
 CompareRate compare_rate(const Config& config) {
   return {config.replication.anti_entropy_rate, config.replication.anti_entropy_row_rate};
 }
@@ -97,17 +106,29 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
   if (!stored.ok()) return stored.status();
   BusOptions bus;
   bus.self = stored->membership.id;
-  const Result<std::string> secret =
-      config.cluster.secret.empty() ? stored_secret(config) : config.cluster.secret;
-  if (!secret.ok()) return secret.status();
-  bus.key = ClusterKey::derive(*secret);
-  Result<std::unique_ptr<AsioTransport>> transport =
-      AsioTransport::make(bus, bus_certificates(config));
+  Result<std::unique_ptr<AsioTransport>> transport = make_transport(config, &bus);
   if (!transport.ok()) return transport.status();
   service->transport_ = std::move(*transport);
   if (bus.key) service->login_ = std::make_unique<NodeLogin>(bus.key);
   service->identity_ = *stored;
   return service;
+}
+
+Status ClusterService::check_options(const Config& config) {
+  SeededRandom random(system_seed());
+  BusOptions bus;
+  bus.self = NodeId::random(random);
+  return make_transport(config, &bus).status();
+}
+
+Status ClusterService::check_databases(const Keyspace& keyspace) {
+  for (uint32_t db = 1; db < keyspace.databases(); ++db) {
+    if (keyspace.key_count(static_cast<uint16_t>(db)) == 0) continue;
+    return Status::invalid_argument("database " + std::to_string(db) +
+                                    " holds keys, and a cluster node has only database 0: start "
+                                    "without 'cluster-enabled yes' and move or delete them");
+  }
+  return {};
 }
 
 ClusterNodeOptions ClusterService::options(const Config& config) {

@@ -42,6 +42,11 @@ class ClusterService {
   static Result<std::unique_ptr<ClusterService>> open(const Config& config, const Parts& parts);
   ~ClusterService();
 
+  /// What open() says of the secret and of the certificates of the bus.
+  static Status check_options(const Config& config);
+  /// Refuses a store that has keys in another database than 0.
+  static Status check_databases(const Keyspace& keyspace);
+
   /// Listens on the bus and takes part. `client_port`: where clients are served.
   Status start(const Config& config, uint16_t client_port);
   /// Nothing is answered any more; who waits for copies is told so. I/O threads and workers must

@@ -6,23 +6,22 @@
 
 #include <csignal>
 #include <exception>
+#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <string>
 #include <vector>
 
-#include "server/access/user_files.h"
-#include "server/commands/access_checks.h"
-#include "server/commands/table.h"
 #include "server/config/help.h"
 #include "server/config/load.h"
 #include "server/config/options.h"
+#include "server/config/paths.h"
 #include "server/config/secrets.h"
 #include "server/dashboard/dashboard.h"
-#include "server/node/certificates.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
 #include "server/node/server.h"
+#include "server/node/start_check.h"
 #include "server/services/descriptors.h"
 #include "server/services/version.h"
 #include "server/system/sd_notify.h"
@@ -91,6 +90,15 @@ void log_settings(const Invocation& invocation) {
                fmt::join(invocation.without_effect, ", "));
 }
 
+Status open_log_of(const Config& config) {
+  LogConfig log = config.log;
+  log.file = locate_file(config, log.file);
+  // The log may lie in `dir`. If that can't be made, opening the log or the store says why.
+  std::error_code ignored;
+  if (!log.file.empty()) std::filesystem::create_directories(config.storage.dir, ignored);
+  return open_log(log);
+}
+
 int serve(const Invocation& invocation) {
   const Config& config = invocation.config;
   const Supervision supervised_by = supervisor(config.general);
@@ -99,7 +107,7 @@ int serve(const Invocation& invocation) {
   if (daemonize) {
     if (const std::optional<int> ended = daemon.start()) return *ended;
   }
-  Status ready = open_log(config.log);
+  Status ready = open_log_of(config);
   if (!ready.ok()) return fail(ready);
   spdlog::info("syntropyd {} starts, process {}", server_version(), ::getpid());
   log_settings(invocation);
@@ -110,7 +118,7 @@ int serve(const Invocation& invocation) {
   if (!ready.ok()) return log_and_fail(ready);
   Result<std::unique_ptr<Dashboard>> dashboard = Dashboard::open((*server)->context());
   if (!dashboard.ok()) return log_and_fail(dashboard.status());
-  const std::string& pid_file = config.general.pid_file;
+  const std::string pid_file = locate_file(config, config.general.pid_file);
   const PidFile written(daemonize && pid_file.empty() ? kDaemonPidFile : pid_file);
   spdlog::info("ready to accept connections on port {}", (*server)->port());
   daemon.ready();
@@ -121,12 +129,13 @@ int serve(const Invocation& invocation) {
 }
 
 int check(const Invocation& invocation) {
-  const Status renamed = rename_commands(invocation.config.security.rename_command);
-  if (!renamed.ok()) return fail(renamed);
-  if (const auto users = read_users(invocation.config.security, command_catalog()); !users.ok())
-    return fail(users.status());
-  if (const auto tls = load_certificates(invocation.config.tls); !tls.ok())
-    return fail(tls.status());
+  const StartCheck checked = check_start(invocation.config);
+  for (const Status& refusal : checked.refusals) fail(refusal);
+  if (!checked.refusals.empty()) return 1;
+  if (checked.is_running) {
+    fmt::print("a node is running in {}, so its store and its ports were not checked\n",
+               invocation.config.storage.dir);
+  }
   if (!invocation.without_effect.empty()) {
     fmt::print("options of Redis that have no effect here: {}\n",
                fmt::join(invocation.without_effect, ", "));

@@ -5,10 +5,12 @@ syntropy_test(config_tests
     help_test.cc
     load_test.cc
     options_test.cc
+    paths_test.cc
     rewrite_test.cc
     sd_notify_test.cc
     secrets_test.cc
     temp_dir.cc
+    text_file_test.cc
   LINK syntropy_config syntropy_system)
 if(TARGET config_tests)
   target_compile_definitions(config_tests

@@ -153,6 +153,27 @@ TEST(ConfigSet, RefusalByAListenerUndoesTheOthers) {
   EXPECT_EQ(applied, 14);
 }
 
+TEST(ConfigSet, OfSeveralPairsTheRefusedOneIsBlamed) {
+  ConfigStore store{Config()};
+  Config in_force;
+  store.on_change([&](const Config&, const Config& next) {
+    const bool refuses = next.clients.max_clients == 13 || next.network.port == 13 ||
+                         next.tls.server.ciphers == "13";
+    if (refuses) return Status::unavailable("no luck");
+    in_force = next;
+    EXPECT_EQ(next.general.hz, 10) << "an option that can't be refused was tried";
+    return Status();
+  });
+  const std::vector<std::string> names = {"port", "tls-ciphers", "maxclients"};
+  for (const std::string& wrong : names) {
+    std::vector<ConfigStore::Pair> pairs = {{"hz", "20"}};
+    for (const std::string& name : names) pairs.emplace_back(name, name == wrong ? "13" : "14");
+    EXPECT_EQ(message(store.set(pairs)),
+              "CONFIG SET failed (possibly related to argument '" + wrong + "') - no luck");
+    EXPECT_EQ(in_force, Config());
+  }
+}
+
 TEST(ConfigRewrite, WithoutAFileSaysSo) {
   ConfigStore store{Config()};
   EXPECT_EQ(message(store.rewrite()), "The server is running without a config file");

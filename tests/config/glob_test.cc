@@ -17,6 +17,16 @@ TEST(Glob, LiteralsMatchTheWholeText) {
   EXPECT_FALSE(glob_match("", "x"));
 }
 
+// Comparing at every place would take 10^12 steps.
+TEST(Glob, LongPlainRunsTakeLinearTime) {
+  const std::string text(2'000'000, 'a');
+  const std::string run(1'000'000, 'a');
+  EXPECT_FALSE(glob_match("*" + run + "b", text));
+  EXPECT_FALSE(glob_match("*" + run + "b*", text));
+  EXPECT_FALSE(glob_match("*" + run + "?", text + "bc"));
+  EXPECT_TRUE(glob_match("*" + run + "b*", text + "bc"));
+}
+
 TEST(Glob, StarMatchesAnyRun) {
   EXPECT_TRUE(glob_match("*", ""));
   EXPECT_TRUE(glob_match("**", "abc"));

@@ -153,12 +153,6 @@ TEST(LoadConfig, FilesOfWindowsAreReadLikeOthers) {
   ASSERT_TRUE(result.ok()) << result.status().message();
   EXPECT_EQ(result->config.network.port, 7401);
   EXPECT_EQ(result->config.clients.timeout_s, 5);
-  const std::string with_mark("\xff\xfe#\0\n\0", 6);
-  const std::string without_mark("p\0o\0r\0t\0 \0001\0", 12);
-  for (const std::string& text : {with_mark, without_mark}) {
-    const std::string file = dir.write("b.conf", text);
-    EXPECT_EQ(failure({file}), file + ": the text is UTF-16: save it as UTF-8");
-  }
 }
 
 TEST(LoadConfig, OptionsWithoutEffectAreListed) {

@@ -10,10 +10,10 @@
 
 #include "storage/base/random.h"
 #include "storage/engine/rocks_engine.h"
+#include "storage/engine/unwritten_engine.h"
 #include "storage/keyspace/log_applier.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
-#include "tools/cli/unwritten_engine.h"
 
 namespace syntropy {
 namespace {
