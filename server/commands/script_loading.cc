@@ -82,13 +82,13 @@ uint64_t library_epoch(const ServerContext& server) {
 
 Result<std::shared_ptr<const Script>> load_script(const ServerContext& server,
                                                   std::string_view code, bool pinned) {
+  const Result<uint8_t> flags = parse_script_flags(code);
+  if (!flags.ok()) return as_reply(flags.status());
   ScriptCache& cache = server.scripting->cache;
   const ScriptSha sha = sha1_hex(code);
   std::shared_ptr<const Script> script = cache.find(sha);
   if (script != nullptr && !pinned) return script;
   if (script == nullptr) {
-    const Result<uint8_t> flags = parse_script_flags(code);
-    if (!flags.ok()) return as_reply(flags.status());
     script = std::make_shared<Script>(Script{sha, std::string(code), *flags});
     const auto compile = [&](Interpreter& lua, const ScriptTerms& terms) {
       return lua.compile(script, terms);

@@ -12,6 +12,7 @@ syntropy_library(
     replies.cc
     sandbox.cc
     script.cc
+    string_table.cc
     struct_pack.cc
-  LINK syntropy_resp syntropy::lua OpenSSL::Crypto)
+  LINK syntropy_resp syntropy::lua syntropy::xxhash OpenSSL::Crypto)
 syntropy_lump(syntropy_lua 6)

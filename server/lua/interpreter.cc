@@ -9,6 +9,7 @@
 #include "server/lua/modules.h"
 #include "server/lua/read_only.h"
 #include "server/lua/replies.h"
+#include "server/lua/string_table.h"
 
 namespace syntropy {
 namespace lua {
@@ -89,6 +90,7 @@ void make_globals(lua_State* lua, Audience audience, Fixed globals, Fixed stand_
 }
 
 int set_up(lua_State* lua) {
+  check_string_table(lua);
   lua_pushcfunction(lua, enter);
   set_fixed(lua, kEntry);
   lua_pushcfunction(lua, handle_error);

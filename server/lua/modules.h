@@ -25,6 +25,10 @@ void push_redis(lua_State* lua, Audience audience);
 int register_function(lua_State* lua);
 inline constexpr const char* kCallbacks = "callbacks";
 
+/// Lua's compiler counts in an int. The limit holds whatever the options allow.
+inline constexpr size_t kMaxSourceBytes = size_t{512} << 20;
+inline constexpr std::string_view kSourceTooLong = "Lua source code may have at most 512 MiB";
+
 /// Compiles source text, never byte code. Pushes the function; false: pushes the error's message.
 bool load_text(lua_State* lua, std::string_view code, const char* name);
 

@@ -188,6 +188,10 @@ void seed_random(LuaContext& context, uint32_t seed) {
 }
 
 bool load_text(lua_State* lua, std::string_view code, const char* name) {
+  if (code.size() > kMaxSourceBytes) {
+    push_view(lua, kSourceTooLong);
+    return false;
+  }
   // Byte code isn't verified. In its place comes text that fails at the same byte.
   if (code.starts_with(LUA_SIGNATURE[0])) code = " \033";
   lua_pushstring(lua, name);  // the parser doesn't keep the name from the collector

@@ -4,12 +4,25 @@
 
 #include <algorithm>
 
+#include "server/lua/modules.h"
 #include "server/resp/quoting.h"
 
 namespace syntropy {
 namespace {
 
 char fold(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
+
+// Before the code is copied, or its first line is split into words.
+Status check_source_size(std::string_view code) {
+  constexpr size_t kMaxShebangBytes = size_t{64} << 10;
+  if (code.size() > lua::kMaxSourceBytes) {
+    return Status::invalid_argument(std::string(lua::kSourceTooLong));
+  }
+  const bool has_long_shebang = code.starts_with("#!") && code.size() > kMaxShebangBytes &&
+                                code.find('\n') > kMaxShebangBytes;
+  if (!has_long_shebang) return {};
+  return Status::invalid_argument("The line that begins with #! may have at most 64 KiB");
+}
 
 Status add_flags(std::string_view list, uint8_t* flags) {
   if (list.empty()) return {};
@@ -54,6 +67,7 @@ uint8_t find_script_flag(std::string_view name) {
 }
 
 Result<uint8_t> parse_script_flags(std::string_view code) {
+  if (const Status fits = check_source_size(code); !fits.ok()) return fits;
   if (!code.starts_with("#!")) return uint8_t{kScriptUndeclared | kScriptAllowCrossSlot};
   const size_t end = code.find('\n');
   if (end == code.npos) return Status::invalid_argument("Invalid script shebang");
@@ -77,6 +91,7 @@ Result<uint8_t> parse_script_flags(std::string_view code) {
 }
 
 Result<std::string> parse_library_name(std::string_view code) {
+  if (const Status fits = check_source_size(code); !fits.ok()) return fits;
   if (!code.starts_with("#!")) return Status::invalid_argument("Missing library metadata");
   const size_t end = code.find('\n');
   std::vector<std::string> words;

@@ -2,6 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+
+#include "server/lua/modules.h"
+#include "server/lua/string_table.h"
 #include "tests/fuzz/counting_host.h"
 
 namespace syntropy {
@@ -61,6 +65,69 @@ TEST_F(InterpreterTest, MemoryIsLimitedInAndBesideLua) {
     interpreter_.sweep();
     EXPECT_LT(interpreter_.used_bytes(), CountingHost::kMemoryBytes / 2);
   }
+}
+
+// A table's order follows the hashes of its keys. With equal hashes it would follow their arrival.
+TEST_F(InterpreterTest, EveryByteOfALongStringIsHashed) {
+  ASSERT_TRUE(lua::hashes_whole_strings());
+  const char* const code = R"(
+    local function order(size, place, make)
+      local t, found = {}, {}
+      for i = 1, 26 do
+        t[make(string.rep('x', place) .. string.char(96 + i) .. string.rep('x', size - place))] = i
+      end
+      for _, i in pairs(t) do found[#found + 1] = i end
+      return table.concat(found, ',')
+    end
+    local function same(text) return text end
+    local function decoded(text) return cjson.decode('"' .. text .. '"') end
+    local function replied(text) return redis.call(text)[1] end
+    for _, make in ipairs({same, decoded, replied}) do
+      if order(500, 101, make) == order(500, 102, make) then return 'few' end
+      if order(2000, 101, make) == order(2000, 102, make) then return 'many' end
+    end
+    return 'ok')";
+  EXPECT_EQ(run(code).kind, Kind::kDone);
+  EXPECT_EQ(out_, "$2\r\nok\r\n");
+}
+
+TEST_F(InterpreterTest, ALongStringThatWasGarbageStaysWhenItIsMadeAgain) {
+  const char* const code = R"(
+    local pad = string.rep('x', 40)
+    local kept = {}
+    collectgarbage()
+    collectgarbage('stop')
+    for i = 1000, 1999 do local _ = pad .. i end
+    -- One string is made again after each step, so some are between the marking and their sweep.
+    repeat
+      kept[#kept + 1] = pad .. 1000 + #kept
+    until collectgarbage('step') or #kept == 500
+    local others = {}
+    for i = 2000, 2999 do others[i] = pad .. i end
+    for i = 1, #kept do if kept[i] ~= pad .. 999 + i then return i end end
+    return 0)";
+  EXPECT_EQ(run(code).kind, Kind::kDone);
+  EXPECT_EQ(out_, ":0\r\n");
+}
+
+TEST(ScriptSource, HasAtMost512MiB) {
+  constexpr size_t kLimit = size_t{512} << 20;
+  // Pages that are never touched take no memory.
+  const std::unique_ptr<char, decltype(&std::free)> zeros(
+      static_cast<char*>(std::calloc(kLimit + 1, 1)), &std::free);
+  const std::string_view code(zeros.get(), kLimit + 1);
+  EXPECT_TRUE(parse_script_flags(code.substr(1)).ok());
+  EXPECT_THAT(std::string(parse_script_flags(code).status().message()),
+              ::testing::HasSubstr("at most 512 MiB"));
+  EXPECT_THAT(std::string(parse_library_name(code).status().message()),
+              ::testing::HasSubstr("at most 512 MiB"));
+  lua_State* const state = luaL_newstate();
+  EXPECT_FALSE(lua::load_text(state, code, "name"));
+  EXPECT_EQ(lua::view_at(state, -1), lua::kSourceTooLong);
+  lua_close(state);
+  EXPECT_THAT(
+      std::string(parse_script_flags("#!lua" + std::string(70'000, ' ') + "\n").status().message()),
+      ::testing::HasSubstr("at most 64 KiB"));
 }
 
 TEST_F(InterpreterTest, DeepNestingIsAnError) {

@@ -47,7 +47,22 @@ pkg_check_modules(SYNTROPY_LUA REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOP
                   lua5.1-bitop lua5.1)
 if(NOT TARGET syntropy::lua)
   add_library(syntropy::lua INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
-  target_link_libraries(syntropy::lua INTERFACE PkgConfig::SYNTROPY_LUA)
+  # server/lua/string_table.h needs the static libraries. Debian's can't be part of a shared library.
+  set(syntropy_lua_archives "")
+  foreach(name lua5.1-cjson lua5.1-bitop lua5.1)
+    find_library(SYNTROPY_ARCHIVE_${name} lib${name}.a HINTS ${SYNTROPY_LUA_LIBRARY_DIRS})
+    mark_as_advanced(SYNTROPY_ARCHIVE_${name})
+    list(APPEND syntropy_lua_archives ${SYNTROPY_ARCHIVE_${name}})
+  endforeach()
+  if(syntropy_lua_archives MATCHES "NOTFOUND" OR CMAKE_POSITION_INDEPENDENT_CODE)
+    message(WARNING "Syntropy uses the shared Lua library: scripts that hold thousands of long, "
+                    "similar strings will be slow. See docs/scripts.md.")
+    target_link_libraries(syntropy::lua INTERFACE PkgConfig::SYNTROPY_LUA)
+  else()
+    target_include_directories(syntropy::lua INTERFACE ${SYNTROPY_LUA_INCLUDE_DIRS})
+    target_link_libraries(syntropy::lua INTERFACE ${syntropy_lua_archives} m)
+    target_link_options(syntropy::lua INTERFACE LINKER:--wrap=luaS_newlstr)
+  endif()
 endif()
 
 # LibLZF has a pkg-config file on some systems only, and its header is not always in a folder.

@@ -14,7 +14,8 @@ from pathlib import Path
 from package_support import completion, help_text, man_page
 
 # Packages whose code is compiled into the programs, and whose notices must go with it.
-BUILT_IN = ("librocksdb-dev", "libcli11-dev", "nlohmann-json3-dev")
+BUILT_IN = ("librocksdb-dev", "libcli11-dev", "nlohmann-json3-dev", "liblua5.1-0-dev",
+            "lua-cjson-dev", "lua-bitop-dev")
 
 
 def write(path: Path, text: str) -> None:

@@ -160,3 +160,5 @@ struct.unpack('bc0', '\255a')
 struct.unpack('s', 'a')
 struct.size('s')
 struct.size('c0')
+-- Long keys come in the same order.
+local t = {} for i = 1, 40 do t[string.rep('key', i * 5) .. i .. string.rep('-', 30)] = i end return {cjson.encode(t), cmsgpack.pack(t)}
