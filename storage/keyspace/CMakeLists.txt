@@ -5,6 +5,7 @@ syntropy_library(
           derived_events.cc
           derived_records.cc
           eviction.cc
+          field_expiry.cc
           key_counts.cc
           key_uses.cc
           keyspace.cc

@@ -5,6 +5,8 @@
 #include <set>
 #include <tuple>
 
+#include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/parts.h"
 #include "storage/row/counter.h"
 #include "storage/row/list_place.h"
 #include "storage/row/long_string.h"
@@ -37,10 +39,12 @@ class Deriver {
 
   void run() {
     changes_.rearranged = store_.databases().rearranged();
+    const TickRows::UseDisk disk(store_.rows());
+    add_expired_fields();
     for (const DueKey& due : store_.expiry().drained()) {
       if (!due.leaves_count || !turn_to(due.row_key)) continue;
       changed_.insert(key_.key);
-      add(kExpiredEvent, "expired");
+      add_expiry(row_of(drained_row(due)));
     }
     // A key is new before its elements come, and deleted after they have gone.
     for (const auto look :
@@ -69,6 +73,38 @@ class Deriver {
       changes_.events.push_back({type, name, db_, std::string(key_.key)});
   }
 
+  // These are no events of commands, so the rows of the same commit still give theirs.
+  void add_expired_fields() {
+    const auto is_named = [](const KeyEvent& event) { return event.client != kExpiryClient; };
+    const auto noted = std::stable_partition(named_.begin(), named_.end(), is_named);
+    of_fields_.assign(noted, named_.end());
+    named_.erase(noted, named_.end());
+    for (const KeyEvent& event : of_fields_) {
+      db_ = event.db;
+      key_.key = event.key;
+      changed_.insert(key_.key);
+      add(event.type, event.name);
+    }
+  }
+
+  // As it was before the commit.
+  RowRef drained_row(const DueKey& due) {
+    const Overlay::Entry* const entry = store_.rows().overlay().find(due.hash, due.row_key);
+    return entry != nullptr ? entry->base : store_.rows().find(due.db, due.row_key).row;
+  }
+
+  void add_expiry(const RowView& row) {
+    if (!dies_with_last_field(row)) return add(kExpiredEvent, "expired");
+    add(kHashEvent, "hexpired");
+    add(kGenericEvent, "del");
+  }
+
+  // Whether the tick has written over a field of a large hash between its time and the drain.
+  bool replaces_due_field(const RowView& before, std::string_view row_key) {
+    return owner_of(key_).kind == RowKind::kHash && before.expired(store_.expiry().now_ms()) &&
+           Parts(store_, owner_of(key_)).life(before, row_key) == Life::kCounted;
+  }
+
   bool has_expired(const Overlay::Entry& entry) const {
     return entry.base_expiring && entry.base_expires_at_ms <= store_.expiry().now_ms();
   }
@@ -80,7 +116,7 @@ class Deriver {
   }
 
   void look_at_birth(const Overlay::Entry& entry) {
-    if (has_expired(entry)) add(kExpiredEvent, "expired");
+    if (has_expired(entry)) add_expiry(row_of(entry.base));
     if (named_.empty() && !existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
   }
 
@@ -89,6 +125,7 @@ class Deriver {
     const RowView before = row_of(entry.base);
     if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
     changed_.insert(key_.key);
+    if (replaces_due_field(before, entry.current->key())) add(kHashEvent, "hexpired");
     if (named_.empty() && !entry.removed())
       compare_elements(owner_of(key_).kind, name_of(key_), before, row_of(entry.current));
   }
@@ -160,6 +197,7 @@ class Deriver {
   TickStore& store_;
   KeyChanges& changes_ = store_.changes();
   std::vector<KeyEvent> named_;
+  std::vector<KeyEvent> of_fields_;  // the sets below point into its keys
   std::set<std::string_view> changed_;
   std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
   RowKeyView key_;  // of the row at hand

@@ -6,6 +6,7 @@
 
 #include "storage/base/hlc.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/parts.h"
 #include "storage/keyspace/tick_commit.h"
 #include "storage/row/counter.h"
@@ -163,6 +164,10 @@ class Making {
     if (life != Life::kCounted || !coverage.has_elements(row, key, 0)) return;
     DatabaseCounts& counts = made_.databases[at.db];
     ++counts.keys;
+    for (const uint64_t time_ms : field_expiry_times(row)) {
+      batch_->put(part_expiry_key(time_ms, key),
+                  encode_part_record({at.db, row.version.stamp, {}}));
+    }
     if (row.expires_at_ms == 0) return;
     ++counts.expiring;
     std::string record;

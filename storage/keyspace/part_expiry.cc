@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/keyspace/field_expiry.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -23,8 +24,7 @@ void walk_records(TickStore& store, const ExpiryWatermark& from, uint64_t to_ms,
                       reader.read_fixed64_be(&record.expires_at_ms);
                       record.row_key = reader.rest();
                       const Result<RowKeyView> key = decode_row_key(record.row_key);
-                      const bool is_ours = key.ok() && !key->subkey.empty() &&
-                                           key->db < store.shared().databases.count;
+                      const bool is_ours = key.ok() && key->db < store.shared().databases.count;
                       return !is_ours || visit(record, *key);
                     });
 }
@@ -33,11 +33,22 @@ void set_watermark(TickRows& rows, const ExpiryWatermark& to) {
   rows.set_record(kPartWatermarkKey, encode_part_record({0, UINT64_MAX, encode_watermark(to)}));
 }
 
+// False if the key itself has expired, which has its own event.
+bool outlives_its_parts(TickStore& store, const PartOwner& owner) {
+  const RowPlace first = store.rows().find(owner.db, owner.head_key());
+  const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};
+  return head.ok() && !head->expired(store.expiry().now_ms());
+}
+
 // The watermark has moved over the part.
 void settle_part(TickStore& store, const RowKeyView& key) {
   Parts parts(store, owner_of(key));
   RowPlace at = parts.find(name_of(key));
+  const uint64_t listed = parts.summary().listed;
   parts.relist(at, name_of(key));
+  if (parts.summary().listed < listed && outlives_its_parts(store, owner_of(key))) {
+    note_field_expired(store, key.db, key.key, /*was_last=*/parts.summary().listed == 0);
+  }
   const std::optional<RowView> part = parts.row_at(at);
   const bool goes =
       part && !store.shared().has_copies() && parts.life(*part, at.row_key) == Life::kDrained;
@@ -62,7 +73,11 @@ uint64_t drain_parts(TickStore& store, uint64_t limit) {
   walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
                  set_watermark(store.rows(), record);
-                 settle_part(store, key);
+                 if (key.subkey.empty()) {
+                   drain_small_hash(store, record.expires_at_ms, record.row_key);
+                 } else {
+                   settle_part(store, key);
+                 }
                  return ++drained < limit && store.rows().ok();
                });
   return drained;
@@ -75,7 +90,7 @@ void rewind_part_expiry(TickStore& store) {
   if (now.expires_at_ms >= drained_ms) return;
   set_watermark(store.rows(), now);
   walk_records(store, now, drained_ms, [&](const ExpiryWatermark&, const RowKeyView& key) {
-    settle_part(store, key);
+    if (!key.subkey.empty()) settle_part(store, key);
     return store.rows().ok();
   });
 }
@@ -86,7 +101,7 @@ uint64_t count_due_parts(TickStore& store, const PartOwner& owner) {
   uint64_t due = 0;
   walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
-                 if (owner_of(key) != owner) return true;
+                 if (key.subkey.empty() || owner_of(key) != owner) return true;
                  const RowPlace at = parts.find(name_of(key));
                  const std::optional<RowView> part = parts.row_at(at);
                  due += part && part->expires_at_ms == record.expires_at_ms &&

@@ -7,6 +7,7 @@
 #include <cassert>
 
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/key_uses.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/life.h"
@@ -217,9 +218,11 @@ HlcStamp Tick::latest_stamp() const {
 }
 
 uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
-  if (get(db, key)) {
-    const std::string_view bytes = rows_.located().row->value();
-    return XXH3_64bits(bytes.data(), bytes.size()) | 2;
+  if (const std::optional<RowView> row = get(db, key)) {
+    const RowRef stored = rows_.located().row;
+    // The row stays as it is when a field expires.
+    const uint64_t fields = count_fields_left(store_, databases_.physical(db), key, *row);
+    return XXH3_64bits_withSeed(stored->value().data(), stored->value().size(), fields) | 2;
   }
   // Of what was purged since, nobody knows any more whether it had come and gone.
   if (!rows_.located().row) return databases_.purged_up_to() > since ? 1 : 0;

@@ -8,6 +8,7 @@
 #include "storage/base/coding.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/derived_events.h"
+#include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/size_changes.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
@@ -57,6 +58,7 @@ DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
 
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
+  index_field_expiry(store_);
   counts_.measure();
   batch_->clear();
   fill_batch(*batch_);

@@ -215,7 +215,8 @@ TEST_F(CollectionNodes, WhatHasExpiredBeforeItsTimeStaysDead) {
       if (!whole) expire(tick, "old", now_ms + 60'000);
     });
     a_.clock().set_wall_ms(now_ms + 3'600'000);
-    a_.run([](Tick& tick) { EXPECT_EQ(tick.drain_expired(10), 1u); });
+    // The key, and the field if it has an expiry of its own.
+    a_.run([&](Tick& tick) { EXPECT_EQ(tick.drain_expired(10), whole ? 1u : 2u); });
     a_.clock().set_wall_ms(now_ms + 1000);
     a_.run([](Tick& tick) { tick.put(kDb, "other", RowKind::kString, "x", 0); });
     EXPECT_EQ(shown(a_), "");
