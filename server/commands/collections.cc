@@ -6,6 +6,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
+#include "server/commands/repeat_limit.h"
 #include "server/commands/scan_arguments.h"
 #include "storage/base/random.h"
 #include "storage/types/set.h"
@@ -16,13 +17,36 @@ namespace {
 
 // A few bytes of request must not ask for more memory than there is.
 constexpr int64_t kMostRepeated = 1'000'000;
-constexpr uint64_t kMostRepeatedBytes = uint64_t{512} << 20;
 
 constexpr size_t kMostScannedInOrder = 128;  // as in Redis
 
 Random& random_numbers() {
   thread_local SeededRandom random(system_seed());
   return random;
+}
+
+/// So many, of which any may come several times. Nothing after replying that they are too large.
+std::optional<std::vector<NamedValue>> draw_elements(Call& call, const CollectionReader& elements,
+                                                     uint64_t count, bool with_values) {
+  // The same elements are drawn twice: to count their bytes, and then to copy them.
+  const uint64_t seed = random_numbers().next();
+  SeededRandom counting(seed);
+  uint64_t bytes = 0;
+  elements.draw(count, counting, [&](const NamedValue& one) {
+    bytes += one.name.size() + (with_values ? one.value.size() : 0);
+    return bytes <= kMaxRepeatedBytes;
+  });
+  if (bytes > kMaxRepeatedBytes) {
+    call.reply.error("ERR value is out of range");
+    return std::nullopt;
+  }
+  SeededRandom copying(seed);
+  std::vector<NamedValue> chosen;
+  elements.draw(count, copying, [&](const NamedValue& one) {
+    chosen.push_back({one.name, with_values ? one.value : std::string()});
+    return true;
+  });
+  return chosen;
 }
 
 }  // namespace
@@ -64,7 +88,9 @@ void reply_random_pairs(Call& call, RowKind kind) {
   if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
   const auto elements = elements_at(call, call.args[1], kind);
   if (!elements) return;
-  const auto chosen = choose_elements(call, *elements, *count);
+  const auto chosen =
+      *count < 0 ? draw_elements(call, *elements, static_cast<uint64_t>(-*count), with_values)
+                 : choose_elements(call, *elements, *count);
   if (!chosen) return;
   const bool in_pairs = with_values && call.reply.is_resp3();
   call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
@@ -124,16 +150,7 @@ std::optional<std::string> reply_any_name(Call& call, const CollectionReader& el
 std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
                                                        int64_t count) {
   if (count >= 0) return elements.sample(static_cast<uint64_t>(count), random_numbers());
-  std::vector<NamedValue> chosen;
-  uint64_t bytes = 0;
-  elements.draw(static_cast<uint64_t>(-count), random_numbers(), [&](const NamedValue& one) {
-    chosen.push_back(one);
-    bytes += one.name.size() + one.value.size();
-    return bytes <= kMostRepeatedBytes;
-  });
-  if (bytes <= kMostRepeatedBytes) return chosen;
-  call.reply.error("ERR value is out of range");
-  return std::nullopt;
+  return draw_elements(call, elements, static_cast<uint64_t>(-count), /*with_values=*/true);
 }
 
 std::optional<int64_t> random_count(Call& call, size_t index) {

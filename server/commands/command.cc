@@ -1,5 +1,6 @@
 // COMMAND: what commands there are, and where the keys of a request stand.
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "server/commands/command_report.h"
 #include "server/commands/help.h"
 #include "server/commands/key_spec_parts.h"
+#include "server/commands/repeat_limit.h"
 #include "server/commands/requested_keys.h"
 #include "server/commands/table.h"
 #include "server/config/glob.h"
@@ -42,6 +44,7 @@ void container_command(Call& call) {
 
 void info_command(Call& call) {
   if (call.argc() == 2) return reply_all_commands(call);
+  RepeatLimit limit(call.reply, call.args.subspan(2));
   call.reply.array(call.argc() - 2);
   for (const std::string_view name : call.args.subspan(2)) {
     const CommandSpec* const spec = find_full_name(name);
@@ -50,21 +53,25 @@ void info_command(Call& call) {
     } else {
       call.reply.null();
     }
+    if (!limit.admit()) return;
   }
 }
 
 /// Names that are unknown are left out.
 void docs_command(Call& call) {
-  std::vector<const CommandSpec*> found;
   if (call.argc() == 2) {
-    found.assign(all_commands().begin(), all_commands().end());
-  } else {
-    for (const std::string_view name : call.args.subspan(2)) {
-      if (const CommandSpec* spec = find_full_name(name)) found.push_back(spec);
-    }
+    call.reply.map(all_commands().size());
+    for (const CommandSpec* spec : all_commands()) reply_command_docs(call.reply, *spec);
+    return;
   }
-  call.reply.map(found.size());
-  for (const CommandSpec* spec : found) reply_command_docs(call.reply, *spec);
+  const std::span<const std::string_view> names = call.args.subspan(2);
+  const auto is_known = [](std::string_view name) { return find_full_name(name) != nullptr; };
+  RepeatLimit limit(call.reply, names);
+  call.reply.map(static_cast<size_t>(std::ranges::count_if(names, is_known)));
+  for (const std::string_view name : names) {
+    if (const CommandSpec* spec = find_full_name(name)) reply_command_docs(call.reply, *spec);
+    if (!limit.admit()) return;
+  }
 }
 
 void count_command(Call& call) { call.reply.integer(static_cast<int64_t>(all_commands().size())); }

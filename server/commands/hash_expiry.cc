@@ -11,6 +11,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
 #include "server/commands/key_events.h"
+#include "server/commands/repeat_limit.h"
 #include "server/commands/table.h"
 
 namespace syntropy {
@@ -234,14 +235,13 @@ void reply_and_change(Call& call, const CollectionReader& hash,
                       std::span<const std::string_view> names, const Note& note) {
   Fields fields(hash);
   std::vector<ElementChange> changes;
+  RepeatLimit limit(call.reply, names);
   call.reply.array(names.size());
   for (const std::string_view name : names) {
     Fields::Field& field = fields[name];
-    if (!field.exists) {
-      call.reply.null();
-      continue;
-    }
-    call.reply.bulk(field.value);
+    field.exists ? call.reply.bulk(field.value) : call.reply.null();
+    if (!limit.admit()) return;
+    if (!field.exists) continue;
     if (const std::optional<ElementChange> change = note(name, &field)) changes.push_back(*change);
   }
   change(call, &changes);

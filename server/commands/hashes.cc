@@ -4,6 +4,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/collections.h"
 #include "server/commands/key_events.h"
+#include "server/commands/repeat_limit.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
 
@@ -53,8 +54,12 @@ void hget_command(Call& call) {
 void hmget_command(Call& call) {
   const auto hash = hash_at(call);
   if (!hash) return;
+  RepeatLimit limit(call.reply, call.args.subspan(2));
   call.reply.array(call.argc() - 2);
-  for (const std::string_view field : call.args.subspan(2)) reply_value(call, hash->find(field));
+  for (const std::string_view field : call.args.subspan(2)) {
+    reply_value(call, hash->find(field));
+    if (!limit.admit()) return;
+  }
 }
 
 void hgetall_command(Call& call) {

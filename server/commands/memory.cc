@@ -25,6 +25,7 @@ namespace syntropy {
 namespace {
 
 constexpr uint64_t kEngineBytesPerRecord = 8;
+constexpr uint64_t kDefaultSamples = 16;
 
 uint64_t stored_bytes(uint16_t db, std::string_view key, const RowView& row) {
   std::string row_key;
@@ -41,21 +42,23 @@ uint64_t stored_bytes(uint16_t db, std::string_view key, const RowView& row) {
 }
 
 void memory_usage_command(Call& call) {
+  uint64_t sampled_parts = kDefaultSamples;
   for (size_t i = 3; i < call.argc(); i += 2) {
     if (!equals_ignoring_case(call.args[i], "samples") || i + 1 == call.argc()) {
       return reply_syntax_error(call);
     }
-    // Strings are not sampled; the number only has to be one.
     const std::optional<int64_t> samples = int64_argument(call, i + 1);
     if (!samples) return;
     if (*samples < 0) return reply_syntax_error(call);
+    sampled_parts = *samples == 0 ? UINT64_MAX : static_cast<uint64_t>(*samples);
   }
   call.tick.set_touching(false);
   const std::optional<RowView> row = call.tick.get(call.db(), call.args[2]);
   if (!row) return call.reply.null();
   call.reply.integer(static_cast<int64_t>(
       stored_bytes(call.db(), call.args[2], *row) +
-      part_bytes(call.tick, stored_value(call.tick, call.db(), call.args[2], *row))));
+      part_bytes(call.tick, stored_value(call.tick, call.db(), call.args[2], *row),
+                 sampled_parts)));
 }
 
 /// Pairs of a name and an integer or double, whose number is known only afterwards.

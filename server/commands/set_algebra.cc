@@ -1,4 +1,5 @@
 // What several sets have in common, or don't: SINTER, SUNION, SDIFF and their kin.
+#include <unordered_set>
 #include <vector>
 
 #include "server/commands/arguments.h"
@@ -19,9 +20,13 @@ std::optional<std::vector<CollectionReader>> sets_at(Call& call,
                                                      std::span<const std::string_view> keys) {
   std::vector<CollectionReader> sets;
   sets.reserve(keys.size());
+  // Behind the first key, naming a set again changes no result. It would only multiply the work.
+  constexpr size_t kFewKeys = 4;
+  std::unordered_set<std::string_view> named;
   for (const std::string_view key : keys) {
     std::optional<CollectionReader> set = elements_at(call, key, RowKind::kSet);
     if (!set) return std::nullopt;
+    if (sets.size() >= kFewKeys && !named.insert(key).second) continue;
     sets.push_back(*std::move(set));
   }
   return sets;

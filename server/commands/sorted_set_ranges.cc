@@ -4,6 +4,7 @@
 #include <string>
 
 #include "server/commands/scores.h"
+#include "storage/types/lex_range.h"
 
 namespace syntropy {
 namespace {
@@ -21,30 +22,31 @@ std::optional<uint64_t> score_cut(const SortedSet& set, std::string_view bound, 
   return set.count_below(score, is_open != is_upper);
 }
 
-std::optional<uint64_t> lex_cut(const SortedSet& set, std::string_view bound, bool is_upper) {
-  if (bound == "-") return 0;
-  if (bound == "+") return set.size();
-  const bool is_open = bound.starts_with('(');
-  if (!is_open && !bound.starts_with('[')) return std::nullopt;
-  return set.count_below(bound.substr(1), is_open != is_upper);
+std::optional<LexRange> lex_range(std::string_view min, std::string_view max) {
+  const std::optional<LexCut> from = LexCut::parse(min, /*is_upper=*/false);
+  const std::optional<LexCut> to = LexCut::parse(max, /*is_upper=*/true);
+  return from && to ? std::optional(LexRange{*from, *to}) : std::nullopt;
 }
 
 /// What the two arguments from `at` on select; nothing after replying with an error.
 std::optional<RankRange> selected_ranks(Call& call, const SortedSet& set, size_t at, By by,
                                         bool backwards = false) {
+  const std::string_view min = call.args[backwards ? at + 1 : at];
+  const std::string_view max = call.args[backwards ? at : at + 1];
   RankRange ranks;
   if (by == By::kRank) {
     const std::optional<int64_t> start = parse_int64(call.args[at]);
     const std::optional<int64_t> stop = parse_int64(call.args[at + 1]);
     if (!start || !stop) return refuse(call, kNotInteger);
     ranks = set.all().between(*start, *stop, backwards);
+  } else if (by == By::kLex) {
+    const std::optional<LexRange> range = lex_range(min, max);
+    if (!range) return refuse(call, "ERR min or max not valid string range item");
+    ranks = lex_ranks(set, *range, backwards);
   } else {
-    const auto cut = by == By::kScore ? score_cut : lex_cut;
-    const std::optional<uint64_t> from = cut(set, call.args[backwards ? at + 1 : at], false);
-    const std::optional<uint64_t> to = cut(set, call.args[backwards ? at : at + 1], true);
-    if (!from || !to)
-      return refuse(call, by == By::kScore ? "ERR min or max is not a float"
-                                           : "ERR min or max not valid string range item");
+    const std::optional<uint64_t> from = score_cut(set, min, false);
+    const std::optional<uint64_t> to = score_cut(set, max, true);
+    if (!from || !to) return refuse(call, "ERR min or max is not a float");
     ranks = {*from, *to};
   }
   if (set.is_other_type()) return refuse(call, kWrongType);
@@ -129,9 +131,15 @@ void remove_range_command(Call& call) {
   SortedSet set(call.tick, call.db(), call.args[1]);
   const std::optional<RankRange> ranks = selected_ranks(call, set, 2, kBy);
   if (!ranks) return;
-  set.remove(set.names(*ranks));
-  if (ranks->size() != 0) notify_removal(call, kSortedSetEvent, call.spec.name, call.args[1]);
-  reply_count(call, ranks->size());
+  std::vector<std::string> members = set.names(*ranks);
+  if (kBy == By::kLex && set.size() > kMaxScannedMembers) {
+    // Where scores break the order of the members, bisection may enclose others too.
+    const LexRange range = *lex_range(call.args[2], call.args[3]);
+    std::erase_if(members, [&](const std::string& member) { return !range.contains(member); });
+  }
+  set.remove(members);
+  if (!members.empty()) notify_removal(call, kSortedSetEvent, call.spec.name, call.args[1]);
+  reply_count(call, members.size());
 }
 
 constexpr CommandSpec kSortedSetRangeCommands[] = {

@@ -3,6 +3,7 @@
 
 #include "server/commands/arguments.h"
 #include "server/commands/pops.h"
+#include "server/commands/repeat_limit.h"
 #include "server/commands/stream_arguments.h"
 #include "server/services/script_attempt.h"
 #include "server/services/waiters.h"
@@ -172,6 +173,9 @@ std::optional<uint64_t> read_stream(Call& call, const ReadRequest& request, std:
 bool read_streams(Call& call, const ReadRequest& request) {
   ReplyWriter& reply = call.reply;
   const size_t begin = reply.size();
+  RepeatLimit limit(reply, request.keys);
+  std::optional<Tick::Savepoint> undelivered;
+  if (request.consumer && request.keys.size() > 1) undelivered = call.tick.savepoint();
   size_t streams = 0;
   for (size_t i = 0; i < request.keys.size(); ++i) {
     const size_t before_key = reply.size();
@@ -184,6 +188,9 @@ bool read_streams(Call& call, const ReadRequest& request) {
     } else {
       reply.truncate(before_key);
     }
+    if (limit.admit()) continue;
+    if (undelivered) call.tick.rollback_to(*undelivered);
+    return true;
   }
   if (streams == 0) return false;
   reply.is_resp3() ? reply.insert_map_header(begin, streams)

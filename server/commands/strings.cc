@@ -1,6 +1,7 @@
 // Commands that read or write whole strings.
 #include "server/commands/arguments.h"
 #include "server/commands/key_events.h"
+#include "server/commands/repeat_limit.h"
 
 namespace syntropy {
 namespace {
@@ -151,6 +152,7 @@ void getex_command(Call& call) {
 }
 
 void mget_command(Call& call) {
+  RepeatLimit limit(call.reply, call.args.subspan(1));
   call.reply.array(call.argc() - 1);
   for (size_t i = 1; i < call.argc(); ++i) {
     const std::optional<RowView> row = call.tick.get(call.db(), call.args[i]);
@@ -159,6 +161,7 @@ void mget_command(Call& call) {
     } else {
       call.reply.null();
     }
+    if (!limit.admit()) return;
   }
 }
 

@@ -4,6 +4,7 @@ syntropy_library(
           collection_reader.cc
           geo.cc
           hash.cc
+          lex_range.cc
           list.cc
           ordered_reader.cc
           ordered_value.cc

@@ -46,24 +46,28 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
   return {};
 }
 
-uint64_t part_bytes(Tick& tick, const StoredValue& value) {
-  constexpr uint64_t kSamples = 16;
+uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples) {
   if (!has_parts(value.row)) return 0;
   const Parts parts(tick.store(), {value.physical_db, value.key, value.row.kind});
+  const uint64_t listed = parts.summary().listed;
+  const bool reads_all = samples >= listed;
+  if (!tick.allow_long_read(std::min(samples, listed))) return 0;
   uint64_t bytes = 0;
   uint64_t sampled = 0;
   // The entries of a stream come last.
-  const uint64_t listed = parts.summary().listed;
-  for (uint64_t position = value.row.kind == RowKind::kStream ? listed - std::min(listed, kSamples)
-                                                              : 0;
-       sampled < kSamples && position < PartDirectory::kEnd && tick.store().rows().ok();) {
+  uint64_t position = value.row.kind == RowKind::kStream && !reads_all ? listed - samples : 0;
+  // It goes on after a miss, so that one fetch brings all that is missing.
+  while (sampled < samples && position < PartDirectory::kEnd && tick.error().ok()) {
+    const uint64_t from = position;
     for (const std::string& name : parts.names_from(&position)) {
       const RowPlace at = parts.find(name);
       bytes += at.row_key.size() + (at.row ? at.row->value().size() : 0);
       ++sampled;
     }
+    if (!tick.misses().empty() && (!reads_all || position == from)) break;
   }
-  return sampled == 0 ? 0 : bytes * listed / sampled;
+  if (sampled == 0) return 0;
+  return bytes / sampled * listed + bytes % sampled * listed / sampled;
 }
 
 }  // namespace syntropy

@@ -35,7 +35,8 @@ inline std::optional<StoredValue> find_value(Tick& tick, uint16_t db, std::strin
 /// proportion to its size. kInvalidArgument, and nothing is written: too large (storage/base/limits.h).
 Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key);
 
-/// The bytes of its parts with their row keys, estimated from a few; 0 if it has none.
-uint64_t part_bytes(Tick& tick, const StoredValue& value);
+/// The bytes of its parts with their row keys, estimated from at least `samples` of them, and exact if
+/// it has no more. 0 if it has none.
+uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples);
 
 }  // namespace syntropy

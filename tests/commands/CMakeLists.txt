@@ -2,6 +2,7 @@ syntropy_test(
   commands_tests
   SOURCES
     command_fixture.cc
+    acl_test.cc
     bitfield_test.cc
     bitmaps_test.cc
     bits_test.cc
@@ -11,12 +12,15 @@ syntropy_test(
     command_info_test.cc
     dump_test.cc
     expiry_test.cc
+    field_expiry_test.cc
     hashes_test.cc
     info_test.cc
     key_moves_test.cc
     keys_test.cc
     latency_test.cc
     lcs_test.cc
+    lex_range_test.cc
+    limits_test.cc
     ordered_values_test.cc
     replication_test.cc
     scan_test.cc
