@@ -123,17 +123,16 @@ class DashboardRoutes final : public Dashboard {
                    [this] { return certificate(); }};
 };
 
+Result<TlsContext> load_https(TlsSettings settings) {
+  settings.check = PeerCheck::kNo;  // a password is required instead (logins.h)
+  return TlsContext::load(settings, TlsContext::Side::kServer);
+}
+
 Status DashboardRoutes::listen(const Config& config) {
+  if (const Status usable = Dashboard::check_options(config); !usable.ok()) return usable;
   const std::string& bind = config.monitor.dashboard_bind;
   const Result<std::string> host = bind_host({bind});
-  if (!host.ok()) return Status::invalid_argument("'dashboard-bind' is not an address: " + bind);
   const bool secure = !config.tls.server.identity.cert_file.empty();
-  if (!secure && !is_loopback_ip(*host)) {
-    return Status::invalid_argument(
-        "'dashboard-bind " + bind +
-        "' would send passwords over the network in plain text: set 'tls-cert-file' and "
-        "'tls-key-file', or use a loopback address");
-  }
   if (const Status loaded = secure ? load_certificate() : Status(); !loaded.ok()) return loaded;
   const int port = config.monitor.dashboard_port;
   if (const Status bound = http_.listen(*host, static_cast<uint16_t>(port)); !bound.ok()) {
@@ -148,9 +147,7 @@ Status DashboardRoutes::listen(const Config& config) {
 Status DashboardRoutes::load_certificate() {
   tls_loaded_ms_ = server_.clock.monotonic_us() / 1000;
   tls_settings_ = server_.config.current()->tls.server;
-  TlsSettings settings = tls_settings_;
-  settings.check = PeerCheck::kNo;  // a password is required instead (logins.h)
-  const Result<TlsContext> loaded = TlsContext::load(settings, TlsContext::Side::kServer);
+  const Result<TlsContext> loaded = load_https(tls_settings_);
   if (loaded.ok()) tls_ = *loaded;
   return loaded.status();
 }
@@ -290,6 +287,18 @@ HttpResponse DashboardRoutes::overview(const User& user) {
 }
 
 }  // namespace
+
+Status Dashboard::check_options(const Config& config) {
+  const std::string& bind = config.monitor.dashboard_bind;
+  const Result<std::string> host = bind_host({bind});
+  if (!host.ok()) return Status::invalid_argument("'dashboard-bind' is not an address: " + bind);
+  if (!config.tls.server.identity.cert_file.empty()) return load_https(config.tls.server).status();
+  if (is_loopback_ip(*host)) return {};
+  return Status::invalid_argument(
+      "'dashboard-bind " + bind +
+      "' would send passwords over the network in plain text: set 'tls-cert-file' and "
+      "'tls-key-file', or use a loopback address");
+}
 
 Result<std::unique_ptr<Dashboard>> Dashboard::open(ServerContext& server) {
   const auto config = server.config.current();

@@ -8,6 +8,7 @@
 
 #include <memory>
 
+#include "server/config/config.h"
 #include "server/services/context.h"
 #include "storage/base/status.h"
 
@@ -17,6 +18,8 @@ class Dashboard {
  public:
   /// Null if 'dashboard-port' is 0. The node must be running until the result is destroyed. Errors name the option to change.
   static Result<std::unique_ptr<Dashboard>> open(ServerContext& server);
+  /// Refuses the address and the certificate that open() would refuse. It opens no socket.
+  static Status check_options(const Config& config);
   /// Stops serving. Actions end before their next step.
   virtual ~Dashboard() = default;
 };

@@ -274,12 +274,7 @@ Status Server::apply(const Config& previous, const Config& next) {
 Status Server::open_cluster() {
   const auto config = config_.current();
   if (!config->cluster.enabled) return Status();
-  for (uint32_t db = 1; db < keyspace_->databases(); ++db) {
-    if (keyspace_->key_count(static_cast<uint16_t>(db)) == 0) continue;
-    return Status::invalid_argument("database " + std::to_string(db) +
-                                    " holds keys, and a cluster node has only database 0: start "
-                                    "without 'cluster-enabled yes' and move or delete them");
-  }
+  if (const Status fits = ClusterService::check_databases(*keyspace_); !fits.ok()) return fits;
   if (!trees_) {
     return Status::invalid_argument(
         "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "

@@ -19,15 +19,13 @@
 #include "server/commands/table.h"
 #include "server/config/bind_host.h"
 #include "server/config/paths.h"
-#include "server/dashboard/http_server.h"
+#include "server/dashboard/dashboard.h"
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
 #include "server/system/descriptor.h"
-#include "storage/base/coding.h"
 #include "storage/engine/rocks_inspection.h"
 #include "storage/engine/unwritten_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
@@ -99,30 +97,11 @@ Status check_folders(const Config& config) {
 
 // --- the store -------------------------------------------------------------------------------------
 
-Status check_store_format(Engine& engine, const std::string& dir) {
-  std::string record;
-  const Status read = engine.get(meta_key("format"), ReadTier::kDisk, &record);
-  if (read.is(StatusCode::kNotFound)) {
-    const std::unique_ptr<EngineIterator> any = engine.iterate({}, "\xff\xff", nullptr);
-    any->seek({});
-    if (!any->valid()) return any->status();
-    return Status::invalid_argument(dir + " holds a RocksDB database that is not Syntropy's");
-  }
-  uint32_t format = 0;
-  if (!read.ok() || (ByteReader(record).read_fixed32_le(&format) && format <= kStoreFormat)) {
-    return read;
-  }
-  return Status::invalid_argument("the store in " + dir +
-                                  " was written by a newer version; start that one");
-}
-
 Status check_store(const Config& config, RocksInspection& store) {
   if (config.storage.wal_recovery == WalRecovery::kStrict && !store.log().damage.ok()) {
     return store.log().damage;
   }
-  if (const Status read = check_store_format(store.engine(), config.storage.dir); !read.ok()) {
-    return read;
-  }
+  if (!store.format().ok()) return store.format();
   UnwrittenEngine engine(store.engine());
   SystemClock clock;
   PurgePolicy purge(PurgePolicy::Mode::kNever);
@@ -208,22 +187,6 @@ class PortCheck {
   std::vector<Endpoint> taken_;
 };
 
-Status check_dashboard(const Config& config) {
-  const std::string& bind = config.monitor.dashboard_bind;
-  const Result<std::string> host = bind_host({bind});
-  if (!host.ok()) return Status::invalid_argument("'dashboard-bind' is not an address: " + bind);
-  TlsSettings settings = config.tls.server;
-  settings.check = PeerCheck::kNo;
-  if (!settings.identity.cert_file.empty()) {
-    return TlsContext::load(settings, TlsContext::Side::kServer).status();
-  }
-  if (is_loopback_ip(*host)) return {};
-  return Status::invalid_argument(
-      "'dashboard-bind " + bind +
-      "' would send passwords over the network in plain text: set 'tls-cert-file' and "
-      "'tls-key-file', or use a loopback address");
-}
-
 Status check_ports(const Config& config, bool is_running) {
   PortCheck ports(is_running);
   const bool in_cluster = config.cluster.enabled;
@@ -236,7 +199,7 @@ Status check_ports(const Config& config, bool is_running) {
   take(in_cluster && config.cluster.proxy_port != 0, "proxy-port", config.cluster.proxy_port);
   take(in_cluster, "cluster-port", config.effective_cluster_port());
   if (!free.ok() || config.monitor.dashboard_port == 0) return free;
-  if (const Status usable = check_dashboard(config); !usable.ok()) return usable;
+  if (const Status usable = Dashboard::check_options(config); !usable.ok()) return usable;
   return ports.take("dashboard-port", config.monitor.dashboard_port,
                     {{config.monitor.dashboard_bind}});
 }

@@ -114,6 +114,8 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
   parts.watch = std::make_shared<RocksWatch>(parts.damage);
   db = open_read_only(*options, dir);
   if (!db.ok()) return db.status();
+  const Status format = judge_format(**db, dir);
+  if (!format.is(StatusCode::kNotFound)) inspection->format_ = format;
   std::vector<rocksdb::LiveFileMetaData> files;
   (*db)->GetLiveFilesMetaData(&files);
   for (const rocksdb::LiveFileMetaData& file : files) {

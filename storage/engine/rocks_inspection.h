@@ -35,6 +35,9 @@ class RocksInspection {
   /// The store as a node would find it after its start. It cannot be written to.
   Engine& engine() { return *engine_; }
 
+  /// Ok, or why a node would refuse the store's format.
+  const Status& format() const { return format_; }
+
   struct File {
     std::string path;
     uint64_t bytes = 0;
@@ -61,6 +64,7 @@ class RocksInspection {
   std::unique_ptr<Lock> lock_;
   std::vector<File> table_files_;
   Log log_;
+  Status format_;
   std::unique_ptr<Engine> engine_;  // goes first
 };
 

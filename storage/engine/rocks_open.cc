@@ -48,6 +48,34 @@ Status explain_open(const rocksdb::Status& status, const std::string& dir) {
   return Status::corruption(file + " is damaged or missing (" + text + ")");
 }
 
+Status judge_format(rocksdb::DB& db, const std::string& dir) {
+  std::string value;
+  const rocksdb::Status status = db.Get(rocksdb::ReadOptions(), meta_key("format"), &value);
+  if (status.ok()) {
+    ByteReader reader(value);
+    uint32_t format = 0;
+    if (!reader.read_fixed32_le(&format) || !reader.at_end()) {
+      return Status::corruption("the format number of the store in " + dir + " is ill-formed");
+    }
+    if (format > kStoreFormat) {
+      return Status::invalid_argument("the store in " + dir + " has format " +
+                                      std::to_string(format) + ", and this version reads up to " +
+                                      std::to_string(kStoreFormat) +
+                                      ": it was written by a newer version; start that one");
+    }
+    return {};
+  }
+  if (!status.IsNotFound()) return from_rocks(status);
+
+  const std::unique_ptr<rocksdb::Iterator> any(db.NewIterator(iteration_options()));
+  any->SeekToFirst();
+  if (any->Valid()) {
+    return Status::invalid_argument(dir + " holds a RocksDB database that is not Syntropy's");
+  }
+  if (!any->status().ok()) return from_rocks(any->status());
+  return Status::not_found("the store is empty");
+}
+
 Status explain_lock(const rocksdb::Status& status, const std::string& dir) {
   const std::string text = status.ToString();
   // There are no descriptors left, or the file may not be written to.
@@ -156,36 +184,13 @@ Result<std::shared_ptr<rocksdb::Logger>> prepare_directory(const rocksdb::Option
 
 // Checks the store's format number, or writes it into a new store.
 Status check_format(rocksdb::DB& db, const std::string& dir) {
-  const std::string key = meta_key("format");
+  const Status judged = judge_format(db, dir);
+  if (!judged.is(StatusCode::kNotFound)) return judged;
   std::string value;
-  rocksdb::Status status = db.Get(rocksdb::ReadOptions(), key, &value);
-  if (status.ok()) {
-    ByteReader reader(value);
-    uint32_t format = 0;
-    if (!reader.read_fixed32_le(&format) || !reader.at_end()) {
-      return Status::corruption("the format number of the store in " + dir + " is ill-formed");
-    }
-    if (format > kStoreFormat) {
-      return Status::invalid_argument("the store in " + dir + " has format " +
-                                      std::to_string(format) + ", and this version reads up to " +
-                                      std::to_string(kStoreFormat) +
-                                      ": it was written by a newer version; start that one");
-    }
-    return {};
-  }
-  if (!status.IsNotFound()) return from_rocks(status);
-
-  const std::unique_ptr<rocksdb::Iterator> any(db.NewIterator(iteration_options()));
-  any->SeekToFirst();
-  if (any->Valid()) {
-    return Status::invalid_argument(dir + " holds a RocksDB database that is not Syntropy's");
-  }
-  if (!any->status().ok()) return from_rocks(any->status());
-  value.clear();
   put_fixed32_le(&value, kFirstStoreFormat);
   rocksdb::WriteOptions synced;
   synced.sync = true;
-  return from_rocks(db.Put(synced, key, value));
+  return from_rocks(db.Put(synced, meta_key("format"), value));
 }
 
 // For DescriptorPool: 0 where the process may have many times as many as the store has tables, so

@@ -4,6 +4,7 @@
 // For files of storage/ and tests only: RocksDB stays out of other headers.
 #pragma once
 
+#include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/status.h>
 
@@ -26,6 +27,10 @@ Result<std::unique_ptr<Engine>> open_marked_rocks_engine(const RocksOptions& opt
 
 /// Why the store in `dir` could not be opened: kCorruption naming the file when one is damaged.
 Status explain_open(const rocksdb::Status& status, const std::string& dir);
+
+/// Ok if this version reads the store's format. kNotFound: the store is empty, and has no format yet.
+/// kInvalidArgument: it is of a newer version, or of another program. Otherwise the read's error.
+Status judge_format(rocksdb::DB& db, const std::string& dir);
 
 /// Why the lock of `dir` could not be taken: kUnavailable when another process has it.
 Status explain_lock(const rocksdb::Status& status, const std::string& dir);
