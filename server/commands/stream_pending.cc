@@ -3,6 +3,7 @@
 #include <map>
 
 #include "server/commands/arguments.h"
+#include "server/commands/repeat_limit.h"
 #include "server/commands/stream_arguments.h"
 
 namespace syntropy {
@@ -147,11 +148,22 @@ void xclaim_command(Call& call) {
   for (size_t at = 5 + ids.size(); at < call.argc(); ++at) {
     if (!parse_claim_option(call, &at, consumer.now_ms, &claim, &last_id)) return;
   }
+  const Tick::Savepoint unclaimed = call.tick.savepoint();
   // So a redis-server tells its replicas of each entry that a group reads.
   stream.advance_group(consumer.group, last_id,
                        call.client.is_upstream && ids == std::vector{last_id});
   Claimed claimed{call.reply.protocol(), claim.just_id};
-  for (const EntryId id : ids) stream.claim(consumer, id, claim, std::ref(claimed));
+  std::vector<std::string> texts(ids.size());  // an id has many spellings
+  std::ranges::transform(ids, texts.begin(), &EntryId::text);
+  const std::vector<std::string_view> names(texts.begin(), texts.end());
+  ReplyWriter entries(&claimed.replies, claimed.protocol);
+  RepeatLimit limit(entries, names);
+  for (const EntryId id : ids) {
+    stream.claim(consumer, id, claim, std::ref(claimed));
+    if (limit.admit()) continue;
+    call.tick.rollback_to(unclaimed);
+    return call.reply.raw(claimed.replies);
+  }
   claimed.reply(call, stream, consumer);
 }
 

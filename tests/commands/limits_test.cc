@@ -28,6 +28,7 @@ TEST_F(Limits, ANameThatIsRepeatedCannotMultiplyAReplyWithoutBound) {
         with({"HGETEX", "h", "EX", "9", "FIELDS", std::to_string(kTimes)}, kTimes, "f"),
         with(with({"XREAD", "STREAMS"}, kTimes, "x"), kTimes, "0"),
         with(with({"XREADGROUP", "GROUP", "g", "c", "STREAMS"}, kTimes, "x"), kTimes, "0"),
+        with({"XCLAIM", "x", "g", "other", "0"}, kTimes, "1-1"),
         with({"COMMAND", "DOCS"}, 10 * kTimes, "client")}) {
     EXPECT_EQ(run_args(request).substr(0, 80),
               error("ERR the reply would repeat more than 512 MiB; give each name only once"))
