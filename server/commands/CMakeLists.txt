@@ -90,6 +90,7 @@ syntropy_library(
     values.cc
     backup.cc
     backup_session.cc
+    store_dump.cc
   LINK syntropy_execution syntropy_services syntropy_types syntropy_resp syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis
        OpenSSL::Crypto

@@ -6,6 +6,7 @@
 
 #include "server/execution/execution.h"
 #include "server/services/context.h"
+#include "server/services/follower.h"
 #include "server/trees/row_trees.h"
 #include "storage/base/slot.h"
 
@@ -18,6 +19,9 @@ void drain_expired(Call& call) {
   call.tick.begin_write();
   // As in Redis, they are counted as long as clients are paused, though nobody can read them.
   if (call.server.pause.holds(call.now_ms, /*is_write=*/true)) return;
+  // A write that is on its way from the redis-server that this node follows may give them more time.
+  const Follower* const follower = call.server.follower;
+  if (follower != nullptr && follower->mode() != Follower::Mode::kNone) return;
   while (call.tick.drain_expired(kBatch) != 0) {
     if (!commits) continue;
     // On a failed disk they stay counted.

@@ -1,4 +1,6 @@
 // DUMP and RESTORE: a value as bytes, in the form that Redis uses (server/resp/rdb_value.h).
+//
+// RESTORE's option APPEND is our own. With it, `syntropy import` sends a large collection in pieces.
 
 #include <limits>
 #include <optional>
@@ -23,6 +25,7 @@ void dump_command(Call& call) {
 
 struct RestoreOptions {
   bool replace = false;
+  bool append = false;
   bool absolute_ttl = false;
   std::optional<uint64_t> idle_ms;
   std::optional<uint8_t> frequency;
@@ -32,8 +35,10 @@ bool parse_restore_options(Call& call, RestoreOptions* options) {
   for (size_t i = 4; i < call.argc(); ++i) {
     const std::string_view name = call.args[i];
     const bool has_argument = i + 1 < call.argc();
-    if (equals_ignoring_case(name, "replace")) {
+    if (equals_ignoring_case(name, "replace") && !options->append) {
       options->replace = true;
+    } else if (equals_ignoring_case(name, "append") && !options->replace) {
+      options->append = true;
     } else if (equals_ignoring_case(name, "absttl")) {
       options->absolute_ttl = true;
     } else if (equals_ignoring_case(name, "idletime") && has_argument && !options->frequency) {
@@ -98,11 +103,21 @@ void restore_use(Call& call, const RestoreOptions& options) {
     uses.give(hash, call.tick.now_ms(), {.idle_ms = *options.idle_ms});
 }
 
+/// Without `expires_at_ms` the key keeps its expiry.
+void restore_piece(Call& call, const RdbValue& piece, uint64_t expires_at_ms) {
+  const std::string_view key = call.args[1];
+  const Status added = append_value(call.tick, call.db(), key, piece);
+  if (!added.ok()) return call.reply.error("ERR " + std::string(added.message()));
+  notify(call, kGenericEvent, "restore");
+  if (expires_at_ms != 0) call.tick.set_expiry(call.db(), key, expires_at_ms);
+  call.reply.ok();
+}
+
 void restore_command(Call& call) {
   RestoreOptions options;
   if (!parse_restore_options(call, &options)) return;
   const std::string_view key = call.args[1];
-  if (!options.replace && call.tick.get(call.db(), key)) {
+  if (!options.replace && !options.append && call.tick.get(call.db(), key)) {
     return call.reply.error("BUSYKEY Target key name already exists.");
   }
   const std::optional<int64_t> ttl = int64_argument(call, 2);
@@ -111,6 +126,7 @@ void restore_command(Call& call) {
   const std::optional<RdbValue> value = decode_payload(call, call.args[3]);
   if (!value) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
+  if (options.append) return restore_piece(call, *value, expires_at_ms);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
   notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
   write_value(call.tick, call.db(), key, *value, expires_at_ms);

@@ -274,6 +274,8 @@ void info_follower(const Follower::View& view, InfoSection& out) {
   out.field("redis_link", activity(view.link));
   out.field("redis_copied_keys", view.copied_keys);
   out.field("redis_failed_commands", view.failed_commands);
+  out.field("redis_failed_copies", view.failed_copies);
+  if (view.retry_in_ms != 0) out.field("redis_retry_in_seconds", (view.retry_in_ms + 999) / 1000);
   for (const auto& [name, count] : view.left_out) {
     out.field(fmt::format("redis_left_out_{}", name), count);
   }
@@ -319,9 +321,14 @@ void info_log(const ReplicationLog& log, InfoSection& out) {
 void info_feed(const Call& call, const ReplicaFeed::View& feed, InfoSection& out) {
   const bool active = !feed.position.id.empty();
   const uint64_t offset = feed.position.offset;
-  out.field("master_replid", active ? feed.position.id : call.server.run_id);
+  // A node that follows a redis-server stands in that one's stream, unless it has a stream of its own.
+  const Follower* const follower = redis_follower(call);
+  const Follower::View followed = follower == nullptr ? Follower::View{} : follower->view();
+  const std::string& other_id =
+      followed.history_id.empty() ? call.server.run_id : followed.history_id;
+  out.field("master_replid", active ? feed.position.id : other_id);
   out.field("master_replid2", std::string(40, '0'));
-  out.field("master_repl_offset", active ? offset : 0);
+  out.field("master_repl_offset", active ? offset : followed.offset);
   out.field("second_repl_offset", -1);
   out.flag("repl_backlog_active", active);
   out.field("repl_backlog_size",
@@ -401,7 +408,14 @@ void info_replication(const Call& call, InfoSection& out) {
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   const ReplicationLog* const log = call.server.keyspace.replication_log();
   const ReplicaFeed::View feed = feed_view(call);
-  if (log == nullptr || is_redis_primary(call)) return info_feed(call, feed, out);
+  for (size_t i = 0; i < feed.failing.size(); ++i) {
+    const ReplicaFeed::FailingReplica& failing = feed.failing[i];
+    out.field(fmt::format("redis_failing_replica{}", i),
+              fmt::format("ip={},port={},failed_copies={},retry_in_seconds={}", failing.host,
+                          failing.port, failing.dumps, (failing.retry_in_ms + 999) / 1000));
+  }
+  if (log == nullptr || is_redis_primary(call) || follower != nullptr)
+    return info_feed(call, feed, out);
   info_log(*log, out);
   if (feed.position.id.empty()) return;
   out.field("redis_repl_offset", feed.position.offset);

@@ -4,9 +4,15 @@
 //   reply := *LF ("$" length CRLF dump / "$EOF:" mark CRLF dump mark)
 //   dump: server/resp/rdb_reader.h; mark: 40 bytes, for those who said REPLCONF capa eof
 //
-// The dump is of one moment. It is read from the store and sent as the client takes it, so it costs
-// a worker's time, no memory and no space on the disk. Where its length has to be said first, it is
-// made twice from the same snapshot, the first time to be measured.
+// The dump (store_dump.h) is sent as the client takes it, so it costs a worker's time and no space on
+// the disk. Where its length has to be said first, it is made twice, the first time to be measured.
+//
+// All servers from Redis 7.0 on read the dump, unless fields of a hash expire. Then it depends on the
+// client:
+//   Valkey 9, Redis 8    they say who they are, and get their own format
+//   another replica      Redis 7.0 and 7.4 can't be told apart. The dump has plain hashes, and
+//                        HPEXPIREAT follows in the stream
+//   a file; or too many such fields for the replica's output buffer      the format of Redis 7.4
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -21,24 +27,17 @@
 
 #include "rpc/crypto.h"
 #include "server/commands/arguments.h"
-#include "server/commands/object.h"
-#include "server/commands/values.h"
+#include "server/commands/store_dump.h"
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
-#include "server/resp/rdb_writer.h"
 #include "server/services/context.h"
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/libraries.h"
-#include "storage/row/collection.h"
-#include "storage/row/local_keys.h"
-#include "storage/row/row.h"
-#include "storage/types/string_reader.h"
+#include "storage/types/collection_reader.h"
 
 namespace syntropy {
 namespace {
 
-constexpr size_t kChunkBytes = size_t{64} << 10;
 constexpr uint64_t kMostUnread = size_t{1} << 20;  // sent ahead of what the client has taken
 constexpr std::chrono::milliseconds kWait{1};
 constexpr uint64_t kSignOfLifeMs = 1000;  // while the dump is measured
@@ -102,118 +101,92 @@ class SlowSender {
   uint64_t pushed_ = 0;
 };
 
-struct Source {
-  FrozenRows rows;
-  std::vector<uint16_t> logical;  // by physical database
-  ReplicaFeed::Position position;
-  uint64_t now_ms = 0;
-};
+/// Puts the expiry that the hash's fields have now into the stream of all replicas.
+Status send_field_expiry(const ServerContext& server, const StoreDump::ExpiringFields::Hash& hash) {
+  Tick tick(server.keyspace);
+  const RunOutcome outcome = run_command(tick, {.now_ms = 0, .lock = RunLock::kExclusive}, [&] {
+    const std::optional<uint16_t> db = tick.store().databases().logical(hash.physical_db);
+    if (!db) return;
+    std::string commands;
+    ReplyWriter out(&commands, 2);
+    const auto add = [&](std::initializer_list<std::string_view> words) {
+      out.array(words.size());
+      for (const std::string_view word : words) out.bulk(word);
+    };
+    add({"SELECT", std::to_string(*db)});
+    CollectionReader(tick, *db, hash.key, RowKind::kHash)
+        .for_each([&](std::string_view name, const RowView& field) {
+          if (field.expires_at_ms != 0)
+            add({"HPEXPIREAT", hash.key, std::to_string(field.expires_at_ms), "FIELDS", "1", name});
+        });
+    server.feed->send_between_commits(commands);
+  });
+  return outcome == RunOutcome::kDone ? Status() : tick.error();
+}
 
-Source freeze(Call& call, Transfer transfer) {
+/// See the top of this file. For kRedis70 the expiry of fields is in the stream afterwards.
+Result<RdbDialect> settle_dialect(Call& call, const StoreDump& dump, bool has_stream,
+                                  SlowSender& sender) {
+  constexpr uint64_t kMaxCommandBytes = uint64_t{128} << 20;
+  ReplicaFeed* const feed = call.server.feed;
+  const std::optional<RdbDialect> told =
+      feed == nullptr ? std::nullopt : feed->dialect_of(call.client.id);
+  if (told) return *told;
+  if (call.client.dump_options.without_keys) return RdbDialect::kRedis70;
+  const uint64_t room = has_stream ? std::min(feed->most_unsent_bytes() / 2, kMaxCommandBytes) : 0;
+  const auto expiring = dump.expiring_fields(room, [&] { return sender.show_life(); });
+  if (!expiring.ok()) return expiring.status();
+  if (!expiring->hashes.empty()) {
+    spdlog::warn("hashes have fields that expire, and client {} doesn't say its version: {}",
+                 call.client.address,
+                 expiring->has_more ? "only Redis 7.4 or later can read its dump"
+                                    : "Redis before 7.4 and Valkey before 9 get these fields "
+                                      "without their expiry");
+  }
+  if (expiring->has_more) return RdbDialect::kRedis74;
+  for (const StoreDump::ExpiringFields::Hash& hash : expiring->hashes) {
+    if (Status sent = send_field_expiry(call.server, hash); !sent.ok()) return sent;
+    (void)sender.show_life();  // sending the dump finds out if the client is gone
+  }
+  return RdbDialect::kRedis70;
+}
+
+/// After an error the connection must be closed, so that the client takes no part for the whole.
+Status send_dump(Call& call, Transfer transfer) {
   // A clock that was ahead and is right again is taken note of by who writes.
   call.tick.begin_write();
   (void)call.tick.commit();  // on a failed disk the dump is as readers see the rows until then
-  Keyspace& keyspace = call.server.keyspace;
-  Source source;
-  source.logical.resize(keyspace.databases());
-  source.rows = keyspace.freeze([&](uint64_t) {
+  ReplicaFeed::Position position;
+  // A replica is told when a key expires. Until then a write may still give it more time.
+  const StoreDump dump(call.server, transfer == Transfer::kDumpOnly ? call.now_ms : 0, [&] {
     const std::shared_ptr<Client> client = call.server.clients.find(call.client.id);
     if (transfer != Transfer::kDumpOnly && client)
-      source.position = call.server.feed->attach(client, transfer == Transfer::kPsync);
-    for (uint32_t db = 0; db < keyspace.databases(); ++db) {
-      source.logical[keyspace.physical_database(static_cast<uint16_t>(db))] =
-          static_cast<uint16_t>(db);
-    }
+      position = call.server.feed->attach(client, transfer == Transfer::kPsync);
   });
-  // A replica is told when a key expires. Until then a write may still give it more time.
-  source.now_ms = transfer == Transfer::kDumpOnly ? call.now_ms : 0;
-  // What expired before its time is alive on a node whose primary hasn't said that it is dead.
-  const ReplicationLog* const log = keyspace.replication_log();
-  if (log != nullptr && !log->writer()) source.rows.coverage.overrun.returns = true;
-  return source;
-}
-
-/// Takes the next bytes of the dump; false: no more are wanted.
-using DumpSink = std::function<bool(std::string bytes)>;
-
-/// Makes the dump, the same each time. False: it came to nothing.
-bool make_dump(const Call& call, const Source& source, const DumpSink& sink) {
-  RdbWriter dump(call.now_ms / 1000);
-  const auto row =
-      call.server.engine.iterate({}, std::string(kRowKeysEnd), source.rows.snapshot.get());
-  Tick tick(call.server.keyspace);
-  tick.read_from(*source.rows.snapshot, source.now_ms);
-  if (!call.client.dump_options.without_functions) {
-    for (const auto& library : read_libraries(tick.store().rows())) dump.put_library(library.code);
-  }
-  if (!tick.error().ok()) {
-    spdlog::error("SYNC: the functions can't be read: {}", tick.error().message());
-    return false;
-  }
-  for (row->seek({}); row->valid() && !call.client.dump_options.without_keys; row->next()) {
-    const Result<RowKeyView> key = decode_row_key(row->key());
-    const Result<RowView> value = decode_row(row->value());
-    if (!key.ok() || !value.ok()) {
-      spdlog::error("SYNC: a row can't be read: 'syntropy verify' tells which");
-      return false;
-    }
-    if (!source.rows.coverage.is_live(*key, *value, row->key(), source.now_ms)) continue;
-    const uint64_t expires_at_ms = key_expiry(*value);
-    const std::optional<uint64_t> expiry =
-        expires_at_ms == 0 ? std::nullopt : std::optional(expires_at_ms);
-    const StoredValue stored{key->db, key->key, *value};
-    Status read = check_row(*key, *value);
-    if (read.ok() && is_string(*value)) {
-      dump.put(source.logical[key->db], key->key, StringReader(tick, stored).all(), expiry);
-    } else if (read.ok()) {
-      const RdbValue collection = rdb_value(tick, stored);
-      if (!collection.is_empty()) dump.put(source.logical[key->db], key->key, collection, expiry);
-    }
-    if (read.ok()) read = tick.error();
-    if (!read.ok()) {
-      spdlog::error("SYNC: a {} can't be read: {}", type_name(value->kind), read.message());
-      return false;
-    }
-    if (dump.size() >= kChunkBytes && !sink(dump.take())) return false;
-  }
-  if (!row->status().ok()) {
-    spdlog::error("SYNC: {}", row->status().message());
-    return false;
-  }
-  dump.finish();
-  return sink(dump.take());
-}
-
-std::optional<uint64_t> measure_dump(const Call& call, const Source& source, SlowSender& sender) {
+  SlowSender sender(call);
+  const auto gone = [] { return Status::unavailable("the client stopped reading"); };
+  if (transfer == Transfer::kPsync &&
+      !sender.send(fmt::format("+FULLRESYNC {} {}\r\n", position.id, position.offset)))
+    return gone();
+  const Client::DumpOptions& wanted = call.client.dump_options;
+  const bool has_stream = transfer != Transfer::kDumpOnly && !wanted.dump_only;
+  const Result<RdbDialect> dialect = settle_dialect(call, dump, has_stream, sender);
+  if (!dialect.ok()) return dialect.status();
+  const StoreDump::Options options{*dialect, !wanted.without_keys, !wanted.without_functions};
+  std::string mark = wanted.marked ? secure_random_hex(40) : std::string();
   uint64_t length = 0;
-  const bool made = make_dump(call, source, [&](const std::string& bytes) {
+  const auto measure = [&](const std::string& bytes) {
     length += bytes.size();
     return sender.show_life();
-  });
-  return made ? std::optional(length) : std::nullopt;
-}
-
-/// False: sending it came to nothing. An error of the store ends the connection as well: a dump
-/// that breaks off is told from a whole one.
-bool send_dump(Call& call, Transfer transfer) {
-  const Source source = freeze(call, transfer);
-  SlowSender sender(call);
-  if (transfer == Transfer::kPsync &&
-      !sender.send(
-          fmt::format("+FULLRESYNC {} {}\r\n", source.position.id, source.position.offset)))
-    return false;
-  const bool marked = call.client.dump_options.marked;
-  std::string mark = marked ? secure_random_hex(40) : std::string();
-  if (marked) {
-    if (!sender.send("$EOF:" + mark + "\r\n")) return false;
-  } else {
-    const std::optional<uint64_t> length = measure_dump(call, source, sender);
-    if (!length || !sender.send("$" + std::to_string(*length) + "\r\n")) return false;
-  }
-  const bool sent = make_dump(
-      call, source, [&sender](std::string bytes) { return sender.send(std::move(bytes)); });
+  };
+  Status sent = wanted.marked ? Status() : dump.write(options, measure);
+  if (!sent.ok()) return sent;
+  if (!sender.send((wanted.marked ? "$EOF:" + mark : "$" + std::to_string(length)) + "\r\n"))
+    return gone();
+  sent = dump.write(options, [&](std::string bytes) { return sender.send(std::move(bytes)); });
+  if (!sent.ok()) return sent;
   // The connection may be closed next, and what is pushed isn't sent at once.
-  return sent && (mark.empty() || sender.send(std::move(mark))) && sender.wait(0);
+  return (mark.empty() || sender.send(std::move(mark))) && sender.wait(0) ? Status() : gone();
 }
 
 // False if this node can't be followed now. The errors are those after which a redis-server asks again.
@@ -233,10 +206,11 @@ void transfer_dump(Call& call, Transfer transfer) {
     return call.reply.error(fmt::format("{} another dump is being sent: try again later",
                                         transfer == Transfer::kPsync ? "LOADING" : "ERR"));
   }
-  const bool sent = send_dump(call, transfer);
+  const Status sent = send_dump(call, transfer);
   sending = false;
-  if (!sent) spdlog::warn("the dump for client {} was interrupted", call.client.address);
-  if (!sent || transfer == Transfer::kDumpOnly || call.client.dump_options.dump_only)
+  if (!sent.ok())
+    spdlog::warn("the dump for client {} was interrupted: {}", call.client.address, sent.message());
+  if (!sent.ok() || transfer == Transfer::kDumpOnly || call.client.dump_options.dump_only)
     return call.client.request_close();
   spdlog::info("replica {} has its dump", call.client.address);
   call.server.feed->dump_sent(call.client);
@@ -256,9 +230,27 @@ void psync_command(Call& call) {
   const std::optional<int64_t> next_byte = int64_argument(call, 2);
   const std::shared_ptr<Client> client = call.server.clients.find(call.client.id);
   if (!next_byte || !may_follow(call) || !client) return;
-  if (!call.server.feed->resume(client,
-                                {std::string(call.args[1]), static_cast<uint64_t>(*next_byte) - 1}))
-    transfer_dump(call, Transfer::kPsync);
+  if (call.server.feed->resume(client,
+                               {std::string(call.args[1]), static_cast<uint64_t>(*next_byte) - 1}))
+    return;
+  const uint64_t pause_ms = call.server.feed->pause_before_dump_ms(call.client);
+  if (pause_ms == 0) return transfer_dump(call, Transfer::kPsync);
+  // A redis-server logs this error, and asks again.
+  call.reply.error(fmt::format(
+      "LOADING this replica has failed to load its last dumps: it gets the next one in {} s",
+      (pause_ms + 999) / 1000));
+}
+
+void note_dialect(Call& call, RdbDialect dialect) {
+  const std::shared_ptr<Client> client = call.server.clients.find(call.client.id);
+  if (client && call.server.feed != nullptr) call.server.feed->set_dialect(client, dialect);
+}
+
+void note_capability(Call& call, std::string_view name) {
+  if (equals_ignoring_case(name, "eof")) call.client.dump_options.marked = true;
+  if (equals_ignoring_case(name, "psync2")) call.client.dump_options.follows = true;
+  // Only Redis 8 says this.
+  if (equals_ignoring_case(name, "rdb-channel-repl")) note_dialect(call, RdbDialect::kRedis74);
 }
 
 // It has no reply.
@@ -276,8 +268,11 @@ void replconf_command(Call& call) {
     if (equals_ignoring_case(name, "ack") && !call.client.in_transaction)
       return note_acknowledgement(call, value);
     if (equals_ignoring_case(name, "capa")) {
-      if (equals_ignoring_case(value, "eof")) call.client.dump_options.marked = true;
-      if (equals_ignoring_case(value, "psync2")) call.client.dump_options.follows = true;
+      note_capability(call, value);
+    } else if (equals_ignoring_case(name, "version")) {  // of Valkey
+      const std::optional<int64_t> major = parse_int64(value.substr(0, value.find('.')));
+      if (!major) return call.reply.error("ERR Unrecognized version format: " + std::string(value));
+      if (*major >= 9) note_dialect(call, RdbDialect::kValkey9);
     } else if (equals_ignoring_case(name, "rdb-only")) {
       const std::optional<int64_t> only = int64_argument(call, i + 1);
       if (!only) return;

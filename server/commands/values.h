@@ -25,4 +25,9 @@ std::string dump_payload(Tick& tick, const StoredValue& stored);
 void write_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& value,
                  uint64_t expires_at_ms);
 
+/// Adds a further piece of a collection (server/resp/rdb_reader.h) to the key, which keeps its expiry.
+/// An absent key is made. kInvalidArgument, with nothing written: the piece is a string, the key holds
+/// another type, or the entries of a stream don't come behind those that are there.
+Status append_value(Tick& tick, uint16_t db, std::string_view key, const RdbValue& piece);
+
 }  // namespace syntropy

@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "server/config/config_store.h"
-#include "server/migration/retry_pause.h"
+#include "server/migration/redis_files.h"
 #include "server/migration/upstream_store.h"
 #include "server/system/descriptor.h"
 #include "storage/keyspace/keyspace.h"
@@ -27,6 +27,7 @@ namespace {
 
 constexpr int kPollMs = 100;  // how soon a stop is noticed
 constexpr uint64_t kAckIntervalMs = 1000;
+constexpr uint64_t kProvenAfterMs = 5000;  // a link that lasts so long behind its copy
 constexpr size_t kReadBytes = size_t{1} << 18;
 
 std::string record_key() { return meta_key("redis/upstream"); }
@@ -132,7 +133,10 @@ RedisFollower::~RedisFollower() { end_thread(); }
 Status RedisFollower::resume() {
   std::string record;
   const Status read = server_.engine.get(record_key(), ReadTier::kDisk, &record);
-  if (read.is(StatusCode::kNotFound)) return Status();
+  if (read.is(StatusCode::kNotFound)) {
+    suggest_import(server_);
+    return Status();
+  }
   if (!read.ok()) return read;
   const size_t blank = std::min(record.rfind(' '), record.size());
   uint16_t port = 0;
@@ -167,7 +171,8 @@ Status RedisFollower::follow(const std::string& host, uint16_t port) {
   }
   const View now = view();
   const bool followed = thread_.joinable();
-  if (followed && now.host == host && now.port == port && now.link != Link::kFailed) {
+  if (followed && now.host == host && now.port == port && now.link != Link::kFailed &&
+      now.retry_in_ms == 0) {
     return Status::already_exists("Already connected to specified master");
   }
   end_thread();
@@ -208,10 +213,12 @@ void RedisFollower::start(std::string host, uint16_t port) {
     view_.host = std::move(host);
     view_.port = port;
     heard_ms_ = up_ms_ = monotonic_ms(server_);
+    retry_at_ms_ = 0;
   }
   place_ = {};
   const bool leave_out = server_.config.current()->replication.leave_out;
-  store_ = std::make_unique<UpstreamStore>(server_, leave_out);
+  failed_copies_ = {};
+  store_ = std::make_unique<UpstreamStore>(server_, leave_out, [this] { return stopping_.load(); });
   set_mode(Mode::kCopying);
   thread_ = std::thread([this] { run(); });
 }
@@ -236,6 +243,7 @@ void RedisFollower::run() {
   while (!stopping_) {
     set_link(Link::kConnecting, view().error);
     const RedisUpstream::Place begun = place_;
+    is_copying_ = false;
     const Status ended = serve();
     store_->abandon();
     if (stopping_) return;
@@ -244,7 +252,19 @@ void RedisFollower::run() {
                   useless ? " has ended" : " is interrupted", ended.message());
     set_link(useless ? Link::kFailed : Link::kConnecting, std::string(ended.message()));
     if (useless) return;
-    wait(pause.after(place_ != begun));
+    const uint64_t long_pause_ms = is_copying_ ? failed_copies_.after(ended.message()) : 0;
+    if (long_pause_ms != 0) {
+      spdlog::error(
+          "the copy has failed {} times for this reason; the next try is in {} s, or at the next "
+          "REPLICAOF",
+          failed_copies_.count(), long_pause_ms / 1000);
+    }
+    {
+      const std::lock_guard lock(view_mutex_);
+      view_.failed_copies = failed_copies_.count();
+      retry_at_ms_ = monotonic_ms(server_) + long_pause_ms;
+    }
+    wait(std::max(long_pause_ms, pause.after(place_ != begun)));
   }
 }
 
@@ -285,11 +305,16 @@ Status RedisFollower::serve() {
       heard_ms = now_ms;
       upstream.feed(*got);
       const Status taken = take(upstream);
+      if (taken.is(StatusCode::kInvalidArgument)) show();  // what it has ended with
       if (!taken.ok()) return taken;
       if (upstream.awaits_dump()) set_link(Link::kWaiting);
       show();
     } else if (now_ms - heard_ms > timeout_ms) {
       return broken("it was silent for " + std::to_string(timeout_ms / 1000) + " s");
+    }
+    if (is_copying_ && upstream.is_streaming() && now_ms >= copied_ms_ + kProvenAfterMs) {
+      is_copying_ = false;
+      failed_copies_ = {};
     }
     if (mode() == Mode::kFollowing && now_ms - acknowledged_ms >= kAckIntervalMs) {
       acknowledged_ms = now_ms;
@@ -302,6 +327,7 @@ Status RedisFollower::serve() {
 Status RedisFollower::take(RedisUpstream& upstream) {
   while (!stopping_) {
     const Result<RedisUpstream::Event> event = upstream.next();
+    is_copying_ |= upstream.is_copying();
     if (!event.ok()) return event.status();
     if (*event == RedisUpstream::Event::kMore) break;
     const Status taken = on_event(upstream, *event);
@@ -327,20 +353,22 @@ Status RedisFollower::on_event(RedisUpstream& upstream, RedisUpstream::Event eve
       return store_->begin_copy();
     }
     case RedisUpstream::Event::kKey:
-      return store_->put(upstream.entry());
+      return store_->take(RdbReader::Event::kValue, upstream.entry());
     case RedisUpstream::Event::kOther:
-      if (upstream.entry().library) return store_->put(upstream.entry());
-      store_->pass_over(upstream.entry());
-      return Status();
+      return store_->take(RdbReader::Event::kOther, upstream.entry());
+    case RedisUpstream::Event::kScript:
+      return store_->take(RdbReader::Event::kScript, upstream.entry());
     case RedisUpstream::Event::kCopyEnds: {
-      const Status ended = store_->end_copy();
+      const Status ended = store_->end_copy(upstream.stream_database());
       if (!ended.ok()) return ended;
+      copied_ms_ = monotonic_ms(server_);
       spdlog::warn(
           "all keys are copied, {}; writes follow{}", store_->counts().keys,
           store_->counts().left_out.empty() ? "" : "; left out: " + store_->left_out_text());
       break;
     }
     case RedisUpstream::Event::kContinues:
+      failed_copies_ = {};
       spdlog::warn("resumed following {}:{}", view().host, view().port);
       break;
     case RedisUpstream::Event::kCommand: {
@@ -366,6 +394,7 @@ Follower::View RedisFollower::view() const {
   const std::lock_guard lock(view_mutex_);
   View view = view_;
   const uint64_t now_ms = monotonic_ms(server_);
+  view.retry_in_ms = retry_at_ms_ - std::min(retry_at_ms_, now_ms);
   view.idle_ms = now_ms - heard_ms_;
   view.down_ms = view.link == Link::kFollowing ? 0 : now_ms - up_ms_;
   return view;
@@ -377,6 +406,8 @@ void RedisFollower::show() {
   heard_ms_ = monotonic_ms(server_);
   if (view_.link == Link::kFollowing) up_ms_ = heard_ms_;
   view_.offset = place_.offset;
+  view_.history_id = place_.id;
+  view_.failed_copies = failed_copies_.count();
   view_.copied_keys = counts.keys;
   view_.failed_commands = counts.failed;
   view_.left_out = counts.left_out;

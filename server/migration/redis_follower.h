@@ -11,7 +11,8 @@
 //
 // What there is no place for (upstream_store.h), or a database that isn't here, ends it, so that
 // somebody has to look: INFO replication says why. Until another REPLICAOF clients still can't write,
-// nor read a copy that isn't whole.
+// nor read a copy that isn't whole. A copy that has failed twice for one reason is tried again only
+// after a long pause (retry_pause.h), or at the next REPLICAOF.
 //
 // Thread safety: any thread.
 #pragma once
@@ -24,6 +25,7 @@
 #include <thread>
 
 #include "server/migration/redis_upstream.h"
+#include "server/migration/retry_pause.h"
 #include "server/services/context.h"
 #include "server/services/follower.h"
 
@@ -37,7 +39,8 @@ class RedisFollower final : public Follower {
   explicit RedisFollower(ServerContext& server);
   ~RedisFollower() override;
 
-  /// Goes on with what the store says: whom it followed when it was stopped.
+  /// Goes on with what the store says: whom it followed when it was stopped. An empty node that
+  /// follows nobody logs which files of Redis lie in its folder.
   Status resume();
 
   // Follower
@@ -70,11 +73,17 @@ class RedisFollower final : public Follower {
   // Of the thread.
   RedisUpstream::Place place_;  // all up to there is in the store; no id: nothing
   std::unique_ptr<UpstreamStore> store_;
+  // Of this connection. A copy counts as failed unless the link outlasts it by some seconds: a
+  // redis-server that has dropped the writes behind the dump has nothing but the next copy to give.
+  bool is_copying_ = false;
+  uint64_t copied_ms_ = 0;  // monotonic
+  FailedCopies failed_copies_;
 
   mutable std::mutex view_mutex_;  // guards down to the end
   View view_;
   uint64_t heard_ms_ = 0;  // monotonic
   uint64_t up_ms_ = 0;
+  uint64_t retry_at_ms_ = 0;  // monotonic: the end of a long pause
 };
 
 }  // namespace syntropy

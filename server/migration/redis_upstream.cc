@@ -54,6 +54,8 @@ RedisUpstream::RedisUpstream(const Options& options, const Place& from)
   greetings_.push_back({"PING"});
   greetings_.push_back({"REPLCONF", "listening-port", std::to_string(options_.port)});
   greetings_.push_back({"REPLCONF", "capa", "eof", "capa", "psync2"});
+  // Valkey 9 sends fields that expire only to a replica that has this version. Redis refuses the option.
+  greetings_.push_back({"REPLCONF", "version", "9.0.0"});
   greet();
 }
 
@@ -186,6 +188,8 @@ Result<RedisUpstream::Event> RedisUpstream::read_dump() {
       return Event::kKey;
     case RdbReader::Event::kOther:
       return Event::kOther;
+    case RdbReader::Event::kScript:
+      return Event::kScript;
     case RdbReader::Event::kEnd:
       break;
   }

@@ -49,8 +49,9 @@ class RedisUpstream {
   enum class Event : uint8_t {
     kMore,        // feed() it more
     kCopyBegins,  // what this node holds isn't part of that history: a dump comes
-    kKey,         // of the dump, a string: entry()
-    kOther,       // of the dump, what isn't: entry().type
+    kKey,         // of the dump, a key or a piece of it: entry()
+    kOther,       // of the dump, anything else: entry().type
+    kScript,      // of the dump: entry()
     kCopyEnds,    // the dump is whole
     kContinues,   // commands from place() on
     kCommand,     // command()
@@ -69,9 +70,17 @@ class RedisUpstream {
   /// The other was asked for its data, and nothing has come: it may take its time to make a dump.
   bool awaits_dump() const { return state_ == State::kPsync || state_ == State::kSize; }
 
+  bool is_streaming() const { return state_ == State::kStream; }
+  /// The other has agreed to send a dump, and not all of it has come.
+  bool is_copying() const {
+    return state_ == State::kSize || state_ == State::kDump || state_ == State::kMark;
+  }
+
   /// Of the event that next() gave last.
   const RdbReader::Entry& entry() const { return dump_->entry(); }
   std::span<const std::string_view> command() const { return args_; }
+  /// At kCopyEnds: the database in which the commands begin. A replica sends no SELECT for it.
+  uint32_t stream_database() const { return dump_->stream_database(); }
 
   /// Behind the command that next() gave last.
   const Place& place() const { return place_; }

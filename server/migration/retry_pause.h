@@ -1,12 +1,18 @@
 // RetryPause: how long to wait before the next connection. It doubles with each that brought nothing,
 // and begins anew with one that did, so that neither side is kept busy by a fault that stays.
+// FailedCopies: the same for full copies, which cost the other side far more.
 //
 // Thread safety: none.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
 #include <utility>
+
+#include "server/services/follower.h"
 
 namespace syntropy {
 
@@ -23,6 +29,24 @@ class RetryPause {
 
  private:
   uint64_t next_ms_ = kShortestMs;
+};
+
+class FailedCopies {
+ public:
+  /// Counts one, and returns the pause. Reasons that differ only in their numbers are the same. Two
+  /// reasons that take turns both count up.
+  uint64_t after(std::string_view reason) {
+    std::string kind(reason);
+    std::erase_if(kind, [](char c) { return c >= '0' && c <= '9'; });
+    count_ = ++by_reason_[kind];
+    return copy_pause_ms(count_);
+  }
+  /// Since the last whole copy, for the last reason.
+  uint64_t count() const { return count_; }
+
+ private:
+  std::map<std::string, uint64_t> by_reason_;
+  uint64_t count_ = 0;
 };
 
 }  // namespace syntropy

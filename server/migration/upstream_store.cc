@@ -8,12 +8,13 @@
 #include <charconv>
 
 #include "server/commands/arguments.h"
-#include "server/commands/key_events.h"
 #include "server/commands/key_spec_parts.h"
 #include "server/commands/table.h"
 #include "server/commands/values.h"
 #include "server/execution/execution.h"
+#include "server/migration/upstream_commands.h"
 #include "server/resp/quoting.h"
+#include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"
 
@@ -23,6 +24,7 @@ namespace {
 constexpr uint64_t kMostInBatch = 1000;
 constexpr size_t kMostBatchBytes = size_t{1} << 20;
 constexpr uint64_t kFailuresLogged = 10;
+constexpr size_t kMaxShown = 64;  // bytes of a key in a message
 
 bool is(std::span<const std::string_view> command, std::string_view name) {
   return equals_ignoring_case(command[0], name);
@@ -35,11 +37,8 @@ std::string lower(std::string_view text) {
   return result;
 }
 
-/// Of a command and, where it has any, its subcommand; null: it isn't here.
-const CommandSpec* find_spec(std::span<const std::string_view> command) {
-  const CommandSpec* const spec = find_command(command[0]);
-  if (spec == nullptr || spec->subcommands.empty() || command.size() < 2) return spec;
-  return find_subcommand(*spec, command[1]);
+bool is_script(std::span<const std::string_view> command) {
+  return is(command, "eval") || is(command, "evalsha");
 }
 
 /// Calls `visit(key, use)` for each key: how it is used, as KeySpec::flags says it.
@@ -55,18 +54,17 @@ void for_each_use(const CommandSpec& spec, std::span<const std::string_view> com
 
 /// ' for the key "cart"', or nothing.
 std::string keys_text(const CommandSpec& spec, std::span<const std::string_view> command) {
-  constexpr size_t kMostShown = 64;
   std::string text;
   for_each_key(spec, command, [&](std::string_view key) {
-    if (text.empty()) text = " for the key " + quote_arg(key.substr(0, kMostShown));
+    if (text.empty()) text = " for the key " + quote_arg(key.substr(0, kMaxShown));
   });
   return text;
 }
 
 }  // namespace
 
-UpstreamStore::UpstreamStore(ServerContext& server, bool leave_out)
-    : server_(server), leave_out_(leave_out) {
+UpstreamStore::UpstreamStore(ServerContext& server, bool leave_out, UpstreamScripts::Stops stops)
+    : server_(server), leave_out_(leave_out), scripts_(server, std::move(stops)) {
   client_.authenticated = true;
   client_.is_upstream = true;
 }
@@ -97,6 +95,14 @@ Status UpstreamStore::begin_copy() {
   return flushed.ok() ? commit() : flushed;
 }
 
+Status UpstreamStore::take(RdbReader::Event event, const RdbReader::Entry& entry) {
+  if (event == RdbReader::Event::kScript) {
+    scripts_.load(entry.value.text);
+    return Status();
+  }
+  return event == RdbReader::Event::kValue || entry.library ? put(entry) : pass_over(entry);
+}
+
 Status UpstreamStore::put(const RdbReader::Entry& entry) {
   if (!leave_out_ && !counts_.left_out.empty()) return Status();  // end_copy() ends it
   if (entry.library) return execute({{"function", "load", "replace", *entry.library}});
@@ -104,27 +110,48 @@ Status UpstreamStore::put(const RdbReader::Entry& entry) {
   if (!selected.ok()) return selected;
   const uint64_t expiry =
       entry.expires_at_ms ? static_cast<uint64_t>(std::max<int64_t>(*entry.expires_at_ms, 1)) : 0;
-  const Status ran = run([&] { write_value(*tick_, client_.db, entry.key, entry.value, expiry); });
+  Status added;
+  const Status ran = run([&] {
+    if (entry.is_first) {
+      write_value(*tick_, client_.db, entry.key, entry.value, entry.is_last ? expiry : 0);
+      return;
+    }
+    added = append_value(*tick_, client_.db, entry.key, entry.value);
+    if (entry.is_last && expiry != 0) tick_->set_expiry(client_.db, entry.key, expiry);
+  });
   if (!ran.ok()) return ran;
-
-  ++counts_.keys;
+  if (!added.ok()) {
+    return Status::corruption(fmt::format("the key {}: {}", entry.description(), added.message()));
+  }
+  if (entry.is_last) ++counts_.keys;
   ++batched_;
   return is_large() ? commit() : Status();
 }
 
-void UpstreamStore::pass_over(const RdbReader::Entry& entry) {
+Status UpstreamStore::pass_over(const RdbReader::Entry& entry) {
   ++counts_.left_out[entry.type];
+  add_example(entry.description());
+  if (entry.key.empty() || entry.database >= server_.keyspace.databases()) return Status();
   // What is added to it later would look like all of it.
-  if (entry.is_too_large) incomplete_.emplace(entry.database, entry.key);
+  const auto db = static_cast<uint16_t>(entry.database);
+  incomplete_.emplace(db, entry.key);
+  return entry.is_first ? Status() : run([&] { tick_->erase(db, entry.key); });
 }
 
-Status UpstreamStore::end_copy() {
+void UpstreamStore::add_example(std::string text) {
+  constexpr size_t kMaxExamples = 10;
+  std::vector<std::string>& examples = counts_.examples;
+  if (examples.size() < kMaxExamples && std::ranges::find(examples, text) == examples.end())
+    examples.push_back(std::move(text));
+}
+
+Status UpstreamStore::end_copy(uint32_t database) {
   if (!leave_out_ && !counts_.left_out.empty()) {
     return Status::invalid_argument("it holds unsupported data: " + left_out_text() +
                                     " ('replicaof-leave-out yes' copies the rest)");
   }
-  client_.db = 0;
-  return commit();
+  const Status selected = set_database(database);
+  return selected.ok() ? commit() : selected;
 }
 
 std::string UpstreamStore::left_out_text() const {
@@ -132,6 +159,8 @@ std::string UpstreamStore::left_out_text() const {
   for (const auto& [name, count] : counts_.left_out) {
     text += fmt::format("{}{} {}", text.empty() ? "" : ", ", count, name);
   }
+  for (size_t i = 0; i < counts_.examples.size(); ++i)
+    text += (i == 0 ? ", such as " : ", ") + counts_.examples[i];
   return text;
 }
 
@@ -159,18 +188,19 @@ Status UpstreamStore::apply(std::span<const std::string_view> command) {
 Status UpstreamStore::execute(std::span<const std::string_view> command) {
   if (is(command, "select") && command.size() == 2) return select(command[1]);
   if (is(command, "ping") || is(command, "replconf")) return Status();
-  const CommandSpec* const spec = find_spec(command);
+  if (is(command, "script") && command.size() >= 2) {
+    const bool loads = equals_ignoring_case(command[1], "load") && command.size() == 3;
+    const bool flushes = equals_ignoring_case(command[1], "flush");
+    if (loads) scripts_.load(command[2]);
+    if (flushes) scripts_.flush();
+    if (loads || flushes) return Status();
+  }
+  const CommandSpec* const spec = find_upstream_command(command);
   // Redis sends PFCOUNT when it has cached a count.
   if (spec != nullptr && (spec->flags & kReadOnly) != 0) return Status();
-  constexpr uint32_t kTaken = kWrite | kPubSub;
-  if (spec == nullptr || (spec->flags & kTaken) == 0 || spec->handler == nullptr) {
-    const std::string name = lower(command[0]);
-    ++counts_.left_out[name];
-    if (leave_out_) return Status();
-    return Status::invalid_argument(
-        "it sent the command '" + name +
-        "', which is not supported ('replicaof-leave-out yes' skips commands on such keys)");
-  }
+  if (spec == nullptr || spec->handler == nullptr ||
+      ((spec->flags & (kWrite | kPubSub)) == 0 && !is_script(command)))
+    return execute_unknown(command);
   if (!arity_allows(*spec, command.size())) {
     return Status::corruption("it sent '" + lower(command[0]) + "' with " +
                               std::to_string(command.size() - 1) + " arguments");
@@ -179,30 +209,61 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
     ++counts_.left_out[lower(command[0])];
     return leave_out_keys(*spec, command);
   }
+  return execute_write(*spec, command);
+}
+
+Status UpstreamStore::execute_unknown(std::span<const std::string_view> command) {
+  const std::string name = lower(command[0]);
+  const std::string_view key = command.size() > 1 ? command[1] : "";
+  const std::string text = fmt::format("'{}' {}", name, quote_arg(key.substr(0, kMaxShown)));
+  ++counts_.left_out[name];
+  add_example(text);
+  if (!leave_out_) {
+    return Status::invalid_argument(
+        "it sent the command " + text +
+        ", which is not supported ('replicaof-leave-out yes' skips commands on such keys)");
+  }
+  // If it has changed a key that is here, what is here is wrong. Modules, whose commands have a dot,
+  // also name other things than keys.
+  if (command.size() < 2 || name.find('.') != std::string::npos) return Status();
+  return run([&] {
+    if (!tick_->get(client_.db, key)) return;
+    tick_->erase(client_.db, key);
+    incomplete_.emplace(client_.db, key);
+  });
+}
+
+Status UpstreamStore::execute_write(const CommandSpec& spec,
+                                    std::span<const std::string_view> command) {
   std::string reply;
   const Status ran = run([&] {
     ReplyWriter writer(&reply, 2);
-    Call call{command, *spec, client_, *tick_, writer, server_, tick_->now_ms()};
-    call_handler(call);
+    Call call{command, spec, client_, *tick_, writer, server_, server_.clock.wall_ms()};
+    is_script(command) ? scripts_.run(call) : call_upstream_handler(call);
   });
   if (!ran.ok()) return ran;
   ++counts_.commands;
   ++batched_;
+  // COPY is sent only if it has copied. With the option DB, leave_out_keys() would take a wrong key.
+  if (is(command, "copy") && command.size() <= 4 && reply == ":0\r\n")
+    reply = "-ERR the source is not here";
   if (!reply.starts_with('-')) return Status();
   // There it succeeded.
   ++counts_.failed;
   const std::string error = reply.substr(1, reply.find('\r') - 1);
+  const std::string_view name = find_command(command[0]) == nullptr ? spec.name : full_name(spec);
+  const std::string text =
+      fmt::format("'{}'{}, which failed here: {}", name, keys_text(spec, command), error);
+  add_example(text);
   if (!leave_out_) {
     tick_->rollback_command();
-    return Status::invalid_argument(fmt::format("it sent the command '{}'{}, which failed here: {}",
-                                                full_name(*spec), keys_text(*spec, command),
-                                                error));
+    return Status::invalid_argument("it sent the command " + text);
   }
   // So what it worked on was left out, or has no place here now.
   if (counts_.failed <= kFailuresLogged) {
-    spdlog::warn("a command of the redis-server, '{}', failed here: {}", full_name(*spec), error);
+    spdlog::warn("the redis-server sent the command {}", text);
   }
-  return leave_out_keys(*spec, command);
+  return leave_out_keys(spec, command);
 }
 
 // Whether it depends on what a key was, of which a part at most is here. What replaces or deletes the key

@@ -1,8 +1,9 @@
 // UpstreamStore: writes into a node's store what comes from a redis-server (redis_upstream.h): the
 // keys of its dump, then its commands. They are executed by the handlers that clients' commands
-// have, at a time at which nothing has expired that the other hasn't deleted.
+// have, at a time at which nothing has expired that the other hasn't deleted. A relative time
+// (Redis 6 sends such) counts from this node's clock. Also see upstream_commands.h and upstream_scripts.h.
 //
-// What there is no place for here yet, types beside strings and the commands that work on them, is
+// What there is no place for here, such as modules' types and the commands that work on them, is
 // counted by name. Unless it may be left out, it ends the copy: before a key was written of a dump
 // that has any, the dump is read to its end, so that all can be named. A command that succeeded there and
 // fails here ends it as well, or its keys are left out from then on, until they are replaced.
@@ -24,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/migration/upstream_scripts.h"
 #include "server/resp/rdb_reader.h"
 #include "server/services/client.h"
 #include "server/services/context.h"
@@ -38,17 +40,21 @@ class UpstreamStore {
     uint64_t commands = 0;                     // executed
     uint64_t failed = 0;                       // of these, with an error
     std::map<std::string, uint64_t> left_out;  // by type of key or name of command
+    std::vector<std::string> examples;         // the first few keys and commands that were left out
   };
 
   /// `leave_out`: what there is no place for is left out. `server` outlives this.
-  UpstreamStore(ServerContext& server, bool leave_out);
+  UpstreamStore(ServerContext& server, bool leave_out, UpstreamScripts::Stops stops = {});
 
   /// All that is here goes; the keys of the dump follow.
   Status begin_copy();
+  /// Takes what a RdbReader yields, other than kMore and kEnd.
+  Status take(RdbReader::Event event, const RdbReader::Entry& entry);
   Status put(const RdbReader::Entry& entry);
-  void pass_over(const RdbReader::Entry& entry);
-  /// kInvalidArgument: the dump has what there is no place for.
-  Status end_copy();
+  Status pass_over(const RdbReader::Entry& entry);
+  /// The commands behind the dump begin in `database`. kInvalidArgument: the dump has what there is no
+  /// place for.
+  Status end_copy(uint32_t database = 0);
 
   /// Executes a command; those between MULTI and EXEC when that comes, so that no commit parts them. kInvalidArgument as end_copy(),
   /// and when it names a database that there isn't here.
@@ -69,7 +75,7 @@ class UpstreamStore {
   /// Nothing of a transaction waits for its EXEC: all that came is executed.
   bool at_rest() const { return !in_transaction_; }
   const Counts& counts() const { return counts_; }
-  /// "2 hash, 1 list".
+  /// '2 array, such as "a" in database 0 (array), ...'.
   std::string left_out_text() const;
 
  private:
@@ -80,6 +86,9 @@ class UpstreamStore {
   };
 
   Status execute(std::span<const std::string_view> command);
+  Status execute_write(const CommandSpec& spec, std::span<const std::string_view> command);
+  Status execute_unknown(std::span<const std::string_view> command);
+  void add_example(std::string text);
   /// Runs `body()` as a command of tick_. Fails if a row could not be read.
   template <class Body>
   Status run(const Body& body);
@@ -92,6 +101,7 @@ class UpstreamStore {
   const bool leave_out_;
   std::optional<Tick> tick_;  // while something waits for its commit
   Client client_;
+  UpstreamScripts scripts_;
   Place reached_;
   Place committed_;       // all up to there is in the store
   uint64_t batched_ = 0;  // commands and keys since the last commit

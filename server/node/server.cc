@@ -11,6 +11,7 @@
 #include "server/commands/table.h"
 #include "server/config/options.h"
 #include "server/migration/commit_commands.h"
+#include "server/migration/redis_files.h"
 #include "server/node/health_watch.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
@@ -301,7 +302,10 @@ Status Server::start_cluster() {
 }
 
 Status Server::start_follower() {
-  if (cluster_) return Status();
+  if (cluster_) {
+    suggest_import(*context_);
+    return Status();
+  }
   follower_ = std::make_unique<RedisFollower>(*context_);
   context_->follower = follower_.get();
   return follower_->resume();

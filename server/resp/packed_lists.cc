@@ -10,18 +10,14 @@ namespace {
 
 constexpr uint8_t kEnd = 0xFF;
 
-Status ill_formed(const char* what) {
-  return Status::corruption(std::string(what) + " is ill-formed");
-}
-
 // Takes what there is off the front, and stays failed once something wasn't there.
 class Reader {
  public:
   explicit Reader(std::string_view bytes) : bytes_(bytes) {}
 
   bool ok() const { return bytes_.ok(); }
-  bool at_end() const { return bytes_.at_end(); }
-  size_t left() const { return bytes_.rest().size(); }
+  std::string_view rest() const { return bytes_.rest(); }
+  size_t left() const { return rest().size(); }
 
   uint8_t byte() {
     uint8_t value = 0;
@@ -120,82 +116,103 @@ std::optional<std::string> ziplist_entry(Reader* in, uint8_t kind) {
   }
 }
 
+// Each reads the entry that `in` begins with. Nothing when it is none.
+
+std::optional<std::string> next_of_listpack(Reader* in) {
+  const size_t before = in->left();
+  std::optional<std::string> text = listpack_entry(in, in->byte());
+  in->skip(backwards_length(before - in->left()));
+  return text;
+}
+
+constexpr uint8_t kLongLength = 0xFE;  // four bytes of length follow
+
+std::optional<std::string> next_of_ziplist(Reader* in) {
+  if (in->byte() == kLongLength) in->skip(4);  // of the entry before
+  return ziplist_entry(in, in->byte());
+}
+
+std::string next_of_zipmap(Reader* in, bool is_value) {
+  const uint8_t first = in->byte();
+  const uint64_t length = first == kLongLength ? in->little_endian(4) : first;
+  const uint8_t free_bytes = is_value ? in->byte() : 0;
+  std::string text = in->text(length);
+  in->skip(free_bytes);
+  return text;
+}
+
 }  // namespace
 
-Result<std::vector<std::string>> read_listpack(std::string_view bytes) {
-  constexpr size_t kHeadBytes = 6;
+PackedReader::PackedReader(PackedForm form, std::string_view bytes) : form_(form) {
   constexpr uint64_t kUncounted = UINT16_MAX;
   Reader in(bytes);
-  const uint64_t told_bytes = in.little_endian(4);
-  const uint64_t count = in.little_endian(2);
-  std::vector<std::string> texts;
-  if (!in.ok() || told_bytes != bytes.size()) return ill_formed("a listpack");
-  size_t at = kHeadBytes;
-  for (uint8_t first = in.byte(); in.ok() && first != kEnd; first = in.byte()) {
-    std::optional<std::string> text = listpack_entry(&in, first);
-    if (!text || !in.ok()) return ill_formed("an entry of a listpack");
-    const size_t entry_bytes = bytes.size() - at - in.left();
-    const size_t behind = backwards_length(entry_bytes);
-    in.skip(behind);
-    at += entry_bytes + behind;
-    texts.push_back(*std::move(text));
+  bool fits = true;
+  switch (form) {
+    case PackedForm::kListpack:
+    case PackedForm::kZiplist:
+      fits = in.little_endian(4) == bytes.size();
+      if (form == PackedForm::kZiplist) in.skip(4);  // where the last entry is
+      told_count_ = in.little_endian(2);
+      if (told_count_ == kUncounted) told_count_.reset();
+      break;
+    case PackedForm::kIntset:
+      width_ = in.little_endian(4);
+      told_count_ = in.little_endian(4);
+      fits = (width_ == 2 || width_ == 4 || width_ == 8) && in.left() == width_ * *told_count_;
+      break;
+    case PackedForm::kZipmap:
+      in.skip(1);  // how many there are, if they are few
+      break;
+    case PackedForm::kPlain:
+      told_count_ = 1;
+      break;
   }
-  if (!in.at_end() || (count != kUncounted && count != texts.size())) {
-    return ill_formed("a listpack");
-  }
-  return texts;
+  rest_ = in.rest();
+  if (!fits || !in.ok()) state_ = State::kIllFormed;
 }
 
-Result<std::vector<std::string>> read_ziplist(std::string_view bytes) {
-  constexpr uint8_t kLongLength = 0xFE;
-  constexpr uint64_t kUncounted = UINT16_MAX;
-  Reader in(bytes);
-  const uint64_t told_bytes = in.little_endian(4);
-  in.skip(4);  // where the last entry is
-  const uint64_t count = in.little_endian(2);
-  std::vector<std::string> texts;
-  if (!in.ok() || told_bytes != bytes.size()) return ill_formed("a ziplist");
-  for (uint8_t before = in.byte(); in.ok() && before != kEnd; before = in.byte()) {
-    if (before == kLongLength) in.skip(4);
-    std::optional<std::string> text = ziplist_entry(&in, in.byte());
-    if (!text || !in.ok()) return ill_formed("an entry of a ziplist");
-    texts.push_back(*std::move(text));
+std::optional<std::string> PackedReader::next() {
+  if (state_ != State::kReading) return std::nullopt;
+  const bool has_end_mark = form_ != PackedForm::kIntset && form_ != PackedForm::kPlain;
+  if (has_end_mark ? rest_.starts_with(static_cast<char>(kEnd)) : count_ == told_count_) {
+    const bool is_whole = rest_.size() == (has_end_mark ? 1 : 0) &&
+                          count_ == told_count_.value_or(count_) &&
+                          (form_ != PackedForm::kZipmap || count_ % 2 == 0);
+    state_ = is_whole ? State::kEnded : State::kIllFormed;
+    return std::nullopt;
   }
-  if (!in.at_end() || (count != kUncounted && count != texts.size())) {
-    return ill_formed("a ziplist");
+  Reader in(rest_);
+  std::optional<std::string> text;
+  switch (form_) {
+    case PackedForm::kListpack:
+      text = next_of_listpack(&in);
+      break;
+    case PackedForm::kZiplist:
+      text = next_of_ziplist(&in);
+      break;
+    case PackedForm::kIntset:
+      text = in.digits(width_);
+      break;
+    case PackedForm::kZipmap:
+      text = next_of_zipmap(&in, /*is_value=*/count_ % 2 == 1);
+      break;
+    case PackedForm::kPlain:
+      text = in.text(in.left());
+      break;
   }
-  return texts;
+  if (!text || !in.ok()) {
+    state_ = State::kIllFormed;
+    return std::nullopt;
+  }
+  rest_ = in.rest();
+  ++count_;
+  return text;
 }
 
-Result<std::vector<std::string>> read_intset(std::string_view bytes) {
-  constexpr size_t kHeadBytes = 8;
-  Reader in(bytes);
-  const uint64_t width = in.little_endian(4);
-  const uint64_t count = in.little_endian(4);
-  if (!in.ok() || (width != 2 && width != 4 && width != 8) ||
-      bytes.size() - kHeadBytes != width * count) {
-    return ill_formed("an intset");
-  }
-  std::vector<std::string> texts;
-  texts.reserve(count);
-  while (!in.at_end()) texts.push_back(in.digits(width));
-  return texts;
-}
-
-Result<std::vector<std::string>> read_zipmap(std::string_view bytes) {
-  constexpr uint8_t kLongLength = 0xFE;
-  Reader in(bytes);
-  std::vector<std::string> texts;
-  in.skip(1);  // how many there are, if they are few
-  for (uint8_t first = in.byte(); in.ok() && first != kEnd; first = in.byte()) {
-    const bool is_value = texts.size() % 2 == 1;
-    const uint64_t length = first == kLongLength ? in.little_endian(4) : first;
-    const uint8_t free_bytes = is_value ? in.byte() : 0;
-    texts.push_back(in.text(length));
-    in.skip(free_bytes);
-  }
-  if (!in.at_end() || texts.size() % 2 != 0) return ill_formed("a zipmap");
-  return texts;
+Status PackedReader::status() const {
+  constexpr const char* kNames[] = {"a listpack", "a ziplist", "an intset", "a zipmap", "a text"};
+  if (state_ != State::kIllFormed) return {};
+  return Status::corruption(std::string(kNames[static_cast<size_t>(form_)]) + " is ill-formed");
 }
 
 void ListpackWriter::text(std::string_view text) {

@@ -9,6 +9,7 @@ namespace {
 
 constexpr char kLibraryOpcode = '\xF5';
 constexpr size_t kFooterBytes = 10;
+constexpr size_t kMaxLibraries = 100'000;
 
 }  // namespace
 
@@ -27,6 +28,8 @@ Result<std::vector<std::string>> decode_function_payload(std::string_view payloa
   while (!payload.empty()) {
     if (payload.front() != kLibraryOpcode)
       return Status::corruption("given type is not a function");
+    if (codes.size() == kMaxLibraries)
+      return Status::corruption("the payload has more than 100000 libraries");
     payload.remove_prefix(1);
     Result<std::string> code = take_rdb_string(&payload, max_bytes);
     if (!code.ok() || max_bytes == 0) return Status::corruption("Failed loading library payload");

@@ -17,7 +17,7 @@ namespace syntropy {
 void append_rdb_library(std::string* out, std::string_view code);
 
 /// The code of each library. kCorruption, with Redis' text, if the payload is ill-formed or holds
-/// more than `max_bytes` in all.
+/// more than `max_bytes` in all, or more than 100,000 libraries.
 Result<std::vector<std::string>> decode_function_payload(std::string_view payload,
                                                          size_t max_bytes);
 

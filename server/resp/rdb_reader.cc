@@ -4,9 +4,11 @@
 #include <charconv>
 #include <utility>
 
+#include "server/resp/quoting.h"
+#include "server/resp/rdb_shapes.h"
+#include "server/resp/rdb_stream.h"
 #include "server/resp/rdb_string.h"
 #include "storage/base/coding.h"
-#include "storage/base/limits.h"
 
 namespace syntropy {
 namespace {
@@ -20,7 +22,8 @@ constexpr uint64_t kMostDatabase = INT32_MAX;  // Redis counts them by a signed 
 constexpr size_t kSlackBytes = size_t{1} << 16;
 
 enum Opcode : uint8_t {
-  kSlotImport = 0xF3,  // of Valkey
+  kSlotImport = 0xF3,   // of Valkey
+  kKeyMetadata = 0xF3,  // of Redis 8.6
   kSlotSizes = 0xF4,
   kFunctions = 0xF5,
   kModuleAux = 0xF7,
@@ -34,43 +37,6 @@ enum Opcode : uint8_t {
   kEndOfFile = 0xFF,
 };
 
-// How values lie in the file, to be passed over:
-//
-//   S string   L length   4 8 G: so many bytes, G 16   D the text of a number behind its length
-//   n{...} a length, then so many times what is in the braces
-//   M parts of a module's value, each behind its kind, until a kind of 0
-struct Shape {
-  uint8_t type;
-  std::string_view shape;
-};
-
-constexpr std::string_view kStream7 = "n{SS}LLLLLLLLn{SLLLn{G8L}n{S8n{G}}}";
-constexpr Shape kShapes[] = {
-    {1, "n{S}"},                            // list
-    {2, "n{S}"},                            // set
-    {3, "n{SD}"},                           // sorted set
-    {4, "n{SS}"},                           // hash
-    {5, "n{S8}"},                           // sorted set
-    {7, "LM"},                              // module value
-    {9, "S"},                               // hash: zipmap
-    {10, "S"},                              // list: ziplist
-    {11, "S"},                              // set: intset
-    {12, "S"},                              // sorted set: ziplist
-    {13, "S"},                              // hash: ziplist
-    {14, "n{S}"},                           // list of ziplists
-    {15, "n{SS}LLLn{SLLn{G8L}n{S8n{G}}}"},  // stream
-    {16, "S"},                              // hash: listpack
-    {17, "S"},                              // sorted set: listpack
-    {18, "n{LS}"},                          // list of listpacks
-    {19, kStream7},
-    {20, "S"},  // set: listpack
-    {21, "n{SS}LLLLLLLLn{SLLLn{G8L}n{S88n{G}}}"},
-    {22, "n{LSS}"},   // hash whose fields expire, as release candidates of Redis 7.4 wrote it
-    {23, "S"},        // the same: listpack
-    {24, "8n{LSS}"},  // hash whose fields expire
-    {25, "8S"},       // the same: listpack
-};
-
 // What is passed over beside keys. Without a name it isn't worth mentioning.
 struct Hint {
   Opcode opcode;
@@ -78,40 +44,39 @@ struct Hint {
   std::string_view name;
 };
 constexpr Hint kHints[] = {
-    {kAux, "SS", {}}, {kTableSizes, "LL", {}},        {kSlotSizes, "LLL", {}},
-    {kIdle, "L", {}}, {kFunctions, "S", "functions"}, {kModuleAux, "LLLM", "module data"},
+    {kTableSizes, "LL", {}},
+    {kSlotSizes, "LLL", {}},
+    {kIdle, "L", {}},
+    {kFunctions, "S", "functions"},
+    {kModuleAux, "ILLM", "module data"},
+    {kKeyMetadata, "n{4M}", "module data"},
 };
-
-constexpr uint8_t kFirstTypeOfItsOwn = 22;  // from here on Valkey and Redis mean different things
-constexpr Shape kValkeyShape = {22, "n{SS8}"};  // hash whose fields expire
-
-std::optional<std::string_view> shape_of(uint8_t type, bool valkey) {
-  if (valkey && type == kValkeyShape.type) return kValkeyShape.shape;
-  if (valkey && type >= kFirstTypeOfItsOwn) return std::nullopt;
-  for (const Shape& shape : kShapes) {
-    if (shape.type == type) return shape.shape;
-  }
-  return std::nullopt;
-}
-
-// The end of what is in the braces that open at `open`.
-size_t closing_brace(std::string_view shape, size_t open) {
-  size_t depth = 0;
-  for (size_t at = open; at < shape.size(); ++at) {
-    if (shape[at] == '{') ++depth;
-    if (shape[at] == '}' && --depth == 0) return at;
-  }
-  return shape.size();
-}
 
 uint8_t byte_at(std::string_view bytes, size_t at) { return static_cast<uint8_t>(bytes[at]); }
 
+// An id has nine letters of six bits each, and ten bits of version.
+std::string module_type_name(uint64_t id) {
+  constexpr std::string_view kLetters =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  std::string name;
+  for (int shift = 58; shift >= 10; shift -= 6) name += kLetters[id >> shift & 63];
+  return name;
+}
+
 }  // namespace
+
+std::string RdbReader::Entry::description() const {
+  constexpr size_t kMaxShown = 64;
+  std::string what = module.empty() ? type : type + " " + module;
+  if (key.empty()) return what;
+  return quote_arg(std::string_view(key).substr(0, kMaxShown)) + " in database " +
+         std::to_string(database) + " (" + what + ")";
+}
 
 Result<RdbReader::Event> RdbReader::next() {
   if (!failure_.ok()) return failure_;
   event_.reset();
-  if (at_ > kSlackBytes) {
+  if (at_ > kSlackBytes && at_ > available().size()) {
     buffer_.erase(0, at_);
     at_ = 0;
   }
@@ -122,6 +87,10 @@ Result<RdbReader::Event> RdbReader::next() {
           return take_magic();
         case State::kOpcode:
           return take_opcode();
+        case State::kAuxName:
+          return take_aux_name();
+        case State::kAuxValue:
+          return take_aux_value();
         case State::kKey:
           return take_key();
         case State::kValue:
@@ -146,12 +115,11 @@ Result<RdbReader::Event> RdbReader::next() {
 void RdbReader::consume(size_t bytes) {
   crc_.process_bytes(buffer_.data() + at_, bytes);
   if (kept_ && state_ == State::kPass) {
-    kept_->append(buffer_, at_, bytes);
-    if (kept_->size() > most_bytes_) {
-      kept_.reset();
-      entry_.type += " of more than " + std::to_string(most_bytes_) + " bytes";
-      entry_.is_too_large = true;
-    }
+    kept_->bytes.append(buffer_, at_, bytes);
+    kept_->weight += bytes;
+    // A piece may end with a field and a value that are both as large as they can be.
+    if (kept_->bytes.size() > 2 * most_bytes_ + piece_bytes_)
+      give_up_keeping("of more than " + std::to_string(most_bytes_) + " bytes");
   }
   at_ += bytes;
   position_ += bytes;
@@ -181,15 +149,18 @@ bool RdbReader::peek_string(std::string_view bytes, Head* head) {
   if (bytes.empty()) return false;
   const uint8_t first = byte_at(bytes, 0);
   if (first >= 0xC0 && first <= 0xC2) {  // a number of 1, 2 or 4 bytes
-    *head = {1, uint64_t{1} << (first - 0xC0)};
+    *head = {1, uint64_t{1} << (first - 0xC0), 0};
     return true;
   }
-  if (first != 0xC3) return peek_length(bytes, &head->bytes, &head->body);
+  if (first != 0xC3) {
+    const bool is_there = peek_length(bytes, &head->bytes, &head->body);
+    head->plain = head->body;
+    return is_there;
+  }
   size_t compressed = 0;
   size_t plain = 0;
-  uint64_t plain_bytes = 0;
   if (!peek_length(bytes.substr(1), &compressed, &head->body)) return false;
-  if (!peek_length(bytes.substr(1 + compressed), &plain, &plain_bytes)) return false;
+  if (!peek_length(bytes.substr(1 + compressed), &plain, &head->plain)) return false;
   head->bytes = 1 + compressed + plain;
   return true;
 }
@@ -270,6 +241,12 @@ void RdbReader::pass_over(std::string_view shape, std::string_view name) {
 bool RdbReader::take_opcode() {
   if (available().empty()) return false;
   const uint8_t opcode = byte_at(available(), 0);
+  if (opcode == kSlotImport && valkey_) {
+    failure_ = Status::invalid_argument(
+        "slots were moving to that server when the dump was made, so keys may be missing: make "
+        "another one when they have arrived");
+    return false;
+  }
   for (const Hint& hint : kHints) {
     if (hint.opcode != opcode) continue;
     consume(1);
@@ -309,20 +286,15 @@ bool RdbReader::take_opcode() {
       consume(1 + size);
       return true;
     }
+    case kAux:
     case kEndOfFile:
       consume(1);
-      state_ = State::kChecksum;
+      state_ = opcode == kAux ? State::kAuxName : State::kChecksum;
       return true;
     default:
       break;
   }
-  if (opcode == kSlotImport && valkey_) {
-    failure_ = Status::invalid_argument(
-        "slots were moving to that server when the dump was made, so keys may be missing: make "
-        "another one when they have arrived");
-    return false;
-  }
-  if (opcode != 0 && !shape_of(opcode, valkey_)) {
+  if (!rdb_shape_of(opcode, valkey_)) {
     failure_ = damaged(rdb_type_name(opcode) + ": a value of unknown size");
     return false;
   }
@@ -332,14 +304,39 @@ bool RdbReader::take_opcode() {
   return true;
 }
 
+bool RdbReader::take_aux_name() {
+  if (!take_string(&aux_name_)) return false;
+  state_ = State::kAuxValue;
+  return true;
+}
+
+bool RdbReader::take_aux_value() {
+  std::string value;
+  if (!take_string(&value)) return false;
+  state_ = State::kOpcode;
+  if (aux_name_ == "aof-preamble" || aux_name_ == "aof-base") is_aof_preamble_ = value == "1";
+  if (aux_name_ == "repl-stream-db") {
+    // -1: none is selected, and the stream begins with SELECT.
+    (void)std::from_chars(value.data(), value.data() + value.size(), stream_database_);
+  }
+  if (aux_name_ == "lua") {
+    entry_ = {};
+    entry_.type = "script";
+    entry_.value.text = std::move(value);
+    event_ = Event::kScript;
+  }
+  return true;
+}
+
 bool RdbReader::take_key() {
+  has_yielded_piece_ = false;
   std::string key;
   if (!take_string(&key)) return false;
   if (type_ == 0) {
     entry_ = {};
     state_ = State::kValue;
   } else {
-    pass_over(*shape_of(type_, valkey_), rdb_type_name(type_));
+    pass_over(*rdb_shape_of(type_, valkey_), rdb_type_name(type_));
     if (is_known_rdb_type(type_, valkey_)) kept_.emplace();
   }
   entry_.database = database_;
@@ -349,6 +346,13 @@ bool RdbReader::take_key() {
 }
 
 bool RdbReader::take_value() {
+  if (Head head; peek_string(available(), &head) && head.plain > most_bytes_) {
+    entry_.type = "string of more than " + std::to_string(most_bytes_) + " bytes";
+    passes_ = {{"S", 0, 1}};
+    state_ = State::kPass;
+    return true;
+  }
+  if (!failure_.ok()) return false;
   if (!take_string(&entry_.value.text)) return false;
   entry_.type = "string";
   state_ = State::kOpcode;
@@ -386,24 +390,20 @@ bool RdbReader::pass() {
   }
   Pass& top = passes_.back();
   if (top.at == top.shape.size()) {
-    if (--top.times == 0) {
-      passes_.pop_back();
-    } else {
-      top.at = 0;
-    }
-    return true;
+    end_item();
+    return failure_.ok();
   }
   uint64_t length = 0;
   switch (top.shape[top.at]) {
-    case 'S': {
-      Head head;
-      if (!peek_string(available(), &head)) return false;
-      consume(head.bytes);
-      skip_ = head.body;
-      break;
-    }
+    case 'S':
+    case 'N':
+      return pass_string();
     case 'L':
       if (!take_length(&length)) return false;
+      break;
+    case 'I':
+      if (!take_length(&length)) return false;
+      entry_.module = module_type_name(length);
       break;
     case '4':
       skip_ = 4;
@@ -418,50 +418,148 @@ bool RdbReader::pass() {
       if (!take_fixed(1, &length)) return false;
       if (length < 253) skip_ = length;  // above: not a number, and both infinities
       break;
-    case 'n': {
-      if (!take_length(&length)) return false;
-      const size_t open = top.at + 1;
-      const size_t close = closing_brace(top.shape, open);
-      const std::string_view inner = top.shape.substr(open + 1, close - open - 1);
-      top.at = close + 1;
-      if (length > 0) passes_.push_back({inner, 0, length});
-      return true;
-    }
+    case 'n':
+      return pass_list();
     case 'M':
       return pass_module();
+    case 'A':
+      return pass_array();
+    case 'E':
+      return pass_array_element();
   }
   ++top.at;
   return true;
 }
 
+bool RdbReader::pass_string() {
+  constexpr uint64_t kElementWeight = 128;  // beside its bytes
+  constexpr uint64_t kPackedWeight = 8;     // of a byte among packed elements
+  Head head;
+  if (!peek_string(available(), &head)) return false;
+  Pass& top = passes_.back();
+  const bool is_packed = top.shape[top.at++] == 'N';
+  if (kept_ && head.plain > most_bytes_)
+    give_up_keeping("with more than " + std::to_string(most_bytes_) + " bytes in one piece");
+  if (kept_) kept_->weight += head.plain * (is_packed ? kPackedWeight : 1) + kElementWeight;
+  consume(head.bytes);
+  skip_ = head.body;
+  return true;
+}
+
+bool RdbReader::pass_list() {
+  Pass& top = passes_.back();
+  const size_t front_bytes = kept_ ? kept_->bytes.size() : 0;
+  uint64_t length = 0;
+  if (!take_length(&length)) return false;
+  if (kept_ && !kept_->front) {
+    kept_->front = kept_->bytes.substr(0, front_bytes);
+    kept_->bytes.clear();
+  }
+  const size_t open = top.at + 1;
+  const size_t close = rdb_shape_end(top.shape, open);
+  const std::string_view inner = top.shape.substr(open + 1, close - open - 1);
+  const bool is_first = passes_.size() == 1 && top.shape.find('n') == top.at;
+  top.at = close + 1;
+  if (length > 0) passes_.push_back({inner, 0, length, is_first});
+  return true;
+}
+
+void RdbReader::end_item() {
+  Pass& top = passes_.back();
+  const bool counts = top.can_be_cut && kept_;
+  if (counts) ++kept_->items;
+  if (--top.times == 0) return passes_.pop_back();
+  top.at = 0;
+  if (counts && kept_->weight >= piece_bytes_) yield_kept(/*is_last=*/false);
+}
+
 void RdbReader::end_pass() {
   state_ = State::kOpcode;
-  if (!entry_.type.empty()) event_ = Event::kOther;
-  if (!kept_) return;
-  if (type_ == kFunctions) {
-    Result<std::string> code = decode_rdb_string(*std::exchange(kept_, std::nullopt), most_bytes_);
+  if (kept_ && type_ == kFunctions) {
+    Result<std::string> code = decode_rdb_string(kept_->bytes, most_bytes_);
     if (code.ok()) {
       entry_.library = *std::move(code);
     } else {
       failure_ = damaged(std::string(code.status().message()));
     }
+    kept_.reset();
+  }
+  if (kept_) yield_kept(/*is_last=*/true);
+  // Unless it is still kept, it wasn't yielded.
+  if (!kept_ && !entry_.type.empty()) event_ = Event::kOther;
+  kept_.reset();
+}
+
+void RdbReader::give_up_keeping(const std::string& why) {
+  kept_.reset();
+  entry_.type += " " + why;
+  entry_.value = {};
+  entry_.is_first = !has_yielded_piece_;
+  entry_.is_last = true;
+}
+
+// A piece is read as a value that has only these items.
+void RdbReader::yield_kept(bool is_last) {
+  std::string body = std::exchange(kept_->bytes, {});
+  if (kept_->front) {
+    std::string front = *kept_->front;
+    append_rdb_length(&front, std::exchange(kept_->items, 0));
+    body.insert(0, front);
+  }
+  // A stream's names count with each entry, and its numbers as digits.
+  const uint64_t max_bytes = 2 * most_bytes_ + 8 * std::exchange(kept_->weight, 0);
+  Status read;
+  entry_.value = {};
+  if (is_rdb_stream(type_) && !is_last) {
+    Result<StreamContent> nodes = read_rdb_stream_nodes(body, max_bytes);
+    read = nodes.status();
+    if (read.ok()) entry_.value = {RdbType::kStream, {}, {}, *std::move(nodes)};
+  } else {
+    Result<RdbValue> value = read_rdb_value(type_, body, max_bytes, valkey_);
+    read = value.status();
+    if (read.ok()) entry_.value = *std::move(value);
+  }
+  if (read.is(StatusCode::kInvalidArgument))
+    return give_up_keeping("with too many elements in one piece");
+  if (!read.ok()) {
+    failure_ = damaged("the key " + entry_.description() + ": " + std::string(read.message()));
     return;
   }
-  Result<RdbValue> value =
-      read_rdb_value(type_, *std::exchange(kept_, std::nullopt), most_bytes_, valkey_);
-  if (value.status().is(StatusCode::kInvalidArgument)) {
-    entry_.type += " of more than " + std::to_string(kMostElementsAtOnce) + " elements";
-    entry_.is_too_large = true;
-    return;
-  }
-  if (!value.ok()) {
-    failure_ = damaged(std::string(value.status().message()));
-    return;
-  }
-  entry_.value = *std::move(value);
+  entry_.is_first = !has_yielded_piece_;
+  entry_.is_last = is_last;
   // A redis-server that had a fault once may have written keys without elements, and reads none.
-  event_.reset();
-  if (!entry_.value.is_empty()) event_ = Event::kValue;
+  if (entry_.value.is_empty() && (entry_.is_first || !is_last)) return;
+  has_yielded_piece_ = true;
+  event_ = Event::kValue;
+}
+
+// array := count:length has_cursor:length [cursor:length] *(index:length kind:length value)
+bool RdbReader::pass_array() {
+  size_t count_bytes = 0;
+  size_t flag_bytes = 0;
+  uint64_t count = 0;
+  uint64_t has_cursor = 0;
+  if (!peek_length(available(), &count_bytes, &count) ||
+      !peek_length(available().substr(count_bytes), &flag_bytes, &has_cursor))
+    return false;
+  consume(count_bytes + flag_bytes);
+  ++passes_.back().at;
+  if (count > 0) passes_.push_back({"LE", 0, count});
+  if (has_cursor != 0) passes_.push_back({"L", 0, 1});
+  return true;
+}
+
+bool RdbReader::pass_array_element() {
+  constexpr std::string_view kKinds[] = {"S", "8", "8", "S"};
+  uint64_t kind = 0;
+  if (!take_length(&kind)) return false;
+  if (kind >= std::size(kKinds)) {
+    failure_ = damaged("an element of an array has an unknown type");
+    return false;
+  }
+  ++passes_.back().at;
+  passes_.push_back({kKinds[kind], 0, 1});
+  return true;
 }
 
 // Part of a module's value, or its end.

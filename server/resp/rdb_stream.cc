@@ -19,6 +19,12 @@ using Group = StreamContent::Group;
 constexpr uint64_t kDeleted = 1;
 constexpr uint64_t kSameNames = 2;
 constexpr size_t kRawIdBytes = 16;
+constexpr uint8_t kOnlyNodes = 0;  // in the place of a type
+constexpr uint8_t kWithProducers = 26;
+constexpr uint8_t kWithReleased = 27;
+// So many fields are unpacked before it is known that the stream is sound.
+constexpr size_t kUncheckedFields = size_t{1} << 17;
+constexpr size_t kMaxFields = 4 * kMostElementsAtOnce;
 
 std::string raw_id(EntryId id) {
   std::string bytes;
@@ -62,24 +68,6 @@ std::string pack_node(std::span<const DumpedEntry> entries) {
   return node.finish();
 }
 
-// As large as Redis makes them. Twins stay together, because a node is found by its first id.
-std::vector<std::span<const DumpedEntry>> cut_into_nodes(std::span<const DumpedEntry> entries) {
-  constexpr size_t kNodeEntries = 100;
-  constexpr size_t kNodeBytes = 4096;
-  std::vector<std::span<const DumpedEntry>> nodes;
-  while (!entries.empty()) {
-    size_t count = 0;
-    for (size_t bytes = 0; count < entries.size(); ++count) {
-      const bool is_full = count >= kNodeEntries || bytes >= kNodeBytes;
-      if (is_full && entries[count].id != entries[count - 1].id) break;
-      for (const std::string& text : entries[count].fields) bytes += text.size();
-    }
-    nodes.push_back(entries.first(count));
-    entries = entries.subspan(count);
-  }
-  return nodes;
-}
-
 void append_group(std::string* out, const Group& group) {
   append_id(out, group.last_id);
   append_rdb_length(out, static_cast<uint64_t>(group.entries_read));
@@ -100,32 +88,32 @@ void append_group(std::string* out, const Group& group) {
   }
 }
 
-// Keeps the first error. After it, all reads give zeros.
+// Keeps the first error. After it, all reads give zeros. Behind `max_kept` fields it only checks and
+// counts the entries.
 class StreamParser {
  public:
-  StreamParser(uint8_t type, std::string_view body, size_t max_bytes)
-      : type_(type), rest_(body), max_bytes_(max_bytes) {}
+  StreamParser(uint8_t type, std::string_view body, size_t max_bytes, size_t max_kept)
+      : type_(type), rest_(body), max_bytes_(max_bytes), max_kept_(max_kept) {}
 
   Result<StreamContent> parse() {
     for (uint64_t nodes = length(); ok() && nodes > 0; --nodes) node();
-    stream_.entries_added = length();
-    expect(stream_.entries_added == stream_.entries.size(),
-           "its length does not match its entries");
-    stream_.last_id = id();
-    if (type_ >= kRdbStream) {
-      id();  // of the first entry
-      stream_.max_deleted_id = id();
-      stream_.entries_added = std::max(stream_.entries_added, length());
-    }
-    expect(stream_.entries.empty() || stream_.entries.back().id <= stream_.last_id,
-           "an entry's id is above the last id");
-    for (uint64_t groups = length(); ok() && groups > 0; --groups) group();
+    stream_.last_id = top_id_;
+    stream_.entries_added = entries_;
+    if (type_ != kOnlyNodes) tail();
     expect(rest_.empty(), "bytes are left over");
     if (!ok()) return status_;
     return std::move(stream_);
   }
+  bool has_kept_all() const { return fields_ <= max_kept_; }
 
  private:
+  // Of a node.
+  struct Names {
+    uint64_t count = 0;
+    size_t bytes = 0;
+    std::vector<std::string> texts;  // all, as long as has_kept_all()
+  };
+
   bool ok() const { return status_.ok(); }
 
   bool expect(bool holds, const char* otherwise) {
@@ -165,10 +153,44 @@ class StreamParser {
     return {load_be<uint64_t>(raw.data()), load_be<uint64_t>(raw.data() + sizeof(uint64_t))};
   }
 
+  void count_field() {
+    if (ok() && ++fields_ > kMaxFields) {
+      status_ = Status::invalid_argument(
+          "a stream of more than 67108864 fields can't be written in one command");
+    }
+  }
+
+  void tail() {
+    uint64_t added = length();  // the stored number of entries
+    stream_.last_id = id();
+    if (type_ >= kRdbStream) {
+      id();  // of the first entry
+      stream_.max_deleted_id = id();
+      added = length();
+    }
+    stream_.entries_added = std::max(entries_, added);
+    expect(top_id_ <= stream_.last_id, "an entry's id is above the last id");
+    for (uint64_t groups = length(); ok() && groups > 0; --groups) group();
+    if (type_ >= kWithProducers) skip_producers();
+  }
+
+  void skip_producers() {
+    id();  // two settings
+    for (uint64_t producers = length(); ok() && producers > 0; --producers) {
+      count_bytes(text().size());
+      for (uint64_t messages = length(); ok() && messages > 0; --messages) {
+        count_bytes(text().size());
+        id();
+      }
+    }
+    id();  // two counts
+  }
+
   std::string item() {
-    return expect(next_item_ < items_.size(), "a node is truncated")
-               ? std::move(items_[next_item_++])
-               : std::string();
+    if (!expect(next_item_.has_value(), "a node is truncated")) return {};
+    std::string taken = *std::exchange(next_item_, items_->next());
+    if (!next_item_) status_ = items_->status();
+    return taken;
   }
   uint64_t number_item() {
     const std::string digits = item();
@@ -180,33 +202,48 @@ class StreamParser {
 
   void node() {
     const EntryId first = id_of(text());
-    items_ = take(read_listpack(text()));
-    next_item_ = 0;
-    const uint64_t living = stream_.entries.size() + number_item();
+    const std::string packed = text();
+    expect((unpacked_bytes_ += packed.size()) / 8 <= max_bytes_, "it is too large");
+    next_item_ = items_.emplace(PackedForm::kListpack, packed).next();
+    if (ok()) status_ = items_->status();
+    number_item();  // living entries
     number_item();  // deleted ones
-    std::vector<std::string> names;
-    for (uint64_t count = number_item(); ok() && count > 0; --count) names.push_back(item());
+    Names names;
+    names.count = number_item();
+    for (uint64_t i = 0; ok() && i < names.count; ++i) {
+      count_field();
+      std::string name = item();
+      names.bytes += 1 + name.size();
+      if (has_kept_all()) names.texts.push_back(std::move(name));
+    }
     expect(number_item() == 0, "the names of a node don't end");
-    while (ok() && next_item_ < items_.size()) entry(first, names);
-    expect(stream_.entries.size() == living, "a node miscounts its entries");
+    while (ok() && next_item_) entry(first, names);
+    items_.reset();
   }
 
-  void entry(EntryId first, const std::vector<std::string>& names) {
+  void entry(EntryId first, const Names& names) {
     const uint64_t flags = number_item();
     DumpedEntry entry{{first.ms + number_item(), first.sequence + number_item()}, {}};
     const bool same = (flags & kSameNames) != 0;
-    const uint64_t pairs = same ? names.size() : number_item();
+    const uint64_t pairs = same ? names.count : number_item();
+    if (same) count_bytes(names.bytes);
     for (uint64_t i = 0; ok() && i < pairs; ++i) {
-      count_bytes(1 + entry.fields.emplace_back(same ? names[i] : item()).size());
-      count_bytes(1 + entry.fields.emplace_back(item()).size());
+      count_field();
+      std::string name = same ? std::string() : item();
+      std::string value = item();
+      count_bytes((same ? 0 : 1 + name.size()) + 1 + value.size());
+      if (!has_kept_all()) continue;
+      entry.fields.push_back(same ? names.texts[i] : std::move(name));
+      entry.fields.push_back(std::move(value));
     }
     number_item();  // for reading backwards
     if ((flags & kDeleted) != 0) return;
     expect(pairs != 0, "an entry has no fields");
-    expect(entry.id >= (stream_.entries.empty() ? EntryId{0, 1} : stream_.entries.back().id),
-           "its ids don't ascend");
+    expect(entry.id >= std::max(top_id_, EntryId{0, 1}), "its ids don't ascend");
     count_element();
-    stream_.entries.push_back(std::move(entry));
+    ++entries_;
+    top_id_ = entry.id;
+    if (has_kept_all()) stream_.entries.push_back(std::move(entry));
   }
 
   void group() {
@@ -227,6 +264,14 @@ class StreamParser {
     }
     for (uint64_t count = length(); ok() && count > 0; --count)
       consumer(at->first.size(), &group, &unowned);
+    for (uint64_t count = type_ >= kWithReleased ? length() : 0; ok() && count > 0; --count) {
+      auto released = unowned.extract(id_of(bytes(kRawIdBytes)));
+      if (!expect(!released.empty(), "a released entry isn't pending")) return;
+      released.mapped().consumer = kNobodyConsumer;
+      released.mapped().time_ms = 0;
+      group.consumers.emplace(kNobodyConsumer, 0);
+      group.pending.insert(std::move(released));
+    }
     expect(unowned.empty(), "a pending entry has no consumer");
   }
 
@@ -248,26 +293,56 @@ class StreamParser {
   const uint8_t type_;
   std::string_view rest_;
   const size_t max_bytes_;
+  const size_t max_kept_;
   size_t bytes_ = 0;
+  size_t unpacked_bytes_ = 0;  // of the nodes, which have several bytes beside each text
   size_t elements_ = 0;
-  std::vector<std::string> items_;  // of the node at hand
-  size_t next_item_ = 0;
+  size_t fields_ = 0;
+  uint64_t entries_ = 0;
+  EntryId top_id_;                     // of the last entry so far
+  std::optional<PackedReader> items_;  // of the node at hand
+  std::optional<std::string> next_item_;
   Status status_;
   StreamContent stream_;
 };
 
 }  // namespace
 
-void append_rdb_stream(std::string* out, const StreamContent& stream) {
-  const std::vector<std::span<const DumpedEntry>> nodes = cut_into_nodes(stream.entries);
-  append_rdb_length(out, nodes.size());
-  for (const std::span<const DumpedEntry> node : nodes) {
-    append_rdb_string(out, raw_id(node.front().id));
-    append_rdb_string(out, pack_node(node));
+void RdbStreamNodes::add(StreamContent::Entry entry) {
+  constexpr size_t kNodeEntries = 100;
+  constexpr size_t kNodeBytes = 4096;
+  const bool is_full = node_.size() >= kNodeEntries || node_bytes_ >= kNodeBytes;
+  if (is_full && entry.id != node_.back().id) finish();
+  for (const std::string& text : entry.fields) node_bytes_ += text.size();
+  node_.push_back(std::move(entry));
+}
+
+uint64_t RdbStreamNodes::finish() {
+  if (node_.empty()) return nodes_;
+  if (out_ != nullptr) {
+    append_rdb_string(out_, raw_id(node_.front().id));
+    append_rdb_string(out_, pack_node(node_));
   }
-  append_rdb_length(out, stream.entries.size());
+  node_.clear();
+  node_bytes_ = 0;
+  return ++nodes_;
+}
+
+void append_rdb_stream(std::string* out, const StreamContent& stream) {
+  std::string packed;
+  RdbStreamNodes nodes(&packed);
+  for (const DumpedEntry& entry : stream.entries) nodes.add(entry);
+  append_rdb_length(out, nodes.finish());
+  out->append(packed);
+  append_rdb_stream_tail(out, stream, stream.entries.size(),
+                         stream.entries.empty() ? EntryId{} : stream.entries.front().id);
+}
+
+void append_rdb_stream_tail(std::string* out, const StreamContent& stream, uint64_t length,
+                            EntryId first_id) {
+  append_rdb_length(out, length);
   append_id(out, stream.last_id);
-  append_id(out, stream.entries.empty() ? EntryId{} : stream.entries.front().id);
+  append_id(out, first_id);
   append_id(out, stream.max_deleted_id);
   append_rdb_length(out, stream.entries_added);
   append_rdb_length(out, stream.groups.size());
@@ -278,7 +353,14 @@ void append_rdb_stream(std::string* out, const StreamContent& stream) {
 }
 
 Result<StreamContent> read_rdb_stream(uint8_t type, std::string_view body, size_t max_bytes) {
-  return StreamParser(type, body, max_bytes).parse();
+  StreamParser trial(type, body, max_bytes, kUncheckedFields);
+  Result<StreamContent> stream = trial.parse();
+  if (!stream.ok() || trial.has_kept_all()) return stream;
+  return StreamParser(type, body, max_bytes, SIZE_MAX).parse();
+}
+
+Result<StreamContent> read_rdb_stream_nodes(std::string_view body, size_t max_bytes) {
+  return read_rdb_stream(kOnlyNodes, body, max_bytes);
 }
 
 }  // namespace syntropy

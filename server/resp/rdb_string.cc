@@ -231,8 +231,8 @@ std::string encode_dump_string(std::string_view value) {
   return seal_dump_payload(std::move(payload));
 }
 
-std::string seal_dump_payload(std::string content) {
-  append_little_endian(&content, kRdbVersion);
+std::string seal_dump_payload(std::string content, uint16_t version) {
+  append_little_endian(&content, version);
   append_little_endian(&content, rdb_crc64(content));
   return content;
 }
@@ -309,7 +309,11 @@ std::string rdb_type_name(uint8_t type) {
     case 15:
     case 19:
     case 21:
+    case 26:
+    case 27:
       return "stream";
+    case 28:
+      return "array";
     default:
       return "unknown type " + std::to_string(type);
   }

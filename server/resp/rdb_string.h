@@ -8,7 +8,7 @@
 //            / %xC3 length length *byte   LZF: compressed length, original length, bytes
 //   length   = %b00 6bit / %b01 14bit     big endian
 //            / %x80 32bit / %x81 64bit    big endian
-//   version  = 16bit                      little endian; 10 is written, 1..12 and 80 are read
+//   version  = 16bit                      little endian; 1..14 and 80 are read
 //   crc      = 64bit                      little endian; of all before it
 //
 // The checksum is CRC-64 with Jones' polynomial 0xAD93D23594C935A9, reflected, no initial or final
@@ -30,9 +30,11 @@
 
 namespace syntropy {
 
+/// What is written: that of Redis 7.0, or of Redis 7.4 where fields of a hash expire.
 inline constexpr uint16_t kRdbVersion = 10;
-/// The newest that can be read: of Redis 7.4 to 8.4, and of Valkey 9.0, which counts from 80 on.
-inline constexpr uint16_t kMostRdbVersion = 12;
+inline constexpr uint16_t kFieldExpiryRdbVersion = 12;
+/// The newest that can be read: of Redis 8.8, and of Valkey 9, which counts from 80 on.
+inline constexpr uint16_t kMostRdbVersion = 14;
 inline constexpr uint16_t kValkeyRdbVersion = 80;
 
 /// CRC-64 of `data` as in a payload's footer.
@@ -46,7 +48,7 @@ void append_rdb_string(std::string* out, std::string_view value);
 std::string encode_dump_string(std::string_view value);
 
 /// A payload of whatever content: with version and checksum behind it.
-std::string seal_dump_payload(std::string content);
+std::string seal_dump_payload(std::string content, uint16_t version = kRdbVersion);
 
 /// Ok when the footer's version can be read here and its checksum is right; kCorruption otherwise
 /// (RESTORE answers "ERR DUMP payload version or checksum are wrong").

@@ -32,13 +32,16 @@ enum Type : uint8_t {
   kSortedSetListpack = 17,
   kListListpacks = 18,
   kSetListpack = 20,
-  kExpiringHashEarly = 22,  // Valkey: another form of the same
+  kExpiringHashEarly = 22,
+  kValkeyExpiringHash = 22,
   kExpiringListpackEarly = 23,
   kExpiringHash = 24,
   kExpiringListpack = 25,
 };
 
-using Texts = std::vector<std::string>;
+constexpr uint64_t kValkeyNever = UINT64_MAX;
+// So many elements are unpacked before it is known that the value is sound.
+constexpr size_t kUncheckedElements = size_t{1} << 17;
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("RDB value: ") + what);
@@ -50,19 +53,20 @@ Status read_score(std::string_view digits, RdbElement* member) {
   return is_number ? Status() : ill_formed("a score is not a number");
 }
 
-// Reads the value of one key.
+// Reads the value of one key. Behind `max_kept` elements it only checks and counts.
 class ValueReader {
  public:
-  ValueReader(std::string_view body, size_t max_bytes) : rest_(body), left_(max_bytes) {}
+  ValueReader(std::string_view body, size_t max_bytes, size_t max_kept)
+      : rest_(body), left_(max_bytes), max_kept_(max_kept) {}
 
   Result<RdbValue> read(uint8_t type, bool valkey) {
-    const Status read = content(type, valkey);
+    Status read = content(type, valkey);
+    if (read.ok() && !rest_.empty()) read = ill_formed("bytes are left over");
+    if (read.ok()) read = check_duplicates();
     if (!read.ok()) return read;
-    if (!rest_.empty()) return ill_formed("bytes are left over");
-    if (value_.type != RdbType::kList && has_duplicates())
-      return ill_formed("an element occurs twice");
     return std::move(value_);
   }
+  bool has_kept_all() const { return count_ <= max_kept_; }
 
  private:
   Status content(uint8_t type, bool valkey) {
@@ -73,16 +77,16 @@ class ValueReader {
       case kList:
         return names(RdbType::kList, nothing);
       case kListZiplist:
-        return packed(RdbType::kList, read_ziplist, 1);
+        return packed(RdbType::kList, PackedForm::kZiplist, 1);
       case kListZiplists:
       case kListListpacks:
         return quicklist(type);
       case kSet:
         return names(RdbType::kSet, nothing);
       case kSetIntset:
-        return packed(RdbType::kSet, read_intset, 1);
+        return packed(RdbType::kSet, PackedForm::kIntset, 1);
       case kSetListpack:
-        return packed(RdbType::kSet, read_listpack, 1);
+        return packed(RdbType::kSet, PackedForm::kListpack, 1);
       case kSortedSet:
         return names(RdbType::kSortedSet,
                      [this](RdbElement* member) { return binary_score(member); });
@@ -90,17 +94,17 @@ class ValueReader {
         return names(RdbType::kSortedSet,
                      [this](RdbElement* member) { return text_score(member); });
       case kSortedSetZiplist:
-        return packed(RdbType::kSortedSet, read_ziplist, 2);
+        return packed(RdbType::kSortedSet, PackedForm::kZiplist, 2);
       case kSortedSetListpack:
-        return packed(RdbType::kSortedSet, read_listpack, 2);
+        return packed(RdbType::kSortedSet, PackedForm::kListpack, 2);
       case kHash:
         return hash(nothing, nothing);
       case kHashZipmap:
-        return packed(RdbType::kHash, read_zipmap, 2);
+        return packed(RdbType::kHash, PackedForm::kZipmap, 2);
       case kHashZiplist:
-        return packed(RdbType::kHash, read_ziplist, 2);
+        return packed(RdbType::kHash, PackedForm::kZiplist, 2);
       case kHashListpack:
-        return packed(RdbType::kHash, read_listpack, 2);
+        return packed(RdbType::kHash, PackedForm::kListpack, 2);
       default:
         return expiring_hash(type, valkey);
     }
@@ -115,7 +119,13 @@ class ValueReader {
   }
 
   Status add(RdbElement** element) {
-    if (value_.elements.size() == kMostElementsAtOnce) return too_large_collection();
+    if (++count_ > kMostElementsAtOnce) return too_large_collection();
+    *element = &dropped_;
+    if (!has_kept_all()) return count_ - 1 == max_kept_ ? check_duplicates() : Status();
+    // Duplicates compress well. Looking at each doubling finds them before they fill the memory.
+    if (count_ > kUncheckedElements && std::has_single_bit(count_)) {
+      if (Status checked = check_duplicates(); !checked.ok()) return checked;
+    }
     *element = &value_.elements.emplace_back();
     return {};
   }
@@ -171,17 +181,15 @@ class ValueReader {
   Status quicklist(uint8_t type) {
     constexpr uint64_t kPlain = 1;
     constexpr uint64_t kPacked = 2;
-    const auto read_plain = [](std::string_view bytes) {
-      return Result<Texts>(Texts{std::string(bytes)});
-    };
-    const auto read_packed = type == kListZiplists ? read_ziplist : read_listpack;
+    const PackedForm of_packed =
+        type == kListZiplists ? PackedForm::kZiplist : PackedForm::kListpack;
     value_.type = RdbType::kList;
     uint64_t nodes = 0;
     Status read = count(&nodes);
     while (read.ok() && nodes-- > 0) {
       const uint64_t form = type == kListZiplists ? kPacked : take_rdb_length(&rest_).value_or(0);
       if (form != kPlain && form != kPacked) return ill_formed("a list node has an unknown format");
-      read = packed(RdbType::kList, form == kPlain ? read_plain : read_packed, 1);
+      read = packed(RdbType::kList, form == kPlain ? PackedForm::kPlain : of_packed, 1);
     }
     return read;
   }
@@ -206,9 +214,8 @@ class ValueReader {
     const auto nothing = [](RdbElement*) { return Status(); };
     if (valkey) {
       return hash(nothing, [this](RdbElement* element) {
-        constexpr uint64_t kNever = UINT64_MAX;
         const Status read = time(&element->expires_at_ms);
-        if (element->expires_at_ms == kNever) element->expires_at_ms = 0;
+        if (element->expires_at_ms == kValkeyNever) element->expires_at_ms = 0;
         return read;
       });
     }
@@ -218,7 +225,7 @@ class ValueReader {
       if (!read.ok()) return read;
     }
     if (type == kExpiringListpack || type == kExpiringListpackEarly) {
-      return packed(RdbType::kHash, read_listpack, 3);
+      return packed(RdbType::kHash, PackedForm::kListpack, 3);
     }
     const auto expiry = [&](RdbElement* element) {
       const std::optional<uint64_t> delta = take_rdb_length(&rest_);
@@ -230,43 +237,49 @@ class ValueReader {
   }
 
   /// `width` texts for each element.
-  Status packed(RdbType type, Result<Texts> (*unpack)(std::string_view), size_t width) {
+  Status packed(RdbType type, PackedForm form, size_t width) {
     value_.type = type;
     std::string bytes;
-    const Status read = text(&bytes);
+    Status read = text(&bytes);
     if (!read.ok()) return read;
-    Result<Texts> texts = unpack(bytes);
-    if (!texts.ok()) return texts.status();
-    if (texts->size() % width != 0) return ill_formed("an element is truncated");
-    for (size_t at = 0; at < texts->size(); at += width) {
+    PackedReader texts(form, bytes);
+    while (std::optional<std::string> name = texts.next()) {
       RdbElement* element = nullptr;
-      if (const Status added = add(&element); !added.ok()) return added;
-      element->name = std::move((*texts)[at]);
-      if (type == RdbType::kSortedSet) {
-        if (Status scored = read_score((*texts)[at + 1], element); !scored.ok()) return scored;
-        continue;
-      }
-      if (width > 1) element->value = std::move((*texts)[at + 1]);
-      if (width < 3) continue;
-      const std::string& digits = (*texts)[at + 2];
-      const char* const end = digits.data() + digits.size();
-      const auto parsed = std::from_chars(digits.data(), end, element->expires_at_ms);
-      if (parsed.ec != std::errc() || parsed.ptr != end)
-        return ill_formed("a time is not a number");
+      read = add(&element);
+      if (read.ok() && width > 1) read = behind_name(texts, width, element);
+      if (!read.ok()) return texts.status().ok() ? read : texts.status();
+      element->name = *std::move(name);
     }
-    return {};
+    return texts.status();
   }
 
-  bool has_duplicates() const {
+  Status behind_name(PackedReader& texts, size_t width, RdbElement* element) const {
+    std::optional<std::string> value = texts.next();
+    const std::optional<std::string> digits = width < 3 ? "0" : texts.next();
+    if (!value || !digits) return ill_formed("an element is truncated");
+    if (value_.type == RdbType::kSortedSet) return read_score(*value, element);
+    element->value = *std::move(value);
+    const char* const end = digits->data() + digits->size();
+    const auto parsed = std::from_chars(digits->data(), end, element->expires_at_ms);
+    const bool is_number = parsed.ec == std::errc() && parsed.ptr == end;
+    return is_number ? Status() : ill_formed("a time is not a number");
+  }
+
+  Status check_duplicates() const {
+    if (value_.type == RdbType::kList) return {};
     std::vector<std::string_view> names;
     names.reserve(value_.elements.size());
     for (const RdbElement& element : value_.elements) names.push_back(element.name);
     std::sort(names.begin(), names.end());
-    return std::adjacent_find(names.begin(), names.end()) != names.end();
+    const bool are_unique = std::adjacent_find(names.begin(), names.end()) == names.end();
+    return are_unique ? Status() : ill_formed("an element occurs twice");
   }
 
   std::string_view rest_;
   size_t left_;  // of max_bytes
+  const size_t max_kept_;
+  size_t count_ = 0;
+  RdbElement dropped_;  // takes what isn't kept
   RdbValue value_;
 };
 
@@ -279,38 +292,64 @@ uint64_t first_expiry(const RdbValue& value) {
   return first_ms;
 }
 
-}  // namespace
-
-uint8_t rdb_type_of(const RdbValue& value) {
-  if (value.type == RdbType::kString) return kString;
-  if (value.type == RdbType::kStream) return kRdbStream;
-  if (value.type == RdbType::kSet) return kSet;
-  if (value.type == RdbType::kList) return kList;
-  if (value.type == RdbType::kSortedSet) return kSortedSet;
-  return first_expiry(value) == 0 ? kHash : kExpiringHash;
+uint8_t type_to_write(RdbType type, bool has_expiry, RdbDialect dialect) {
+  switch (type) {
+    case RdbType::kString:
+      return kString;
+    case RdbType::kStream:
+      return kRdbStream;
+    case RdbType::kSet:
+      return kSet;
+    case RdbType::kList:
+      return kList;
+    case RdbType::kSortedSet:
+      return kSortedSet;
+    case RdbType::kHash:
+      break;
+  }
+  if (!has_expiry || dialect == RdbDialect::kRedis70) return kHash;
+  return dialect == RdbDialect::kValkey9 ? kValkeyExpiringHash : kExpiringHash;
 }
 
-void append_rdb_value(std::string* out, const RdbValue& value) {
-  if (value.type == RdbType::kString) return append_rdb_string(out, value.text);
-  if (value.type == RdbType::kStream) return append_rdb_stream(out, value.stream);
-  const uint64_t first_ms = first_expiry(value);
-  if (first_ms != 0) put_fixed64_le(out, first_ms);
-  append_rdb_length(out, value.elements.size());
-  for (const RdbElement& element : value.elements) {
-    if (first_ms != 0) {
-      append_rdb_length(out, element.expires_at_ms == 0 ? 0 : element.expires_at_ms - first_ms + 1);
-    }
-    append_rdb_string(out, element.name);
-    if (value.type == RdbType::kHash) append_rdb_string(out, element.value);
-    if (value.type == RdbType::kSortedSet)
-      put_fixed64_le(out, std::bit_cast<uint64_t>(element.score));
-  }
+}  // namespace
+
+RdbElementWriter::RdbElementWriter(RdbType type, uint64_t first_expiry_ms, RdbDialect dialect)
+    : first_expiry_ms_(first_expiry_ms),
+      rdb_type_(type_to_write(type, first_expiry_ms != 0, dialect)) {}
+
+void RdbElementWriter::begin(std::string* out, uint64_t count) const {
+  if (rdb_type_ == kExpiringHash) put_fixed64_le(out, first_expiry_ms_);
+  append_rdb_length(out, count);
+}
+
+void RdbElementWriter::add(std::string* out, const RdbElement& element) const {
+  const uint64_t expiry = element.expires_at_ms;
+  if (rdb_type_ == kExpiringHash)
+    append_rdb_length(out, expiry == 0 ? 0 : expiry - first_expiry_ms_ + 1);
+  append_rdb_string(out, element.name);
+  if (rdb_type_ == kSet || rdb_type_ == kList) return;
+  if (rdb_type_ == kSortedSet) return put_fixed64_le(out, std::bit_cast<uint64_t>(element.score));
+  append_rdb_string(out, element.value);
+  if (rdb_type_ == kValkeyExpiringHash) put_fixed64_le(out, expiry == 0 ? kValkeyNever : expiry);
+}
+
+uint8_t rdb_type_of(const RdbValue& value) {
+  return type_to_write(value.type, first_expiry(value) != 0, RdbDialect::kRedis74);
 }
 
 std::string encode_dump_value(const RdbValue& value) {
-  std::string payload(1, static_cast<char>(rdb_type_of(value)));
-  append_rdb_value(&payload, value);
-  return seal_dump_payload(std::move(payload));
+  if (value.type == RdbType::kString) return encode_dump_string(value.text);
+  const RdbElementWriter writer(value.type, first_expiry(value), RdbDialect::kRedis74);
+  std::string payload(1, static_cast<char>(writer.rdb_type()));
+  if (value.type == RdbType::kStream) {
+    append_rdb_stream(&payload, value.stream);
+  } else {
+    writer.begin(&payload, value.elements.size());
+    for (const RdbElement& element : value.elements) writer.add(&payload, element);
+  }
+  const bool fields_expire = writer.rdb_type() == kExpiringHash;
+  return seal_dump_payload(std::move(payload),
+                           fields_expire ? kFieldExpiryRdbVersion : kRdbVersion);
 }
 
 bool is_known_rdb_type(uint8_t type, bool valkey) {
@@ -332,17 +371,22 @@ bool is_known_rdb_type(uint8_t type, bool valkey) {
                                kSortedSetZiplist,
                                kSortedSetListpack};
   if (std::find(std::begin(kBoth), std::end(kBoth), type) != std::end(kBoth)) return true;
-  if (is_rdb_stream(type)) return true;
+  if (is_rdb_stream(type)) return !valkey || type < kValkeyExpiringHash;
   return !valkey && type >= kExpiringListpackEarly && type <= kExpiringListpack;
 }
 
 Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
                                 bool valkey) {
   if (!is_known_rdb_type(type, valkey)) {
-    return Status::invalid_argument("the payload holds a " + rdb_type_name(type) +
-                                    ", which is not supported");
+    return Status::invalid_argument("the payload holds a value of the type '" +
+                                    rdb_type_name(type) + "', which is not supported");
   }
-  if (!is_rdb_stream(type)) return ValueReader(body, max_bytes).read(type, valkey);
+  if (!is_rdb_stream(type)) {
+    ValueReader trial(body, max_bytes, kUncheckedElements);
+    Result<RdbValue> value = trial.read(type, valkey);
+    if (!value.ok() || trial.has_kept_all()) return value;
+    return ValueReader(body, max_bytes, SIZE_MAX).read(type, valkey);
+  }
   Result<StreamContent> stream = read_rdb_stream(type, body, max_bytes);
   if (!stream.ok()) return stream.status();
   return RdbValue{RdbType::kStream, {}, {}, *std::move(stream)};

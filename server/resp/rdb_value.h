@@ -16,9 +16,13 @@
 //   sorted  type 5          length *(string score:f64)
 //   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
 //           12, 17          one string: ziplist, listpack
-//   stream  15, 19, 21      server/resp/rdb_stream.h
+//   stream  15, 19, 21, 26, 27   server/resp/rdb_stream.h
 //
-// Written are 0, 1, 2, 4, 5, 19 and, if a field expires, 24: the forms that the most versions read.
+// Written are 0, 1, 2, 4, 5 and 19, the forms that the most versions read. A hash with a field that
+// expires is written as its RdbDialect says.
+//
+// A few compressed bytes can stand for millions of elements. So a large value is first checked and
+// counted without keeping its elements, and only then unpacked.
 //
 // Thread safety: pure functions and values.
 // Source: as server/resp/packed_lists.h.
@@ -55,11 +59,32 @@ struct RdbValue {
   }
 };
 
-/// Which of the types above it would be written as.
+/// Who can read what is written. They differ in how they take fields that expire.
+enum class RdbDialect : uint8_t {
+  kRedis70,  // version 10, for all servers: the expiry of fields is left out
+  kRedis74,  // version 12, type 24
+  kValkey9,  // version 80, type 22
+};
+
+/// Writes a hash, set, list or sorted set, one element at a time.
+class RdbElementWriter {
+ public:
+  /// `first_expiry_ms`: of the field that expires first; 0: none does.
+  RdbElementWriter(RdbType type, uint64_t first_expiry_ms, RdbDialect dialect);
+
+  uint8_t rdb_type() const { return rdb_type_; }
+  /// Appends what comes between the type and the elements, of which exactly `count` must follow.
+  void begin(std::string* out, uint64_t count) const;
+  void add(std::string* out, const RdbElement& element) const;
+
+ private:
+  const uint64_t first_expiry_ms_;
+  const uint8_t rdb_type_;
+};
+
+/// Which of the types above it is written as, in the dialect kRedis74.
 uint8_t rdb_type_of(const RdbValue& value);
-/// Appends it, without its type.
-void append_rdb_value(std::string* out, const RdbValue& value);
-/// The payload that DUMP answers.
+/// The payload that DUMP answers. Its version is the lowest that has the type.
 std::string encode_dump_value(const RdbValue& value);
 
 /// Whether values of that type are read here. Valkey means something else by some.

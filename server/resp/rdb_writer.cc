@@ -18,11 +18,21 @@ constexpr uint8_t kTypeString = 0;
 
 }  // namespace
 
-RdbWriter::RdbWriter(uint64_t written_s) {
-  std::string version = std::to_string(kRdbVersion);
-  version.insert(0, 4 - version.size(), '0');
-  bytes_ = "REDIS" + version;
-  aux("redis-ver", "7.0.15");
+RdbWriter::RdbWriter(uint64_t written_s, RdbDialect dialect) {
+  switch (dialect) {
+    case RdbDialect::kRedis70:
+      bytes_ = "REDIS00" + std::to_string(kRdbVersion);
+      aux("redis-ver", "7.0.15");
+      break;
+    case RdbDialect::kRedis74:
+      bytes_ = "REDIS00" + std::to_string(kFieldExpiryRdbVersion);
+      aux("redis-ver", "7.4.0");
+      break;
+    case RdbDialect::kValkey9:
+      bytes_ = "VALKEY0" + std::to_string(kValkeyRdbVersion);
+      aux("valkey-ver", "9.0.0");
+      break;
+  }
   aux("redis-bits", "64");
   aux("ctime", std::to_string(written_s));
 }
@@ -39,16 +49,10 @@ void RdbWriter::put(uint32_t database, std::string_view key, std::string_view va
   append_rdb_string(&bytes_, value);
 }
 
-void RdbWriter::put(uint32_t database, std::string_view key, const RdbValue& value,
-                    std::optional<uint64_t> expires_at_ms) {
-  begin(database, expires_at_ms, rdb_type_of(value), key);
-  append_rdb_value(&bytes_, value);
-}
-
 void RdbWriter::put_library(std::string_view code) { append_rdb_library(&bytes_, code); }
 
-void RdbWriter::begin(uint32_t database, std::optional<uint64_t> expires_at_ms, uint8_t type,
-                      std::string_view key) {
+std::string* RdbWriter::begin(uint32_t database, std::optional<uint64_t> expires_at_ms,
+                              uint8_t type, std::string_view key) {
   if (database_ != database) {
     database_ = database;
     bytes_.push_back(kSelectDatabase);
@@ -60,6 +64,7 @@ void RdbWriter::begin(uint32_t database, std::optional<uint64_t> expires_at_ms, 
   }
   bytes_.push_back(static_cast<char>(type));
   append_rdb_string(&bytes_, key);
+  return &bytes_;
 }
 
 void RdbWriter::finish() {

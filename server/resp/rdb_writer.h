@@ -1,5 +1,4 @@
-// RdbWriter: writes a Redis dump (the grammar is in rdb_reader.h) that redis-server 7.0 reads. Where a
-// field of a hash expires, it takes 7.4.
+// RdbWriter: writes a Redis dump. The grammar is in rdb_reader.h.
 //
 // Thread safety: none.
 #pragma once
@@ -17,12 +16,14 @@ namespace syntropy {
 class RdbWriter {
  public:
   /// Begins the file. `written_s`: Unix time, told in it.
-  explicit RdbWriter(uint64_t written_s);
+  explicit RdbWriter(uint64_t written_s, RdbDialect dialect = RdbDialect::kRedis70);
 
   void put(uint32_t database, std::string_view key, std::string_view value,
            std::optional<uint64_t> expires_at_ms);
-  void put(uint32_t database, std::string_view key, const RdbValue& value,
-           std::optional<uint64_t> expires_at_ms);
+  /// Begins a key of that RDB type. The caller appends its value to the result, and may take() in
+  /// between. The result is valid as long as this.
+  std::string* begin(uint32_t database, std::optional<uint64_t> expires_at_ms, uint8_t type,
+                     std::string_view key);
   void put_library(std::string_view code);
   /// Ends the file.
   void finish();
@@ -33,8 +34,6 @@ class RdbWriter {
 
  private:
   void aux(std::string_view name, std::string_view value);
-  void begin(uint32_t database, std::optional<uint64_t> expires_at_ms, uint8_t type,
-             std::string_view key);
 
   std::string bytes_;
   size_t summed_ = 0;  // of bytes_, into crc_

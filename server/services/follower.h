@@ -4,6 +4,7 @@
 // Thread safety: any thread.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -12,6 +13,12 @@
 #include "storage/base/status.h"
 
 namespace syntropy {
+
+/// How long to wait before the next full copy, when so many in a row have failed alike. A copy costs
+/// its source much, so from the second failure on this is 30 s, and doubles up to 32 minutes.
+constexpr uint64_t copy_pause_ms(uint64_t failures) {
+  return failures < 2 ? 0 : uint64_t{30'000} << std::min<uint64_t>(failures - 2, 6);
+}
 
 class Follower {
  public:
@@ -35,6 +42,9 @@ class Follower {
     uint64_t offset = 0;   // of the other's stream, applied
     uint64_t idle_ms = 0;  // since something came
     uint64_t down_ms = 0;  // since it last followed
+    std::string history_id;      // of the other's stream; empty until the copy is whole
+    uint64_t failed_copies = 0;  // in a row, for the same reason
+    uint64_t retry_in_ms = 0;    // until the next connection
     uint64_t copied_keys = 0;
     uint64_t failed_commands = 0;
     std::map<std::string, uint64_t> left_out;  // by type of key or name of command

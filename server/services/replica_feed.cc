@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/config/config_store.h"
+#include "server/services/follower.h"
 #include "storage/base/clock.h"
 #include "storage/base/lineage_id.h"
 
@@ -13,6 +14,7 @@ namespace syntropy {
 namespace {
 
 constexpr uint64_t kBacklogLifeMs = 300'000;
+constexpr uint64_t kFailureLifeMs = 3'600'000;  // above the longest pause
 constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
 
@@ -25,13 +27,54 @@ uint64_t ReplicaFeed::most_unsent_bytes() const {
   return limit == 0 ? UINT64_MAX : limit;
 }
 
+ReplicaFeed::Address ReplicaFeed::address_of(const Client& client) {
+  const Client::DumpOptions& told = client.dump_options;
+  const std::string peer = client.address.substr(0, client.address.rfind(':'));
+  return {told.host.empty() ? peer : told.host, told.port};
+}
+
+uint64_t ReplicaFeed::pause_left_ms(const UnacknowledgedDumps& dumps) const {
+  const uint64_t until_ms = dumps.seen_ms + copy_pause_ms(dumps.count);
+  return until_ms - std::min(until_ms, now_ms());
+}
+
+uint64_t ReplicaFeed::pause_before_dump_ms(const Client& client) {
+  const std::lock_guard lock(mutex_);
+  const auto found = unacknowledged_.find(address_of(client));
+  if (found == unacknowledged_.end()) return 0;
+  const uint64_t left_ms = pause_left_ms(found->second);
+  if (left_ms != 0 && !std::exchange(found->second.is_logged, true)) {
+    spdlog::error(
+        "the replica {}:{} has failed to load {} dumps in a row, and its log says why; it gets the "
+        "next one in {} s",
+        found->first.first, found->first.second, found->second.count, (left_ms + 999) / 1000);
+  }
+  return left_ms;
+}
+
+void ReplicaFeed::set_dialect(const std::shared_ptr<Client>& client, RdbDialect dialect) {
+  const std::lock_guard lock(mutex_);
+  announced_[client->id] = {client, dialect};
+}
+
+std::optional<RdbDialect> ReplicaFeed::dialect_of(uint64_t client) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = announced_.find(client);
+  return found == announced_.end() ? std::nullopt : std::optional(found->second.dialect);
+}
+
+void ReplicaFeed::send_between_commits(std::string_view commands) {
+  const std::lock_guard lock(mutex_);
+  selected_.reset();
+  append(commands);
+}
+
 ReplicaFeed::Replica& ReplicaFeed::add(const std::shared_ptr<Client>& client) {
-  const Client::DumpOptions& told = client->dump_options;
-  const std::string peer = client->address.substr(0, client->address.rfind(':'));
+  const Address address = address_of(*client);
   client->shared.replica = true;
   client->reply_mode = Client::ReplyMode::kOff;  // a reply would be taken for part of the stream
   followed_ms_ = now_ms();
-  return replicas_[client->id] = {client, {told.host.empty() ? peer : told.host, told.port}};
+  return replicas_[client->id] = {client, {address.first, address.second}};
 }
 
 ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
@@ -45,6 +88,11 @@ ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
   }
   selected_.reset();
   add(client).acknowledges = acknowledges;
+  // Tools have no port, and nothing tells one from the next.
+  if (acknowledges && client->dump_options.port != 0 && !client->dump_options.dump_only) {
+    UnacknowledgedDumps& dumps = unacknowledged_[address_of(*client)];
+    dumps = {dumps.count + 1, now_ms(), false};
+  }
   ++full_syncs_;
   return position_;
 }
@@ -81,6 +129,7 @@ void ReplicaFeed::acknowledge(uint64_t client, uint64_t offset) {
   const auto found = replicas_.find(client);
   if (found == replicas_.end()) return;
   Replica& replica = found->second;
+  unacknowledged_.erase({replica.view.host, replica.view.port});
   replica.view.offset = std::max(replica.view.offset, offset);
   replica.heard_ms = now_ms();
   go_online(replica);
@@ -183,6 +232,14 @@ void ReplicaFeed::tend() {
   update_interest();
   const auto config = config_.current();
   const uint64_t now = now_ms();
+  std::erase_if(announced_,
+                [](const auto& one) { return one.second.client->shared.closing.load(); });
+  for (const auto& [id, replica] : replicas_) {
+    const auto dumps = unacknowledged_.find({replica.view.host, replica.view.port});
+    if (dumps != unacknowledged_.end()) dumps->second.seen_ms = now;
+  }
+  std::erase_if(unacknowledged_,
+                [&](const auto& dumps) { return now - dumps.second.seen_ms > kFailureLifeMs; });
   std::erase_if(replicas_, [&](const auto& entry) {
     const Replica& replica = entry.second;
     if (replica.client->shared.closing) return true;
@@ -215,6 +272,10 @@ ReplicaFeed::View ReplicaFeed::view() const {
   for (const auto& [id, replica] : replicas_) {
     if (!replica.client->shared.closing)
       view.replicas.emplace_back(replica.view).lag_ms = now - replica.heard_ms.value_or(now);
+  }
+  for (const auto& [address, dumps] : unacknowledged_) {
+    if (dumps.is_logged)
+      view.failing.push_back({address.first, address.second, dumps.count, pause_left_ms(dumps)});
   }
   return view;
 }

@@ -9,6 +9,7 @@
 // Invariants
 //   1. A replica gets every byte from its offset on, or is disconnected.
 //   2. If a change can't be told, the stream ends. All replicas then come back for a dump.
+//   3. A replica that has acknowledged neither of its last two dumps waits for the next one.
 //
 // Thread safety: any thread.
 // Source: Redis' documentation of replication.
@@ -23,8 +24,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "server/resp/rdb_value.h"
 #include "server/services/client.h"
 #include "storage/keyspace/key_changes.h"
 
@@ -51,12 +54,20 @@ class ReplicaFeed final : public CommitObserver {
     uint64_t offset = 0;     // acknowledged
     uint64_t lag_ms = 0;     // since then
   };
+  /// A replica that asks for dump after dump, and acknowledges none.
+  struct FailingReplica {
+    std::string host;
+    uint16_t port = 0;
+    uint64_t dumps = 0;
+    uint64_t retry_in_ms = 0;
+  };
   struct View {
     Position position;
     uint64_t backlog_bytes = 0;
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
     std::vector<ReplicaView> replicas = {};
+    std::vector<FailingReplica> failing = {};
   };
 
   /// All must outlive this. No tick may run while it is destroyed.
@@ -72,6 +83,18 @@ class ReplicaFeed final : public CommitObserver {
   /// Sends +CONTINUE and all behind `from`. False: the backlog doesn't have that.
   bool resume(const std::shared_ptr<Client>& client, const Position& from);
   void acknowledge(uint64_t client, uint64_t offset);
+
+  /// How long the client has yet to wait for a dump (invariant 3).
+  uint64_t pause_before_dump_ms(const Client& client);
+  /// Adds commands that repeat no commit. Called under the keyspace's lock.
+  void send_between_commits(std::string_view commands);
+  /// What may be held back for a replica: its hard `client-output-buffer-limit`.
+  uint64_t most_unsent_bytes() const;
+
+  /// The format of dumps that the client has said that it reads, until it is gone.
+  void set_dialect(const std::shared_ptr<Client>& client, RdbDialect dialect);
+  /// nullopt: it hasn't said.
+  std::optional<RdbDialect> dialect_of(uint64_t client) const;
 
   /// For WAIT: asks the replicas where they are, and returns the offset that they must reach.
   uint64_t request_acknowledgements();
@@ -105,8 +128,21 @@ class ReplicaFeed final : public CommitObserver {
     std::shared_ptr<CommitObserver> observer;
   };
 
+  struct Announced {
+    std::shared_ptr<Client> client;
+    RdbDialect dialect = RdbDialect::kRedis70;
+  };
+
+  struct UnacknowledgedDumps {
+    uint64_t count = 0;
+    uint64_t seen_ms = 0;  // monotonic: when the replica was last connected for one
+    bool is_logged = false;
+  };
+  using Address = std::pair<std::string, uint16_t>;  // at which a replica listens
+
+  static Address address_of(const Client& client);
   uint64_t now_ms() const;
-  uint64_t most_unsent_bytes() const;
+  uint64_t pause_left_ms(const UnacknowledgedDumps& dumps) const;
   // With the mutex held.
   Replica& add(const std::shared_ptr<Client>& client);
   static void go_online(Replica& replica);
@@ -127,10 +163,12 @@ class ReplicaFeed final : public CommitObserver {
   mutable std::mutex mutex_;  // guards all below
   Position position_;
   std::deque<char> backlog_;
-  std::map<uint64_t, Replica> replicas_;  // by client
-  std::map<uint64_t, Tap> taps_;          // the same
-  uint64_t pinged_ms_ = 0;                // monotonic
-  uint64_t followed_ms_ = 0;              // the same: when there last was a replica
+  std::map<uint64_t, Replica> replicas_;     // by client
+  std::map<uint64_t, Tap> taps_;             // the same
+  std::map<uint64_t, Announced> announced_;  // the same
+  std::map<Address, UnacknowledgedDumps> unacknowledged_;
+  uint64_t pinged_ms_ = 0;    // monotonic
+  uint64_t followed_ms_ = 0;  // the same: when there last was a replica
   uint64_t full_syncs_ = 0;
   uint64_t partial_syncs_ = 0;
 };

@@ -131,12 +131,8 @@ void Stream::stage_content_group(std::string_view name, const StreamContent::Gro
   }
 }
 
-void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
+std::vector<TaggedId> Stream::stage_content_entries(const StreamContent& content) {
   const Version version = now();
-  staged_.push_back({std::string(kStreamMetaName),
-                     encode_stream_meta({version.stamp, content.last_id,
-                                         content.entries_added - content.entries.size(),
-                                         content.max_deleted_id})});
   std::vector<TaggedId> entries;
   std::vector<std::string_view> fields;
   for (const StreamContent::Entry& entry : content.entries) {
@@ -146,6 +142,33 @@ void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
     fields.assign(entry.fields.begin(), entry.fields.end());
     staged_.push_back({entry_name(entries.back()), encode_entry_fields(fields)});
   }
+  return entries;
+}
+
+void Stream::append(const StreamContent& piece) {
+  stage_creation();
+  stage_content_entries(piece);
+  write();
+  const StreamCounts before = counts();
+  set_counts(std::max(before.last_id, piece.last_id), std::max(before.length, piece.entries_added),
+             std::max(before.max_deleted_id, piece.max_deleted_id));
+  for (const auto& [name, group] : piece.groups) {
+    if (this->group(name)) remove_group(name);
+    std::vector<TaggedId> pending;
+    for (const auto& [id, delivery] : group.pending) {
+      for (const TaggedId entry : entries({id, id})) pending.push_back(entry);
+    }
+    stage_content_group(name, group, pending);
+    write();
+  }
+}
+
+void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
+  staged_.push_back({std::string(kStreamMetaName),
+                     encode_stream_meta({now().stamp, content.last_id,
+                                         content.entries_added - content.entries.size(),
+                                         content.max_deleted_id})});
+  const std::vector<TaggedId> entries = stage_content_entries(content);
   for (const auto& [name, group] : content.groups) stage_content_group(name, group, entries);
   std::vector<ElementChange> changes = staged_changes();
   tick_.put_elements(db_, key_, RowKind::kStream, changes, expires_at_ms);

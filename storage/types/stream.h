@@ -65,6 +65,9 @@ class Stream final : public StreamReader {
   void set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id);
   /// Replaces whatever is at the key. `expires_at_ms` as Tick::put()'s.
   void replace(const StreamContent& content, uint64_t expires_at_ms);
+  /// Adds a further piece of a dump: its entries, whose ids are above last_id(), its counts and its
+  /// groups. Makes the stream if there is none.
+  void append(const StreamContent& piece);
 
   /// Makes the group, and the stream, or sets the group to another place.
   void set_group(std::string_view name, EntryId last_id, int64_t entries_read);
@@ -110,6 +113,7 @@ class Stream final : public StreamReader {
   void stage_removal(RankRange ranks);
   void stage_removed_entries(uint64_t count, EntryId max_deleted_id);
   void stage_group(std::string_view name, StreamGroup group);
+  std::vector<TaggedId> stage_content_entries(const StreamContent& content);
   void stage_content_group(std::string_view name, const StreamContent::Group& group,
                            std::span<const TaggedId> entries);
   bool stage_claim(const StreamConsumer& consumer, TaggedId entry,

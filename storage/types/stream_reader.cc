@@ -157,13 +157,18 @@ void StreamReader::walk_pending(std::string_view group, IdRange ids,
 }
 
 StreamContent StreamReader::content() const {
-  const StreamCounts counted = counts();
-  StreamContent content{{}, counted.last_id, counted.max_deleted_id, counted.added, {}};
+  StreamContent content = counts_and_groups();
   walk({}, UINT64_MAX, false, [&](TaggedId entry, std::string_view fields) {
     StreamContent::Entry& copy = content.entries.emplace_back();
     copy.id = entry.id;
     for_each_entry_field(fields, [&](std::string_view text) { copy.fields.emplace_back(text); });
   });
+  return content;
+}
+
+StreamContent StreamReader::counts_and_groups() const {
+  const StreamCounts counted = counts();
+  StreamContent content{{}, counted.last_id, counted.max_deleted_id, counted.added, {}};
   for (const auto& [name, state] : groups()) {
     StreamContent::Group& group = content.groups[name];
     group.last_id = state.last_id;

@@ -103,6 +103,8 @@ class StreamReader {
   void walk_pending(std::string_view group, IdRange ids, const PendingVisitor& visit) const;
 
   StreamContent content() const;
+  /// The same without the entries.
+  StreamContent counts_and_groups() const;
 
  protected:
   virtual const OrderedReader& elements() const { return *elements_; }

@@ -117,6 +117,10 @@ syntropy_e2e_test(lex_ranges)
 syntropy_e2e_test(start)
 syntropy_e2e_test(growth TIMEOUT 300)
 syntropy_e2e_test(import TIMEOUT 300)
+syntropy_e2e_test(moving TIMEOUT 300)
 syntropy_e2e_test(partition TIMEOUT 600)
 syntropy_e2e_test(protocol_attack TIMEOUT 300)
 syntropy_e2e_test(salvage TIMEOUT 600)
+
+# Skipped unless the servers of peers.txt are installed: tools/test --peers.
+syntropy_e2e_test(peers_moving TIMEOUT 900 LABELS peers)

@@ -141,7 +141,7 @@ class ImportTest(CompareCase):
         target.call("CLIENT", "PAUSE", 60000, "WRITE")  # the first batch waits until the signal is there
         process = subprocess.Popen([CLI, "import", dump, "-p", str(server.port)],
                                    stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        wait_until(lambda: b"cmd=exists" in target.call("CLIENT", "LIST")[1], 30, "an import")
+        wait_until(lambda: b" flags=b " in target.call("CLIENT", "LIST")[1], 30, "an import")
         process.send_signal(signal.SIGINT)
         target.call("CLIENT", "UNPAUSE")
         text, error = process.communicate(timeout=60)

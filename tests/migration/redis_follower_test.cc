@@ -69,5 +69,15 @@ TEST(RetryPause, GrowsUntilSomethingComes) {
   EXPECT_EQ(pause.after(false), 200u);
 }
 
+TEST(FailedCopies, TheSecondForOneReasonBringsALongPause) {
+  FailedCopies copies;
+  EXPECT_EQ(copies.after("at byte 9: unknown type 99"), 0u);
+  EXPECT_EQ(copies.after("it closed the connection"), 0u);
+  EXPECT_EQ(copies.after("at byte 1234: unknown type 99"), 30'000u);
+  EXPECT_EQ(copies.after("at byte 9: unknown type 99"), 60'000u);
+  for (int i = 0; i < 100; ++i) copies.after("it closed the connection");
+  EXPECT_EQ(copies.after("it closed the connection"), 1'920'000u);
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -59,7 +59,7 @@ class Conversation {
     }
   }
   /// Greetings up to PSYNC.
-  void greet() { say("+PONG\r\n+OK\r\n-ERR unknown option\r\n"); }
+  void greet() { say("+PONG\r\n+OK\r\n+OK\r\n-ERR unknown option\r\n"); }
 
   RedisUpstream& upstream() { return upstream_; }
   std::vector<std::string> events;
@@ -84,6 +84,7 @@ class Conversation {
           events.push_back(upstream_.entry().key + "=" + upstream_.entry().value.text);
           break;
         case Event::kOther:
+        case Event::kScript:
           events.push_back(upstream_.entry().type + " " + upstream_.entry().key);
           break;
         case Event::kCopyEnds:
@@ -112,6 +113,7 @@ TEST(RedisUpstream, GreetsAndAsksForEverything) {
   other.greet();
   EXPECT_EQ(other.heard, std::string(kPing) + request({"REPLCONF", "listening-port", "7379"}) +
                              request({"REPLCONF", "capa", "eof", "capa", "psync2"}) +
+                             request({"REPLCONF", "version", "9.0.0"}) +
                              request({"PSYNC", "?", "-1"}));
 }
 

@@ -1,13 +1,22 @@
 // What comes from a redis-server, in the store: keys, commands, transactions, what has no place.
 #include "server/migration/upstream_store.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <fstream>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
+#include "server/commands/store_dump.h"
+#include "server/commands/table.h"
+#include "server/execution/execution.h"
+#include "server/migration/aof_replay.h"
+#include "server/migration/redis_files.h"
+#include "server/resp/quoting.h"
 #include "storage/types/collection_reader.h"
 #include "tests/support/test_services.h"
 
@@ -53,8 +62,66 @@ class UpstreamStoreTest : public ::testing::Test {
     entry.type = "module value";
     return entry;
   }
+  /// Applies commands that are separated by semicolons, and commits them.
+  void send(std::string_view commands) {
+    while (!commands.empty()) {
+      const size_t end = std::min(commands.find(';'), commands.size());
+      std::vector<std::string> words;
+      ASSERT_TRUE(split_inline(commands.substr(0, end), &words));
+      expect_applied({words.begin(), words.end()});
+      commands.remove_prefix(std::min(end + 1, commands.size()));
+    }
+    commit();
+  }
+  /// A client's reply: its texts and numbers, each with a blank behind it.
+  std::string ask(std::string_view line) {
+    std::vector<std::string_view> args;
+    EXPECT_TRUE(split_unquoted(line, &args));
+    Tick tick(*services_.keyspace);
+    Client client;
+    std::string reply;
+    ReplyWriter writer(&reply, 2);
+    const uint64_t now_ms = services_.clock.wall_ms();
+    Call call{args, *find_command(args[0]), client, tick, writer, services_.context, now_ms};
+    (void)run_command(tick, {.now_ms = now_ms}, [&] { call.spec.handler(call); });
+    std::istringstream lines(reply);
+    std::string words;
+    for (std::string word; lines >> word;) {
+      if (word[0] != '*' && word[0] != '$') words += word.substr(word[0] == ':' ? 1 : 0) + " ";
+    }
+    return words;
+  }
+  std::string dump(RdbDialect dialect) {
+    std::string bytes;
+    const auto append = [&](const std::string& more) { return !bytes.append(more).empty(); };
+    EXPECT_TRUE(StoreDump(services_.context, 0).write({dialect}, append).ok());
+    return bytes;
+  }
+  /// Returns how many pieces the dump had.
+  int copy(const std::string& bytes, uint64_t piece_bytes) {
+    RdbReader reader(1 << 20, piece_bytes);
+    reader.feed(bytes);
+    EXPECT_TRUE(store_->begin_copy().ok());
+    int pieces = 0;
+    for (auto event = reader.next(); event.ok() && *event == RdbReader::Event::kValue;
+         event = reader.next(), ++pieces)
+      EXPECT_TRUE(store_->take(*event, reader.entry()).ok());
+    EXPECT_TRUE(store_->end_copy(reader.stream_database()).ok());
+    return pieces;
+  }
+  std::filesystem::path write_file(const std::string& name, const std::string& bytes) {
+    const auto path = std::filesystem::path(folder_.path()) / name;
+    std::ofstream(path, std::ios::binary) << bytes;
+    return path;
+  }
+  Result<AofEnd> replay(const std::filesystem::path& path) {
+    const auto files = redis_files_of(path);
+    if (!files.ok()) return files.status();
+    return replay_aof(*files, *store_, [](uint64_t) { return true; });
+  }
   void commit() { EXPECT_TRUE(store_->commit().ok()); }
 
+  testing::TempDir folder_;
   testing::TestServices services_;
   std::optional<UpstreamStore> store_{std::in_place, services_.context, false};
 };
@@ -148,12 +215,13 @@ TEST_F(UpstreamStoreTest, HashesAndSetsComeAsTheyAre) {
 
 TEST_F(UpstreamStoreTest, WhatHasNoPlaceEndsIt) {
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(module_value());
+  EXPECT_TRUE(store_->pass_over(module_value()).ok());
   EXPECT_TRUE(store_->put(entry(0, "a", "1")).ok());
-  store_->pass_over(module_value());
+  EXPECT_TRUE(store_->pass_over(module_value()).ok());
   const Status ended = store_->end_copy();
   EXPECT_TRUE(ended.is(StatusCode::kInvalidArgument));
-  EXPECT_THAT(std::string(ended.message()), HasSubstr("2 module value"));
+  EXPECT_THAT(std::string(ended.message()),
+              HasSubstr("2 module value, such as \"l\" in database 0"));
   EXPECT_EQ(get("a"), std::nullopt);
   const Status command = apply({"BF.ADD", "l", "f"});
   EXPECT_TRUE(command.is(StatusCode::kInvalidArgument));
@@ -163,7 +231,7 @@ TEST_F(UpstreamStoreTest, WhatHasNoPlaceEndsIt) {
 TEST_F(UpstreamStoreTest, OrIsLeftOut) {
   leave_out();
   EXPECT_TRUE(store_->begin_copy().ok());
-  store_->pass_over(module_value());
+  EXPECT_TRUE(store_->pass_over(module_value()).ok());
   EXPECT_TRUE(store_->put(entry(0, "s", "1")).ok());
   EXPECT_TRUE(store_->end_copy().ok());
   expect_applied({"BF.ADD", "l", "f"});
@@ -172,9 +240,8 @@ TEST_F(UpstreamStoreTest, OrIsLeftOut) {
   expect_applied({"RENAME", "l", "s"});
   commit();
   EXPECT_EQ(get("s"), std::nullopt);
-  EXPECT_EQ(store_->counts().failed, 1u);
   EXPECT_THAT(store_->counts().left_out,
-              UnorderedElementsAre(Pair("module value", 1), Pair("bf.add", 2)));
+              UnorderedElementsAre(Pair("module value", 1), Pair("bf.add", 2), Pair("rename", 1)));
 }
 
 TEST_F(UpstreamStoreTest, WhatFailsHereEndsItAndTakesNothingWithIt) {
@@ -213,9 +280,12 @@ TEST_F(UpstreamStoreTest, OfWhatWasTooLargeInTheDumpNoPartAppears) {
   leave_out();
   EXPECT_TRUE(store_->begin_copy().ok());
   RdbReader::Entry large = entry(0, "h", {});
+  large.value = {RdbType::kHash, {}, {{"a", "1"}}};
+  large.is_last = false;
+  EXPECT_TRUE(store_->put(large).ok());
   large.type = "hash of more than 1048576 bytes";
-  large.is_too_large = true;
-  store_->pass_over(large);
+  large.is_first = false;
+  EXPECT_TRUE(store_->pass_over(large).ok());
   EXPECT_TRUE(store_->end_copy().ok());
   expect_applied({"HSET", "h", "later", "1"});
   commit();
@@ -266,6 +336,102 @@ TEST_F(UpstreamStoreTest, WhatIsVisibleDoesNotComeAgainThoughItIsNotStoredYet) {
   store_->abandon();
   EXPECT_EQ(store_->offset(), 50u);
   EXPECT_EQ(count("n", 0), 1);
+}
+
+TEST_F(UpstreamStoreTest, RelativeTimesCountFromNow) {
+  send("SET a 1 PX 5000; SETEX b 5 1; SET c 1; EXPIRE c 5; SET d 1; GETEX d PX 5000");
+  send("EVAL \"redis.call('psetex','e',5000,1)\" 0; HSET h f 1; HEXPIRE h 5 FIELDS 1 f");
+  for (const std::string key : {"a", "b", "c", "d", "e"}) EXPECT_EQ(ask("PTTL " + key), "5000 ");
+  EXPECT_EQ(ask("HPTTL h FIELDS 1 f"), "5000 ");
+}
+
+TEST_F(UpstreamStoreTest, CommandsBeginInTheDatabaseThatTheDumpNames) {
+  copy("REDIS0009\xFA\x0Erepl-stream-db\xC0\x05\xFF" + std::string(8, '\0'), 100);
+  send("SET a 1");
+  EXPECT_EQ(get("a", 5), "1");
+}
+
+TEST_F(UpstreamStoreTest, ScriptsDoWhatTheyDidInRedis6) {
+  const std::string code = "redis.call('rpush','l',unpack(redis.call('smembers','s')))";
+  std::string members;
+  for (int i = 1000; i < 1600; ++i) members += std::to_string(i) + " ";
+  send("SADD s " + members);
+  expect_applied({"SCRIPT", "LOAD", code});
+  send("EVALSHA " + std::string(text_of(sha1_hex(code))) + " 0");
+  EXPECT_EQ(ask("LRANGE l 0 -1"), members);
+  send("EVAL \"redis.call('select',1) redis.call('set','a',1)\" 0; SET b 1");
+  EXPECT_EQ(get("a", 1), "1");
+  EXPECT_EQ(get("b", 0), "1");
+  EXPECT_THAT(std::string(apply({"EVALSHA", std::string(40, '0'), "0"}).message()),
+              HasSubstr("NOSCRIPT"));
+  EXPECT_THAT(std::string(apply({"EVAL", "redis.pcall('bf.add','a')", "0"}).message()),
+              HasSubstr("'bf.add', which is not supported"));
+}
+
+TEST_F(UpstreamStoreTest, NewerFormsOfCommandsAreApplied) {
+  send("SET a 1; SET a 2 IFNE 7; HSETEX h FIELDS 1 f v PX 5000");
+  EXPECT_EQ(get("a"), "2");
+  EXPECT_EQ(ask("HPTTL h FIELDS 1 f"), "5000 ");
+  send("XADD s IDMP p i 1-1 f v; XADD s IDMP p i * f v; XIDMPRECORD s p i 1-1");
+  EXPECT_EQ(ask("XLEN s"), "1 ");
+}
+
+TEST_F(UpstreamStoreTest, EntriesThatAGroupStillNeedsStayIfThatIsAsked) {
+  send("XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XADD s 4 f v; XADD s 5 f v; XGROUP CREATE s g 4");
+  send("XCLAIM s g c 0 1 3 FORCE; XDELEX s ACKED IDS 3 1 2 5");
+  EXPECT_EQ(ask("XRANGE s - +"), "1-0 f v 3-0 f v 4-0 f v 5-0 f v ");
+  send("XTRIM s MAXLEN 1 ACKED; XACKDEL s g DELREF IDS 2 1 5");
+  EXPECT_EQ(ask("XRANGE s - +"), "3-0 f v 5-0 f v ");
+  EXPECT_EQ(ask("XPENDING s g"), "1 3-0 3-0 c 1 ");
+}
+
+TEST_F(UpstreamStoreTest, AKeyThatAnUnknownCommandChangesDoesNotStayAsItWas) {
+  leave_out();
+  send("SET a 1; SET b 1; NEWCOMMAND a; ARSET array 0 x; COPY array b REPLACE");
+  EXPECT_EQ(get("a"), std::nullopt);
+  EXPECT_EQ(get("b"), std::nullopt);
+}
+
+TEST_F(UpstreamStoreTest, ADumpInPiecesGivesTheSameKeysInEveryDialect) {
+  for (int i = 1; i <= 250; ++i) {
+    send(fmt::format("RPUSH l {0}; SADD s {0}; ZADD z {0} {0}; HSET h {0} v; XADD x {0} f v", i));
+  }
+  send("HEXPIRE h 50 FIELDS 2 1 200; HEXPIRE h 70 FIELDS 1 9; EXPIRE l 90; EXPIRE x 90");
+  send("XGROUP CREATE x g 7; XCLAIM x g c 0 2 3 240 FORCE; XDEL x 3 250");
+  const auto contents = [&] {
+    std::string all = ask("LRANGE l 0 -1") + ask("ZRANGE z 0 -1 WITHSCORES") + ask("SORT_RO s") +
+                      ask("HLEN h") + ask("HMGET h 1 125 250") + ask("DUMP x");
+    for (const std::string key : {"l", "s", "x"}) all += ask("PTTL " + key);
+    return all;
+  };
+  const std::string whole = contents();
+  for (const RdbDialect dialect : {RdbDialect::kRedis74, RdbDialect::kValkey9}) {
+    EXPECT_GT(copy(dump(dialect), 2000), 50);
+    EXPECT_TRUE(contents() == whole);
+  }
+  EXPECT_EQ(ask("HTTL h FIELDS 3 1 2 9"), "50 -1 70 ");
+  EXPECT_EQ(copy(dump(RdbDialect::kRedis70), 1 << 20), 5);
+  EXPECT_EQ(ask("HTTL h FIELDS 1 1"), "-1 ");
+}
+
+TEST_F(UpstreamStoreTest, AnAofIsReplayedBehindItsPreambleUpToItsLastWholeTransaction) {
+  const std::string increment = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
+  const std::string preamble = std::string("REDIS0009\0\1n\1", 13) + "5\xFF" + std::string(8, '\0');
+  const std::string unfinished = "*1\r\n$5\r\nMULTI\r\n" + increment;
+  const Result<AofEnd> end =
+      replay(write_file("a.aof", preamble + "#TS:1\r\n" + increment + unfinished));
+  ASSERT_TRUE(end.ok()) << end.status().message();
+  EXPECT_THAT(end->truncation, HasSubstr("within a transaction, which begins at byte 51"));
+  EXPECT_EQ(ask("GET n"), "6 ");
+}
+
+TEST_F(UpstreamStoreTest, OnlyTheLastFileOfAnAofMayBeTruncated) {
+  write_file("a.manifest", "file 2 seq 1 type i\nfile 1 seq 1 type b\n");
+  const auto base = write_file("1", "*2\r\n$4\r\nINCR\r\n");
+  write_file("2", "#TS:1\r\n");
+  EXPECT_THAT(std::string(replay(folder_.path()).status().message()),
+              HasSubstr("more files follow"));
+  EXPECT_THAT(std::string(replay(base).status().message()), HasSubstr("only a part"));
 }
 
 }  // namespace

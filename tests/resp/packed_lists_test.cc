@@ -7,6 +7,19 @@
 namespace syntropy {
 namespace {
 
+template <PackedForm kForm>
+Result<std::vector<std::string>> read_all(std::string_view bytes) {
+  PackedReader reader(kForm, bytes);
+  std::vector<std::string> texts;
+  while (std::optional<std::string> text = reader.next()) texts.push_back(*std::move(text));
+  if (!reader.status().ok()) return reader.status();
+  return texts;
+}
+constexpr auto read_listpack = read_all<PackedForm::kListpack>;
+constexpr auto read_ziplist = read_all<PackedForm::kZiplist>;
+constexpr auto read_intset = read_all<PackedForm::kIntset>;
+constexpr auto read_zipmap = read_all<PackedForm::kZipmap>;
+
 using ::testing::ElementsAre;
 
 std::string from_hex(std::string_view hex) {

@@ -127,7 +127,7 @@ TEST(RdbReader, YieldsHashesAndSets) {
   const std::string large = bytes_of({4}) + short_string("h") + bytes_of({1}) + a +
                             bytes_of({0x44, 0}) + std::string(1024, 'x');
   EXPECT_THAT(read(file_of(large), 100, 1000),
-              ElementsAre("0 hash of more than 1000 bytes h", "end"));
+              ElementsAre("0 hash with more than 1000 bytes in one piece h", "end"));
 }
 
 // What Redis 7.4 and Valkey 9 have beside older ones: fields that expire, and hints for clusters.
@@ -164,6 +164,38 @@ TEST(RdbReader, TakesWhatNewerServersAdd) {
   }
 }
 
+TEST(RdbReader, PassesOverArraysLongStringsAndWhatModulesKeepWithAKey) {
+  const std::string array = bytes_of({28}) + short_string("a") + bytes_of({2, 1, 7, 0, 3}) +
+                            short_string("x") + bytes_of({9, 1}) + std::string(8, '8');
+  const std::string text =
+      bytes_of({0}) + short_string("t") + bytes_of({0x44, 0}) + std::string(1024, 'x');
+  const std::string with_metadata = "\xFD" +
+                                    bytes_of({1, 0, 0, 0, 0xF3, 1, 9, 9, 9, 9, 2, 5, 0, 0}) +
+                                    short_string("k") + short_string("v");
+  for (const size_t piece : {1, 5, 2000}) {
+    EXPECT_THAT(read(file_of(array + text + with_metadata, "REDIS0014"), piece),
+                ElementsAre("0 array a", "0 string of more than 1000 bytes t", "0 module data ",
+                            "0 string k=v until 1000", "end"));
+  }
+}
+
+TEST(RdbReader, YieldsACollectionAboveItsLimitInPieces) {
+  std::string list = bytes_of({1}) + short_string("l") + bytes_of({0x43, 0xE8});
+  for (int i = 0; i < 1000; ++i) list += short_string("element " + std::to_string(i));
+  RdbReader reader(/*most_bytes=*/100, /*piece_bytes=*/2000);
+  reader.feed(file_of(list));
+  int count = 0;
+  while (count < 1000) {
+    ASSERT_EQ(*reader.next(), Event::kValue);
+    EXPECT_EQ(reader.entry().is_first, count == 0);
+    EXPECT_LT(reader.entry().value.elements.size(), 20u);
+    for (const RdbElement& element : reader.entry().value.elements)
+      ASSERT_EQ(element.name, "element " + std::to_string(count++));
+    EXPECT_EQ(reader.entry().is_last, count == 1000);
+  }
+  EXPECT_EQ(*reader.next(), Event::kEnd);
+}
+
 TEST(RdbReader, ReadsVersionsWithoutAChecksumAndFilesThatTellNone) {
   const std::string body = bytes_of({0}) + short_string("k") + short_string("v");
   EXPECT_THAT(read("REDIS0004" + body + "\xFF"), ElementsAre("0 string k=v", "end"));
@@ -197,21 +229,20 @@ TEST(RdbReader, EveryPrefixOfAFileWantsMore) {
 TEST(RdbReader, SaysWhereAFileIsDamaged) {
   EXPECT_THAT(read("RODIS0010").back(), HasSubstr("not an RDB file"));
   EXPECT_THAT(read("REDIS00x0").back(), HasSubstr("no version"));
-  EXPECT_THAT(read("REDIS0013").back(), HasSubstr("version is 13; up to 12"));
+  EXPECT_THAT(read("REDIS0015").back(), HasSubstr("version is 15; up to 14"));
   EXPECT_THAT(read("REDIS0080").back(), HasSubstr("version is 80"));
   EXPECT_THAT(read("VALKEY081").back(),
-              HasSubstr("version is 81; up to 12 are read, and Valkey's 80"));
+              HasSubstr("version is 81; up to 14 are read, and Valkey's 80"));
   EXPECT_THAT(read("VALKEY011").back(), HasSubstr("version is 11"));
   EXPECT_THAT(read("VALUES080").back(), HasSubstr("not an RDB file"));
   // Another meaning there, or none yet.
   EXPECT_THAT(read(file_of(bytes_of({24}), "VALKEY080")).back(), HasSubstr("of unknown size"));
   EXPECT_THAT(read(file_of("\xF3", "VALKEY080")).back(), HasSubstr("slots were moving"));
-  EXPECT_THAT(read(file_of("\xF3", "REDIS0012")).back(), HasSubstr("unknown type 243"));
   EXPECT_THAT(read(file_of(bytes_of({99}))).back(), HasSubstr("at byte 9: unknown type 99"));
   EXPECT_THAT(read(file_of(bytes_of({6}))).back(), HasSubstr("of unknown size"));
   EXPECT_THAT(read(file_of(bytes_of({0, 0xC4}))).back(), HasSubstr("a length is ill-formed"));
   EXPECT_THAT(read(file_of(bytes_of({0, 0xC3, 1, 5, 9}))).back(), HasSubstr("decompress"));
-  EXPECT_THAT(read(file_of(bytes_of({0, 1, 'k', 0x80, 0, 0, 4, 0}))).back(),
+  EXPECT_THAT(read(file_of(bytes_of({0, 0x80, 0, 0, 4, 0}))).back(),
               HasSubstr("1024 bytes, above the 1000"));
   EXPECT_THAT(read(file_of(bytes_of({7, 1, 'm', 1, 9}))).back(), HasSubstr("module"));
   EXPECT_THAT(read(file_of("\xFE" + bytes_of({0x81, 0, 0, 0, 1, 0, 0, 0, 0}))).back(),

@@ -172,13 +172,13 @@ TEST(DumpString, RandomValuesComeBack) {
 }
 
 TEST(DumpFooter, OlderVersionsAreRead) {
-  for (const int version : {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 80}) {
+  for (const int version : {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 80}) {
     expect_decodes(with_footer(bytes_of({0, 1, 'a'}), static_cast<uint16_t>(version)), "a");
   }
 }
 
 TEST(DumpFooter, NewerVersionsAreRefused) {
-  for (const int version : {13, 79, 81, 256, 65535}) {
+  for (const int version : {15, 79, 81, 256, 65535}) {
     const Status status =
         verify_dump_payload(with_footer(bytes_of({0, 1, 'a'}), static_cast<uint16_t>(version)));
     EXPECT_TRUE(status.is(StatusCode::kCorruption)) << version;

@@ -4,7 +4,10 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include "server/resp/packed_lists.h"
+#include "server/resp/rdb_stream.h"
 #include "server/resp/rdb_string.h"
 #include "storage/base/coding.h"
 
@@ -14,6 +17,11 @@ namespace {
 using ::testing::HasSubstr;
 
 constexpr size_t kNoLimit = 512 << 20;
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+constexpr bool kIsSanitized = true;
+#else
+constexpr bool kIsSanitized = false;
+#endif
 
 std::string from_hex(std::string_view hex) {
   std::string bytes;
@@ -122,6 +130,57 @@ TEST(RdbValue, RefusesWhatNoServerWrites) {
                               .status()
                               .message()),
               HasSubstr("no elements"));
+}
+
+TEST(RdbValue, APayloadSaysTheVersionThatItsTypeNeeds) {
+  RdbValue hash{RdbType::kHash, {}, {{"a", "1", 0}}};
+  const auto version = [&] { return *(encode_dump_value(hash).rbegin() + 9); };
+  EXPECT_EQ(version(), 10);
+  hash.elements[0].expires_at_ms = 1;
+  EXPECT_EQ(version(), 12);
+}
+
+TEST(RdbValue, AStreamWhoseStoredLengthIsOffHasItsEntries) {
+  for (const uint64_t stored : {0, 5}) {
+    std::string body = "\1";
+    RdbStreamNodes nodes(&body);
+    nodes.add({{1, 1}, {"f", "v"}});
+    nodes.finish();
+    for (const uint64_t number : std::vector<uint64_t>{stored, 1, 1, 0})
+      append_rdb_length(&body, number);
+    const Result<RdbValue> value = read_rdb_value(15, body, kNoLimit);
+    ASSERT_TRUE(value.ok()) << value.status().message();
+    EXPECT_EQ(value->stream.entries.size(), 1u);
+    EXPECT_GE(value->stream.entries_added, 1u);
+  }
+}
+
+// Unpacked, each of these would take more than 200 MiB before its fault shows.
+TEST(RdbValue, ManyCompressedElementsAreRefusedBeforeTheyAreUnpacked) {
+  const auto peak_mib = [] {
+    rusage usage{};
+    ::getrusage(RUSAGE_SELF, &usage);
+    return usage.ru_maxrss >> 10;
+  };
+  const auto packed = [](std::initializer_list<uint64_t> head, int zeros) {
+    ListpackWriter listpack;
+    for (const uint64_t number : head) listpack.number(number);
+    for (int i = 0; i < zeros; ++i) listpack.number(0);
+    std::string compressed;
+    append_rdb_string(&compressed, listpack.finish());
+    return compressed;
+  };
+  const std::string many = packed({}, 3'000'000);
+  const std::string node = packed({1, 0, 0, 0, 0, 1, 1, 2'500'000}, 5'000'001);
+  const int64_t before = peak_mib();
+  EXPECT_THAT(shown(read_rdb_value(20, many, kNoLimit)), HasSubstr("twice"));
+  EXPECT_THAT(shown(read_rdb_value(18, "\1\2" + many + "x", kNoLimit)), HasSubstr("left over"));
+  EXPECT_THAT(shown(read_rdb_value(19, "\1" + blob(std::string(16, '\0')) + node, kNoLimit)),
+              HasSubstr("truncated"));
+  // A sanitizer keeps what is freed.
+  if (!kIsSanitized) {
+    EXPECT_LT(peak_mib() - before, 120);
+  }
 }
 
 }  // namespace

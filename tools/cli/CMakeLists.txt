@@ -65,6 +65,7 @@ syntropy_executable(
     restore.cc
     cluster_waits.cc
     lost_shard.cc
-  LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_simulate syntropy::jemalloc
+    aof_conversion.cc
+  LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_node syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
-syntropy_lump(syntropy 6)
+syntropy_lump(syntropy 6 aof_conversion.cc)

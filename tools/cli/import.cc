@@ -1,4 +1,4 @@
-// `syntropy import`: writes the keys of a Redis dump to a running node, or to a cluster.
+// `syntropy import`: writes the keys of a Redis dump or AOF to a running node, or to a cluster.
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -8,10 +8,12 @@
 #include <map>
 #include <memory>
 
+#include "server/migration/redis_files.h"
+#include "storage/base/clock.h"
+#include "tools/cli/aof_conversion.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/rdb_import.h"
-#include "tools/cli/resp_key_server.h"
 
 namespace syntropy {
 namespace {
@@ -19,6 +21,7 @@ namespace {
 struct ImportOptions {
   NodeAddress address;
   std::string dump;
+  std::string work_dir;
   bool skip_types = false;
   bool replace = false;
   bool dry_run = false;
@@ -48,20 +51,16 @@ class Databases {
  public:
   explicit Databases(const NodeAddress& address) : address_(address) {}
 
-  Result<KeyServer*> open(uint32_t database) {
-    auto& server = servers_[database];
-    if (server == nullptr) {
-      auto opened = RespKeyServer::open(address_, database, ScanOptions(), clock_);
-      if (!opened.ok()) return opened.status();
-      server = *std::move(opened);
-    }
-    return server.get();
+  Result<RespRouter*> open(uint32_t database) {
+    if (routers_.contains(database)) return &routers_.at(database);
+    Result<RespRouter> opened = RespRouter::open(address_, database);
+    if (!opened.ok()) return opened.status();
+    return &routers_.emplace(database, *std::move(opened)).first->second;
   }
 
  private:
   const NodeAddress& address_;
-  SystemClock clock_;
-  std::map<uint32_t, std::unique_ptr<RespKeyServer>> servers_;
+  std::map<uint32_t, RespRouter> routers_;
 };
 
 Status in_file(const std::string& path, const Status& why) {
@@ -115,36 +114,90 @@ Status load_libraries(const ImportOptions& options, const std::vector<std::strin
   return {};
 }
 
+// A dump that is checked, and what is in it.
+struct ImportSource {
+  std::filesystem::path dump;
+  RdbSurvey survey;
+  AofConversion::Report aof;  // empty, unless the dump was made of an AOF
+};
+
+Result<ImportSource> survey_dump(const std::filesystem::path& path, int64_t now_ms) {
+  std::error_code error;
+  const uint64_t size = std::filesystem::file_size(path, error);
+  std::ifstream dump(path, std::ios::binary);
+  if (error || !dump) return Status::io_error("can't read " + path.string());
+  Progress line;
+  Result<RdbSurvey> survey = RdbImport::survey(
+      dump, now_ms, [&](uint64_t bytes) { line.show("reading the dump", bytes, size); });
+  if (!survey.ok()) return in_file(path.string(), survey.status());
+  return ImportSource{path, *std::move(survey), {}};
+}
+
+Result<ImportSource> open_source(const ImportOptions& options, int64_t now_ms,
+                                 AofConversion& conversion) {
+  const Result<std::vector<std::filesystem::path>> files = redis_files_of(options.dump);
+  if (!files.ok()) return files.status();
+  const int first = std::ifstream(files->front(), std::ios::binary).peek();
+  const bool is_empty_aof = first == EOF && files->front().extension() == ".aof";
+  if (files->size() == 1 && first != '*' && first != '#' && !is_empty_aof) {
+    Result<ImportSource> source = survey_dump(files->front(), now_ms);
+    if (!source.ok() || !source->survey.has_commands) return source;
+  }
+  end_after_batch_on_signals();  // the temporary folder must go
+  Progress line;
+  Result<AofConversion::Report> report =
+      conversion.run(*files, [&](std::string_view what, uint64_t done, uint64_t total) {
+        line.show(what, done, total);
+        return !interrupted;
+      });
+  line.clear();
+  if (!report.ok()) return report.status();
+  std::printf("%s commands of the AOF replayed\n", with_separators(report->commands).c_str());
+  if (!report->truncation.empty()) {
+    std::fprintf(stderr, "warning: %s. They are left out, as when Redis loads the file\n",
+                 report->truncation.c_str());
+  }
+  Result<ImportSource> source = survey_dump(conversion.dump(), now_ms);
+  if (source.ok()) source->aof = *std::move(report);
+  return source;
+}
+
+/// What can't be imported, with a line for each of the first keys; empty if there is nothing.
+std::string unsupported_text(const ImportSource& source) {
+  std::map<std::string, uint64_t> others = source.survey.others;
+  for (const auto& [name, count] : source.aof.left_out) others[name] += count;
+  std::string text = names_of(others);
+  for (const auto* examples : {&source.survey.examples, &source.aof.examples}) {
+    for (const std::string& example : *examples) text += "\n    " + example;
+  }
+  return text;
+}
+
+int show_survey(const RdbSurvey& survey, const std::string& others) {
+  std::printf("%s keys, %s of them expired\n", with_separators(survey.importable).c_str(),
+              with_separators(survey.expired).c_str());
+  for (const auto& [database, keys] : survey.databases) {
+    std::printf("  database %s: %s\n", std::to_string(database).c_str(),
+                with_separators(keys).c_str());
+  }
+  if (!survey.libraries.empty()) std::printf("function libraries: %zu\n", survey.libraries.size());
+  if (!others.empty()) std::printf("not to be imported: %s\n", others.c_str());
+  return others.empty() ? kExitOk : kExitUnhealthy;
+}
+
 int import_dump(const ImportOptions& options) {
   using Clock = std::chrono::steady_clock;
-  std::error_code error;
-  const uint64_t size = std::filesystem::file_size(options.dump, error);
-  std::ifstream dump(options.dump, std::ios::binary);
-  if (error || !dump) return report_failure(Status::io_error("can't read " + options.dump));
   const auto now_ms = static_cast<int64_t>(SystemClock().wall_us() / 1000);
-  Progress line;
-  const Result<RdbSurvey> survey = RdbImport::survey(
-      dump, now_ms, [&](uint64_t bytes) { line.show("reading the dump", bytes, size); });
-  line.clear();
-  if (!survey.ok()) return report_failure(in_file(options.dump, survey.status()));
-  const std::string others = names_of(survey->others);
-  if (options.dry_run) {
-    std::printf("%s keys, %s of them expired\n", with_separators(survey->importable).c_str(),
-                with_separators(survey->expired).c_str());
-    for (const auto& [database, keys] : survey->databases) {
-      std::printf("  database %s: %s\n", std::to_string(database).c_str(),
-                  with_separators(keys).c_str());
-    }
-    if (!survey->libraries.empty()) {
-      std::printf("function libraries: %zu\n", survey->libraries.size());
-    }
-    if (!others.empty()) std::printf("not to be imported: %s\n", others.c_str());
-    return others.empty() ? kExitOk : kExitUnhealthy;
-  }
+  AofConversion conversion(options.work_dir);
+  const Result<ImportSource> source = open_source(options, now_ms, conversion);
+  if (!source.ok()) return report_failure(source.status());
+  const RdbSurvey* const survey = &source->survey;
+  const std::string others = unsupported_text(*source);
+  if (options.dry_run) return show_survey(*survey, others);
   if (!others.empty() && !options.skip_types) {
     return report_failure(Status::invalid_argument(
-        options.dump + " has types that Syntropy doesn't have: " + others +
-        ". Nothing was written. --skip-types imports the rest and leaves these out"));
+        options.dump + " has types or commands that Syntropy doesn't have: " + others +
+        "\nNothing was written. --skip-types imports the rest and leaves these out"));
   }
   if (options.done > survey->keys()) {
     return report_failure(Status::invalid_argument("--continue-at: " + options.dump + " has only " +
@@ -161,13 +214,16 @@ int import_dump(const ImportOptions& options) {
   end_after_batch_on_signals();
   RdbImport import({options.replace, now_ms, options.done, [] { return interrupted.load(); }},
                    [&](uint32_t database) { return databases.open(database); });
-  dump.clear();
-  dump.seekg(0);
+  std::error_code error;
+  const uint64_t size = std::filesystem::file_size(source->dump, error);
+  std::ifstream dump(source->dump, std::ios::binary);
+  Progress line;
   const auto begun = Clock::now();
   const Status done = import.run(dump, [&](uint64_t bytes) { line.show("writing", bytes, size); });
   line.clear();
   const auto took = std::chrono::duration_cast<std::chrono::seconds>(Clock::now() - begun);
   print_counts(import.counts(), static_cast<uint64_t>(took.count()));
+  if (!others.empty()) std::printf("not imported: %s\n", others.c_str());
   if (!done.ok()) return report_failure(how_to_go_on(done, import.counts().done, survey->keys()));
   return import.counts().failed == 0 ? kExitOk : kExitUnhealthy;
 }
@@ -177,10 +233,12 @@ int import_dump(const ImportOptions& options) {
 void add_import_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<ImportOptions>();
   CLI::App* const command =
-      app.add_subcommand("import", "Write the keys of a Redis dump (an RDB file) to a node");
-  command->add_option("dump", options->dump, "The file, such as dump.rdb")
+      app.add_subcommand("import", "Write the keys of a Redis dump (RDB) or AOF to a node");
+  command
+      ->add_option("dump", options->dump,
+                   "The file or folder: dump.rdb, appendonly.aof, appendonlydir")
       ->required()
-      ->check(CLI::ExistingFile);
+      ->check(CLI::ExistingPath);
   add_address_options(*command, &options->address);
   command->add_flag("--skip-types", options->skip_types,
                     "Skip keys of unsupported types instead of stopping");
@@ -188,15 +246,21 @@ void add_import_command(CLI::App& app, int* exit_code) {
   command->add_option("--continue-at", options->done,
                       "Number of keys to skip, as printed by an interrupted import");
   command->add_flag("--dry-run", options->dry_run, "Only show what the dump contains");
+  command
+      ->add_option("--work-dir", options->work_dir,
+                   "Where an AOF is replayed; needs room for twice its data (default: TMPDIR)")
+      ->check(CLI::ExistingDirectory);
   command->footer(
       "The whole dump is checked first: if it is damaged, or has types that Syntropy doesn't\n"
       "have, nothing is written. Expiries are kept, expired keys are left out, databases go into\n"
       "those of the same number. In a cluster, each key goes to the owner of its slot.\n"
+      "An AOF is replayed in a temporary folder, and the keys that result are imported.\n"
       "To copy from a running Redis, use 'syntropy repair redis://... HOST:PORT'.\n\n"
       "Exit code: 0 imported; 1 some keys were refused (--dry-run: would be left out); 2 not\n"
       "imported.\n\n"
       "Examples:\n"
       "  syntropy import --dry-run dump.rdb               what is in it?\n"
+      "  syntropy import /var/lib/redis/appendonlydir\n"
       "  syntropy import dump.rdb -h db1 -p 7379");
   command->callback([options, exit_code] { *exit_code = import_dump(*options); });
 }

@@ -4,6 +4,9 @@
 // is written; then run() writes. Types that have no place here yet are counted, and whoever imports
 // has to say that they may be left out.
 //
+// A large collection is sent in pieces, by RESTORE with the option APPEND. If a piece is refused, the
+// key is deleted, so that no part is taken for the whole.
+//
 // Thread safety: one thread.
 #pragma once
 
@@ -16,7 +19,7 @@
 
 #include "server/resp/rdb_reader.h"
 #include "storage/base/status.h"
-#include "tools/cli/key_server.h"
+#include "tools/cli/resp_router.h"
 
 namespace syntropy {
 
@@ -24,6 +27,8 @@ struct RdbSurvey {
   uint64_t importable = 0;
   uint64_t expired = 0;                    // of these
   std::map<std::string, uint64_t> others;  // by type: what can't be imported
+  std::vector<std::string> examples;       // the first few of these, with their keys
+  bool has_commands = false;               // behind the dump: the file is an AOF
   std::map<uint32_t, uint64_t> databases;  // of the importable ones
   std::vector<std::string> libraries;      // their code; RdbImport::run() doesn't write them
 
@@ -57,7 +62,7 @@ class RdbImport {
   static constexpr uint64_t kMostBytes = uint64_t{512} << 20;
 
   /// The server's database of that number, open as long as the import.
-  using Databases = std::function<Result<KeyServer*>(uint32_t database)>;
+  using Databases = std::function<Result<RespRouter*>(uint32_t database)>;
   /// Is told how many bytes of the dump have been read.
   using Progress = std::function<void(uint64_t bytes)>;
 
@@ -73,7 +78,19 @@ class RdbImport {
   const RdbImportCounts& counts() const { return counts_; }
 
  private:
-  void take(const RdbReader::Entry& entry);
+  /// Of the key whose pieces are being read.
+  enum class LargeKey : uint8_t {
+    kNone,     // there is none, or its pieces are dropped
+    kWriting,  // the server has a part of it
+  };
+
+  Status take(RdbReader::Event event, const RdbReader::Entry& entry);
+  Status take_piece(RdbReader::Event event, const RdbReader::Entry& entry);
+  Status write_piece(const RdbReader::Entry& entry);
+  Status drop_large_key(const RdbReader::Entry& entry);
+  Result<RespReply> ask(uint32_t database, RespCommand command);
+  RespCommand write_command(const RdbReader::Entry& entry) const;
+  void count_reply(const std::string& key, const RespReply& reply);
   Status write_batch();
 
   const RdbImportOptions options_;
@@ -81,8 +98,9 @@ class RdbImport {
   RdbImportCounts counts_;
   uint64_t met_ = 0;       // keys of the dump so far
   uint32_t database_ = 0;  // of the batch
-  std::vector<KeyCopy> batch_;
+  std::vector<RespCommand> batch_;
   uint64_t batch_bytes_ = 0;
+  LargeKey large_key_ = LargeKey::kNone;
 };
 
 }  // namespace syntropy

@@ -67,7 +67,7 @@ def _stream(connection, key):
         groups[name] = {
             "last id": group[b"last-delivered-id"],
             "pending": [(entry, consumer, count) for entry, consumer, _, count in pending],
-            # Entries that XNACK has released are pending at the consumer "", which Redis doesn't list.
+            # What XNACK has released is pending at the consumer "", which Redis doesn't list.
             "consumers": sorted(one[b"name"] for one in consumers if one[b"name"])}
     info = _pairs(_ask(connection, "XINFO", "STREAM", key))
     return {"entries": _ask(connection, "XRANGE", key, "-", "+"),
@@ -124,12 +124,12 @@ def read_contents(port, databases=range(16)):
                 if kind == "none":
                     continue
                 value = _READERS[kind](connection, key) if kind in _READERS else None
-                has_times = kind == "hash" and fields_expire
+                fields = list(value) if kind == "hash" and fields_expire else []
                 contents[database, key] = {
                     "type": "string" if kind in ("bitmap", "hyperloglog") else kind,
                     "value": value,
                     "expiry": _key_expiry(connection, key),
-                    "field expiry": _field_expiry(connection, key, list(value)) if has_times else {}}
+                    "field expiry": _field_expiry(connection, key, fields)}
         if has_functions(connection):
             for library in map(_pairs, _ask(connection, "FUNCTION", "LIST", "WITHCODE")):
                 contents["library", library[b"library_name"]] = library[b"library_code"]
@@ -184,7 +184,8 @@ def _all_types(many):
     yield "XDEL", "stream", "5-1"
     yield "XADD", "empty stream", "7-7", "f", "v"
     yield "XDEL", "empty stream", "7-7"
-    for at, key in enumerate(("number", "small hash", "large set", "small list", "large zset", "stream")):
+    expiring = ("number", "small hash", "large set", "small list", "large zset", "stream")
+    for at, key in enumerate(expiring):
         yield "PEXPIREAT", key, FAR_MS + 1000 * at
 
 
