@@ -13,6 +13,7 @@
 #include "server/commands/table.h"
 #include "server/services/context.h"
 #include "server/trees/reconcile_conversation.h"
+#include "server/trees/value_exchange.h"
 #include "storage/engine/durability.h"
 
 namespace syntropy {
@@ -139,7 +140,17 @@ void reconcile_verify_command(Call& call) {
   if (!range) return;
   const Result<RowTrees::Verdict> verdict = trees->verify(*range);
   if (!verdict.ok()) return reply_status(call, verdict.status());
-  call.reply.array(6);
+  std::vector<std::string> broken;
+  if (call.server.keyspace.shared().parts.any) {
+    const ReadAroundDamage around;
+    const FrozenRows rows = call.server.keyspace.freeze([](uint64_t) {});
+    const Status read =
+        find_broken_strings(rows.coverage, range->first, range->last,
+                            [&](std::string_view row_key) { broken.emplace_back(row_key); });
+    // Rows that can't be read are in the verdict already.
+    if (!read.ok() && verdict->wrong_slots.empty()) return reply_status(call, read);
+  }
+  call.reply.array(7);
   call.reply.integer(static_cast<int64_t>(verdict->rows));
   call.reply.array(verdict->wrong_slots.size());
   for (const uint16_t slot : verdict->wrong_slots) call.reply.integer(slot);
@@ -155,6 +166,19 @@ void reconcile_verify_command(Call& call) {
     call.reply.integer(leaf.level);
     call.reply.integer(static_cast<int64_t>(leaf.index));
   }
+  call.reply.array(broken.size());
+  for (const std::string& row_key : broken) call.reply.bulk(row_key);
+}
+
+// RECONCILE VALUES request [more-of-it ...]: a request may be longer than one argument can be.
+void reconcile_values_command(Call& call) {
+  std::string request;
+  for (size_t i = 2; i < call.argc(); ++i) request.append(call.args[i]);
+  const Result<std::string> reply = serve_values(call.server.keyspace, request, [&] {
+    return call.server.durability.finish_tick(/*wrote=*/true);
+  });
+  if (!reply.ok()) return reply_status(call, reply.status());
+  call.reply.bulk(*reply);
 }
 
 void reconcile_mend_command(Call& call) {
@@ -248,6 +272,9 @@ constexpr CommandSpec kReconcileSubcommands[] = {
                "Continues a reconcile session with the other side's replies.",
                "O(N) where N is the number of differences found", "reply [reply ...]",
                next_is_light),
+    subcommand("values", -3, reconcile_values_command,
+               "Reads whole values with their versions, or merges those of another node.",
+               "O(N) where N is the size of the values", "request [request ...]"),
     subcommand("verify", 4, reconcile_verify_command,
                "Checks the rows of a slot range against the trees.",
                "O(N) where N is the number of rows", "first-slot last-slot"),

@@ -22,6 +22,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/rocks_engine.h"
 #include "storage/keyspace/log_applier.h"
+#include "storage/keyspace/store_home.h"
 
 namespace syntropy {
 namespace {
@@ -144,6 +145,8 @@ Status Server::open_store() {
   Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
   if (!engine.ok()) return engine.status();
   engine_ = std::move(*engine);
+  const Status at_home = forget_writer_of_copy(*engine_, config->storage.dir);
+  if (!at_home.ok()) return at_home;
   KeyspaceOptions options;
   options.databases = static_cast<uint32_t>(config->general.databases);
   options.row_cache_bytes = config->storage.memory().row_cache;

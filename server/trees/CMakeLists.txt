@@ -12,6 +12,7 @@ syntropy_library(
           tree_journal.cc
           tree_rows.cc
           verify_rows.cc
+          value_exchange.cc
   LINK syntropy_system syntropy_merkle syntropy_keyspace fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_trees 6)

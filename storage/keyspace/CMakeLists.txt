@@ -44,6 +44,11 @@ syntropy_library(
           tick_write.cc
           version_clock.cc
           format_gate.cc
+          copy_version.cc
+          element_merger.cc
+          store_home.cc
+          value_image.cc
+          value_merger.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)

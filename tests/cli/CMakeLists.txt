@@ -14,6 +14,10 @@ syntropy_test(
     ${PROJECT_SOURCE_DIR}/tests/trees/tree_node.cc
     backup_catalog_test.cc
     archive_copy_test.cc
+    repair_node.cc
+    store_home_test.cc
+    value_repair_test.cc
+    value_repair_property_test.cc
   LINK syntropy_backup syntropy_cli syntropy::jemalloc
   ALONE endpoint_test.cc)
 

@@ -30,10 +30,12 @@ class FakeKeyServer final : public KeyServer {
   std::vector<std::vector<std::string>> pages;
   bool collections = true;
   bool exact_expiry = true;
-  std::string refuses;                  // a key that cannot be written or deleted
-  Status failure;                       // of every question, when it is not ok
-  size_t largest_fetch_bytes = 0;       // of the values of one call
-  std::function<void()> before_copies;  // something happens between look and copy
+  bool restores = true;                               // false: write() refuses collections
+  std::map<std::string, CollectionFacts> more_facts;  // of collections, beside their elements
+  std::string refuses;                                // a key that cannot be written or deleted
+  Status failure;                                     // of every question, when it is not ok
+  size_t largest_fetch_bytes = 0;                     // of the values of one call
+  std::function<void()> before_copies;                // something happens between look and copy
 
   void set(const std::string& key, const std::string& value, int64_t expires_at_ms = -1) {
     keys[key] = {value, expires_at_ms};
@@ -86,7 +88,7 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<std::vector<KeyContents>> contents(Keys wanted) override {
+  Result<std::vector<KeyContents>> contents(Keys wanted, std::span<const KeyState>) override {
     std::vector<KeyContents> found;
     for (const std::string& key : wanted) {
       const auto entry = keys.find(key);
@@ -99,10 +101,21 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<std::vector<std::string>> elements(const std::string& key, const std::string&) override {
-    const auto entry = keys.find(key);
-    return entry == keys.end() ? std::vector<std::string>{}
-                               : std::vector<std::string>{entry->second.value};
+  Result<CollectionFacts> facts(const std::string& key, const KeyState&) override {
+    if (!keys.contains(key)) return CollectionFacts();
+    CollectionFacts found = more_facts[key];
+    found.elements = std::hash<std::string>()(keys[key].value);
+    return found;
+  }
+
+  Status spell(const KeyCopy&, const std::string&, const CommandSink&) override {
+    return Status::invalid_argument("rebuild() asks for no commands here");
+  }
+
+  Result<std::string> rebuild(const KeyCopy& copy, KeyServer& from, bool) override {
+    if (copy.key == refuses) return std::string("ERR refused");
+    keys[copy.key] = static_cast<FakeKeyServer&>(from).keys.at(copy.key);
+    return std::string();
   }
 
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys wanted,
@@ -124,6 +137,8 @@ class FakeKeyServer final : public KeyServer {
       const KeyCopy& copy = copies[i];
       if (copy.key == refuses) {
         failures[i] = "ERR refused";
+      } else if (!restores && copy.state.form == KeyState::Form::kOther) {
+        failures[i] = "ERR any words";
       } else if (!only_absent || !keys.contains(copy.key)) {
         const bool is_string = copy.state.form == KeyState::Form::kString;
         keys[copy.key] = {copy.value, copy.state.expires_at_ms, is_string ? "string" : "hash"};

@@ -55,6 +55,28 @@ TEST_F(KeyRepairTest, PushMakesBLikeAWithoutDeleting) {
   EXPECT_EQ(repair(), 1u);
 }
 
+TEST_F(KeyRepairTest, ARefusedDumpIsFollowedByOrdinaryCommands) {
+  b.restores = false;
+  repair();
+  EXPECT_EQ(b.keys["hash at a"], a.keys["hash at a"]);
+  EXPECT_EQ(counts.copied_to_b, 3u);
+  EXPECT_EQ(counts.failed, 0u);
+}
+
+TEST_F(KeyRepairTest, EqualElementsDoNotMakeCollectionsEqual) {
+  b.keys = a.keys;
+  b.keys["hash at a"].encoding = "another";
+  options.dry_run = true;
+  a.more_facts["hash at a"].counters = {{"last id", "1-1"}, {"only a tells it", "7"}};
+  EXPECT_EQ(repair(), 0u);
+  for (const CollectionFacts& facts :
+       {CollectionFacts{.field_expiries = {{1, 5000}}}, CollectionFacts{.groups = 1},
+        CollectionFacts{.counters = {{"last id", "2-1"}}}}) {
+    b.more_facts["hash at a"] = facts;
+    EXPECT_EQ(repair(), 1u);
+  }
+}
+
 TEST_F(KeyRepairTest, PushWithDeleteMakesBEqual) {
   options.erase = true;
   const auto expected = a.keys;

@@ -1,4 +1,4 @@
-// Two stores with their trees, compared and mended as `syntropy compare` and `repair` do it.
+// Two stores with their trees, whose rows are compared as `syntropy compare` does it.
 #include "tools/cli/row_comparison.h"
 
 #include <gtest/gtest.h>
@@ -20,7 +20,7 @@ class MemorySide final : public ReconcileSide {
   Status failure;                       // of the next answer
   std::function<uint64_t()> stale;      // empty: the trees are made
   std::function<void()> before_answer;  // something happens between two steps
-  std::vector<ReconcilePlan> plans;     // of the sessions that were begun
+  std::vector<SlotRanges> plans;        // of the sessions that were begun
   int went_on = 0;
 
   TreeNode node{false};
@@ -39,12 +39,10 @@ class MemorySide final : public ReconcileSide {
     });
   }
 
-  Result<Step> begin(const ReconcilePlan& plan) override {
-    plans.push_back(plan);
+  Result<Step> begin(const SlotRanges& slots) override {
+    plans.push_back(slots);
     ReconcileOptions options;
-    options.slots = plan.slots;
-    options.pull = plan.pull;
-    options.push = plan.push;
+    options.slots = slots;
     return conversation_.begin(options);
   }
   Result<Step> go_on(const std::vector<std::string>& replies) override {
@@ -57,6 +55,10 @@ class MemorySide final : public ReconcileSide {
     std::vector<std::string> replies;
     for (const std::string& request : requests) replies.push_back(conversation_.answer(request));
     return replies;
+  }
+  Result<std::string> exchange(const std::string&) override {
+    ADD_FAILURE() << "a comparison of rows asks for values";
+    return std::string();
   }
   Result<uint64_t> stale_slots() override { return stale ? stale() : 0; }
   bool in_use() const override { return used; }
@@ -81,6 +83,12 @@ class ManualHost final : public RowComparisonHost {
   void after_round_trip(const ReconcileSummary&) override {}
 };
 
+std::map<RowOwner, Kind> kinds_of(const RowOutcome& outcome) {
+  std::map<RowOwner, Kind> kinds;
+  for (const auto& [owner, difference] : outcome.differences) kinds[owner] = difference.kind;
+  return kinds;
+}
+
 class RowComparisonTest : public ::testing::Test {
  protected:
   RowComparisonTest() {
@@ -88,12 +96,14 @@ class RowComparisonTest : public ::testing::Test {
     b_.copy_all(a_);
   }
 
-  RowOutcome run(const ReconcilePlan& plan = {}) {
-    Result<RowOutcome> outcome = RowComparison(a_, b_, options_, host_).run(plan);
+  RowOutcome run(const SlotRanges& slots = SlotRanges::all()) {
+    Result<RowOutcome> outcome = RowComparison(a_, b_, options_, host_).run(slots);
     EXPECT_TRUE(outcome.ok()) << outcome.status().message();
     return outcome.ok() ? *outcome : RowOutcome{};
   }
-  Status failure() { return RowComparison(a_, b_, options_, host_).run({}).status(); }
+  Status failure() {
+    return RowComparison(a_, b_, options_, host_).run(SlotRanges::all()).status();
+  }
 
   MemorySide a_;
   MemorySide b_;
@@ -105,7 +115,7 @@ TEST_F(RowComparisonTest, EqualSidesAreProvenInOneRoundTrip) {
   a_.used = b_.used = true;
   const RowOutcome outcome = run();
   EXPECT_TRUE(outcome.proven);
-  EXPECT_EQ(outcome.total(), 0u);
+  EXPECT_EQ(outcome.differences.size(), 0u);
   EXPECT_EQ(outcome.rows, 200u);
   EXPECT_EQ(outcome.sessions, 1u);
   EXPECT_EQ(outcome.round_trips, 1u);
@@ -127,7 +137,7 @@ TEST_F(RowComparisonTest, WhatIsMissingHereIsMissingAtA) {
   const std::map<RowOwner, Kind> expected = {{{0, "of A"}, Kind::kMissingThere},
                                              {{0, "of B"}, Kind::kMissingHere},
                                              {{0, "key7"}, Kind::kDifferent}};
-  EXPECT_EQ(outcome.differences, expected);
+  EXPECT_EQ(kinds_of(outcome), expected);
   EXPECT_TRUE(outcome.proven);
   EXPECT_EQ(outcome.rows, 202u);
   EXPECT_EQ(outcome.sessions, 1u) << "nothing is on its way where nobody writes";
@@ -135,7 +145,7 @@ TEST_F(RowComparisonTest, WhatIsMissingHereIsMissingAtA) {
 
 TEST_F(RowComparisonTest, KeysTellTheirDatabase) {
   b_.node.run([](Tick& tick) { tick.put(3, "k", RowKind::kString, "v", 0); });
-  EXPECT_EQ(run().differences, (std::map<RowOwner, Kind>{{{3, "k"}, Kind::kMissingHere}}));
+  EXPECT_EQ(kinds_of(run()), (std::map<RowOwner, Kind>{{{3, "k"}, Kind::kMissingHere}}));
 }
 
 TEST_F(RowComparisonTest, RowsOnTheirWayAreNoFalseAlarm) {
@@ -143,7 +153,7 @@ TEST_F(RowComparisonTest, RowsOnTheirWayAreNoFalseAlarm) {
   a_.put("late", "1");
   host_.while_waiting = [this] { b_.copy_all(a_); };
   const RowOutcome outcome = run();
-  EXPECT_EQ(outcome.total(), 0u);
+  EXPECT_EQ(outcome.differences.size(), 0u);
   EXPECT_TRUE(outcome.proven);
   EXPECT_EQ(outcome.on_their_way, 1u);
   EXPECT_EQ(outcome.sessions, 2u);
@@ -161,55 +171,26 @@ TEST_F(RowComparisonTest, OnlyWhatStaysDifferentCounts) {
     a_.put("live" + std::to_string(++written), "1");
   };
   const RowOutcome outcome = run();
-  EXPECT_EQ(outcome.differences, (std::map<RowOwner, Kind>{{{0, "lost"}, Kind::kMissingHere}}));
-  EXPECT_EQ(outcome.counts[static_cast<size_t>(Kind::kMissingHere)], 1u);
+  EXPECT_EQ(kinds_of(outcome), (std::map<RowOwner, Kind>{{{0, "lost"}, Kind::kMissingHere}}));
   EXPECT_EQ(outcome.sessions, 1 + options_.rechecks);
   EXPECT_EQ(outcome.on_their_way, 1u + options_.rechecks);
 }
 
-TEST_F(RowComparisonTest, MendsBothSidesByVersion) {
-  a_.put("key1", "older");
-  for (int i = 0; i < 10; ++i) b_.node.clock().advance_ms(100);
-  b_.put("key1", "newer");
-  b_.put("of B", "1");
-  a_.put("of A", "1");
-  ReconcilePlan both;
-  both.pull = both.push = true;
-  const RowOutcome mended = run(both);
-  EXPECT_EQ(mended.differences.size(), 3u);
-  EXPECT_EQ(mended.rows_pulled, 2u);
-  EXPECT_EQ(mended.sessions, 1u);
-  EXPECT_EQ(run().total(), 0u);
-  EXPECT_EQ(a_.node.root(), b_.node.root());
-}
-
-TEST_F(RowComparisonTest, PushLeavesWhatIsNewerThere) {
-  a_.put("of A", "1");
-  b_.put("of B", "1");
-  ReconcilePlan push;
-  push.push = true;
-  EXPECT_EQ(run(push).rows_pushed, 1u);
-  EXPECT_EQ(run().differences, (std::map<RowOwner, Kind>{{{0, "of B"}, Kind::kMissingHere}}));
-}
-
 TEST_F(RowComparisonTest, IsAboutItsSlotsAlone) {
   b_.put("of B", "1");
-  ReconcilePlan plan;
   const uint16_t slot = slot_of("key1");
-  plan.slots = SlotRanges{{slot, slot}};
+  const SlotRanges slots{{slot, slot}};
   ASSERT_NE(slot_of("of B"), slot);
-  EXPECT_EQ(run(plan).total(), 0u);
-  EXPECT_EQ(a_.plans.back().slots, plan.slots);
+  EXPECT_EQ(run(slots).differences.size(), 0u);
+  EXPECT_EQ(a_.plans.back(), slots);
 }
 
-TEST_F(RowComparisonTest, MoreThanCanBeRememberedAreCounted) {
+TEST_F(RowComparisonTest, GivesUpIfMoreDifferThanCanBeRemembered) {
   a_.used = true;
   options_.max_remembered = 10;
   for (int i = 0; i < 30; ++i) b_.put("more" + std::to_string(i), "1");
   const RowOutcome outcome = run();
-  EXPECT_EQ(outcome.total(), 30u);
-  EXPECT_EQ(outcome.differences.size(), 10u);
-  EXPECT_FALSE(outcome.exact);
+  EXPECT_FALSE(outcome.complete);
   EXPECT_EQ(outcome.sessions, 1u);
 }
 

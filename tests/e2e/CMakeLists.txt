@@ -120,7 +120,9 @@ syntropy_e2e_test(import TIMEOUT 300)
 syntropy_e2e_test(moving TIMEOUT 300)
 syntropy_e2e_test(partition TIMEOUT 600)
 syntropy_e2e_test(protocol_attack TIMEOUT 300)
+syntropy_e2e_test(repair TIMEOUT 300)
 syntropy_e2e_test(salvage TIMEOUT 600)
 
 # Skipped unless the servers of peers.txt are installed: tools/test --peers.
 syntropy_e2e_test(peers_moving TIMEOUT 900 LABELS peers)
+syntropy_e2e_test(peers_repair TIMEOUT 300 LABELS peers)

@@ -223,7 +223,9 @@ class Options(CompareTest):
         connection = self.connect(redis)
         connection.call("SELECT", 3)
         connection.call("SET", "k", "v")
-        self.assert_equal(url(redis), node(server))
+        self.assert_equal(url(redis), node(server), "--db", 0)
+        self.assertEqual(self.found(self.compare(url(redis), node(server))[1]),
+                         {"missing_there": ["k"]})
         self.assertEqual(self.found(self.compare(url(redis, database="/3"), node(server))[1]),
                          {"missing_there": ["k"]})
         code, _ = self.compare(url(redis), node(server), "--db", 3, command="repair")

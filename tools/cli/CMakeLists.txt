@@ -21,7 +21,12 @@ add_library(
   resp_router.cc
   row_comparison.cc
   store_check.cc
-  tree_problems.cc)
+  tree_problems.cc
+  value_repair.cc
+  resp_collection.cc
+  server_survey.cc
+  staged_copy.cc
+  text_server.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_resp syntropy_services syntropy_keyspace syntropy_trees
                       syntropy::hiredis CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL

@@ -29,7 +29,8 @@ struct CompareOptions {
   Side b;
   std::string slots;  // "0-100,200"; empty: all
   ScanOptions scan;
-  uint32_t database = 0;  // where a URL names none
+  uint32_t database = 0;         // where a URL names none
+  bool database_chosen = false;  // else all are compared, unless a URL names one
   ComparisonOptions comparison;
   uint64_t limit_keys_per_second = 0;   // 0: no limit, as below
   uint64_t limit_bytes_per_second = 0;  // of both sides together

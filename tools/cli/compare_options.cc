@@ -19,8 +19,10 @@ void add_selection_options(CLI::App& command, CompareOptions* options) {
                                  : "expected slots from 0 to 16383, got '" + text + "'";
       });
   command.add_option("--match", options->scan.match, "Only keys that match this glob pattern");
-  command.add_option("--db", options->database, "Database on both sides, unless a URL names one")
-      ->capture_default_str();
+  command
+      .add_option("--db", options->database,
+                  "Only this database, on each side whose URL names none; default: all")
+      ->each([options](const std::string&) { options->database_chosen = true; });
   command.add_flag("--ignore-ttl", options->comparison.ignore_ttl, "Don't compare expiries");
   command
       .add_option(

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdio>
 #include <memory>
 #include <thread>
 
@@ -13,7 +14,7 @@
 #include "tools/cli/directory_side.h"
 #include "tools/cli/node_side.h"
 #include "tools/cli/progress.h"
-#include "tools/cli/row_comparison.h"
+#include "tools/cli/value_repair.h"
 
 namespace syntropy {
 namespace {
@@ -51,14 +52,21 @@ class RowHost final : public RowComparisonHost {
   Progress progress_;
 };
 
-/// What a run does to rows.
-ReconcilePlan plan_of(const CompareOptions& options) {
-  ReconcilePlan plan;
+bool is_snapshot(const Endpoint& endpoint) {
+  return endpoint.kind == Endpoint::Kind::kDirectory &&
+         DirectorySide::is_snapshot(endpoint.directory);
+}
+
+/// What a run does to values.
+ValueRepairPlan plan_of(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
+  ValueRepairPlan plan;
   if (!options.slots.empty()) plan.slots = *parse_slots(options.slots);
   if (!options.repair) return plan;
-  // A row's version says which is the newer one, so nothing speaks against going both ways.
-  const Direction direction =
-      options.direction_chosen ? options.repair->direction : Direction::kBoth;
+  // Versions say which write is newer, so both sides can take. A snapshot is there to stay as it is.
+  Direction direction = Direction::kBoth;
+  if (is_snapshot(b)) direction = Direction::kPull;
+  if (is_snapshot(a)) direction = Direction::kPush;
+  if (options.direction_chosen) direction = options.repair->direction;
   plan.pull = direction != Direction::kPush;
   plan.push = direction != Direction::kPull;
   return plan;
@@ -72,7 +80,7 @@ struct Side {
 };
 
 /// `written`: rows are going to be written to it.
-Result<Side> open_side(const Endpoint& endpoint, const ReconcilePlan& plan, bool written) {
+Result<Side> open_side(const Endpoint& endpoint, const ValueRepairPlan& plan, bool written) {
   Side opened;
   if (endpoint.kind == Endpoint::Kind::kDirectory) {
     Result<std::unique_ptr<DirectorySide>> side = DirectorySide::open(endpoint.directory, written);
@@ -92,34 +100,34 @@ Result<Side> open_side(const Endpoint& endpoint, const ReconcilePlan& plan, bool
   return opened;
 }
 
-std::string owner_text(const RowOwner& owner) {
-  return owner.database == 0 ? std::string() : fmt::format("database {}", owner.database);
-}
-
 /// One run over two sides.
 class RowRun {
  public:
-  RowRun(const CompareOptions& options, const ReconcilePlan& plan, Side& a, Side& b)
+  RowRun(const CompareOptions& options, const ValueRepairPlan& plan, Side& a, Side& b)
       : options_(options), plan_(plan), a_(a), b_(b), host_(options, *a.side, *b.side) {}
 
   Status run(ComparisonReport* report) {
     const bool dry = options_.repair && options_.repair->dry_run;
     const bool mends = plan_.mends() && !dry;
-    ReconcilePlan looking;
+    ValueRepairPlan looking;
     looking.slots = plan_.slots;
     RowComparisonOptions comparing;
     comparing.rechecks = options_.comparison.rechecks;
     comparing.recheck_delay_ms = options_.comparison.recheck_delay_ms;
     comparing.patience_ms = static_cast<uint64_t>(options_.timeout_s * 1000);
-    RowComparison comparison(*a_.side, *b_.side, comparing, host_);
-    const Result<RowOutcome> found = comparison.run(mends ? plan_ : looking);
+    ValueRepair repair(*a_.side, *b_.side, comparing, host_);
+    const Result<ValueOutcome> found =
+        repair.run(mends ? plan_ : looking, [&](const Difference& difference) {
+          std::vector<Difference>& first = report->first[difference.kind];
+          if (first.size() < options_.max_keys) first.push_back(difference);
+        });
     if (!found.ok()) return found.status();
     take(*found, report);
     report->dry_run = dry;
     if (mends) {
-      const Result<RowOutcome> left = comparison.run(looking);
+      const Result<ValueOutcome> left = repair.run(looking, [](const Difference&) {});
       if (!left.ok()) return left.status();
-      report->repair->left = left->total();
+      report->repair->left = left->total() - std::min(left->total(), report->repair->failed);
       take_proof(*left, report);
       for (const Side* side : {&a_, &b_}) {
         if (side->directory == nullptr) continue;
@@ -135,21 +143,14 @@ class RowRun {
   }
 
  private:
-  void take(const RowOutcome& found, ComparisonReport* report) const {
-    report->counts.compared = found.rows;
+  void take(const ValueOutcome& found, ComparisonReport* report) const {
+    report->counts.compared = found.rows.rows;
     report->counts.differences = found.counts;
-    report->counts.exact = found.exact;
-    for (const auto& [owner, kind] : found.differences) {
-      std::vector<Difference>& first = report->first[kind];
-      if (first.size() < options_.max_keys) first.push_back({kind, owner.key, owner_text(owner)});
-    }
     report->proof.emplace();
     report->proof->in_use = a_.side->in_use() || b_.side->in_use();
     take_proof(found, report);
     if (!options_.repair) return;
-    RepairCounts& repair = report->repair.emplace();
-    repair.copied_to_a = found.rows_pulled;
-    repair.copied_to_b = found.rows_pushed;
+    RepairCounts& repair = report->repair.emplace(found.repair);
     if (!options_.repair->dry_run) return;
     using Kind = Difference::Kind;
     if (plan_.pull) repair.copied_to_a = report->counts.of(Kind::kMissingHere);
@@ -157,8 +158,10 @@ class RowRun {
     repair.by_version = report->counts.of(Kind::kDifferent);
   }
 
-  static void take_proof(const RowOutcome& found, ComparisonReport* report) {
+  static void take_proof(const ValueOutcome& values, ComparisonReport* report) {
+    const RowOutcome& found = values.rows;
     RowProof& proof = *report->proof;
+    proof.equal_by_value = values.equal_by_value;
     proof.proven = found.proven;
     proof.on_their_way = found.on_their_way;
     proof.sessions += found.sessions;
@@ -168,14 +171,14 @@ class RowRun {
   }
 
   const CompareOptions& options_;
-  const ReconcilePlan& plan_;
+  const ValueRepairPlan& plan_;
   Side& a_;
   Side& b_;
   RowHost host_;
 };
 
 /// A node that became a replica meanwhile, or takes no writes for another reason.
-Status explained(const Status& status, const ReconcilePlan& plan) {
+Status explained(const Status& status, const ValueRepairPlan& plan) {
   if (!plan.mends() || status.message().find("follows another") == std::string_view::npos) {
     return status;
   }
@@ -185,12 +188,16 @@ Status explained(const Status& status, const ReconcilePlan& plan) {
 }  // namespace
 
 int run_compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
-  const ReconcilePlan plan = plan_of(options);
+  const ValueRepairPlan plan = plan_of(a, b, options);
   const bool dry = options.repair && options.repair->dry_run;
   Result<Side> side_a = open_side(a, plan, plan.pull && !dry);
   if (!side_a.ok()) return report_failure(side_a.status());
   Result<Side> side_b = open_side(b, plan, plan.push && !dry);
   if (!side_b.ok()) return report_failure(side_b.status());
+  if (options.repair && !options.direction_chosen && plan.pull != plan.push && !options.json) {
+    std::printf("%s is a snapshot, so it is only read; --direction overrides that\n",
+                plan.push ? "A" : "B");
+  }
   ComparisonReport report;
   report.a = a.text();
   report.b = b.text();

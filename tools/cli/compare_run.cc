@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <thread>
 
 #include "storage/base/clock.h"
@@ -12,6 +13,8 @@
 #include "tools/cli/compare.h"
 #include "tools/cli/comparison_report.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/server_survey.h"
+#include "tools/cli/text_server.h"
 
 namespace syntropy {
 namespace {
@@ -37,7 +40,6 @@ class KeyHost final : public ComparisonHost {
                  throttle_us(bytes, options_.limit_bytes_per_second, elapsed_us));
     if (wait_us != 0) std::this_thread::sleep_for(std::chrono::microseconds(wait_us));
   }
-  uint64_t elapsed_us() const { return clock_.monotonic_us() - started_us_; }
   void clear() { progress_.clear(); }
 
  private:
@@ -72,69 +74,162 @@ ScanOptions scan_of(const CompareOptions& options) {
   return scan;
 }
 
-Result<std::unique_ptr<RespKeyServer>> open_side(const Endpoint& endpoint,
-                                                 const CompareOptions& options,
-                                                 const Clock& clock) {
-  return RespKeyServer::open(endpoint.address, endpoint.database.value_or(options.database),
-                             scan_of(options), clock);
-}
+/// One side, and the database of it that was opened first.
+struct KeySide {
+  const Endpoint& endpoint;
+  std::string_view name;
+  std::unique_ptr<RespKeyServer> server = nullptr;
+  DatabaseSurvey survey = {};
+};
 
-/// One run over two servers.
+/// One run over two servers: their databases, and their libraries of functions.
 class KeyRun {
  public:
-  KeyRun(const CompareOptions& options, KeyServer& a, KeyServer& b)
-      : options_(options), a_(a), b_(b), host_(options, a, b) {}
+  KeyRun(const CompareOptions& options, const Endpoint& a, const Endpoint& b,
+         ComparisonReport* report)
+      : options_(options), a_{a, "A"}, b_{b, "B"}, report_(*report) {}
 
-  Status run(ComparisonReport* report) {
-    ComparisonOptions comparing = options_.comparison;
-    if (!options_.slots.empty()) comparing.slots = *parse_slots(options_.slots);
-    const RepairOptions repairing = options_.repair.value_or(RepairOptions{});
-    KeyRepair repair(a_, b_, repairing, [&](Mending mending, const Difference& difference) {
-      if (repairing.dry_run) tell(mending, difference);
-    });
-    Comparison comparison(a_, b_, comparing, host_, [&](std::span<const Difference> differences) {
-      for (const Difference& difference : differences) {
-        std::vector<Difference>& first = report->first[difference.kind];
-        if (first.size() < options_.max_keys) first.push_back(difference);
+  Status run() {
+    const uint64_t started_us = clock_.monotonic_us();
+    if (options_.repair) report_.repair.emplace();
+    report_.dry_run = options_.repair && options_.repair->dry_run;
+    report_.max_remembered = options_.comparison.max_remembered;
+    Status status = open(&a_);
+    if (status.ok()) status = open(&b_);
+    if (!status.ok()) return status;
+    status = compare(*a_.server, *b_.server, [](std::string_view why) { return std::string(why); });
+    if (!options_.database_chosen && !a_.endpoint.database && !b_.endpoint.database) {
+      if (status.ok()) status = compare_other_databases();
+      if (status.ok() && options_.slots.empty() && options_.scan.match.empty()) {
+        status = compare_libraries();
       }
-      return options_.repair ? repair.mend(differences) : Status();
-    });
-    const Status status = comparison.run();
-    host_.clear();
-    report->counts = comparison.counts();
-    report->traffic_a = a_.traffic();
-    report->traffic_b = b_.traffic();
-    report->elapsed_us = host_.elapsed_us();
-    report->max_remembered = comparing.max_remembered;
-    report->dry_run = repairing.dry_run;
-    if (options_.repair) report->repair = repair.counts();
+    }
+    add_traffic(*a_.server, *b_.server);
+    report_.elapsed_us = clock_.monotonic_us() - started_us;
     return status;
   }
 
  private:
-  void tell(Mending mending, const Difference& difference) {
-    if (options_.json) return;
-    host_.clear();
-    std::printf("would %s  %s\n", std::string(mending_text(mending)).c_str(),
-                quoted_key(difference.key).c_str());
+  /// Adds to the reason for a difference where the key is.
+  using Place = std::function<std::string(std::string_view why)>;
+
+  Status open(KeySide* side) {
+    const uint32_t database = side->endpoint.database.value_or(options_.database);
+    auto server = RespKeyServer::open(side->endpoint.address, database, scan_of(options_), clock_);
+    if (!server.ok()) return server.status();
+    side->server = std::move(*server);
+    Result<DatabaseSurvey> survey = survey_databases(side->server->router());
+    if (!survey.ok()) return survey.status();
+    side->survey = std::move(*survey);
+    if (database == 0 || !side->survey.ignores_select) return {};
+    return Status::invalid_argument(side->endpoint.text() + " has only database 0");
+  }
+
+  /// A database that the side doesn't have is empty, and takes nothing.
+  Result<std::unique_ptr<KeyServer>> open_database(const KeySide& side, uint32_t database) {
+    if (!side.survey.ignores_select) {
+      auto server = RespKeyServer::open(side.endpoint.address, database, scan_of(options_), clock_);
+      if (server.ok()) return std::unique_ptr<KeyServer>(std::move(*server));
+      // If SELECT is only forbidden, the database may hold keys, and must not pass for empty.
+      const Status& refused = server.status();
+      const bool is_empty = side.survey.used ? !side.survey.used->contains(database)
+                                             : refused.message().find(": ERR") != std::string::npos;
+      if (!is_empty || !refused.is(StatusCode::kInvalidArgument)) return refused;
+    }
+    const std::string refusal = fmt::format("{} has no database {}", side.name, database);
+    return std::unique_ptr<KeyServer>(std::make_unique<TextServer>(
+        [] { return TextServer::Texts(); },
+        [refusal](const std::string&, const std::optional<std::string>&) { return refusal; }));
+  }
+
+  Status compare_other_databases() {
+    constexpr uint32_t kUsualDatabases = 16;  // are tried where a server doesn't tell
+    std::set<uint32_t> databases;
+    for (const KeySide* const side : {&a_, &b_}) {
+      if (side->survey.used) databases.insert(side->survey.used->begin(), side->survey.used->end());
+      for (uint32_t db = 0; !side->survey.used && db < kUsualDatabases; ++db) databases.insert(db);
+    }
+    databases.erase(0);
+    for (const uint32_t db : databases) {
+      const auto at_a = open_database(a_, db);
+      if (!at_a.ok()) return at_a.status();
+      const auto at_b = open_database(b_, db);
+      if (!at_b.ok()) return at_b.status();
+      const Status status =
+          compare(**at_a, **at_b, [db](std::string_view why) { return in_database(db, why); });
+      add_traffic(**at_a, **at_b);
+      if (!status.ok()) return status;
+    }
+    return {};
+  }
+
+  Status compare_libraries() {
+    for (const KeySide* const side : {&a_, &b_}) {
+      const Status listed = load_libraries(side->server->router()).status();
+      if (listed.ok()) continue;
+      return {listed.code(),
+              fmt::format("the functions of {} cannot be compared: {}. With --match '*', only "
+                          "keys are compared",
+                          side->name, listed.message())};
+    }
+    const auto libraries_of = [](RespRouter& router) {
+      return TextServer([&router] { return load_libraries(router); },
+                        [&router](const std::string& name, const std::optional<std::string>& code) {
+                          return store_library(router, name, code);
+                        });
+    };
+    TextServer at_a = libraries_of(a_.server->router());
+    TextServer at_b = libraries_of(b_.server->router());
+    return compare(at_a, at_b, [](std::string_view) { return std::string(kLibraryNote); });
+  }
+
+  Status compare(KeyServer& a, KeyServer& b, const Place& place) {
+    KeyHost host(options_, a, b);
+    ComparisonOptions comparing = options_.comparison;
+    if (!options_.slots.empty()) comparing.slots = *parse_slots(options_.slots);
+    const RepairOptions repairing = options_.repair.value_or(RepairOptions{});
+    const std::string note = place("").empty() ? "" : "  " + place("");
+    KeyRepair repair(a, b, repairing, [&](Mending mending, const Difference& difference) {
+      if (!repairing.dry_run || options_.json) return;
+      host.clear();
+      std::printf("would %s  %s%s\n", std::string(mending_text(mending)).c_str(),
+                  quoted_key(difference.key).c_str(), note.c_str());
+    });
+    Comparison comparison(a, b, comparing, host, [&](std::span<const Difference> differences) {
+      for (const Difference& difference : differences) {
+        std::vector<Difference>& first = report_.first[difference.kind];
+        if (first.size() >= options_.max_keys) continue;
+        first.push_back({difference.kind, difference.key, place(difference.why)});
+      }
+      return options_.repair ? repair.mend(differences) : Status();
+    });
+    const Status status = comparison.run();
+    host.clear();
+    report_.counts.add(comparison.counts());
+    if (report_.repair) report_.repair->add(repair.counts(), place(""));
+    return status;
+  }
+
+  void add_traffic(const KeyServer& a, const KeyServer& b) {
+    for (const auto& [server, sum] :
+         {std::pair(&a, &report_.traffic_a), std::pair(&b, &report_.traffic_b)}) {
+      sum->bytes += server->traffic().bytes;
+      sum->round_trips += server->traffic().round_trips;
+    }
   }
 
   const CompareOptions& options_;
-  KeyServer& a_;
-  KeyServer& b_;
-  KeyHost host_;
+  const SystemClock clock_{};
+  KeySide a_;
+  KeySide b_;
+  ComparisonReport& report_;
 };
 
 int run_compare_keys(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
-  const SystemClock clock;
-  const auto server_a = open_side(a, options, clock);
-  if (!server_a.ok()) return report_failure(server_a.status());
-  const auto server_b = open_side(b, options, clock);
-  if (!server_b.ok()) return report_failure(server_b.status());
   ComparisonReport report;
   report.a = a.text();
   report.b = b.text();
-  const Status status = KeyRun(options, **server_a, **server_b).run(&report);
+  const Status status = KeyRun(options, a, b, &report).run();
   if (status.ok()) return print_report(report, options.json);
   // What had been mended until then stays so, and is worth knowing.
   if (report.repair && report.repair->mended() != 0) {

@@ -78,8 +78,35 @@ std::string_view kind_name(Kind kind) {
   return "unknown";
 }
 
+std::string what_differs(const CollectionFacts& a, const CollectionFacts& b,
+                         std::optional<uint64_t> tolerance_ms) {
+  if (a.elements != b.elements) return "value";
+  const auto is_near = [&](const auto& one, const auto& other) {
+    return one.first == other.first &&
+           static_cast<uint64_t>(std::abs(one.second - other.second)) <= *tolerance_ms;
+  };
+  if (tolerance_ms && !std::ranges::equal(a.field_expiries, b.field_expiries, is_near)) {
+    return "expiry of fields";
+  }
+  if (a.groups != b.groups) return "consumer groups";
+  for (const auto& [name, value] : a.counters) {
+    if (b.counters.contains(name) && b.counters.at(name) != value) return name;
+  }
+  return {};
+}
+
 uint64_t ComparisonCounts::total() const {
   return std::accumulate(differences.begin(), differences.end(), uint64_t{0});
+}
+
+void ComparisonCounts::add(const ComparisonCounts& more) {
+  walked_a += more.walked_a;
+  walked_b += more.walked_b;
+  compared += more.compared;
+  for (size_t kind = 0; kind < differences.size(); ++kind) {
+    differences[kind] += more.differences[kind];
+  }
+  exact = exact && more.exact;
 }
 
 Status Comparison::run() {
@@ -196,6 +223,7 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
     if (a.form == Form::kAbsent || !may_be_equal(a, b)) continue;
     open.push_back(i);
     states.push_back(a);
+    states.back().memory_bytes = std::max(a.memory_bytes, b.memory_bytes);
   }
   for (size_t begin = 0, end = 0; begin < open.size(); begin = end) {
     end = fetch_end(states, begin);
@@ -207,10 +235,16 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
       const std::vector<size_t>& part = parts[strings ? 0 : 1];
       if (part.empty()) continue;
       std::vector<Look*> targets;
-      for (const size_t index : part) targets.push_back(&looks[index]);
+      std::vector<KeyState> at_a;
+      std::vector<KeyState> at_b;
+      for (const size_t index : part) {
+        targets.push_back(&looks[index]);
+        at_a.push_back((*of_a)[index]);
+        at_b.push_back((*of_b)[index]);
+      }
       const std::vector<std::string> some = picked(keys, part);
       const Status status =
-          strings ? look_at_strings(some, targets) : look_at_others(some, targets);
+          strings ? look_at_strings(some, targets) : look_at_others(some, at_a, at_b, targets);
       if (!status.ok()) return status;
     }
   }
@@ -234,9 +268,11 @@ Status Comparison::look_at_strings(Keys keys, std::span<Look* const> looks) {
   return {};
 }
 
-Status Comparison::look_at_others(Keys keys, std::span<Look* const> looks) {
-  const auto [of_a, of_b] =
-      ask_both(a_, b_, [&](KeyServer& server) { return server.contents(keys); });
+Status Comparison::look_at_others(Keys keys, std::span<const KeyState> at_a,
+                                  std::span<const KeyState> at_b, std::span<Look* const> looks) {
+  const auto [of_a, of_b] = ask_both(a_, b_, [&](KeyServer& server) {
+    return server.contents(keys, &server == &a_ ? at_a : at_b);
+  });
   if (!of_a.ok()) return of_a.status();
   if (!of_b.ok()) return of_b.status();
   for (size_t i = 0; i < keys.size(); ++i) {
@@ -251,23 +287,32 @@ Status Comparison::look_at_others(Keys keys, std::span<Look* const> looks) {
     }
     if (!a.payload.empty() && a.payload == b.payload) continue;
     // Equal payloads are equal keys; of different ones it may be but the encoding that differs.
-    const Status status = look_at_elements(keys[i], a.type, looks[i]);
+    const Status status = look_at_elements(keys[i], at_a[i], at_b[i], looks[i]);
     if (!status.ok()) return status;
-    if (looks[i]->equal) continue;
-    mix(hash(a.payload), &looks[i]->fingerprint);
-    mix(hash(b.payload), &looks[i]->fingerprint);
   }
   return {};
 }
 
-Status Comparison::look_at_elements(const std::string& key, const std::string& type, Look* look) {
-  const auto [of_a, of_b] =
-      ask_both(a_, b_, [&](KeyServer& server) { return server.elements(key, type); });
-  if (!of_a.ok()) return of_a.status();
-  if (!of_b.ok()) return of_b.status();
-  if (!of_a->empty() && *of_a == *of_b) return {};
+Status Comparison::look_at_elements(const std::string& key, const KeyState& at_a,
+                                    const KeyState& at_b, Look* look) {
+  const auto [of_a, of_b] = ask_both(
+      a_, b_, [&](KeyServer& server) { return server.facts(key, &server == &a_ ? at_a : at_b); });
+  for (const Result<CollectionFacts>* const facts : {&of_a, &of_b}) {
+    if (facts->ok()) continue;
+    if (!facts->status().is(StatusCode::kInvalidArgument)) return facts->status();
+    look->equal = false;
+    look->why = facts->status().message();
+    return {};
+  }
+  const std::string what = what_differs(
+      *of_a, *of_b, options_.ignore_ttl ? std::nullopt : std::optional(options_.ttl_tolerance_ms));
+  if (what.empty()) return {};
   look->equal = false;
-  look->why = "value of a " + type;
+  look->why = what + " of a " + at_a.type;
+  for (const CollectionFacts* const facts : {&*of_a, &*of_b}) {
+    mix(facts->elements, &look->fingerprint);
+    mix(facts->groups, &look->fingerprint);
+  }
   return {};
 }
 

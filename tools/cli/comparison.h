@@ -72,6 +72,7 @@ struct ComparisonCounts {
   uint64_t of(Difference::Kind kind) const { return differences[static_cast<size_t>(kind)]; }
   /// Of all kinds.
   uint64_t total() const;
+  void add(const ComparisonCounts& more);
 };
 
 /// What a comparison needs of the world.
@@ -124,8 +125,10 @@ class Comparison {
   Look look_at_states(const KeyState& a, const KeyState& b) const;
   bool same_expiry(const KeyState& a, const KeyState& b) const;
   Status look_at_strings(Keys keys, std::span<Look* const> looks);
-  Status look_at_others(Keys keys, std::span<Look* const> looks);
-  Status look_at_elements(const std::string& key, const std::string& type, Look* look);
+  Status look_at_others(Keys keys, std::span<const KeyState> at_a, std::span<const KeyState> at_b,
+                        std::span<Look* const> looks);
+  Status look_at_elements(const std::string& key, const KeyState& at_a, const KeyState& at_b,
+                          Look* look);
 
   void put_in_question(std::string key, uint64_t fingerprint);
   /// Looks again at the keys whose time has come; with `all`, waits until none is in question.

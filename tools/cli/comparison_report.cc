@@ -64,11 +64,7 @@ void add_differences(const ComparisonReport& report, std::string* out) {
                out);
     }
   }
-  if (!report.counts.exact && report.proof) {
-    add_line("",
-             "too many differences to track: the counts are rows, and only some keys are listed",
-             out);
-  } else if (!report.counts.exact) {
+  if (!report.counts.exact) {
     add_line(
         "",
         fmt::format(
@@ -112,7 +108,10 @@ std::string proof_text(const ComparisonReport& report) {
            " keys were in flight: they differed at first, then matched";
   }
   if (!proof.proven) return "NONE: rows changed while they were compared";
-  return differs ? "all differences were found" : "the sums of all rows agree";
+  if (differs) return "all differences were found";
+  if (proof.equal_by_value == 0) return "the sums of all rows agree";
+  return "all values agree; " + with_separators(proof.equal_by_value) +
+         " keys were compared by value";
 }
 
 void add_proof(const ComparisonReport& report, std::string* out) {
@@ -141,6 +140,7 @@ std::string verdict(const ComparisonReport& report) {
 nlohmann::json proof_json(const RowProof& proof) {
   return {{"proven", proof.proven},
           {"keys_on_their_way", proof.on_their_way},
+          {"keys_equal_by_value", proof.equal_by_value},
           {"sessions", proof.sessions},
           {"round_trips", proof.round_trips},
           {"identify_bytes", proof.identify_bytes},
@@ -184,6 +184,11 @@ std::string quoted_key(std::string_view key) {
     }
   }
   return text + '"';
+}
+
+std::string in_database(uint32_t db, std::string_view why) {
+  if (db == 0) return std::string(why);
+  return fmt::format("database {}{}{}", db, why.empty() ? "" : ", ", why);
 }
 
 std::string_view mending_text(Mending mending) {

@@ -19,9 +19,10 @@ namespace syntropy {
 
 /// Of a comparison row by row (tools/cli/row_comparison.h).
 struct RowProof {
-  bool proven = false;        // what is told is complete
-  bool in_use = false;        // a side was: what isn't proven is no bad news yet
-  uint64_t on_their_way = 0;  // keys that differed and then no longer did
+  bool proven = false;          // what is told is complete
+  bool in_use = false;          // a side was: what isn't proven is no bad news yet
+  uint64_t on_their_way = 0;    // keys that differed and then no longer did
+  uint64_t equal_by_value = 0;  // keys whose rows differ, but not their values
   unsigned sessions = 0;
   uint64_t round_trips = 0;
   uint64_t identify_bytes = 0;  // of what the two sides said to each other, to find rows
@@ -49,6 +50,10 @@ struct ComparisonReport {
 
 /// `key` as Redis' tools write it: in quotes, with \" \\ \n \r \t and \x00 for what is no ASCII.
 std::string quoted_key(std::string_view key);
+/// Difference::why of a library of functions; Difference::key is then its name.
+inline constexpr std::string_view kLibraryNote = "library of functions";
+/// Difference::why of a key in that database: "database 3, value". Database 0 isn't named.
+std::string in_database(uint32_t db, std::string_view why);
 /// "copy to B" and so on.
 std::string_view mending_text(Mending mending);
 

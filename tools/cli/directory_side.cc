@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
+
+#include "server/trees/value_exchange.h"
 
 namespace syntropy {
 
@@ -21,12 +24,10 @@ Result<std::unique_ptr<DirectorySide>> DirectorySide::open(const std::string& di
   return std::unique_ptr<DirectorySide>(new DirectorySide(std::move(*store)));
 }
 
-Result<ReconcileSide::Step> DirectorySide::begin(const ReconcilePlan& plan) {
+Result<ReconcileSide::Step> DirectorySide::begin(const SlotRanges& slots) {
   ReconcileOptions options;
   options.tagged_fetches = store_->keyspace().shared().parts.any;
-  options.slots = plan.slots;
-  options.pull = plan.pull;
-  options.push = plan.push;
+  options.slots = slots;
   return conversation_.begin(options);
 }
 
@@ -39,6 +40,17 @@ Result<std::vector<std::string>> DirectorySide::answer(const std::vector<std::st
   answers.reserve(requests.size());
   for (const std::string& request : requests) answers.push_back(conversation_.answer(request));
   return answers;
+}
+
+Result<std::string> DirectorySide::exchange(const std::string& request) {
+  return serve_values(store_->keyspace(), request, [] { return Status(); });
+}
+
+// RocksDB writes IDENTITY when it opens a store for writing, and leaves it out of a checkpoint.
+bool DirectorySide::is_snapshot(const std::string& dir) {
+  std::error_code ignored;
+  return std::filesystem::exists(dir + "/CURRENT", ignored) &&
+         !std::filesystem::exists(dir + "/IDENTITY", ignored);
 }
 
 Result<uint64_t> DirectorySide::stale_slots() {

@@ -20,12 +20,16 @@ class DirectorySide final : public ReconcileSide {
   static Result<std::unique_ptr<DirectorySide>> open(const std::string& dir, bool writable);
   ~DirectorySide() override;
 
+  /// Whether it is a snapshot, or a copy of one, on which no node has run.
+  static bool is_snapshot(const std::string& dir);
+
   /// Of one that was mended, when it is over: as DirectoryStore::close().
   Status close() { return store_->close(); }
 
-  Result<Step> begin(const ReconcilePlan& plan) override;
+  Result<Step> begin(const SlotRanges& slots) override;
   Result<Step> go_on(const std::vector<std::string>& replies) override;
   Result<std::vector<std::string>> answer(const std::vector<std::string>& requests) override;
+  Result<std::string> exchange(const std::string& request) override;
   Result<uint64_t> stale_slots() override;
   bool in_use() const override { return false; }
   Traffic traffic() const override { return {}; }

@@ -84,13 +84,19 @@ Status KeyRepair::copy_some(KeyServer& from, KeyServer& to, Keys keys,
     }
   }
   // In both directions nobody's key is replaced, not even one that came a moment ago.
-  const auto failures = to.write(copies, options_.direction == Direction::kBoth);
+  const bool only_absent = options_.direction == Direction::kBoth;
+  const auto failures = to.write(copies, only_absent);
   if (!failures.ok()) return failures.status();
   for (size_t i = 0; i < copies.size(); ++i) {
-    if ((*failures)[i].empty()) {
+    Result<std::string> failure = (*failures)[i];
+    // Whatever the words of the refusal are, ordinary commands may serve.
+    if (!failure->empty()) failure = to.rebuild(copies[i], from, only_absent);
+    if (!failure.ok()) return failure.status();
+    if (failure->empty()) {
       ++*copied;
     } else {
-      note_failure(copies[i].key, (*failures)[i]);
+      const bool was_sent = !copies[i].value.empty() && *failure != (*failures)[i];
+      counts_.note_failure(copies[i].key, was_sent ? (*failures)[i] + "; " + *failure : *failure);
     }
   }
   return {};
@@ -115,15 +121,29 @@ Status KeyRepair::erase(KeyServer& at, KeyServer& other, const std::vector<std::
     if ((*failures)[i].empty()) {
       ++*erased;
     } else {
-      note_failure(lacking[i], (*failures)[i]);
+      counts_.note_failure(lacking[i], (*failures)[i]);
     }
   }
   return {};
 }
 
-void KeyRepair::note_failure(const std::string& key, const std::string& why) {
-  ++counts_.failed;
-  if (counts_.failures.size() < kMaxFailuresTold) counts_.failures.push_back(key + ": " + why);
+void RepairCounts::add(const RepairCounts& more, const std::string& place) {
+  copied_to_a += more.copied_to_a;
+  copied_to_b += more.copied_to_b;
+  erased_at_a += more.erased_at_a;
+  erased_at_b += more.erased_at_b;
+  by_version += more.by_version;
+  left += more.left;
+  failed += more.failed;
+  for (const std::string& failure : more.failures) {
+    if (failures.size() == kMaxFailuresTold) break;
+    failures.push_back(place.empty() ? failure : failure + " (" + place + ")");
+  }
+}
+
+void RepairCounts::note_failure(const std::string& key, const std::string& why) {
+  ++failed;
+  if (failures.size() < kMaxFailuresTold) failures.push_back(key + ": " + why);
 }
 
 }  // namespace syntropy

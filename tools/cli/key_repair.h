@@ -48,6 +48,9 @@ struct RepairCounts {
   std::vector<std::string> failures;  // why, the first of them, with their keys
 
   uint64_t mended() const { return copied_to_a + copied_to_b + erased_at_a + erased_at_b; }
+  void note_failure(const std::string& key, const std::string& why);
+  /// `place`: where the keys of `more` are, such as "database 3"; may be empty.
+  void add(const RepairCounts& more, const std::string& place);
 };
 
 class KeyRepair {
@@ -71,7 +74,6 @@ class KeyRepair {
   /// Deletes at `at` those that `other` still lacks.
   Status erase(KeyServer& at, KeyServer& other, const std::vector<std::string>& keys,
                uint64_t* erased);
-  void note_failure(const std::string& key, const std::string& why);
 
   KeyServer& a_;
   KeyServer& b_;

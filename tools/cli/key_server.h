@@ -4,13 +4,18 @@
 // Thread safety: a server belongs to one thread at a time.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/base/status.h"
+#include "tools/cli/resp_reply.h"
 
 namespace syntropy {
 
@@ -22,6 +27,8 @@ struct KeyState {
   uint64_t length = 0;         // kString: bytes of the value
   int64_t expires_at_ms = -1;  // Unix time; -1: never
   std::string type = {};       // kOther: "hash"
+  uint64_t elements = 0;       // kOther; 0: none, or not known
+  uint64_t memory_bytes = 0;   // kOther: the server's estimate; 0: not known
 
   bool operator==(const KeyState&) const = default;
 };
@@ -32,11 +39,31 @@ struct KeyContents {
   std::string payload;  // DUMP without its version and checksum; empty: the server cannot tell
 };
 
+/// What equal collections have in common, whatever their server and encoding.
+struct CollectionFacts {
+  uint64_t elements = 0;  // a hash of all of them
+  /// The hash of each field that expires, and when, in Unix milliseconds. Sorted.
+  std::vector<std::pair<uint64_t, int64_t>> field_expiries = {};
+  uint64_t groups = 0;  // a hash of a stream's groups, consumers and pending entries
+  /// Of a stream: its last id and the like, by name. Older servers lack some.
+  std::map<std::string, std::string> counters = {};
+};
+
+/// What differs between two collections: "value", "expiry of fields"; empty: nothing. Expiries may be
+/// `tolerance_ms` apart; without it, they aren't compared.
+std::string what_differs(const CollectionFacts& a, const CollectionFacts& b,
+                         std::optional<uint64_t> tolerance_ms);
+
+/// kIfSupported: the commands set what older servers don't have, so their errors don't count.
+enum class Need : uint8_t { kRequired, kIfSupported };
+/// Runs commands on one key, in their order.
+using CommandSink = std::function<Status(std::vector<RespCommand> commands, Need need)>;
+
 /// All that is needed to write a key elsewhere.
 struct KeyCopy {
   std::string key;
   KeyState state;
-  std::string value;  // kString: the value; kOther: what DUMP answered
+  std::string value;  // kString: the value; kOther: what DUMP answered, empty if it didn't serve
 };
 
 /// Some of the keys of a walk.
@@ -54,7 +81,7 @@ using Keys = std::span<const std::string>;
 
 /// How much is fetched at once. Bounds what a pipeline takes of memory, here and at the server.
 inline constexpr uint64_t kFetchBytes = uint64_t{16} << 20;
-/// What a key that is no string is counted as, for nobody says how long it is.
+/// What a key that is no string is counted as, at least: not every server says how long it is.
 inline constexpr uint64_t kAssumedOtherBytes = uint64_t{1} << 20;
 
 /// The end of the keys from `begin` on whose values are fetched at once: at least one, then up to
@@ -64,7 +91,8 @@ inline size_t fetch_end(std::span<const KeyState> states, size_t begin) {
   size_t end = begin;
   while (end < states.size()) {
     const KeyState& state = states[end];
-    bytes += state.form == KeyState::Form::kOther ? kAssumedOtherBytes : state.length;
+    const bool is_other = state.form == KeyState::Form::kOther;
+    bytes += is_other ? std::max(kAssumedOtherBytes, state.memory_bytes) : state.length;
     if (end > begin && bytes > kFetchBytes) break;
     ++end;
   }
@@ -91,11 +119,11 @@ class KeyServer {
   virtual Result<std::vector<KeyState>> look(Keys keys) = 0;
   /// Values of strings; null: the key is gone, or no string.
   virtual Result<std::vector<std::optional<std::string>>> values(Keys keys) = 0;
-  virtual Result<std::vector<KeyContents>> contents(Keys keys) = 0;
-  /// The elements of a collection, in an order that depends on nothing but them: what is the same
-  /// under two encodings is equal. Empty when the type has no such form or the key is gone.
-  virtual Result<std::vector<std::string>> elements(const std::string& key,
-                                                    const std::string& type) = 0;
+  /// `states`: what look() told of them.
+  virtual Result<std::vector<KeyContents>> contents(Keys keys,
+                                                    std::span<const KeyState> states) = 0;
+  /// Reads a collection in pages. kInvalidArgument says why it can't be read that way.
+  virtual Result<CollectionFacts> facts(const std::string& key, const KeyState& state) = 0;
 
   /// The keys to be written elsewhere, in one go; `states`: what look() told of them. Null: gone,
   /// or changed since.
@@ -105,6 +133,11 @@ class KeyServer {
   /// no failure.
   virtual Result<std::vector<std::string>> write(std::span<const KeyCopy> keys,
                                                  bool only_absent) = 0;
+  /// Gives `sink` the commands that build the value at the key `name`, a few at a time. Errors as
+  /// facts(), and the sink's.
+  virtual Status spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) = 0;
+  /// Writes a key of `from` by ordinary commands, whole or not at all. Empty, or why not.
+  virtual Result<std::string> rebuild(const KeyCopy& copy, KeyServer& from, bool only_absent) = 0;
   /// Deletes keys; per key empty, or why not.
   virtual Result<std::vector<std::string>> erase(Keys keys) = 0;
 

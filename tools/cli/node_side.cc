@@ -12,6 +12,8 @@ namespace {
 
 // A step of a session may merge megabytes of rows, on a node that has other things to do as well.
 constexpr double kStepTimeoutS = 60;
+// No node has a lower proto-max-bulk-len.
+constexpr size_t kArgumentBytes = size_t{1} << 20;
 
 uint64_t number_of(const InfoFields& fields, std::string_view name) {
   const auto field = fields.find(name);
@@ -34,20 +36,12 @@ std::optional<DifferenceKind> kind_of(std::string_view name) {
   return std::nullopt;
 }
 
-std::string_view direction_of(const ReconcilePlan& plan) {
-  if (plan.pull && plan.push) return "BOTH";
-  if (plan.pull) return "PULL";
-  return plan.push ? "PUSH" : "NONE";
-}
-
 void set_figure(std::string_view name, int64_t value, ReconcileSummary* summary) {
   const auto figure = static_cast<uint64_t>(value);
   if (name == "proven") summary->proven = figure != 0;
   if (name == "missing-here") summary->missing_here = figure;
   if (name == "missing-there") summary->missing_there = figure;
   if (name == "different") summary->different = figure;
-  if (name == "rows-pulled") summary->rows_pulled = figure;
-  if (name == "rows-pushed") summary->rows_pushed = figure;
   if (name == "rows-read") summary->rows_read = figure;
   if (name == "identify-bytes") summary->identify_bytes = figure;
   if (name == "row-bytes") summary->row_bytes = figure;
@@ -175,9 +169,9 @@ Result<ReconcileSide::Step> NodeSide::step(RespCommand command) {
   return std::move(*step);
 }
 
-Result<ReconcileSide::Step> NodeSide::begin(const ReconcilePlan& plan) {
-  RespCommand command = {"RECONCILE", "BEGIN", std::string(direction_of(plan))};
-  for (const SlotRange& range : plan.slots.ranges()) {
+Result<ReconcileSide::Step> NodeSide::begin(const SlotRanges& slots) {
+  RespCommand command = {"RECONCILE", "BEGIN", "NONE"};
+  for (const SlotRange& range : slots.ranges()) {
     command.push_back(std::to_string(range.first));
     command.push_back(std::to_string(range.last));
   }
@@ -204,6 +198,19 @@ Result<std::vector<std::string>> NodeSide::answer(const std::vector<std::string>
     answers.push_back(std::move(reply.text));
   }
   return answers;
+}
+
+Result<std::string> NodeSide::exchange(const std::string& request) {
+  std::vector<RespCommand> commands = {{"RECONCILE", "VALUES"}};
+  for (size_t sent = 0; sent < request.size(); sent += kArgumentBytes) {
+    commands.front().push_back(request.substr(sent, kArgumentBytes));
+  }
+  Result<std::vector<RespReply>> replies = connection_.pipeline(commands);
+  if (!replies.ok()) return replies.status();
+  RespReply& reply = replies->front();
+  if (reply.is_error()) return Status::invalid_argument(name_ + " answers: " + reply.text);
+  if (!reply.is_text()) return unexpected("VALUES");
+  return std::move(reply.text);
 }
 
 Result<uint64_t> NodeSide::stale_slots() {
@@ -234,6 +241,8 @@ Result<NodeVerdict> NodeSide::verify(const SlotRange& range) {
     verdict.wrong_leaves.push_back(
         {static_cast<unsigned>(leaves[i].integer), static_cast<uint64_t>(leaves[i + 1].integer)});
   }
+  if (parts.size() == 6) return verdict;
+  for (RespReply& key : parts[6].elements) verdict.broken.push_back(std::move(key.text));
   return verdict;
 }
 

@@ -26,7 +26,8 @@ struct NodeVerdict {
     unsigned level = 0;
     uint64_t index = 0;
   };
-  std::vector<Leaf> wrong_leaves;  // all; none: an older node, which doesn't tell
+  std::vector<Leaf> wrong_leaves;   // all; none: an older node, which doesn't tell
+  std::vector<std::string> broken;  // row keys of long strings that lack pieces
 };
 
 class NodeSide final : public ReconcileSide {
@@ -51,9 +52,10 @@ class NodeSide final : public ReconcileSide {
   /// rotten or gone; how many.
   Result<uint64_t> mend(const NodeVerdict::Leaf& leaf, const std::vector<ReconcileRow>& rows);
 
-  Result<Step> begin(const ReconcilePlan& plan) override;
+  Result<Step> begin(const SlotRanges& slots) override;
   Result<Step> go_on(const std::vector<std::string>& replies) override;
   Result<std::vector<std::string>> answer(const std::vector<std::string>& requests) override;
+  Result<std::string> exchange(const std::string& request) override;
   Result<uint64_t> stale_slots() override;
   bool in_use() const override { return true; }
   Traffic traffic() const override { return {connection_.bytes(), connection_.round_trips()}; }

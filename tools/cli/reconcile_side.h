@@ -16,27 +16,22 @@
 
 namespace syntropy {
 
-/// What a session is about and does.
-struct ReconcilePlan {
-  SlotRanges slots = SlotRanges::all();
-  bool pull = false;  // the side that asks takes in what is newer at the other
-  bool push = false;  // and sends it what is newer here
-
-  bool mends() const { return pull || push; }
-};
-
 class ReconcileSide {
  public:
   using Step = ReconcileConversation::Step;
 
   virtual ~ReconcileSide() = default;
 
-  /// The side that asks: as ReconcileConversation. An error ends the session.
-  virtual Result<Step> begin(const ReconcilePlan& plan) = 0;
+  /// The side that asks: as ReconcileConversation, in a session that moves no rows.
+  /// An error ends the session.
+  virtual Result<Step> begin(const SlotRanges& slots) = 0;
   virtual Result<Step> go_on(const std::vector<std::string>& replies) = 0;
 
   /// The side that is asked: the replies, in order. Refusals are replies as well.
   virtual Result<std::vector<std::string>> answer(const std::vector<std::string>& requests) = 0;
+
+  /// The reply of serve_values() (server/trees/value_exchange.h). kInvalidArgument: the side refuses.
+  virtual Result<std::string> exchange(const std::string& request) = 0;
 
   /// Slots whose rows are still to be read before the side can be compared; reading them goes on
   /// behind this call. The error of reading them.

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdlib>
 
-#include "storage/row/score.h"
+#include "tools/cli/resp_collection.h"
+#include "tools/cli/server_survey.h"
 
 namespace syntropy {
 namespace {
@@ -22,22 +22,31 @@ bool is_unknown_command(const RespReply& reply) {
   return reply.is_error() && reply.text.find("unknown command") != std::string::npos;
 }
 
-void flatten(const RespReply& reply, std::vector<std::string>* texts) {
-  if (!reply.is_array()) {
-    texts->push_back(reply.is_integer() ? std::to_string(reply.integer) : reply.text);
-    return;
-  }
-  texts->push_back("*" + std::to_string(reply.elements.size()));
-  for (const RespReply& element : reply.elements) flatten(element, texts);
+/// No server has a lower limit for a request.
+constexpr size_t kSafeRequestBytes = size_t{512} << 10;
+constexpr double kPatientTimeoutS = 600;
+
+/// Kvrocks puts other words before it.
+bool is_wrong_type(const RespReply& reply) {
+  return reply.is_error() && reply.text.find("WRONGTYPE") != std::string::npos;
 }
 
-RespCommand elements_command(const std::string& key, const std::string& type) {
-  if (type == "hash") return {"HGETALL", key};
-  if (type == "set") return {"SMEMBERS", key};
-  if (type == "list") return {"LRANGE", key, "0", "-1"};
-  if (type == "zset") return {"ZRANGE", key, "0", "-1", "WITHSCORES"};
-  if (type == "stream") return {"XRANGE", key, "-", "+"};
-  return {};
+/// Whether its dump may be too large for one request, or hold up the server for seconds.
+bool is_huge(const KeyState& state) {
+  return !count_command(state.type).empty() &&
+         (state.memory_bytes > (uint64_t{256} << 20) || state.elements > 4'000'000);
+}
+
+Status unreadable(const std::string& type) {
+  if (type == "hyperloglog") {
+    return Status::invalid_argument(
+        "the server has no command that reads a hyperloglog: add its elements again with PFADD");
+  }
+  if (type == "bitmap") {
+    return Status::invalid_argument(
+        "the server refuses GET of this bitmap: raise its max-bitmap-to-string-mb");
+  }
+  return Status::invalid_argument("a " + type + " can only be read by DUMP");
 }
 
 }  // namespace
@@ -49,7 +58,7 @@ Result<std::unique_ptr<RespKeyServer>> RespKeyServer::open(const NodeAddress& ad
   Result<RespRouter> router = RespRouter::open(address, database);
   if (!router.ok()) return router.status();
   std::unique_ptr<RespKeyServer> server(
-      new RespKeyServer(std::move(*router), address.text(), scan, clock));
+      new RespKeyServer(std::move(*router), address, database, scan, clock));
   const Status found = server->find_abilities();
   if (!found.ok()) return found;
   return server;
@@ -60,11 +69,14 @@ Status RespKeyServer::find_abilities() {
       {"HLEN", "hash"}, {"SCARD", "set"}, {"LLEN", "list"}, {"ZCARD", "zset"}, {"XLEN", "stream"}};
   std::vector<RespCommand> probes = {{"EXISTS", kProbeKey}, {"PEXPIRETIME", kProbeKey}};
   for (const auto& [command, type] : kTypes) probes.push_back({command, kProbeKey});
+  probes.push_back({"HPEXPIRETIME", kProbeKey, "FIELDS", "1", "field"});
   const Result<std::vector<RespReply>> replies = router_.ask(probes);
   if (!replies.ok()) return replies.status();
   // What else is wrong, a password that is missing above all, shows here.
   if (!(*replies)[0].is_integer()) return refused(probes[0], (*replies)[0]);
-  has_exact_expiry_ = !is_unknown_command((*replies)[1]);
+  has_exact_expiry_ = (*replies)[1].is_integer();
+  // If the user may not ask, fields may expire all the same, and reading a hash must fail.
+  has_field_expiry_ = !replies->back().is_error("ERR");
   for (size_t i = 0; i < std::size(kTypes); ++i) {
     if (is_unknown_command((*replies)[2 + i])) lacks_.insert(kTypes[i].second);
   }
@@ -82,7 +94,7 @@ Result<std::vector<RespReply>> RespKeyServer::ask(const std::vector<RespCommand>
   if (!replies.ok()) return replies;
   for (size_t i = 0; i < commands.size(); ++i) {
     const RespReply& reply = (*replies)[i];
-    if (reply.is_error() && !reply.is_error("WRONGTYPE")) return refused(commands[i], reply);
+    if (reply.is_error() && !is_wrong_type(reply)) return refused(commands[i], reply);
   }
   return replies;
 }
@@ -106,6 +118,7 @@ Result<KeyPage> RespKeyServer::scan(const std::string& from) {
   KeyPage page;
   page.keys.reserve(reply->elements[1].elements.size());
   for (RespReply& key : reply->elements[1].elements) page.keys.push_back(std::move(key.text));
+  std::erase_if(page.keys, [](const std::string& key) { return key.ends_with(kStagingSuffix); });
   const std::string& next = reply->elements[0].text;
   if (next != "0") {
     page.next = std::to_string(node) + ":" + next;
@@ -145,36 +158,69 @@ Result<std::vector<KeyState>> RespKeyServer::look(Keys keys) {
     commands.push_back(expiry_command(key));
     commands.push_back({"STRLEN", key});
   }
-  const Result<std::vector<RespReply>> replies = ask(commands);
+  Result<std::vector<RespReply>> replies = router_.ask(commands);
   if (!replies.ok()) return replies.status();
-  std::vector<KeyState> states;
-  states.reserve(keys.size());
+  std::vector<KeyState> states(keys.size());
+  std::vector<RespReply> lengths(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
-    const RespReply& length = (*replies)[2 * i + 1];
+    if (!(*replies)[2 * i].is_integer()) return refused(commands[2 * i], (*replies)[2 * i]);
     const int64_t expiry = expiry_of((*replies)[2 * i]);
-    KeyState& state = states.emplace_back();
     if (expiry == kNoKey) continue;
-    state.expires_at_ms = expiry;
-    state.form = length.is_integer() ? KeyState::Form::kString : KeyState::Form::kOther;
-    state.length = static_cast<uint64_t>(length.integer);
+    lengths[i] = std::move((*replies)[2 * i + 1]);
+    states[i].expires_at_ms = expiry;
+    states[i].form = lengths[i].is_integer() ? KeyState::Form::kString : KeyState::Form::kOther;
+    states[i].length = static_cast<uint64_t>(lengths[i].integer);
   }
-  const Status told = tell_types(keys, &states);
+  Status told = tell_types(keys, lengths, &states);
+  if (told.ok()) told = tell_sizes(keys, &states);
   if (!told.ok()) return told;
   return states;
 }
 
-Status RespKeyServer::tell_types(Keys keys, std::vector<KeyState>* states) {
+// TYPE decides what a refusal of STRLEN means.
+Status RespKeyServer::tell_types(Keys keys, std::span<const RespReply> lengths,
+                                 std::vector<KeyState>* states) {
   std::vector<RespCommand> commands;
-  std::vector<KeyState*> others;
+  std::vector<size_t> others;
   for (size_t i = 0; i < keys.size(); ++i) {
     if ((*states)[i].form != KeyState::Form::kOther) continue;
     commands.push_back({"TYPE", keys[i]});
-    others.push_back(&(*states)[i]);
+    others.push_back(i);
   }
-  if (commands.empty()) return {};
   Result<std::vector<RespReply>> replies = ask(commands);
   if (!replies.ok()) return replies.status();
-  for (size_t i = 0; i < others.size(); ++i) others[i]->type = std::move((*replies)[i].text);
+  for (size_t n = 0; n < others.size(); ++n) {
+    const size_t i = others[n];
+    KeyState& state = (*states)[i];
+    state.type = std::move((*replies)[n].text);
+    if (state.type == "none") state = {};
+    if (state.type == "string" && !is_wrong_type(lengths[i]))
+      return refused({"STRLEN"}, lengths[i]);
+    if (state.type != "string" && state.type != "bitmap") continue;
+    // It has just become a string. Or it is a bitmap of Kvrocks, which only GET shows as a string.
+    const Result<std::vector<RespReply>> value = router_.ask({{"GET", keys[i]}});
+    if (!value.ok()) return value.status();
+    if (!value->front().is_text()) continue;
+    state = {KeyState::Form::kString, value->front().text.size(), state.expires_at_ms};
+  }
+  return {};
+}
+
+Status RespKeyServer::tell_sizes(Keys keys, std::vector<KeyState>* states) {
+  std::vector<RespCommand> commands;
+  std::vector<uint64_t*> figures;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    KeyState& state = (*states)[i];
+    if (count_command(state.type).empty()) continue;
+    commands.push_back({std::string(count_command(state.type)), keys[i]});
+    commands.push_back({"MEMORY", "USAGE", keys[i]});
+    figures.insert(figures.end(), {&state.elements, &state.memory_bytes});
+  }
+  const Result<std::vector<RespReply>> replies = router_.ask(commands);
+  if (!replies.ok()) return replies.status();
+  for (size_t i = 0; i < figures.size(); ++i) {
+    *figures[i] = static_cast<uint64_t>(std::max<int64_t>((*replies)[i].integer, 0));
+  }
   return {};
 }
 
@@ -191,20 +237,23 @@ Result<std::vector<std::optional<std::string>>> RespKeyServer::values(Keys keys)
   return values;
 }
 
-Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys) {
+Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys,
+                                                         std::span<const KeyState> states) {
   std::vector<RespCommand> commands;
-  for (const std::string& key : keys) {
-    commands.push_back({"TYPE", key});
-    commands.push_back({"DUMP", key});
+  for (size_t i = 0; i < keys.size(); ++i) {
+    commands.push_back({"TYPE", keys[i]});
+    if (!is_huge(states[i])) commands.push_back({"DUMP", keys[i]});
   }
   Result<std::vector<RespReply>> replies = router_.ask(commands);
   if (!replies.ok()) return replies.status();
   std::vector<KeyContents> contents(keys.size());
+  auto reply = replies->begin();
   for (size_t i = 0; i < keys.size(); ++i) {
-    RespReply& type = (*replies)[2 * i];
-    RespReply& dump = (*replies)[2 * i + 1];
-    if (!type.is_text()) return refused(commands[2 * i], type);
+    const RespReply& type = *reply++;
+    if (!type.is_text()) return refused({"TYPE"}, type);
     contents[i].type = type.text;
+    if (is_huge(states[i])) continue;
+    RespReply& dump = *reply++;
     // DUMP is not everywhere; then the elements decide.
     if (!dump.is_text() || dump.text.size() <= kDumpFooterBytes) continue;
     dump.text.resize(dump.text.size() - kDumpFooterBytes);
@@ -213,28 +262,22 @@ Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys) {
   return contents;
 }
 
-Result<std::vector<std::string>> RespKeyServer::elements(const std::string& key,
-                                                         const std::string& type) {
-  std::vector<std::string> texts;
-  const RespCommand command = elements_command(key, type);
-  if (command.empty()) return texts;
-  Result<std::vector<RespReply>> replies = ask({command});
-  if (!replies.ok()) return replies.status();
-  std::vector<RespReply>& elements = replies->front().elements;
-  if (type == "hash") {
-    for (size_t i = 0; i + 1 < elements.size(); i += 2) {
-      const std::string& field = elements[i].text;
-      texts.push_back(std::to_string(field.size()) + ":" + field + elements[i + 1].text);
-    }
-  } else {
-    for (const RespReply& element : elements) flatten(element, &texts);
+Result<CollectionFacts> RespKeyServer::facts(const std::string& key, const KeyState& state) {
+  if (count_command(state.type).empty()) return unreadable(state.type);
+  return RespCollection(router_, key, state, has_field_expiry_).facts();
+}
+
+Status RespKeyServer::spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) {
+  if (copy.state.form == KeyState::Form::kOther) {
+    if (count_command(copy.state.type).empty()) return unreadable(copy.state.type);
+    return RespCollection(router_, copy.key, copy.state, has_field_expiry_).spell(name, sink);
   }
-  // Redis 7.2 prints scores with fewer digits than 7.0.
-  for (size_t i = 1; type == "zset" && i < texts.size(); i += 2)
-    texts[i] = encode_score(std::strtod(texts[i].c_str(), nullptr));
-  // These two come in an order that depends on the server's seed.
-  if (type == "hash" || type == "set") std::ranges::sort(texts);
-  return texts;
+  Status status;
+  for (size_t sent = 0; status.ok() && (sent == 0 || sent < copy.value.size());
+       sent += kSafeRequestBytes) {
+    status = sink({{"APPEND", name, copy.value.substr(sent, kSafeRequestBytes)}}, Need::kRequired);
+  }
+  return status;
 }
 
 Result<std::vector<std::optional<KeyCopy>>> RespKeyServer::copies(
@@ -242,19 +285,24 @@ Result<std::vector<std::optional<KeyCopy>>> RespKeyServer::copies(
   std::vector<RespCommand> commands;
   for (size_t i = 0; i < keys.size(); ++i) {
     const bool is_string = states[i].form == KeyState::Form::kString;
-    commands.push_back({is_string ? "GET" : "DUMP", keys[i]});
+    if (!is_huge(states[i])) commands.push_back({is_string ? "GET" : "DUMP", keys[i]});
     commands.push_back(expiry_command(keys[i]));
   }
-  Result<std::vector<RespReply>> replies = ask(commands);
+  Result<std::vector<RespReply>> replies = router_.ask(commands);
   if (!replies.ok()) return replies.status();
   std::vector<std::optional<KeyCopy>> copies(keys.size());
+  auto reply = replies->begin();
   for (size_t i = 0; i < keys.size(); ++i) {
-    RespReply& value = (*replies)[2 * i];
+    RespReply value = is_huge(states[i]) ? RespReply() : std::move(*reply++);
+    const RespReply& expiry = *reply++;
+    if (!expiry.is_integer()) return refused(expiry_command(keys[i]), expiry);
+    const bool is_string = states[i].form == KeyState::Form::kString;
+    if (is_string && value.is_error() && !is_wrong_type(value)) return refused({"GET"}, value);
     // An old expiry must not be put on a new value.
-    const bool changed =
-        has_exact_expiry_ && expiry_of((*replies)[2 * i + 1]) != states[i].expires_at_ms;
-    if (!value.is_text() || changed) continue;
-    copies[i] = KeyCopy{keys[i], states[i], std::move(value.text)};
+    const bool changed = has_exact_expiry_ && expiry_of(expiry) != states[i].expires_at_ms;
+    const bool is_gone = expiry.integer == kNoKey || states[i].form == KeyState::Form::kAbsent;
+    if (changed || is_gone || (is_string && !value.is_text())) continue;
+    copies[i] = KeyCopy{keys[i], states[i], value.is_text() ? std::move(value.text) : ""};
   }
   return copies;
 }
@@ -281,18 +329,94 @@ RespCommand RespKeyServer::write_command(const KeyCopy& copy, bool only_absent) 
 Result<std::vector<std::string>> RespKeyServer::write(std::span<const KeyCopy> keys,
                                                       bool only_absent) {
   std::vector<RespCommand> commands;
-  commands.reserve(keys.size());
-  for (const KeyCopy& copy : keys) commands.push_back(write_command(copy, only_absent));
+  std::vector<std::string> failures(keys.size());
+  std::vector<std::string*> sent;  // their failures
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const KeyCopy& copy = keys[i];
+    const Status learned = copy.value.size() > kSafeRequestBytes ? learn_limits() : Status();
+    if (!learned.ok()) return learned;
+    RespCommand command = write_command(copy, only_absent);
+    if (copy.state.form == KeyState::Form::kOther && copy.value.empty()) {
+      failures[i] = "there is no dump of it";
+    } else if (limits_ && limits_->is_exceeded_by(command)) {
+      failures[i] = "it is larger than proto-max-bulk-len or client-query-buffer-limit of " + name_;
+    } else {
+      commands.push_back(std::move(command));
+      sent.push_back(&failures[i]);
+    }
+  }
   Result<std::vector<RespReply>> replies = router_.ask(commands);
   if (!replies.ok()) return replies.status();
-  std::vector<std::string> failures(keys.size());
-  for (size_t i = 0; i < keys.size(); ++i) {
+  for (size_t i = 0; i < sent.size(); ++i) {
     RespReply& reply = (*replies)[i];
     if (reply.is_error() && !(only_absent && reply.is_error("BUSYKEY"))) {
-      failures[i] = std::move(reply.text);
+      *sent[i] = std::move(reply.text);
     }
   }
   return failures;
+}
+
+Status RespKeyServer::learn_limits() {
+  if (limits_) return {};
+  const Result<RequestLimits> limits = request_limits(router_);
+  if (limits.ok()) limits_ = *limits;
+  return limits.status();
+}
+
+Status RespKeyServer::open_patient_router() {
+  if (patient_router_) return {};
+  const Result<bool> in_cluster = is_cluster(router_);
+  if (!in_cluster.ok()) return in_cluster.status();
+  is_cluster_ = *in_cluster;
+  NodeAddress address = address_;
+  address.timeout_s = std::max(address.timeout_s, kPatientTimeoutS);
+  Result<RespRouter> router = RespRouter::open(address, database_);
+  if (!router.ok()) return router.status();
+  patient_router_.emplace(std::move(*router));
+  return learn_limits();
+}
+
+Result<std::string> RespKeyServer::rebuild(const KeyCopy& copy, KeyServer& from, bool only_absent) {
+  Status status = open_patient_router();
+  if (!status.ok()) return status;
+  StagedCopy staged(*patient_router_, copy.key, *limits_, is_cluster_);
+  status = staged.discard();
+  if (status.ok()) status = build(staged, copy, from);
+  if (status.ok()) status = staged.publish(copy.state.expires_at_ms, only_absent);
+  if (status.ok()) return std::string();
+  if (!status.is(StatusCode::kInvalidArgument)) return status;
+  (void)staged.discard();  // else it expires
+  return std::string(status.message());
+}
+
+Status RespKeyServer::build(StagedCopy& staged, const KeyCopy& copy, KeyServer& from) {
+  const std::string& name = staged.staging_key();
+  const Status built = from.spell(copy, name, [&](std::vector<RespCommand> commands, Need need) {
+    return staged.run(std::move(commands), need);
+  });
+  if (!built.ok()) return built;
+  std::string differs;
+  if (copy.state.form == KeyState::Form::kString) {
+    const Result<std::vector<RespReply>> length = ask({{"STRLEN", name}});
+    if (!length.ok()) return length.status();
+    if (static_cast<size_t>(length->front().integer) != copy.value.size()) differs = "length";
+  } else {
+    const Result<CollectionFacts> original = from.facts(copy.key, copy.state);
+    if (!original.ok()) return original.status();
+    const Result<CollectionFacts> arrived = facts(name, copy.state);
+    if (!arrived.ok()) return arrived.status();
+    differs = what_differs(*original, *arrived, 0);
+  }
+  if (differs.empty()) return {};
+  return Status::invalid_argument(
+      "the copy differs in its " + differs +
+      ", so it was dropped; if the key was written meanwhile, run again");
+}
+
+Traffic RespKeyServer::traffic() const {
+  const Traffic usual = router_.traffic();
+  const Traffic patient = patient_router_ ? patient_router_->traffic() : Traffic();
+  return {usual.bytes + patient.bytes, usual.round_trips + patient.round_trips};
 }
 
 Result<std::vector<std::string>> RespKeyServer::erase(Keys keys) {

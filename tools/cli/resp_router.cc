@@ -9,6 +9,12 @@ namespace {
 
 constexpr int kMaxRedirections = 8;
 
+/// The key of XINFO, XGROUP and MEMORY follows their subcommand.
+const std::string& key_of(const RespCommand& command) {
+  const std::string& name = command[0];
+  return command[name == "XINFO" || name == "XGROUP" || name == "MEMORY" ? 2 : 1];
+}
+
 std::string place_of(std::string_view host, int64_t port) {
   return std::string(host) + ":" + std::to_string(port);
 }
@@ -121,7 +127,7 @@ Result<std::vector<RespReply>> RespRouter::ask(const std::vector<RespCommand>& c
   }
   std::map<uint16_t, std::vector<size_t>> of_places;
   for (size_t i = 0; i < commands.size(); ++i) {
-    of_places[places_of_slots_[slot_of(commands[i][1])]].push_back(i);
+    of_places[places_of_slots_[slot_of(key_of(commands[i]))]].push_back(i);
   }
   std::vector<RespReply> all(commands.size());
   for (const auto& [place, indexes] : of_places) {
@@ -147,7 +153,7 @@ Status RespRouter::follow(const RespCommand& command, RespReply* reply) {
     const Place target = redirection_target(reply->text, address_.host);
     const bool only_once = reply->is_error("ASK ");
     if (!only_once) {
-      places_of_slots_[slot_of(command[1])] = index_of(target);
+      places_of_slots_[slot_of(key_of(command))] = index_of(target);
     }
     Result<NodeConnection*> to = connection(target);
     if (!to.ok()) return to.status();

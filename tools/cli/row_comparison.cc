@@ -13,6 +13,8 @@ using Kind = Difference::Kind;
 
 constexpr uint64_t kPollMs = 100;
 constexpr int kMostTries = 3;
+constexpr size_t kMaxSubkeys = 1'000'000;
+constexpr size_t kMaxSubkeysOfKey = 100'000;
 
 Kind kind_of(DifferenceKind kind) {
   switch (kind) {
@@ -26,19 +28,6 @@ Kind kind_of(DifferenceKind kind) {
   return Kind::kDifferent;
 }
 
-void count(const ReconcileSummary& summary, RowOutcome* outcome) {
-  outcome->counts[static_cast<size_t>(Kind::kMissingHere)] = summary.missing_here;
-  outcome->counts[static_cast<size_t>(Kind::kMissingThere)] = summary.missing_there;
-  outcome->counts[static_cast<size_t>(Kind::kDifferent)] = summary.different;
-}
-
-void count_keys(RowOutcome* outcome) {
-  outcome->counts = {};
-  for (const auto& [owner, kind] : outcome->differences) {
-    ++outcome->counts[static_cast<size_t>(kind)];
-  }
-}
-
 /// Whether they are the answer to what opens a session, and all is equal.
 bool says_equal(const std::vector<std::string>& replies) {
   if (replies.size() != 1) return false;
@@ -47,26 +36,7 @@ bool says_equal(const std::vector<std::string>& replies) {
   return open != nullptr && open->equal;
 }
 
-/// Leaves the keys that were found again, as what they are now.
-void keep_those_in(const std::map<RowOwner, Kind>& found, std::map<RowOwner, Kind>* differences) {
-  for (auto difference = differences->begin(); difference != differences->end();) {
-    const auto again = found.find(difference->first);
-    if (again == found.end()) {
-      difference = differences->erase(difference);
-    } else {
-      difference->second = again->second;
-      ++difference;
-    }
-  }
-}
-
 }  // namespace
-
-uint64_t RowOutcome::total() const {
-  uint64_t total = 0;
-  for (const uint64_t of_kind : counts) total += of_kind;
-  return total;
-}
 
 Status wait_for_trees(ReconcileSide& side, std::string_view name, uint64_t patience_ms,
                       RowComparisonHost& host) {
@@ -89,50 +59,46 @@ Status wait_for_trees(ReconcileSide& side, std::string_view name, uint64_t patie
   }
 }
 
-Result<RowOutcome> RowComparison::run(const ReconcilePlan& plan) {
+Result<RowOutcome> RowComparison::run(const SlotRanges& slots) {
   RowOutcome outcome;
   std::set<RowOwner> seen;
-  const unsigned most = plan.mends() || !in_use() ? 1 : 1 + options_.rechecks;
+  const unsigned most = in_use() ? 1 + options_.rechecks : 1;
   while (outcome.sessions < most) {
     if (outcome.sessions != 0) host_.wait_ms(options_.recheck_delay_ms);
-    Result<Found> found = session(plan);
+    Result<Found> found = session(slots);
     if (!found.ok()) return found.status();
     const ReconcileSummary& summary = found->summary;
     outcome.proven = summary.proven;
     outcome.rows = found->rows + summary.missing_here;
-    outcome.rows_pulled += summary.rows_pulled;
-    outcome.rows_pushed += summary.rows_pushed;
     outcome.identify_bytes += summary.identify_bytes;
     outcome.row_bytes += summary.row_bytes;
     outcome.round_trips += summary.round_trips;
     const bool first = outcome.sessions++ == 0;
     if (!found->all) {
       outcome.differences = std::move(found->keys);
-      outcome.exact = false;
-      count(summary, &outcome);
+      outcome.complete = false;
       return outcome;
     }
-    for (const auto& [owner, kind] : found->keys) seen.insert(owner);
-    if (first) {
-      outcome.differences = std::move(found->keys);
-    } else {
-      keep_those_in(found->keys, &outcome.differences);
-    }
-    if (seen.empty() || (!first && found->keys.empty())) break;
+    for (const auto& [owner, difference] : found->keys) seen.insert(owner);
+    const bool is_equal = found->keys.empty();
+    std::erase_if(found->keys, [&](const auto& again) {
+      return !first && !outcome.differences.contains(again.first);
+    });
+    outcome.differences = std::move(found->keys);
+    if (is_equal) break;
   }
   outcome.on_their_way = seen.size() - outcome.differences.size();
-  count_keys(&outcome);
   return outcome;
 }
 
 // As long as what is in the way is that a side has begun to make its trees anew: after FLUSHDB,
 // say.
-Result<RowComparison::Found> RowComparison::session(const ReconcilePlan& plan) {
+Result<RowComparison::Found> RowComparison::session(const SlotRanges& slots) {
   for (int tried = 1;; ++tried) {
     Status ready = wait_for_trees(a_, "A", options_.patience_ms, host_);
     if (ready.ok()) ready = wait_for_trees(b_, "B", options_.patience_ms, host_);
     if (!ready.ok()) return ready;
-    Result<Found> found = try_session(plan);
+    Result<Found> found = try_session(slots);
     if (found.ok() || tried == kMostTries) return found;
     const Result<uint64_t> left_a = a_.stale_slots();
     const Result<uint64_t> left_b = b_.stale_slots();
@@ -140,13 +106,13 @@ Result<RowComparison::Found> RowComparison::session(const ReconcilePlan& plan) {
   }
 }
 
-Result<RowComparison::Found> RowComparison::try_session(const ReconcilePlan& plan) {
+Result<RowComparison::Found> RowComparison::try_session(const SlotRanges& slots) {
   Found found;
-  Result<ReconcileSide::Step> step = a_.begin(plan);
+  Result<ReconcileSide::Step> step = a_.begin(slots);
   while (true) {
     if (!step.ok()) return step.status();
-    collect(*step, plan.mends(), &found);
-    if (step->done) return found;
+    collect(*step, &found);
+    if (step->done || !found.all) return found;
     if (step->requests.empty()) {
       return Status::corruption("the session at A waits for replies and asks for none");
     }
@@ -170,25 +136,29 @@ void RowComparison::note_rows(const std::string& request, Found* found) const {
   if (const auto* open = std::get_if<OpenRequest>(&decoded->what)) found->rows = open->rows;
 }
 
-void RowComparison::collect(const ReconcileSide::Step& step, bool mends, Found* found) const {
+void RowComparison::collect(const ReconcileSide::Step& step, Found* found) const {
   found->summary = step.summary;
-  // What was mended isn't told again.
-  if (step.begun_anew && !mends) {
+  if (step.begun_anew) {
     found->keys.clear();
-    found->all = true;
+    found->subkeys = 0;
   }
-  for (const auto& difference : step.differences) {
-    const Result<RowKeyView> at = decode_row_key(difference.row_key);
+  for (const auto& row : step.differences) {
+    const Result<RowKeyView> at = decode_row_key(row.row_key);
     if (!at.ok()) continue;
-    const Kind kind = kind_of(difference.kind);
-    RowOwner owner{at->db, std::string(at->key)};
-    if (const auto known = found->keys.find(owner); known != found->keys.end()) {
-      // Rows of a collection that differ in different ways.
-      if (known->second != kind) known->second = Kind::kDifferent;
-    } else if (found->keys.size() < options_.max_remembered) {
-      found->keys.emplace(std::move(owner), kind);
+    const Kind kind = kind_of(row.kind);
+    const auto known =
+        found->keys.try_emplace({at->db, std::string(at->key)}, RowDifference{kind}).first;
+    RowDifference& difference = known->second;
+    // Rows of a collection may differ in different ways.
+    if (difference.kind != kind) difference.kind = Kind::kDifferent;
+    found->all = found->keys.size() <= options_.max_remembered;
+    if (at->subkey.empty() || !difference.subkeys) continue;
+    if (found->subkeys < kMaxSubkeys && difference.subkeys->size() < kMaxSubkeysOfKey) {
+      difference.subkeys->emplace_back(at->subkey);
+      ++found->subkeys;
     } else {
-      found->all = false;
+      found->subkeys -= difference.subkeys->size();
+      difference.subkeys.reset();
     }
   }
 }

@@ -1,5 +1,5 @@
-// RowComparison: which keys differ between two sides that keep trees of their rows, found by
-// reconcile sessions (docs/merkle.md) in a few round trips, and mended by them.
+// RowComparison: the keys whose rows differ between two sides that keep trees, found by reconcile
+// sessions (docs/merkle.md) in a few round trips. It changes nothing; tools/cli/value_repair.h does.
 //
 // A asks, B is asked; what is said to be missing here is missing at A.
 //
@@ -8,19 +8,20 @@
 // session has found it. Sessions are cheap where little differs, so nothing is remembered between
 // them but these keys.
 //
-// Memory: up to `max_remembered` keys that differ, twice. If more do, they are counted as rows, and
-// not looked at again: that is no matter of what is on its way.
+// Memory: up to `max_remembered` keys that differ, twice, and a million names of parts. If more keys
+// differ, the comparison gives up.
 //
 // Time comes from a RowComparisonHost, for tests. Thread safety: one thread.
 #pragma once
 
-#include <array>
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tools/cli/comparison.h"
 #include "tools/cli/reconcile_side.h"
@@ -42,13 +43,17 @@ struct RowOwner {
   auto operator<=>(const RowOwner&) const = default;
 };
 
+struct RowDifference {
+  Difference::Kind kind = Difference::Kind::kDifferent;  // of all its rows together
+  /// The parts that differ. Nullopt: too many to remember.
+  std::optional<std::vector<std::string>> subkeys = std::vector<std::string>();
+};
+
 struct RowOutcome {
-  /// Keys found by each session; of a collection, whatever of its rows differ.
-  std::map<RowOwner, Difference::Kind> differences;
-  std::array<uint64_t, Difference::kKinds> counts{};
-  /// False: more than could be remembered differ; counts are of rows, and of the keys some are
-  /// told.
-  bool exact = true;
+  /// Keys found by each session, as the last session found them.
+  std::map<RowOwner, RowDifference> differences;
+  /// False: more than `max_remembered` keys differ, and `differences` has only some of them.
+  bool complete = true;
   /// The last session found all there is: what is told is complete, and if it is nothing, the
   /// sums of all rows were equal.
   bool proven = false;
@@ -57,13 +62,9 @@ struct RowOutcome {
   unsigned sessions = 0;
 
   // Of all sessions together.
-  uint64_t rows_pulled = 0;
-  uint64_t rows_pushed = 0;
   uint64_t identify_bytes = 0;
   uint64_t row_bytes = 0;
   uint64_t round_trips = 0;
-
-  uint64_t total() const;
 };
 
 /// What a comparison needs of the world.
@@ -90,22 +91,22 @@ class RowComparison {
                 RowComparisonHost& host)
       : a_(a), b_(b), options_(options), host_(host) {}
 
-  /// Compares, or mends if the plan says so: then one session is held, and its differences are what
-  /// it met, mended or not. The errors of the sides.
-  Result<RowOutcome> run(const ReconcilePlan& plan);
+  /// The errors of the sides.
+  Result<RowOutcome> run(const SlotRanges& slots);
 
  private:
   struct Found {
-    std::map<RowOwner, Difference::Kind> keys;
-    bool all = true;  // no more than could be remembered
+    std::map<RowOwner, RowDifference> keys;
+    size_t subkeys = 0;  // that were remembered
+    bool all = true;     // no more than could be remembered
     uint64_t rows = 0;
     ReconcileSummary summary;
   };
 
-  Result<Found> session(const ReconcilePlan& plan);
-  Result<Found> try_session(const ReconcilePlan& plan);
+  Result<Found> session(const SlotRanges& slots);
+  Result<Found> try_session(const SlotRanges& slots);
   void note_rows(const std::string& request, Found* found) const;
-  void collect(const ReconcileSide::Step& step, bool mends, Found* found) const;
+  void collect(const ReconcileSide::Step& step, Found* found) const;
   bool in_use() const { return a_.in_use() || b_.in_use(); }
 
   ReconcileSide& a_;

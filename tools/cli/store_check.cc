@@ -10,6 +10,7 @@
 #include "storage/base/slot.h"
 #include "storage/keyspace/part_check.h"
 #include "storage/keyspace/row_changes.h"
+#include "storage/keyspace/value_image.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -222,14 +223,19 @@ void StoreCheck::check_expiry(std::string_view key, std::string_view value) {
 
 void StoreCheck::compare_parts() {
   RowCoverage coverage{false, {}, watermark_, overrun_, &engine_, snapshot_.get()};
-  for (const auto& [db, stamp] : flush_stamps_) {
-    coverage.flush_stamps.resize(db + 1);  // they ascend
-    coverage.flush_stamps[db] = stamp;
-  }
-  const Status read = check_parts(
+  coverage.flush_stamps.resize(size_t{UINT16_MAX} + 1);
+  for (const auto& [db, stamp] : flush_stamps_) coverage.flush_stamps[db] = stamp;
+  Status read = check_parts(
       coverage, 0, kSlotCount - 1, [this](const PartOwner& owner, const std::string& what) {
         problem(fmt::format("db{} key {}: {}", owner.db, shown(owner.key), what));
       });
+  if (read.ok()) {
+    read = find_broken_strings(coverage, 0, kSlotCount - 1, [this](std::string_view row_key) {
+      const RowKeyView key = *decode_row_key(row_key);
+      problem(fmt::format("db{} key {}: the string lacks pieces, and cannot be read", key.db,
+                          shown(key.key)));
+    });
+  }
   if (!read.ok()) problem("large values cannot be checked: " + std::string(read.message()));
 }
 

@@ -11,6 +11,7 @@
 #include "storage/base/clock.h"
 #include "storage/row/row.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/comparison_report.h"
 #include "tools/cli/node_side.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/row_comparison.h"
@@ -90,6 +91,18 @@ Result<uint64_t> mend(NodeSide& node, NodeSide& source, const NodeVerdict& verdi
                                       : mend_leaves(node, source, verdict);
 }
 
+void print_broken_strings(const std::vector<std::string>& row_keys, size_t max_named) {
+  for (size_t i = 0; i < std::min(row_keys.size(), max_named); ++i) {
+    const Result<RowKeyView> key = decode_row_key(row_keys[i]);
+    if (!key.ok()) continue;
+    std::printf("PROBLEM  db%u key %s: the string lacks pieces, and cannot be read\n",
+                unsigned{key->db}, quoted_key(key->key).c_str());
+  }
+  if (row_keys.size() <= max_named) return;
+  std::printf("PROBLEM  %zu more strings lack pieces (--max-problems)\n",
+              row_keys.size() - max_named);
+}
+
 }  // namespace
 
 int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddress* mend_from) {
@@ -106,6 +119,7 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
   const auto patience_ms = static_cast<uint64_t>(address.timeout_s * 1000);
   Host host;
   TreeProblems found(max_problems);
+  std::vector<std::string> broken;
   for (const SlotRange& range : verify_steps()) {
     host.progress.show("checking rows against trees", range.first, kSlotCount,
                        with_separators(found.rows()));
@@ -120,16 +134,25 @@ int verify_node(const NodeAddress& address, size_t max_problems, const NodeAddre
     }
     found.add(verdict->rows, verdict->wrong_slots.size(), verdict->rotten, verdict->lost.size(),
               verdict->unnamed_leaves);
+    broken.insert(broken.end(), verdict->broken.begin(), verdict->broken.end());
   }
   host.progress.clear();
   std::printf("%s\n", address.text().c_str());
   for (const std::string& text : found.texts()) std::printf("PROBLEM  %s\n", text.c_str());
+  print_broken_strings(broken, max_problems);
   std::printf("  %-12s%s\n", "rows", found.summary().c_str());
   if (mended != 0) {
     std::printf("  %-12s%s corrupt or lost rows were restored from %s\n", "mended",
                 with_separators(mended).c_str(), mend_from->text().c_str());
   }
   const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - started;
+  if (found.sound() && !broken.empty()) {
+    std::printf(
+        "DAMAGED: found in %.1f s. 'syntropy repair' restores these strings from a node or a "
+        "snapshot that has them\n",
+        elapsed.count());
+    return kExitUnhealthy;
+  }
   if (found.sound()) {
     std::printf("sound: no problems found in %.1f s\n", elapsed.count());
     return kExitOk;
