@@ -57,8 +57,7 @@ bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, T
   tick.release_savepoints();
   const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive},
                                          [&] { call(stand_in, request, writer, turn); });
-  if (outcome != RunOutcome::kDone)
-    reply = waiter->refusal(tick_error(tick.error()));
+  if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());
   turn.served.push_back({waiter, std::move(reply)});
   return true;

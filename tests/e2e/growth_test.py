@@ -32,7 +32,7 @@ class Growth(E2ETest):
             except Mismatch as mismatch:
                 short, _ = shrink(runner, steps[:mismatch.index + 1], attempts=60)
                 last = "\n".join(show(step)[:200] for step in short[-30:])
-                self.fail(f"seed {seed}: {mismatch!s:.3000}\nthe last of {len(short)} steps:\n{last}")
+                self.fail(f"seed {seed}: {mismatch!s:.3000}\nof {len(short)} steps:\n{last}")
 
     def test_one_by_one(self):
         self.check(100, pipeline=1)

@@ -1,7 +1,7 @@
-"""Random commands under which values of all types grow and shrink across the sizes at which they are
-stored in another way: 8 KiB and 256 KiB for strings, 128 elements or 16 KiB for hashes and sets, 32
-elements or 2 KiB for lists and sorted sets. Meanwhile they get times to live, and are renamed, copied
-and moved. The words are those of ordered.py.
+"""Random commands under which values of all types grow and shrink across the sizes at which they
+are stored in another way: 8 KiB and 256 KiB for strings, 128 elements or 16 KiB for hashes and
+sets, 32 elements or 2 KiB for lists and sorted sets. Meanwhile they get times to live, and are
+renamed, copied and moved. The words are those of ordered.py.
 """
 
 import random
@@ -27,13 +27,13 @@ STATE_EVERY = 150  # commands
 
 
 def is_steady(template):
-    """Whether it answers at once outside a transaction, and leaves the same bytes in both servers."""
+    """Whether the command never waits, and leaves the same bytes in both servers."""
     waits = template.startswith(("BL", "BR", "BZ")) or "BLOCK" in template
     return not waits and not template.startswith(("PF", "GEO", "ZRANDMEMBER", "ZSCAN"))
 
 
 def growth_steps(seed, count, between=()):
-    """Steps for a Runner. Some commands come several times in a row, as in an application's pipeline.
+    """Steps for a Runner. Some commands come several times in a row, as in a real pipeline.
     `between`: further steps that come now and then."""
     draw, steps = random.Random(seed), []
     others = [template for template in TEMPLATES + STREAM_TEMPLATES if is_steady(template)]

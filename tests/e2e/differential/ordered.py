@@ -80,7 +80,8 @@ def words_of(word, draw, step=0):
         return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e20])
 
     def size():
-        return max(0, draw.choice([3, 3, 70, 2048, 3840, 8192, 16384] * 3 + [262144]) + draw.randint(-9, 9))
+        limit = draw.choice([3, 3, 70, 2048, 3840, 8192, 16384] * 3 + [262144])
+        return max(0, limit + draw.randint(-9, 9))
 
     def recent_id():
         return f"{max(0, step // 60 - draw.randrange(2))}" + draw.choice(["", "-0", "-1", "-2"])
@@ -99,8 +100,8 @@ def words_of(word, draw, step=0):
         "next": lambda: [f"{step // 60}-*"], "id": lambda: [recent_id()],
         "end": lambda: [draw.choice(["-", "+", recent_id(), "(" + recent_id()])],
         "pairs": lambda: [name() for _ in range(draw.choice([2, 2, 6]))],
-        "text": lambda: [name()[-1] * size()], "offset": lambda: [size()], "bit": lambda: [8 * size()],
-        "fields": lambda: some("name", "name"),
+        "text": lambda: [name()[-1] * size()], "offset": lambda: [size()],
+        "bit": lambda: [8 * size()], "fields": lambda: some("name", "name"),
         "future": lambda: [4_000_000_000_000 + 100_000 * draw.randrange(1000)],
         "places": lambda: some("point", "name"), "noise": lambda: some("point"),
     }.get(word, lambda: [draw.choice(CHOICES.get(word, [word]))])()
