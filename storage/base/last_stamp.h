@@ -17,10 +17,14 @@ namespace syntropy {
 /// The end of the year 9999.
 inline constexpr HlcStamp kLastStamp = hlc_stamp(253'402'300'799'999, UINT16_MAX);
 
+// Not inlined: with a constant `what`, GCC 12 warns of an overflow that can't happen.
+[[gnu::noinline]] inline Status stamp_too_late(std::string_view what) {
+  return Status::corruption(std::string(what) + ": the stamp is no time, but after the year 9999");
+}
+
 /// kCorruption for a later stamp; `what` bears it.
 inline Status check_stamp(HlcStamp stamp, std::string_view what) {
-  if (stamp <= kLastStamp) return {};
-  return Status::corruption(std::string(what) + ": the stamp is no time, but after the year 9999");
+  return stamp <= kLastStamp ? Status() : stamp_too_late(what);
 }
 
 }  // namespace syntropy
