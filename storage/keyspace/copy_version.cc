@@ -13,7 +13,8 @@ namespace {
 
 constexpr uint16_t kCopyCounter = 0xFFFE;
 constexpr uint64_t kOriginalMask = (uint64_t{1} << 58) - 1;  // enough until the year 2109
-constexpr uint64_t kCopyTag = uint64_t{0b101101} << 58;
+constexpr uint64_t kHasWriter = uint64_t{1} << 58;
+constexpr uint64_t kCopyTag = uint64_t{0b10110} << 59;
 
 // The versions within a row keep the order that its format demands.
 std::string map_versions(RowView row, const std::function<Version(Version)>& map) {
@@ -58,20 +59,21 @@ HlcStamp copy_stamp_above(HlcStamp floor) {
   return hlc_stamp(hlc_ms(floor) + (hlc_counter(floor) < kCopyCounter ? 0 : 1), kCopyCounter);
 }
 
-Version copy_version(HlcStamp stamp, HlcStamp original) {
-  assert(hlc_counter(stamp) == kCopyCounter && original < stamp);
-  return {stamp, kCopyTag | std::min(original, kOriginalMask)};
+Version copy_version(HlcStamp stamp, Version original) {
+  assert(hlc_counter(stamp) == kCopyCounter && original.stamp < stamp);
+  const uint64_t tag = kCopyTag | (original.writer == 0 ? 0 : kHasWriter);
+  return {stamp, tag | std::min(original.stamp, kOriginalMask)};
 }
 
 bool is_copy_version(Version version) {
   return hlc_counter(version.stamp) == kCopyCounter &&
-         (version.writer & ~kOriginalMask) == kCopyTag &&
+         (version.writer & ~(kOriginalMask | kHasWriter)) == kCopyTag &&
          (version.writer & kOriginalMask) < version.stamp;
 }
 
 Version original_version(Version version) {
   if (!is_copy_version(version)) return version;
-  return {version.writer & kOriginalMask, kUnknownWriter};
+  return {version.writer & kOriginalMask, (version.writer & kHasWriter) == 0 ? 0 : kUnknownWriter};
 }
 
 std::string with_original_versions(const RowView& row) {
@@ -79,13 +81,11 @@ std::string with_original_versions(const RowView& row) {
 }
 
 std::string with_copy_versions(const RowView& row, HlcStamp stamp) {
-  return map_versions(row, [&](Version old) { return copy_version(stamp, old.stamp); });
+  return map_versions(row, [&](Version old) { return copy_version(stamp, old); });
 }
 
-std::string with_writer(const RowView& row, WriterId writer) {
-  return map_versions(row, [&](Version old) {
-    return old == row.version ? Version{old.stamp, writer} : old;
-  });
+std::string with_version(const RowView& row, Version version) {
+  return map_versions(row, [&](Version old) { return old == row.version ? version : old; });
 }
 
 }  // namespace syntropy

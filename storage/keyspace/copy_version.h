@@ -5,7 +5,8 @@
 // place of the writer, so that a later repair doesn't take the copy for a newer write.
 //
 //   copy version := stamp: a new one, whose counter is FFFE
-//                   writer: the bits 101101, then the original stamp in 58 bits
+//                   writer: the bits 10110, a bit that is 0 if the original's writer is 0, and the
+//                           original stamp in 58 bits
 //
 // Check: the copy at millisecond 2 of stamp 9 is 00000000 0002FFFE, B4000000 00000009.
 //
@@ -27,7 +28,7 @@ inline constexpr WriterId kUnknownWriter = 1;
 /// The least stamp above `floor` that a copy version may have.
 HlcStamp copy_stamp_above(HlcStamp floor);
 /// `stamp` is from copy_stamp_above(), and is above `original`.
-Version copy_version(HlcStamp stamp, HlcStamp original);
+Version copy_version(HlcStamp stamp, Version original);
 bool is_copy_version(Version version);
 /// The original of a copy version. Any other version is returned as it is.
 Version original_version(Version version);
@@ -37,7 +38,7 @@ Version original_version(Version version);
 std::string with_original_versions(const RowView& row);
 /// The checked row, encoded, with a copy version for each version in it. It is no collection.
 std::string with_copy_versions(const RowView& row, HlcStamp stamp);
-/// The checked row, encoded, with another writer in its own version. It is no collection.
-std::string with_writer(const RowView& row, WriterId writer);
+/// The checked row, encoded, with another version of its own. It is no collection.
+std::string with_version(const RowView& row, Version version);
 
 }  // namespace syntropy

@@ -46,7 +46,7 @@ ElementMerger::ElementMerger(TickStore& store, CopyStamps& stamps, StoredKey& ou
 
 ValueChange ElementMerger::merge(const ValueImage& image) {
   const Parts parts(store_, ours_.owner(kind_));
-  for (const ValueImage::Element& element : image.elements) decide(parts, element);
+  for (const ValueImage::Element& element : image.elements) decide(parts, element, image.deletion);
   if (continues_ && !image.is_partial) decide_deletion(parts, image);
   const Expiry expiry = decide_expiry(image);
   const bool sets_expiry = continues_ && ours_.is_live() && expiry.at_ms != head_.expires_at_ms;
@@ -64,7 +64,8 @@ ValueChange ElementMerger::merge(const ValueImage& image) {
   return write_parts();
 }
 
-void ElementMerger::decide(const Parts& parts, const ValueImage::Element& element) {
+void ElementMerger::decide(const Parts& parts, const ValueImage::Element& element,
+                           const KeyDeletion& of_theirs) {
   const std::string their_bytes = with_original_versions(*decode_row(element.row));
   const RowView theirs = *decode_row(their_bytes);
   if (theirs.expired(store_.expiry().now_ms())) return;
@@ -84,6 +85,13 @@ void ElementMerger::decide(const Parts& parts, const ValueImage::Element& elemen
       changes_[element.name] = their_bytes;
     }
   } else if (is_alive) {
+    // A counter that began after a deletion of the key doesn't add up with the deleted one.
+    const bool is_ours_deleted = of_theirs.covers(*decode_row(*present));
+    if (is_ours_deleted != deletion_.covers(theirs) && is_sum_from_nothing(theirs) &&
+        is_sum_from_nothing(*decode_row(*present))) {
+      if (is_ours_deleted) changes_[element.name] = their_bytes;
+      return;
+    }
     std::optional<std::string> newer = newer_value(*decode_row(*present), theirs);
     if (newer) changes_[element.name] = std::move(*newer);
   } else if (!deletion_.covers(theirs) &&
@@ -180,7 +188,7 @@ Version ElementMerger::to_store(Version original) {
       original <= head_.cleared || original.stamp <= store_.write_floor(ours_.place());
   if (!is_replicated_ && !is_too_old) return original;
   copied_ = true;
-  return copy_version(stamps_.above(floor_), original.stamp);
+  return copy_version(stamps_.above(floor_), original);
 }
 
 void ElementMerger::set_versions(const ValueImage& image, Expiry expiry) {
@@ -208,7 +216,7 @@ void ElementMerger::set_versions(const ValueImage& image, Expiry expiry) {
   copied_ = copied_ || is_copy_version(ours) || is_copy_version(theirs);
   if (copied_ || last_change > version_.stamp || to_store(version_) != version_) {
     copied_ = true;
-    version_ = copy_version(stamps_.above(floor_), last_change);
+    version_ = copy_version(stamps_.above(floor_), {last_change, kUnknownWriter});
   }
   if (is_replicated_ && continues_) head_.see(ours);
 }

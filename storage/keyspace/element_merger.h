@@ -31,7 +31,7 @@ class ElementMerger {
     uint64_t at_ms = 0;
   };
 
-  void decide(const Parts& parts, const ValueImage::Element& element);
+  void decide(const Parts& parts, const ValueImage::Element& element, const KeyDeletion& of_theirs);
   void decide_deletion(const Parts& parts, const ValueImage& image);
   Expiry decide_expiry(const ValueImage& image) const;
 

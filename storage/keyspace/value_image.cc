@@ -127,7 +127,7 @@ uint64_t digest_of_row(const RowView& row) {
   std::string facts(1, static_cast<char>(row.kind));
   std::string_view content;
   if (!is_collection(row.kind)) {
-    put_fixed64_le(&facts, row.version.stamp);
+    put_fixed64_le(&facts, is_sum_from_nothing(row) ? 0 : row.version.stamp);
     put_fixed64_le(&facts, row.expires_at_ms);
     content = row.payload;
   }

@@ -70,6 +70,12 @@ struct ValueImage {
 /// kCorruption. The tick is between two commands, and holds no lock.
 Result<ValueImage> read_image(Tick& tick, const ValueQuery& query, uint64_t now_ms);
 
+/// Whether it is a counter or HyperLogLog that began at an absent key. Its version then tells only of
+/// the flushes and purges of its store (TickStore::origin_version()).
+inline bool is_sum_from_nothing(const RowView& row) {
+  return row.version.writer == 0 && (row.kind == RowKind::kCounter || row.kind == RowKind::kSketch);
+}
+
 /// Of a checked row that has its original versions. Writers are left out: copies have lost them.
 uint64_t digest_of_row(const RowView& row);
 

@@ -71,10 +71,12 @@ HlcStamp CopyStamps::above(HlcStamp floor) {
 
 std::optional<std::string> newer_value(const RowView& ours, const RowView& theirs) {
   std::string result;
-  if (have_same_origin(ours.version, theirs.version)) {
-    const WriterId writer =
-        ours.version.writer == kUnknownWriter ? theirs.version.writer : ours.version.writer;
-    merge(*decode_row(with_writer(ours, writer)), *decode_row(with_writer(theirs, writer)),
+  const bool began_at_nothing = is_sum_from_nothing(ours) && is_sum_from_nothing(theirs);
+  if (have_same_origin(ours.version, theirs.version) ||
+      (began_at_nothing && ours.kind == theirs.kind)) {
+    Version version = ours.version.writer == kUnknownWriter ? theirs.version : ours.version;
+    if (began_at_nothing) version = std::min(ours.version, theirs.version);
+    merge(*decode_row(with_version(ours, version)), *decode_row(with_version(theirs, version)),
           &result);
   } else {
     encode_row(was_changed_later(theirs, ours) ? theirs : ours, &result);
@@ -210,7 +212,7 @@ ValueChange ValueMerger::join_strings(StoredKey& ours, const ValueImage& image,
   const auto to_store = [&](Version original) {
     store_.shared().versions.follow(original.stamp);
     if (!needs_copies) return std::max(original, head.version);
-    return copy_version(stamps_.above(std::max(floor, original.stamp)), original.stamp);
+    return copy_version(stamps_.above(std::max(floor, original.stamp)), original);
   };
   const std::string our_bytes = with_original_versions(*ours.value());
   const LongString old = *parse_long_string(*decode_row(our_bytes));

@@ -5,6 +5,7 @@
 //   the key has here    the image has          result
 //   nothing             a value                the value
 //   a value             the same one, changed  both changes: counters add up, pieces and registers join
+//   a counter           a counter              the sum, if both began at an absent key; so with HyperLogLogs
 //   a collection        one of the same kind   all elements of both; of one element, as in this table
 //   a value             another value          the one that was changed last
 //   anything            a deletion             what the deletion covers goes (KeyDeletion); and the reverse

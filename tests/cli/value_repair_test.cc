@@ -132,6 +132,18 @@ TEST_P(ValueRepairTest, IncrementsOfACopyAddUp) {
   expect_equal();
 }
 
+TEST_P(ValueRepairTest, CountersThatBeganApartAddUpWhateverWasFlushedOrPurged) {
+  a_.increment("n", 7);
+  b_.flush();
+  b_.purge();
+  b_.increment("n", 3);
+  repair(kPushPlan);
+  a_.increment("n", 100);
+  repair(kBothPlan);
+  EXPECT_EQ(text(a_, "n"), "110");
+  expect_equal();
+}
+
 TEST_P(ValueRepairTest, KeysGoToTheDatabaseThatClientsSee) {
   a_.set("k", "v");
   repair(kPushPlan);
@@ -239,10 +251,11 @@ TEST_P(ValueRepairTest, ARequestThatIsCutShortOrGarbledChangesNothingOrIsSound) 
 }
 
 TEST(CopyVersion, CheckVector) {
-  const Version copy = copy_version(copy_stamp_above(hlc_stamp(2, 0)), 9);
+  const Version copy = copy_version(copy_stamp_above(hlc_stamp(2, 0)), {9, 77});
   EXPECT_EQ(copy, (Version{0x2FFFE, 0xB400000000000009}));
   EXPECT_EQ(original_version(copy), (Version{9, kUnknownWriter}));
   EXPECT_EQ(original_version({0x2FFFD, copy.writer}).stamp, 0x2FFFDu);
+  EXPECT_EQ(original_version(copy_version(copy.stamp, {9, 0})), (Version{9, 0}));
   EXPECT_EQ(copy_stamp_above(0x2FFFE), 0x3FFFEu);
 }
 

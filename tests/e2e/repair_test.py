@@ -125,13 +125,16 @@ class SeparateHistories(RepairCase):
             wait_until(lambda: primary.fields("INFO", "merkle")["merkle_purged_rows"] != "0", 60,
                        "the purge watermark has risen")
             for command in (("HSET", "h", name, 1), ("SADD", "s", name), ("ZADD", "z", 1, name),
-                            ("RPUSH", "l", name), ("XADD", "x", "*", name, 1)):
+                            ("RPUSH", "l", name), ("XADD", "x", "*", name, 1), ("INCR", "n"),
+                            ("PFADD", "p", name)):
                 primary.text(*command)
         self.repair(*(node(cluster[0].server) for cluster in clusters))
         contents = read_contents(clusters[0][0].port)
         for key in (b"h", b"s", b"z", b"l"):
             self.assertEqual(len(contents[0, key]["value"]), 2, key)
         self.assertEqual(len(contents[0, b"x"]["value"]["entries"]), 2)
+        self.assertEqual((contents[0, b"n"]["value"], contents[0, b"p"]["value"]),
+                         (b"2", ("count", 2)))
         for primary, replica in (cluster.nodes for cluster in clusters):
             self.assert_holds(primary, contents)
             wait_until(lambda: "the sums of all rows agree" in
@@ -154,13 +157,13 @@ class SeparateHistories(RepairCase):
 
     def test_an_interrupted_repair_leaves_the_old_value_or_the_new_one(self):
         limits = ("--proto-max-bulk-len", "1mb")  # so that the list takes several requests
-        for prefix, values in (("", [("SET", "k", "n" * 1_000_000)]),
-                               ("", [("HSET", "k", *[f"{i:0200}" for i in range(5000)])]),
-                               ("redis://", [("RPUSH", "k", *[os.urandom(4000) for _ in range(300)])])):
+        for prefix, command in (("", ("SET", "k", "n" * 1_000_000)),
+                                ("", ("HSET", "k", *[f"{i:0200}" for i in range(5000)])),
+                                ("redis://", ("RPUSH", "k", *map(os.urandom, [4000] * 300)))):
             a, b = self.start_server(), self.start_server(*limits)
             self.connect(b).text("SET", "k", "o" * 900_000)
             old = read_contents(b.port)[0, b"k"]
-            self.connect(a).pipeline(values)
+            self.connect(a).text(*command)
             with CuttingRelay(b, 600_000) as relay:
                 code, _, error = cli("repair", prefix + node(a), node(relay), "--direction", "push")
             self.assertEqual(code, 2, error)
@@ -250,7 +253,8 @@ class WithoutDumps(RepairCase):
         code, report = self.compare(node(server), url(redis), command="repair")
         counts = report["repair"]
         self.assertEqual((code, counts["copied_to_b"]), (1, 1))
-        self.assertEqual(sorted(line.split(":")[0] for line in counts["failures"]), ["list", "long"])
+        self.assertEqual(sorted(line.split(":")[0] for line in counts["failures"]),
+                         ["list", "long"])
         self.assertEqual([at_redis.text("GET", key) for key in ("long", "list")], ["old", "old"])
         self.assertEqual((at_redis.integer("DBSIZE"), at_redis.integer("PEXPIRETIME", "fits")),
                          (3, FAR))
