@@ -87,7 +87,7 @@ class CommandFixture : public ::testing::Test {
   void commit();
 
   const Condition condition_ = condition_from_environment();
-  Random random_{1};
+  SeededRandom random_{1};
   testing::TestServices services_;
   std::optional<Tick> tick_;  // not committed yet
 };
