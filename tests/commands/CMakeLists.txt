@@ -49,6 +49,19 @@ function(syntropy_command_condition name)
 endfunction()
 
 syntropy_command_condition(cold)
-syntropy_command_condition(listener)
-syntropy_command_condition(pipelined)
-syntropy_command_condition(swapped)
+# With a listener, reads count as uses here, and SET fails if it can't tell whether its key is new.
+syntropy_command_condition(listener KeysTest.ObjectIdletime* StringsNumericTest.DamagedCounter*)
+# This one looks at the events of each command's own commit.
+syntropy_command_condition(pipelined */FieldExpiry.AWriteBeforeTheTimer*)
+# These name the databases 0 and 1 themselves, or run in a cluster, which has only database 0.
+syntropy_command_condition(
+  swapped
+  ClusterTest.*
+  InfoTest.KeyspaceLists*
+  KeysTest.CopyChecks*
+  KeysTest.ExpiredKeysAreGone*
+  KeysTest.FlushdbEmpties*
+  KeysTest.MoveChecks*
+  KeysTest.MoveLeaves*
+  KeysTest.Swapdb*
+  ScanTest.DbsizeIsExact)

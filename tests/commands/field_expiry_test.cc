@@ -28,10 +28,11 @@ class FieldExpiry : public CommandFixture,
 
   /// The events, and in brackets the keys to invalidate, once that time has passed.
   std::string after_ms(uint64_t ms) {
+    Keyspace& keyspace = server().keyspace;  // commits what is pending
     told_.clear();
     advance_ms(ms);
     // One by one: a step of the timer may end anywhere.
-    while (*server().keyspace.expire_due(now_ms(), 1) != 0) {
+    while (*keyspace.expire_due(now_ms(), 1) != 0) {
     }
     return told_;
   }

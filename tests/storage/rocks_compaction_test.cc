@@ -109,7 +109,8 @@ TEST_F(RocksCompaction, WritesAreNotHeldUpWhileItCatchesUpAfterDamage) {
   ASSERT_EQ(engine_->damaged_files().size(), 1u);
   ASSERT_TRUE(engine_->replace_damaged(engine_->damaged_files()[0]).ok());
   for (int i = 0; i < 50; ++i) {
-    ASSERT_TRUE(testing::put(*engine_, "new", std::to_string(i)).ok());
+    // Files that overlap can't be moved down without reading them.
+    for (const char* key : {"a", "z"}) ASSERT_TRUE(testing::put(*engine_, key, "v").ok());
     ASSERT_TRUE(engine_->flush().ok());
   }
   gate_.close();
