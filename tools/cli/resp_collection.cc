@@ -178,7 +178,7 @@ Status RespCollection::add_stream_facts(CollectionFacts* facts) {
   facts->counters["last id"] = stream->last_id;
   for (const auto& [name, group] : stream->groups) {
     uint64_t sum = chain(chain(0, name), group.last_id);
-    for (const std::string& consumer : group.consumers) sum = chain(sum, consumer);
+    // A consumer counts only by its pending entries: Redis 7.0 doesn't replicate one that has none.
     for (const Pending& pending : group.pending) {
       sum = chain(chain(sum, pending.consumer),
                   fmt::format("{} {}", id_text(pending.id), pending.deliveries));
