@@ -233,7 +233,8 @@ class StreamParser {
       std::string value = item();
       count_bytes((same ? 0 : 1 + name.size()) + 1 + value.size());
       if (!has_kept_all()) continue;
-      entry.fields.push_back(same ? names.texts[i] : std::move(name));
+      if (same) name = names.texts[i];
+      entry.fields.push_back(std::move(name));
       entry.fields.push_back(std::move(value));
     }
     number_item();  // for reading backwards

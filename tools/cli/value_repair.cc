@@ -178,6 +178,7 @@ Status ValueRepair::ask_digests(End& end, ValueDigest Suspect::*digest,
 
 Status ValueRepair::examine(std::vector<Suspect> suspects, bool skips_keys_of_a) {
   std::vector<Suspect*> open;
+  open.reserve(suspects.size());
   for (Suspect& suspect : suspects) open.push_back(&suspect);
   while (!open.empty()) {
     Status asked = ask_digests(a_, &Suspect::a, open);
