@@ -1,6 +1,7 @@
 #include "server/access/user.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/sha.h>
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 #include "server/access/user_changes.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,5 +1,7 @@
 // INFO: the data, their safety, and what was done with them.
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>

@@ -146,7 +146,7 @@ Status ConfigStore::set(const std::vector<Pair>& pairs) {
   }
   if (*next == *previous) return {};
   if (const Status refusal = apply_change(listeners_, *previous, *next); !refusal.ok()) {
-    const Pair& refused =
+    const Pair refused =
         changes.empty() ? pairs.front() : refused_pair(listeners_, *previous, changes);
     return set_failed(refused.first, refusal.message());
   }

@@ -1,6 +1,7 @@
 #include "server/dashboard/survey.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <numeric>
