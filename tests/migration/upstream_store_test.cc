@@ -285,6 +285,7 @@ TEST_F(UpstreamStoreTest, OfWhatWasTooLargeInTheDumpNoPartAppears) {
   EXPECT_TRUE(store_->put(large).ok());
   large.type = "hash of more than 1048576 bytes";
   large.is_first = false;
+  large.is_last = true;  // as the reader reports a value that it gives up
   EXPECT_TRUE(store_->pass_over(large).ok());
   EXPECT_TRUE(store_->end_copy().ok());
   expect_applied({"HSET", "h", "later", "1"});
