@@ -71,6 +71,7 @@ syntropy_executable(
     cluster_waits.cc
     lost_shard.cc
     aof_conversion.cc
+    help_formatter.cc
   LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_node syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
-syntropy_lump(syntropy 6 aof_conversion.cc)
+syntropy_lump(syntropy 6 aof_conversion.cc help_formatter.cc)

@@ -10,6 +10,7 @@
 #include "server/services/version.h"
 #include "tools/cli/backup.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/help_formatter.h"
 #include "tools/cli/password_options.h"
 
 namespace syntropy {
@@ -55,6 +56,7 @@ int run(int argc, char** argv) {
   std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_passwords(argc, argv);
   CLI::App app("Manages Syntropy nodes and their data.", "syntropy");
+  app.formatter(std::make_shared<HelpFormatter>());
   app.set_help_flag("--help", "Print help and exit");
   app.set_version_flag("--version", "syntropy " + std::string(server_version()),
                        "Print the version and exit");
