@@ -36,11 +36,20 @@ if(NOT TARGET syntropy::xxhash)
   target_link_libraries(syntropy::xxhash INTERFACE PkgConfig::SYNTROPY_XXHASH)
 endif()
 
-# Found by pkg-config, as CMake's own module knows nothing of what newer versions are linked with.
-pkg_check_modules(SYNTROPY_PROTOBUF REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} protobuf-lite>=3.21)
+# CMake's own module knows nothing of what newer versions are linked with. They bring a package of their
+# own, and pkgconf 1.8 takes minutes to follow their dependencies. Debian's has only pkg-config's file.
 if(NOT TARGET syntropy::protobuf)
   add_library(syntropy::protobuf INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
-  target_link_libraries(syntropy::protobuf INTERFACE PkgConfig::SYNTROPY_PROTOBUF)
+  if(NOT TARGET protobuf::libprotobuf-lite)
+    find_package(protobuf CONFIG QUIET)
+  endif()
+  if(protobuf_FOUND AND protobuf_VERSION VERSION_GREATER_EQUAL 3.21)
+    target_link_libraries(syntropy::protobuf INTERFACE protobuf::libprotobuf-lite)
+  else()
+    pkg_check_modules(SYNTROPY_PROTOBUF REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE}
+                      protobuf-lite>=3.21)
+    target_link_libraries(syntropy::protobuf INTERFACE PkgConfig::SYNTROPY_PROTOBUF)
+  endif()
 endif()
 
 pkg_check_modules(SYNTROPY_LUA REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} lua5.1-cjson
