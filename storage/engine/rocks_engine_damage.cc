@@ -11,6 +11,7 @@
 #include "storage/engine/rocks_engine_impl.h"
 #include "storage/engine/rocks_names.h"
 #include "storage/engine/rocks_setup.h"
+#include "storage/engine/rocks_versions.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -75,12 +76,24 @@ Status RocksEngine::replace_damaged(const DamagedFile& file, std::atomic<bool>* 
   for (const DamagedFile& left : damaged_files()) {
     if (left.path == file.path) return Status::unavailable(file.path + " is still in use");
   }
+  const std::lock_guard lock(tend_mutex_);
+  replaced_paths_.push_back(file.path);
   return {};
+}
+
+// If a read of one row is the last to use a file, RocksDB leaves the file until its next flush or
+// compaction. On a quiet node that may be never.
+void RocksEngine::delete_replaced_files() {
+  std::erase_if(replaced_paths_,
+                [&](const std::string& path) { return !db_->GetEnv()->FileExists(path).ok(); });
+  if (replaced_paths_.empty() || degraded()) return;
+  delete_obsolete_files(*db_).PermitUncheckedError();  // it is tried again
 }
 
 void RocksEngine::tend(uint64_t now_ms) {
   const std::lock_guard lock(tend_mutex_);
   wake_checkpoint(now_ms);
+  delete_replaced_files();
   const uint64_t failed = parts_.watch->damaged_compactions();
   if (failed != damaged_compactions_) {
     damaged_compactions_ = failed;

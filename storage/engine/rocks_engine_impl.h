@@ -100,6 +100,7 @@ class RocksEngine final : public Engine {
   };
   void set_compaction(Compaction compaction);
   void wake_checkpoint(uint64_t now_ms);
+  void delete_replaced_files();
   bool degraded() const { return degraded_.load(std::memory_order_acquire); }
   /// Lets RocksDB go on after an error that stopped it.
   rocksdb::Status resume();
@@ -130,6 +131,7 @@ class RocksEngine final : public Engine {
   std::mutex tend_mutex_;
   uint64_t checkpoint_woken_ms_ = 0;  // monotonic; 0: none is being made
   uint64_t damaged_compactions_ = 0;  // seen
+  std::vector<std::string> replaced_paths_;  // of damaged files that may still be on the disk
   const rocksdb::ColumnFamilyOptions usual_;  // as opened
   Compaction compaction_ = Compaction::kUsual;
   uint64_t next_compaction_ms_ = 0;  // monotonic; while they are paused

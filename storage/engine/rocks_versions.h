@@ -53,6 +53,18 @@ rocksdb::Status resume_file_deletions(Db& db) {
   }
 }
 
+/// Has RocksDB look for obsolete files and delete them now, unless a checkpoint or an error holds them.
+template <class Db>
+rocksdb::Status delete_obsolete_files(Db& db) {
+  rocksdb::Status status = db.DisableFileDeletions();
+  if (!status.ok()) return status;
+  if constexpr (requires { db.EnableFileDeletions(false); }) {
+    return db.EnableFileDeletions(/*force=*/false);
+  } else {
+    return db.EnableFileDeletions();
+  }
+}
+
 /// Lets a compaction read fewer rows than its input files were written with, as it does when it
 /// reads around a damaged block (rocks_damage.h). From version 8.6 on, RocksDB would refuse that.
 template <class Options>
