@@ -47,6 +47,9 @@ class AntiEntropy(E2ETest):
 
     def test_deletions_go_once_the_replica_has_them(self):
         self.delete()
+        # The trees have no dead rows before they have taken in the deletions, too.
+        wait_until(lambda: int(merkle(self.primary)["merkle_purged_rows"]) >= len(DELETED),
+                   SETTLE_TIMEOUT_S, "the deletions are purged")
         self.wait_purged()
         self.assertEqual(int(merkle(self.primary)["merkle_purged_rows"]), len(DELETED))
         self.wait_for_proof()
