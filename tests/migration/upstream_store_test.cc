@@ -288,6 +288,7 @@ TEST_F(UpstreamStoreTest, OfWhatWasTooLargeInTheDumpNoPartAppears) {
   large.is_last = true;  // as the reader reports a value that it gives up
   EXPECT_TRUE(store_->pass_over(large).ok());
   EXPECT_TRUE(store_->end_copy().ok());
+  EXPECT_EQ(ask("EXISTS h"), "0 ");
   expect_applied({"HSET", "h", "later", "1"});
   commit();
   EXPECT_EQ(get("h"), std::nullopt);
