@@ -45,6 +45,22 @@ TEST_F(Limits, RandomFieldsCountOnlyWhatIsReplied) {
   EXPECT_EQ(run("HRANDFIELD h -5000 WITHVALUES"), error("ERR value is out of range"));
 }
 
+TEST_F(Limits, AFieldThatWouldOverflowKeepsItsValue) {
+  run("HSET h n 9223372036854775807 text x");
+  EXPECT_EQ(run("HINCRBY h n 1"), error("ERR increment or decrement would overflow"));
+  EXPECT_EQ(run("HINCRBY h text 1"), error("ERR hash value is not an integer"));
+  EXPECT_EQ(show("HMGET h n text"), "[9223372036854775807 x]");
+}
+
+TEST_F(Limits, AFewDrawsFromALargeSetAreLivingMembers) {
+  for (int i = 0; i < 2000; ++i) run("SADD s " + std::to_string(i));
+  for (int i = 0; i < 2000; i += 2) run("SREM s " + std::to_string(i));
+  for (int round = 0; round < 50; ++round) {
+    const std::string drawn = show("SRANDMEMBER s -3");
+    EXPECT_EQ(show("SMISMEMBER s " + drawn.substr(1, drawn.size() - 2)), "[1 1 1]") << drawn;
+  }
+}
+
 TEST_F(Limits, ASetThatIsNamedAgainChangesNoResult) {
   run("SADD a 1 2");
   run("SADD b 2 3");

@@ -42,6 +42,7 @@ syntropy_test(
           wal_audit_test.cc
           ../support/fault_file_system.cc
           ../support/page_cache.cc
+          stored_limits_test.cc
   LINK syntropy_types syntropy_crc32c)
 # They have names that others have as well.
 set_source_files_properties(clock_records_test.cc collection_model_test.cc collection_nodes_test.cc collection_test.cc memtable_list_test.cc purge_replicas_test.cc purge_rows_test.cc purge_scan_test.cc

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "storage/base/random.h"
 #include "storage/engine/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
@@ -63,6 +64,23 @@ TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
   const uint64_t left = cached_after_a_flush();
   EXPECT_GE(left, of_one_file);
   EXPECT_LT(left, of_one_file * 3 / 2);
+}
+
+// By these misses the node divides its memory between the block cache and the row cache.
+TEST_F(TableBlocksTest, ACacheThatIsTooSmallCountsTheMissesThatMoreMemoryWouldSave) {
+  constexpr uint64_t kFiles = 16;
+  for (uint64_t file = 0; file < kFiles; ++file) write_rows(std::string(1, 'a' + file));
+  SeededRandom random(1);
+  const auto near_misses_after_reads = [&] {
+    for (int i = 0; i < 100'000; ++i) {
+      const std::string prefix(1, 'a' + random.below(kFiles));
+      EXPECT_TRUE(testing::get(*engine_, prefix + std::to_string(random.below(kRows))));
+    }
+    return engine_->block_cache_use().near_misses;
+  };
+  EXPECT_EQ(near_misses_after_reads(), 0u);
+  engine_->set_block_cache_bytes(engine_->block_cache_use().held_bytes / 2);
+  EXPECT_GT(near_misses_after_reads(), 0u);
 }
 
 }  // namespace

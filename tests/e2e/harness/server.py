@@ -4,6 +4,7 @@ The binary is a parameter, so that the same tests run on Redis (which shows that
 Redis' real behaviour) and on Syntropy. Every process is ended by its own id.
 """
 
+import contextlib
 import os
 import re
 import shutil
@@ -16,6 +17,7 @@ import time
 POLL_INTERVAL_S = 0.005
 START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 60
+COVERAGE_EXIT_S = 3
 LOG_TAIL_BYTES = 6000
 POWER_LIBRARY = "SYNTROPY_E2E_POWER_CUT"  # the variable that names what is preloaded (power_cut.c)
 
@@ -196,6 +198,11 @@ class Server:
     def close(self):
         """Ends the process if it runs, and removes its files."""
         if self.process is not None:
+            if self.process.poll() is None and os.environ.get("SYNTROPY_E2E_COVERAGE"):
+                # A process writes its counters only when it ends by itself.
+                with contextlib.suppress(OSError, IndexError, subprocess.TimeoutExpired):
+                    self._signal(signal.SIGTERM)
+                    self.process.wait(COVERAGE_EXIT_S)
             if self.process.poll() is None:
                 try:
                     self._signal(signal.SIGKILL)
