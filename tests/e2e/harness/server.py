@@ -39,10 +39,20 @@ def wait_until(condition, timeout_s, what):
 
 
 def free_port():
-    """A TCP port that the kernel says is free (another process may still take it: start retries)."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    """A TCP port that the kernel says is free (another process may still take it: start retries).
+    No other test gets it while this one runs, or it would talk to this one's server."""
+    while True:
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0syntropy-e2e-port-{port}")
+        except OSError:
+            claim.close()
+            continue
+        claim.detach()  # it stays open until this process ends
+        return port
 
 
 def find_redis_server():
