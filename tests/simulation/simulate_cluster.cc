@@ -69,11 +69,11 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
       "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu of them by several nodes, %llu "
       "lost with disks, %llu refused, %llu troubles, %llu comparisons, %llu deletions purged, %llu "
       "left no row, %llu flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at "
-      "most\n",
+      "most; trace %016llx\n",
       number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.guaranteed),
       number(sum.lost_with_disks), number(sum.refused), number(sum.events), number(sum.compared),
       number(sum.purged), number(sum.absent), number(sum.flushes), number(sum.moved),
-      number(sum.moves), number(sum.rest_ms));
+      number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
 }
 
 }  // namespace
@@ -112,6 +112,7 @@ int main(int count, char** words) {
     sum.flushes += figures.flushes;
     sum.moves += figures.moves;
     sum.moved += figures.moved;
+    sum.trace_hash += figures.trace_hash;
     sum.rest_ms = std::max(sum.rest_ms, figures.rest_ms);
     if (violation.empty()) continue;
     std::printf("seed %llu: %s\n", static_cast<unsigned long long>(options.seed),
