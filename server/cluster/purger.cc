@@ -6,7 +6,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/libraries.h"
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
 

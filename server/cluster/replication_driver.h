@@ -39,7 +39,7 @@
 #include "server/replication/replica_session.h"
 #include "server/replication/tree_sessions.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 

@@ -6,7 +6,7 @@
 
 #include "server/cluster/node_name.h"
 #include "server/cluster/slot_mover.h"
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 
 namespace syntropy {
 

@@ -7,7 +7,7 @@
 
 #include "server/cluster/node_name.h"
 #include "server/cluster/oldest_reader.h"
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 
 namespace syntropy {
 namespace {

@@ -16,7 +16,7 @@
 #include "storage/base/random.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 

@@ -12,7 +12,7 @@
 #include "server/config/config_store.h"
 #include "server/resp/rdb_string.h"
 #include "server/services/context.h"
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 
 namespace syntropy {
 namespace {

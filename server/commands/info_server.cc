@@ -18,7 +18,7 @@
 #include "server/system/process_stats.h"
 #include "storage/base/clock.h"
 #include "storage/engine/engine.h"
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/size_ledger.h"
 

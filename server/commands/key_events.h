@@ -1,4 +1,4 @@
-// How commands name their keyspace events (storage/keyspace/key_changes.h). Every command that changes
+// How commands name their keyspace events (storage/keyspace/commit/key_changes.h). Every command that changes
 // a key names at least one for it. If nobody listens, all of this does nothing.
 //
 // Thread safety: as handlers.

@@ -19,7 +19,7 @@
 #include "server/commands/values.h"
 #include "server/execution/execution.h"
 #include "server/services/context.h"
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 

@@ -10,7 +10,7 @@
 #include "server/commands/values.h"
 #include "server/config/config_store.h"
 #include "server/services/context.h"
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/types/collection_reader.h"
 
 namespace syntropy {

@@ -25,7 +25,7 @@
 #include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
 #include "server/system/tls_settings.h"
-#include "storage/engine/rocks_options.h"  // WalRecovery
+#include "storage/engine/rocks/rocks_options.h"  // WalRecovery
 
 namespace syntropy {
 

@@ -20,9 +20,9 @@
 #include "server/services/scripting.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
-#include "storage/engine/rocks_engine.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/store_home.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 namespace {

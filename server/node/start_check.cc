@@ -23,7 +23,7 @@
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
 #include "server/system/descriptor.h"
-#include "storage/engine/rocks_inspection.h"
+#include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/engine/unwritten_engine.h"
 #include "storage/keyspace/keyspace.h"
 

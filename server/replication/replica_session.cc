@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/replication/follow_plan.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 namespace {

@@ -1,7 +1,7 @@
 // ReplicaSession: a replica's side of following its primary (message.h has the conversation).
 //
 // It connects, says where it stands, hands over what only it has, and applies what comes: each step
-// on the store is handed out as a StoreOp for LogApplier (storage/keyspace/log_applier.h) or for a
+// on the store is handed out as a StoreOp for LogApplier (storage/merge/log_applier.h) or for a
 // comparison of rows (comparison.h), one at a time, and the session goes on when it has been done.
 // It tells the primary what is applied and what is acknowledged (storage/log/replication_log.h says
 // what these mean). When anything fails, or the primary isn't heard for timeout_ms, it connects

@@ -18,8 +18,8 @@
 #include "server/replication/message.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
-#include "storage/keyspace/log_applier.h"
 #include "storage/log/lineage.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 

@@ -1,7 +1,7 @@
 // TreeSessions: RowSessions over a store and its trees (server/trees).
 //
 // Rows that come from the other side are merged as the log is: on a primary as writes of its own,
-// on a replica as rows that are owed (storage/keyspace/log_applier.h).
+// on a replica as rows that are owed (storage/merge/log_applier.h).
 //
 // Thread safety: as RowSessions says; what it gives must be gone before it.
 #pragma once
@@ -12,7 +12,7 @@
 #include "server/replication/row_sessions.h"
 #include "server/trees/row_trees.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy {
 

@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 
 namespace syntropy {
 namespace {

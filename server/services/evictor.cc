@@ -11,9 +11,9 @@
 #include "server/services/follower.h"
 #include "server/services/latency.h"
 #include "storage/engine/durability.h"
-#include "storage/keyspace/eviction.h"
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/eviction.h"
 
 namespace syntropy {
 namespace {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "server/config/config.h"
-#include "storage/keyspace/size_census.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/upkeep/size_census.h"
 
 namespace syntropy {
 

@@ -1,4 +1,4 @@
-// KeyWatch: hands the keyspace's stream of changes (storage/keyspace/key_changes.h) to waiting clients,
+// KeyWatch: hands the keyspace's stream of changes (storage/keyspace/commit/key_changes.h) to waiting clients,
 // to clients that cache, and as keyspace notifications to Pub/Sub.
 //
 // Thread safety: any thread.

@@ -29,7 +29,7 @@
 
 #include "server/resp/rdb_value.h"
 #include "server/services/client.h"
-#include "storage/keyspace/key_changes.h"
+#include "storage/keyspace/commit/key_changes.h"
 
 namespace syntropy {
 

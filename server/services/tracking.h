@@ -20,7 +20,7 @@
 #include <unordered_map>
 
 #include "server/services/client.h"
-#include "storage/keyspace/key_changes.h"
+#include "storage/keyspace/commit/key_changes.h"
 
 namespace syntropy {
 

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "server/config/write_acks.h"
-#include "storage/keyspace/key_changes.h"
+#include "storage/keyspace/commit/key_changes.h"
 
 namespace syntropy {
 

@@ -6,8 +6,8 @@
 
 #include "server/trees/covered_rows.h"
 #include "server/trees/row_trees.h"
-#include "storage/keyspace/log_applier.h"
 #include "storage/log/log_record.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/counter.h"
 #include "storage/row/row.h"
 

@@ -16,7 +16,7 @@
 
 #include "merkle/reconcile_store.h"
 #include "storage/engine/engine.h"
-#include "storage/keyspace/row_changes.h"
+#include "storage/keyspace/commit/row_changes.h"
 
 namespace syntropy {
 

@@ -17,7 +17,7 @@
 // noted_mutex_.
 //
 // Invariants
-//   1. The tree with what is noted is the sum over the covered rows (storage/keyspace/row_changes.h) of all
+//   1. The tree with what is noted is the sum over the covered rows (storage/keyspace/commit/row_changes.h) of all
 //      slots that aren't stale.
 //   2. A file stands for a commit that is durable.
 //
@@ -43,8 +43,8 @@
 #include "merkle/reconcile_message.h"
 #include "merkle/tree.h"
 #include "server/trees/tree_journal.h"
+#include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/row_changes.h"
 
 namespace syntropy {
 

@@ -1,4 +1,4 @@
-// TreeFile: a tree of sums (merkle/tree.h) on disk, as of a commit (storage/keyspace/row_changes.h).
+// TreeFile: a tree of sums (merkle/tree.h) on disk, as of a commit (storage/keyspace/commit/row_changes.h).
 //
 //   file := "SYNTREE2" commit:u64 databases:u64 slot*16384 check:u64       (little-endian)
 //   slot := FF                               stale: its rows have to be read

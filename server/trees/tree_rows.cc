@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/row_merger.h"
 
 namespace syntropy {
 

@@ -1,5 +1,5 @@
 // The value exchange: how `syntropy compare` and `repair` read and merge whole values
-// (storage/keyspace/value_image.h), once a reconcile session has named the keys whose rows differ.
+// (storage/merge/value_image.h), once a reconcile session has named the keys whose rows differ.
 // serve_values() is the store's end, and ValueClient the tool's. Neither end keeps any state.
 //
 //   request := 1:u8                          ─> count physical*      the databases, as clients number them
@@ -24,7 +24,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/keyspace/value_merger.h"
+#include "storage/merge/value_merger.h"
 
 namespace syntropy {
 

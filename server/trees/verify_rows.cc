@@ -3,7 +3,7 @@
 #include <set>
 
 #include "server/trees/row_trees.h"
-#include "storage/keyspace/part_check.h"
+#include "storage/keyspace/large/part_check.h"
 
 namespace syntropy {
 namespace {

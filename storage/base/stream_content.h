@@ -36,7 +36,7 @@ struct StreamContent {
     std::map<EntryId, StreamDelivery> pending;  // each at one of `consumers`
   };
 
-  /// Redis knows no late entries (storage/keyspace/stream_merge.h). Here they are pending at this consumer.
+  /// Redis knows no late entries (storage/merge/stream_merge.h). Here they are pending at this consumer.
   static constexpr char kLateConsumer[] = "syntropy:late";
 
   std::vector<Entry> entries;  // by id; after a partition two may have the same

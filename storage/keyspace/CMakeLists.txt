@@ -1,42 +1,42 @@
 syntropy_library(
   syntropy_keyspace
-  SOURCES change_report.cc
+  SOURCES commit/change_report.cc
           collection_writer.cc
-          derived_events.cc
-          derived_records.cc
-          eviction.cc
+          commit/derived_events.cc
+          ../upkeep/derived_records.cc
+          ../upkeep/eviction.cc
           field_expiry.cc
           key_counts.cc
-          key_uses.cc
+          cache/key_uses.cc
           keyspace.cc
           keyspace_discard.cc
           keyspace_mending.cc
           keyspace_overrun.cc
           keyspace_parts.cc
           libraries.cc
-          log_applier.cc
-          order_index.cc
-          order_node.cc
+          ../merge/log_applier.cc
+          large/order_index.cc
+          large/order_node.cc
           overlay.cc
-          part_check.cc
-          part_directory.cc
-          part_expiry.cc
-          parts.cc
+          large/part_check.cc
+          large/part_directory.cc
+          large/part_expiry.cc
+          large/parts.cc
           purge.cc
-          purge_scan.cc
-          row_cache.cc
-          row_changes.cc
-          row_merger.cc
-          row_merger_parts.cc
-          row_merger_purge.cc
+          ../merge/purge_scan.cc
+          cache/row_cache.cc
+          commit/row_changes.cc
+          ../merge/row_merger.cc
+          ../merge/row_merger_parts.cc
+          ../merge/row_merger_purge.cc
           shared_state.cc
-          size_census.cc
-          size_changes.cc
+          ../upkeep/size_census.cc
+          commit/size_changes.cc
           size_ledger.cc
-          stream_merge.cc
-          string_pieces.cc
+          ../merge/stream_merge.cc
+          large/string_pieces.cc
           tick.cc
-          tick_commit.cc
+          commit/tick_commit.cc
           tick_expiry.cc
           tick_rows.cc
           tick_scan.cc
@@ -44,14 +44,14 @@ syntropy_library(
           tick_write.cc
           version_clock.cc
           format_gate.cc
-          copy_version.cc
-          element_merger.cc
+          ../merge/copy_version.cc
+          ../merge/element_merger.cc
           store_home.cc
-          value_image.cc
-          value_merger.cc
+          ../merge/value_image.cc
+          ../merge/value_merger.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_keyspace 12 derived_records.cc keyspace.cc keyspace_overrun.cc row_cache.cc)
+syntropy_lump(syntropy_keyspace 12 ../upkeep/derived_records.cc keyspace.cc keyspace_overrun.cc cache/row_cache.cc)
 
 # Each command hashes several short keys. This saves a call into the shared library for each.
 target_compile_definitions(syntropy_keyspace PRIVATE XXH_INLINE_ALL)

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "storage/base/status.h"
-#include "storage/keyspace/row_cache.h"
+#include "storage/keyspace/cache/row_cache.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/long_string.h"

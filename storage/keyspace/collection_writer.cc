@@ -4,8 +4,8 @@
 #include <string>
 
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/part_expiry.h"
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/part_expiry.h"
+#include "storage/keyspace/large/parts.h"
 
 namespace syntropy {
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "storage/keyspace/part_expiry.h"
+#include "storage/keyspace/large/part_expiry.h"
 
 namespace syntropy {
 namespace {

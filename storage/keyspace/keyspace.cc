@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "storage/base/stop_point.h"
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"

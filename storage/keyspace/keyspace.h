@@ -54,9 +54,9 @@
 #include "storage/base/hlc.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/cache/row_cache.h"
+#include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/purge.h"
-#include "storage/keyspace/row_cache.h"
-#include "storage/keyspace/row_changes.h"
 #include "storage/keyspace/shared_state.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"
@@ -175,7 +175,7 @@ class Keyspace {
   uint16_t physical_database(uint16_t db) const {
     return shared_.databases.physical[db].load(std::memory_order_relaxed);
   }
-  /// What is covered (storage/keyspace/row_changes.h).
+  /// What is covered (storage/keyspace/commit/row_changes.h).
   bool covers_dead_rows() const { return replication_log() != nullptr; }
 
   // --- what a damaged disk has taken: storage/keyspace/keyspace_mending.cc ---------------------------------

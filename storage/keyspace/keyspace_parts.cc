@@ -1,10 +1,10 @@
-// The upkeep of values in parts (storage/keyspace/parts.h).
+// The upkeep of values in parts (storage/keyspace/large/parts.h).
 #include <string>
 #include <vector>
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/counter.h"
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "storage/base/hlc.h"
-#include "storage/keyspace/row_cache.h"
+#include "storage/keyspace/cache/row_cache.h"
 
 namespace syntropy {
 

@@ -18,7 +18,7 @@
 // durable: a compaction acts on it for good, and must not run ahead of what a restart remembers.
 //
 // Dropping a dead row never brings an older version of it back, and readers with an open snapshot
-// don't miss it, because they skip dead rows themselves (storage/engine/rocks_engine.cc, PurgeAdapter).
+// don't miss it, because they skip dead rows themselves (storage/engine/rocks/rocks_engine.cc, PurgeAdapter).
 //
 // Thread safety: all functions may be called from any thread at any time.
 #pragma once

@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "storage/engine/engine.h"
+#include "storage/keyspace/cache/row_cache.h"
+#include "storage/keyspace/commit/key_changes.h"
+#include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/format_gate.h"
-#include "storage/keyspace/key_changes.h"
 #include "storage/keyspace/purge.h"
-#include "storage/keyspace/row_cache.h"
-#include "storage/keyspace/row_changes.h"
 #include "storage/keyspace/version_clock.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/field_expiry.h"
-#include "storage/keyspace/key_uses.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/life.h"
 

@@ -40,8 +40,8 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/commit/tick_commit.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/tick_commit.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/collection_edit.h"
@@ -118,7 +118,7 @@ class Tick {
   /// taken shared, until end_shared(): storage/types/ reads such values.
   std::optional<RowView> get(uint16_t db, std::string_view key);
 
-  /// Whether the keys that are read or written from now on count as used (storage/keyspace/key_uses.h).
+  /// Whether the keys that are read or written from now on count as used (storage/keyspace/cache/key_uses.h).
   /// Off at first. A rollback doesn't take a use back.
   void set_touching(bool touching) {
     touching_ = touching;
@@ -207,7 +207,7 @@ class Tick {
   // --- the end -----------------------------------------------------------------------------------
 
   /// Says what commit() does to the replication log, instead of appending what the tick changes.
-  /// The store must have one. Before what the tick changes. For LogApplier (storage/keyspace/log_applier.h).
+  /// The store must have one. Before what the tick changes. For LogApplier (storage/merge/log_applier.h).
   void change_log(LogChange change) { commit_.change_log(std::move(change)); }
   /// Writes the overlay to the engine, makes it visible to all, releases the lock. What it changed
   /// is in the replication log, if the store keeps one, with the same write. On an error (of the

@@ -18,8 +18,8 @@
 #include "storage/base/coding.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/cache/row_cache.h"
 #include "storage/keyspace/overlay.h"
-#include "storage/keyspace/row_cache.h"
 
 namespace syntropy {
 

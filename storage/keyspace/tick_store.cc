@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "storage/base/last_stamp.h"
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"

@@ -4,7 +4,7 @@
 //   key                              body
 //   82 owner                         a PartSummary
 //   83 owner page:u32                (name_bytes:varint32 name)*: a page of the directory
-//   83 owner FF node:u32             a node of the order index (storage/keyspace/order_node.h)
+//   83 owner FF node:u32             a node of the order index (storage/keyspace/large/order_node.h)
 //   84 owner                         none: dead parts wait to be swept (stores without peers)
 //   85 expires_at_ms:u64 row_key     none: a part that expires
 //   86                               how far those are drained, as the watermark of keys

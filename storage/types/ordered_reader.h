@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/types/collection_reader.h"
 
 namespace syntropy {

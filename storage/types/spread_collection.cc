@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
-#include "storage/keyspace/part_expiry.h"
+#include "storage/keyspace/large/part_expiry.h"
 
 namespace syntropy {
 

@@ -1,4 +1,4 @@
-// SpreadCollection: CollectionReader's way to elements that are parts (storage/keyspace/parts.h). The
+// SpreadCollection: CollectionReader's way to elements that are parts (storage/keyspace/large/parts.h). The
 // functions mean what they do there.
 //
 // Thread safety: as the tick.
@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/types/collection_reader.h"
 
 namespace syntropy {

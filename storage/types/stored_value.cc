@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "storage/base/limits.h"
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/list.h"
 #include "storage/types/stream.h"

@@ -1,7 +1,7 @@
 // Stream (stream.h): groups, consumers and pending entries.
 #include <algorithm>
 
-#include "storage/keyspace/parts.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/types/stream.h"
 
 namespace syntropy {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "storage/keyspace/string_pieces.h"
+#include "storage/keyspace/large/string_pieces.h"
 
 namespace syntropy {
 

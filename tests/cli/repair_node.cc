@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/base/random.h"
-#include "storage/keyspace/log_applier.h"
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/log_applier.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/merge.h"
 #include "storage/types/collection_reader.h"

@@ -5,7 +5,7 @@
 
 #include <functional>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "tests/trees/tree_node.h"
 
 namespace syntropy::testing {

@@ -5,7 +5,7 @@
 
 #include <filesystem>
 
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "storage/keyspace/copy_version.h"
 #include "storage/keyspace/libraries.h"
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/copy_version.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/long_string.h"
 #include "storage/types/string_reader.h"
 #include "tests/cli/repair_node.h"

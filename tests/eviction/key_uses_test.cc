@@ -1,5 +1,5 @@
 // The table of when and how often keys were used.
-#include "storage/keyspace/key_uses.h"
+#include "storage/keyspace/cache/key_uses.h"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "storage/keyspace/size_census.h"
 #include "storage/row/part.h"
+#include "storage/upkeep/size_census.h"
 #include "tests/storage/merging_node.h"
 
 namespace syntropy::testing {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/keyspace/order_node.h"
+#include "storage/keyspace/large/order_node.h"
 #include "storage/row/hyperloglog.h"
 #include "tests/fuzz/check.h"
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 #include "tests/replication/session_pair.h"
 
 namespace syntropy {

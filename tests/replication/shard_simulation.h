@@ -24,7 +24,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 #include "tests/support/manual_clock.h"
 
 namespace syntropy::testing {

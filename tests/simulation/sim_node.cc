@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "storage/keyspace/derived_records.h"
 #include "storage/row/local_keys.h"
+#include "storage/upkeep/derived_records.h"
 
 namespace syntropy::testing {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "server/trees/reconcile_conversation.h"
 #include "storage/base/slot.h"
-#include "storage/keyspace/part_check.h"
+#include "storage/keyspace/large/part_check.h"
 #include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"

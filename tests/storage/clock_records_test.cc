@@ -2,7 +2,7 @@
 // is ever given twice or out of order, however writes fail, the process ends, or the date is set.
 #include <gtest/gtest.h>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/counter.h"
 #include "tests/storage/purge_store.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/counter.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"

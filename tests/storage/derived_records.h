@@ -9,7 +9,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/part_check.h"
+#include "storage/keyspace/large/part_check.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"

@@ -10,7 +10,7 @@
 
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
 

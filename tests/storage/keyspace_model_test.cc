@@ -9,8 +9,8 @@
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/counter.h"
 #include "tests/support/manual_clock.h"
 

@@ -1,4 +1,4 @@
-#include "storage/engine/memtable_list.h"
+#include "storage/engine/rocks/memtable/memtable_list.h"
 
 #include <gtest/gtest.h>
 

@@ -10,7 +10,7 @@
 
 #include "storage/base/last_stamp.h"
 #include "storage/base/random.h"
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"

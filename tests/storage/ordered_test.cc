@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <set>
 
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/geo.h"
 #include "storage/types/hash.h"

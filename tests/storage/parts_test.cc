@@ -6,12 +6,12 @@
 #include <set>
 #include <string>
 
-#include "storage/keyspace/derived_records.h"
 #include "storage/row/long_string.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
 #include "storage/types/string_reader.h"
+#include "storage/upkeep/derived_records.h"
 #include "tests/storage/merging_node.h"
 
 namespace syntropy {

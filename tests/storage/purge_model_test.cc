@@ -5,7 +5,7 @@
 
 #include "storage/base/random.h"
 #include "storage/base/slot.h"
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 #include "storage/row/counter.h"
 #include "tests/storage/purge_store.h"
 

@@ -1,7 +1,7 @@
 // Rows that are removed for good by the ticks of a writer: counts, index, caches, rollback.
 #include <gtest/gtest.h>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "tests/storage/purge_store.h"
 
 namespace syntropy {

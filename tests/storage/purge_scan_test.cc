@@ -1,5 +1,5 @@
 // What a scan finds that may be purged, and nothing that lives.
-#include "storage/keyspace/purge_scan.h"
+#include "storage/merge/purge_scan.h"
 
 #include <gtest/gtest.h>
 

@@ -12,9 +12,9 @@
 
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
-#include "storage/keyspace/row_merger.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/local_keys.h"
 #include "tests/storage/derived_records.h"
 #include "tests/support/engine_helpers.h"

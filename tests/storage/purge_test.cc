@@ -9,7 +9,7 @@
 #include "storage/base/hlc.h"
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
 #include "tests/support/engine_helpers.h"

@@ -11,9 +11,9 @@
 
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
 #include "storage/keyspace/tick.h"
 #include "storage/log/log_record.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"

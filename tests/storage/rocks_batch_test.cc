@@ -1,4 +1,4 @@
-#include "storage/engine/rocks_batch.h"
+#include "storage/engine/rocks/rocks_batch.h"
 
 #include <gtest/gtest.h>
 

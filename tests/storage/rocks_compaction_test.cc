@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
 

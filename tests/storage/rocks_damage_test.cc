@@ -12,10 +12,10 @@
 #include <set>
 
 #include "storage/base/coding.h"
-#include "storage/engine/rocks_engine.h"
-#include "storage/engine/rocks_inspection.h"
-#include "storage/engine/rocks_salvage.h"
-#include "storage/engine/rocks_versions.h"
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_inspection.h"
+#include "storage/engine/rocks/rocks_salvage.h"
+#include "storage/engine/rocks/rocks_versions.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"

@@ -1,6 +1,6 @@
 // A log whose append fails: RocksDB isn't told, and what it writes on is never mistaken for the
 // whole.
-#include "storage/engine/rocks_file_system.h"
+#include "storage/engine/rocks/rocks_file_system.h"
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
@@ -13,9 +13,9 @@
 #include <string>
 #include <utility>
 
-#include "storage/engine/rocks_engine.h"
-#include "storage/engine/rocks_setup.h"
-#include "storage/engine/rocks_versions.h"
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_setup.h"
+#include "storage/engine/rocks/rocks_versions.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/fault_file_system.h"
 #include "tests/support/temp_dir.h"

@@ -1,5 +1,5 @@
 // The memtable in RocksDB itself, beside a std::map.
-#include "storage/engine/rocks_memtable.h"
+#include "storage/engine/rocks/memtable/rocks_memtable.h"
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
@@ -13,7 +13,7 @@
 #include <string>
 
 #include "storage/base/random.h"
-#include "storage/engine/rocks_versions.h"
+#include "storage/engine/rocks/rocks_versions.h"
 #include "tests/support/temp_dir.h"
 
 namespace syntropy {

@@ -1,11 +1,11 @@
-#include "storage/engine/rocks_options.h"
+#include "storage/engine/rocks/rocks_options.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <functional>
 
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
 

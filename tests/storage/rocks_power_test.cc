@@ -11,8 +11,8 @@
 
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
-#include "storage/engine/rocks_engine.h"
-#include "storage/engine/rocks_open.h"
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_open.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/fault_file_system.h"
 #include "tests/support/soak.h"

@@ -1,6 +1,6 @@
 // A store that has lost table files: what is left opens, and what is derived from rows is that of
 // the rows that are there.
-#include "storage/engine/rocks_salvage.h"
+#include "storage/engine/rocks/rocks_salvage.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,8 +11,8 @@
 #include <map>
 #include <set>
 
-#include "storage/engine/rocks_engine.h"
-#include "storage/keyspace/derived_records.h"
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/upkeep/derived_records.h"
 #include "tests/storage/derived_records.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"

@@ -1,4 +1,4 @@
-#include "storage/keyspace/row_cache.h"
+#include "storage/keyspace/cache/row_cache.h"
 
 #include <gtest/gtest.h>
 #include <xxhash.h>

@@ -8,8 +8,8 @@
 
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/log_applier.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"

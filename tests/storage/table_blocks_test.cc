@@ -4,7 +4,7 @@
 #include <string>
 
 #include "storage/base/random.h"
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "storage/keyspace/row_merger.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/trees/tree_node.h"

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "merkle/tree.h"
-#include "storage/engine/rocks_engine.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"

@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "storage/base/random.h"
-#include "storage/keyspace/log_applier.h"
+#include "storage/merge/log_applier.h"
 
 namespace syntropy::testing {
 

@@ -24,9 +24,9 @@
 #include <thread>
 #include <vector>
 
-#include "storage/engine/rocks_options.h"
-#include "storage/engine/rocks_setup.h"
-#include "storage/engine/rocks_versions.h"
+#include "storage/engine/rocks/rocks_options.h"
+#include "storage/engine/rocks/rocks_setup.h"
+#include "storage/engine/rocks/rocks_versions.h"
 #include "storage/row/row.h"
 
 namespace syntropy {

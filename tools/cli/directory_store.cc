@@ -9,10 +9,10 @@
 #include <filesystem>
 
 #include "storage/base/random.h"
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
-#include "storage/keyspace/log_applier.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/local_records.h"
 
 namespace syntropy {

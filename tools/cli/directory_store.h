@@ -19,7 +19,7 @@
 
 #include "server/trees/row_trees.h"
 #include "storage/base/clock.h"
-#include "storage/engine/rocks_inspection.h"
+#include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
 

@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "storage/engine/rocks_engine.h"
-#include "storage/keyspace/row_merger.h"
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/merge/row_merger.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"

@@ -11,9 +11,9 @@
 #include "server/cluster/state_store.h"
 #include "storage/base/clock.h"
 #include "storage/base/random.h"
-#include "storage/engine/rocks_salvage.h"
-#include "storage/keyspace/derived_records.h"
+#include "storage/engine/rocks/rocks_salvage.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/derived_records.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/progress.h"
 

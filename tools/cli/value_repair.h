@@ -3,10 +3,10 @@
 //
 //   1. A RowComparison names the keys whose rows differ. If they are too many to remember, the slots
 //      are divided. Databases that SWAPDB has arranged differently are walked instead.
-//   2. Both sides give a digest of each such key (storage/keyspace/value_image.h). Keys with equal
+//   2. Both sides give a digest of each such key (storage/merge/value_image.h). Keys with equal
 //      digests don't differ: one side has a copy that it had to store in other rows.
 //   3. To repair, each value is read at one side and merged at the other, in one commit
-//      (storage/keyspace/value_merger.h). Of a large value that both sides have, only the parts that
+//      (storage/merge/value_merger.h). Of a large value that both sides have, only the parts that
 //      differ travel. The side that is read is never written to.
 //
 // So a repair may be stopped at any moment. Memory: that of a RowComparison, and a few MiB of values,

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <memory>
 
-#include "storage/engine/rocks_inspection.h"
+#include "storage/engine/rocks/rocks_inspection.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/directory_store.h"
 #include "tools/cli/endpoint.h"

@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <string>
 
-#include "storage/engine/rocks_engine.h"
+#include "storage/engine/rocks/rocks_engine.h"
 #include "tools/cli/commands.h"
 
 namespace syntropy {

@@ -1,0 +1,401 @@
+#include "storage/keyspace/cache/row_cache.h"
+
+#include <algorithm>
+#include <array>
+#include <cassert>
+#include <cstring>
+#include <new>
+
+#include "storage/base/coding.h"
+#include "storage/engine/recent_evictions.h"
+
+namespace syntropy {
+
+RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes) {
+  void* memory = ::operator new(allocated(key.size(), value_bytes));
+  auto* block = new (memory) RowBlock(hash, key.size(), value_bytes);
+  ByteWriter(block->bytes()).write_bytes(key);
+  return RowRef::adopt(block);
+}
+
+RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value) {
+  RowRef row = make_draft(hash, key, value.size());
+  ByteWriter(row->draft()).write_bytes(value);
+  return row;
+}
+
+RowDigest RowBlock::digest() const {
+  if (value_bytes_ < kLongValue) return digest_row(hash_, value());
+  char* const place = const_cast<char*>(bytes()) + key_bytes_ + value_bytes_;
+  RowDigest digest;
+  if (has_digest_) {
+    std::memcpy(&digest, place, sizeof(digest));
+  } else {
+    digest = digest_row(hash_, value());
+    std::memcpy(place, &digest, sizeof(digest));
+    has_digest_ = true;
+  }
+  return digest;
+}
+
+void RowRef::destroy() {
+  block_->~RowBlock();
+  ::operator delete(block_);
+}
+
+namespace {
+
+constexpr size_t kLine = 64;  // of the processor's caches
+
+// One row held, with a reference to its block; or none.
+class Way {
+ public:
+  Way() = default;
+  Way(uint64_t hash, RowRef row) : word_(hash & kTag) {
+    set(kLong, row->value().size() > 4 * kLine);
+    word_ |= reinterpret_cast<uintptr_t>(row.detach());
+  }
+
+  bool empty() const { return word_ == 0; }
+  bool may_hold(uint64_t hash) const { return word_ != 0 && ((word_ ^ hash) & kTag) == 0; }
+  RowBlock* block() const { return reinterpret_cast<RowBlock*>(word_ & kAddress); }
+  bool holds(const RowRef& row) const { return block() == row.get(); }
+  RowRef take() {
+    RowRef row = RowRef::adopt(block());
+    word_ = 0;
+    return row;
+  }
+
+  void prefetch() const {
+    const char* const bytes = reinterpret_cast<const char*>(block());
+    const size_t lines = (word_ & kLong) != 0 ? 8 : 2;
+    for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
+  }
+
+  bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
+  void set_used(bool used) { set(kUsed, used); }
+  bool hidden() const { return (word_ & kHidden) != 0; }  // a commit is about to replace it
+  void set_hidden(bool hidden) { set(kHidden, hidden); }
+
+ private:
+  // Addresses have 48 bits, and blocks are aligned to 8 bytes.
+  static constexpr uint64_t kTag = uint64_t{0xffff} << 48;
+  static constexpr uint64_t kUsed = 1;
+  static constexpr uint64_t kHidden = 2;
+  static constexpr uint64_t kLong = 4;
+  static constexpr uint64_t kAddress = ~(kTag | kUsed | kHidden | kLong);
+  static_assert(alignof(RowBlock) >= 8);
+
+  void set(uint64_t flag, bool on) { word_ = on ? word_ | flag : word_ & ~flag; }
+
+  uint64_t word_ = 0;
+};
+
+constexpr size_t kWays = 16;  // of which the second half, in a line of its own, is seldom used
+constexpr size_t kFirstSets = 4;
+constexpr size_t kRowsPerSet =
+    7;  // on average, before a shard grows: one in a thousand finds no room
+constexpr uint32_t kMostAdmissions = 1 << 16;
+
+struct alignas(64) Set {
+  std::array<Way, kWays> ways;
+};
+
+// Commits of the keys that fall on one stripe of a shard.
+struct Stripe {
+  uint32_t generation = 0;
+  uint32_t committing = 0;  // rows between begin_commit and its end
+};
+constexpr size_t kStripes = 64;
+
+}  // namespace
+
+struct alignas(64) RowCache::Shard {
+  mutable std::mutex mutex;
+  std::vector<Set> sets = std::vector<Set>(kFirstSets);
+  std::vector<bool> lacks = std::vector<bool>(kFirstSets, true);  // by set: rows that the store has
+  size_t hand = 0;                                                // a way of the shard
+  size_t capacity = 0;
+  size_t bytes = 0;
+  size_t rows = 0;
+  std::array<Stripe, kStripes> stripes;
+  uint32_t admissions = 0;  // fresh rows that misses have paid for
+  uint64_t hits = 0;
+  uint64_t misses = 0;
+  uint64_t evictions = 0;
+  RecentEvictions evicted;
+  // `sets` for those who look ahead without the lock. What they ask for may be gone, which does no harm.
+  std::atomic<const Set*> first_set{sets.data()};
+  std::atomic<size_t> last_set{kFirstSets - 1};
+
+  ~Shard() {
+    for (Set& set : sets) {
+      for (Way& way : set.ways) (void)way.take();
+    }
+  }
+
+  // The low bits choose the shard, the high ones are the tag.
+  size_t index_of(uint64_t hash) const { return (hash >> 8) & (sets.size() - 1); }
+  Set& set_of(uint64_t hash) { return sets[index_of(hash)]; }
+  void prefetch_set(uint64_t hash, size_t way = 0) const {
+    const size_t index = (hash >> 8) & last_set.load(std::memory_order_relaxed);
+    __builtin_prefetch(&first_set.load(std::memory_order_relaxed)[index].ways[way]);
+  }
+
+  Stripe& stripe_of(uint64_t hash) { return stripes[(hash >> 6) % kStripes]; }
+
+  Way* find(uint64_t hash, std::string_view key, const RowRef& copy = RowRef()) {
+    if (Way* const way = copy ? find_block(hash, copy) : nullptr) return way;
+    for (Way& way : set_of(hash).ways) {
+      if (way.may_hold(hash) && way.block()->hash() == hash && way.block()->key() == key) {
+        return &way;
+      }
+    }
+    return nullptr;
+  }
+
+  // Looks into no block, whose memory may be far away.
+  Way* find_block(uint64_t hash, const RowRef& row) {
+    for (Way& way : set_of(hash).ways) {
+      if (way.holds(row)) return &way;
+    }
+    return nullptr;
+  }
+
+  bool has_room_for_fresh(const RowRef& row) const {
+    return bytes + row->footprint() + kReadersBytes / kShards <= capacity;
+  }
+
+  bool fits(const RowRef& row) const { return row->footprint() <= capacity / 8; }
+
+  void insert(const RowRef& row) {
+    if (fits(row) && rows >= sets.size() * kRowsPerSet) grow();
+    Way* way = fits(row) ? room_in(set_of(row->hash())) : nullptr;
+    if (way == nullptr) return leave_out(row);
+    *way = Way(row->hash(), row);
+    bytes += row->footprint();
+    ++rows;
+    evict();
+  }
+
+  void leave_out(const RowRef& row) { lacks[index_of(row->hash())] = true; }
+
+  RowRef remove(Way& way) {
+    RowRef row = way.take();
+    bytes -= row->footprint();
+    --rows;
+    return row;
+  }
+
+  /// In the way of the row that it replaces, which it returns.
+  RowRef replace(Way& way, const RowRef& row) {
+    RowRef replaced = way.take();
+    way = Way(row->hash(), row);
+    bytes += row->footprint() - replaced->footprint();
+    evict();
+    return replaced;
+  }
+
+  // An empty way, made by evicting if need be. Null when commits are about to replace all of them.
+  Way* room_in(Set& set) {
+    Way* victim = nullptr;
+    for (Way& way : set.ways) {
+      if (way.empty()) return &way;
+      if (way.hidden()) continue;
+      if (victim == nullptr || (victim->used() && !way.used())) victim = &way;
+    }
+    if (victim != nullptr) evict(*victim);
+    return victim;
+  }
+
+  // Hidden rows stay, so that a commit finds what it hid. Bounded by two rounds.
+  void evict() {
+    const size_t ways = sets.size() * kWays;
+    for (size_t patience = 2 * ways; bytes > capacity && patience > 0; --patience) {
+      hand = (hand + 1) % ways;
+      Way& way = sets[hand / kWays].ways[hand % kWays];
+      if (way.empty() || way.hidden()) continue;
+      if (way.used()) {
+        way.set_used(false);
+        continue;
+      }
+      evict(way);
+    }
+  }
+
+  void evict(Way& way) {
+    const RowRef row = remove(way);
+    leave_out(row);
+    evicted.note_eviction(row->hash(), row->footprint());
+    ++evictions;
+  }
+
+  void grow() {
+    std::vector<Set> old(sets.size() * 2);
+    old.swap(sets);
+    first_set.store(sets.data(), std::memory_order_relaxed);
+    last_set.store(sets.size() - 1, std::memory_order_relaxed);
+    // Set i goes to i and i + old.size().
+    lacks.reserve(sets.size());
+    for (size_t i = 0; i < old.size(); ++i) lacks.push_back(lacks[i]);
+    for (size_t i = 0; i < old.size(); ++i) {
+      for (const Way& ahead : old[(i + 2) & (old.size() - 1)].ways)
+        __builtin_prefetch(ahead.block());
+      for (Way& way : old[i].ways) {
+        if (way.empty()) continue;
+        // The ways of one set go to two: there is room.
+        for (Way& place : set_of(way.block()->hash()).ways) {
+          if (!place.empty()) continue;
+          place = way;
+          break;
+        }
+      }
+    }
+  }
+};
+
+RowCache::RowCache(size_t capacity_bytes) : shards_(std::make_unique<Shard[]>(kShards)) {
+  set_capacity(capacity_bytes);
+}
+
+RowCache::~RowCache() = default;
+
+RowCache::Shard& RowCache::shard_of(uint64_t hash) const { return shards_[hash % kShards]; }
+
+RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  std::lock_guard lock(shard.mutex);
+  Way* way = shard.find(hash, key);
+  const Stripe& stripe = shard.stripe_of(hash);
+  if (way == nullptr && !shard.lacks[shard.index_of(hash)] && stripe.committing == 0) {
+    ++shard.hits;
+    return {RowRef(), true, stripe.generation};
+  }
+  if (way == nullptr || way->hidden()) {
+    ++shard.misses;
+    if (way == nullptr) shard.evicted.note_miss(hash);
+    return {RowRef(), false, stripe.generation};
+  }
+  ++shard.hits;
+  way->set_used(true);
+  return {RowRef(way->block()), false, stripe.generation};
+}
+
+void RowCache::begin_empty() {
+  for (size_t i = 0; i < kShards; ++i) {
+    Shard& shard = shards_[i];
+    std::lock_guard lock(shard.mutex);
+    for (Set& set : shard.sets) {
+      for (Way& way : set.ways) {
+        if (!way.empty()) (void)shard.remove(way);
+      }
+    }
+    shard.lacks.assign(shard.sets.size(), false);
+    for (Stripe& stripe : shard.stripes) ++stripe.generation;
+  }
+}
+
+void RowCache::prefetch(std::span<const uint64_t> hashes) {
+  for (const uint64_t hash : hashes) shard_of(hash).prefetch_set(hash);
+  for (const uint64_t hash : hashes) {
+    Shard& shard = shard_of(hash);
+    std::lock_guard lock(shard.mutex);
+    for (const Way& way : shard.set_of(hash).ways) {
+      if (!way.may_hold(hash)) continue;
+      way.prefetch();
+      break;
+    }
+  }
+}
+
+void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
+  const Shard& shard = shard_of(hash);
+  shard.prefetch_set(hash);
+  if (is_new) shard.prefetch_set(hash, kWays - 1);  // all ways are searched in vain
+}
+
+void RowCache::fill(const RowRef& row, uint32_t generation) {
+  Shard& shard = shard_of(row->hash());
+  std::lock_guard lock(shard.mutex);
+  shard.admissions = std::min(shard.admissions + kAdmissionsPerMiss, kMostAdmissions);
+  const Stripe& stripe = shard.stripe_of(row->hash());
+  if (stripe.generation != generation || stripe.committing != 0) return;
+  // Another reader may have been faster, with the same row.
+  if (shard.find(row->hash(), row->key()) == nullptr) shard.insert(row);
+}
+
+void RowCache::begin_commit(uint64_t hash, std::string_view key, const RowRef& base) {
+  Shard& shard = shard_of(hash);
+  std::lock_guard lock(shard.mutex);
+  ++shard.stripe_of(hash).generation;
+  ++shard.stripe_of(hash).committing;
+  if (Way* way = shard.find(hash, key, base)) way->set_hidden(true);
+}
+
+void RowCache::end_commit(const RowRef& row, const RowRef& base) {
+  Shard& shard = shard_of(row->hash());
+  RowRef replaced;  // freed after the lock
+  std::lock_guard lock(shard.mutex);
+  ++shard.stripe_of(row->hash()).generation;
+  --shard.stripe_of(row->hash()).committing;
+  Way* const way = shard.find(row->hash(), row->key(), base);
+  if (way != nullptr && shard.fits(row)) {
+    replaced = shard.replace(*way, row);
+    return;
+  }
+  if (way != nullptr) {
+    replaced = shard.remove(*way);
+  } else if (!base && !shard.has_room_for_fresh(row)) {
+    if (shard.admissions == 0) return shard.leave_out(row);
+    --shard.admissions;
+  }
+  shard.insert(row);
+}
+
+void RowCache::end_removal(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  RowRef removed;  // freed after the lock
+  std::lock_guard lock(shard.mutex);
+  ++shard.stripe_of(hash).generation;
+  --shard.stripe_of(hash).committing;
+  if (Way* way = shard.find(hash, key)) removed = shard.remove(*way);
+}
+
+void RowCache::abort_commit(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  std::lock_guard lock(shard.mutex);
+  --shard.stripe_of(hash).committing;
+  if (Way* way = shard.find(hash, key)) way->set_hidden(false);
+}
+
+void RowCache::set_capacity(size_t capacity_bytes) {
+  for (size_t i = 0; i < kShards; ++i) {
+    std::lock_guard lock(shards_[i].mutex);
+    shards_[i].capacity = capacity_bytes / kShards;
+    shards_[i].evicted.set_window(capacity_bytes / kShards / kNearShare);
+    shards_[i].evict();
+  }
+}
+
+size_t RowCache::capacity() const {
+  std::lock_guard lock(shards_[0].mutex);
+  return shards_[0].capacity * kShards;
+}
+
+RowCacheStats RowCache::stats() const {
+  RowCacheStats sum;
+  for (size_t i = 0; i < kShards; ++i) {
+    const Shard& shard = shards_[i];
+    std::lock_guard lock(shard.mutex);
+    sum.capacity += shard.capacity;
+    sum.bytes += shard.bytes + shard.sets.size() * sizeof(Set);
+    sum.rows += shard.rows;
+    sum.hits += shard.hits;
+    sum.misses += shard.misses;
+    sum.evictions += shard.evictions;
+    sum.near_misses += shard.evicted.near_misses();
+  }
+  return sum;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,126 @@
+#include "storage/keyspace/commit/change_report.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "storage/base/coding.h"
+#include "storage/keyspace/libraries.h"
+#include "storage/row/library_row.h"
+#include "storage/row/life.h"
+
+namespace syntropy {
+
+// Whether nothing that was committed survives the flushes of this tick.
+RowChangeListener::Killed ChangeReport::killed() const {
+  using Killed = RowChangeListener::Killed;
+  if (databases_.changes().flush_stamp.empty()) return Killed::kNone;
+  const bool all =
+      databases_.changes().survivors.empty() &&
+      std::find(databases_.changes().flush_stamp.begin(), databases_.changes().flush_stamp.end(),
+                HlcStamp{0}) == databases_.changes().flush_stamp.end();
+  return all ? Killed::kAll : Killed::kSome;
+}
+
+// As of `watermark`, with the flushes of this tick.
+bool ChangeReport::covers(const RowView& row, uint16_t physical_db, std::string_view row_key,
+                          const ExpiryWatermark& watermark) const {
+  const auto is_drained = [&] { return watermark.covers(row.expires_at_ms, row_key); };
+  return is_covered(life_of(row, databases_.flush_stamp(physical_db), is_drained),
+                    shared_.has_copies(), row_key);
+}
+
+// Until this tick drained the row that it replaces, if it did.
+bool ChangeReport::was_covered(const Overlay::Entry& entry) {
+  if (!entry.base) return false;
+  const Result<RowView> row = decode_row(entry.base->value());
+  if (!row.ok() || !covers(*row, entry.db, entry.base->key(), shared_.expiry.watermark))
+    return false;
+  const bool in_doubt = !has_subkey(entry.base->key()) && row->expires_at_ms != 0 &&
+                        row->expires_at_ms <= shared_.expiry.overrun.until_ms;
+  return shared_.has_copies() || !in_doubt ||
+         expiry_.is_indexed(row->expires_at_ms, entry.base->key());
+}
+
+void ChangeReport::tell(RowChangeListener& listener, uint64_t commit) {
+  row_changes_.clear();
+  const auto is_covered = [&](const Overlay::Entry& entry) {
+    const Result<RowView> row = decode_row(entry.current->value());
+    return row.ok() && covers(*row, entry.db, entry.current->key(), expiry_.watermark());
+  };
+  for (const auto& [position, entry] : sorted_) {
+    RowChange change;
+    if (was_covered(*entry)) change.before = entry->base.get();
+    if (!entry->removed() && is_covered(*entry)) {
+      change.after = entry->current.get();
+    }
+    if (change.before != nullptr || change.after != nullptr) row_changes_.push_back(change);
+  }
+  drained_rows_.clear();
+  RowChangeListener::Killed unnamed = killed();
+  if (!shared_.has_copies() && !add_drained_changes() &&
+      unnamed == RowChangeListener::Killed::kNone) {
+    unnamed = RowChangeListener::Killed::kSome;
+  }
+  if (unnamed == RowChangeListener::Killed::kAll && !add_libraries()) {
+    unnamed = RowChangeListener::Killed::kSome;
+  }
+  collect_slot_keys();
+  listener.changing(commit, unnamed, row_changes_, slot_keys_);
+}
+
+// No flush kills libraries, so a listener that forgets all rows is told of them anew. False: they
+// could not be read.
+bool ChangeReport::add_libraries() {
+  std::vector<RowRef> libraries;
+  walk_library_rows(rows_, [&](std::string_view key, std::string_view value) {
+    const Result<RowView> row = decode_row(value);
+    if (row.ok() && covers(*row, kLibraryDb, key, expiry_.watermark())) {
+      libraries.push_back(RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value));
+    }
+    return true;
+  });
+  if (!rows_.error().ok()) return false;
+  std::erase_if(row_changes_, [](const RowChange& row) { return is_library_row(row.row_key()); });
+  for (RowRef& row : libraries) {
+    row_changes_.push_back({nullptr, row.get()});
+    drained_rows_.push_back(std::move(row));  // keeps it alive
+  }
+  return true;
+}
+
+void ChangeReport::collect_slot_keys() {
+  slot_keys_.clear();
+  const auto add = [this](std::string_view row_key, int64_t delta) {
+    if (delta == 0) return;
+    const auto slot = load_be<uint16_t>(row_key.data());
+    if (slot_keys_.empty() || slot_keys_.back().slot != slot) slot_keys_.push_back({slot, 0});
+    slot_keys_.back().delta += delta;
+  };
+  for (const auto& [position, entry] : sorted_) add(entry->current->key(), entry->keys_delta);
+  for (const DueKey& due : expiry_.drained()) add(due.row_key, due.leaves_count ? -1 : 0);
+  for (const DueKey& due : expiry_.recounted()) add(due.row_key, 1);
+}
+
+// Rows that expired and of which nobody else has to hear are covered no more. False: one of them
+// could not be read. The disk is read whatever the tier, as draining the index does.
+bool ChangeReport::add_drained_changes() {
+  bool all_known = true;
+  for (const DueKey& due : expiry_.drained()) {
+    if (due.stamp <= databases_.flush_stamp(due.db) ||
+        rows_.overlay().find(due.hash, due.row_key) != nullptr) {
+      continue;
+    }
+    bool known = false;
+    RowRef row = rows_.load(due.hash, due.row_key, ReadTier::kDisk, &known);
+    all_known = all_known && known;
+    if (!row) continue;
+    const Result<RowView> view = decode_row(row->value());
+    if (!view.ok() || view->expires_at_ms != due.expires_at_ms) continue;
+    drained_rows_.push_back(row);
+    row_changes_.push_back({row.get(), nullptr});
+  }
+  return all_known;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,47 @@
+// ChangeReport: tells a listener what a commit does to rows (storage/keyspace/commit/row_changes.h).
+//
+// Thread safety: one thread, which holds the keyspace's lock exclusively.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "storage/keyspace/commit/row_changes.h"
+#include "storage/keyspace/tick_store.h"
+
+namespace syntropy {
+
+/// The rows of a tick in the order of their keys, each with the first eight bytes of its key.
+using SortedRows = std::vector<std::pair<uint64_t, Overlay::Entry*>>;
+
+class ChangeReport {
+ public:
+  /// Both must outlive this.
+  ChangeReport(TickStore& store, const SortedRows& sorted) : store_(store), sorted_(sorted) {}
+
+  /// Calls RowChangeListener::changing(). The rows are sorted, and KeyCounts has measured them.
+  void tell(RowChangeListener& listener, uint64_t commit);
+
+ private:
+  RowChangeListener::Killed killed() const;
+  bool covers(const RowView& row, uint16_t physical_db, std::string_view row_key,
+              const ExpiryWatermark& watermark) const;
+  bool was_covered(const Overlay::Entry& entry);
+  bool add_drained_changes();
+  bool add_libraries();
+  void collect_slot_keys();
+
+  TickStore& store_;
+  SharedState& shared_ = store_.shared();
+  TickRows& rows_ = store_.rows();
+  TickDatabases& databases_ = store_.databases();
+  TickExpiry& expiry_ = store_.expiry();
+  const SortedRows& sorted_;
+  std::vector<RowChange> row_changes_;
+  std::vector<SlotKeys> slot_keys_;
+  std::vector<RowRef> drained_rows_;  // that row_changes_ points to
+};
+
+}  // namespace syntropy

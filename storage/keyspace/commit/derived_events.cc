@@ -1,0 +1,211 @@
+#include "storage/keyspace/commit/derived_events.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+
+#include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/large/parts.h"
+#include "storage/row/counter.h"
+#include "storage/row/list_place.h"
+#include "storage/row/long_string.h"
+#include "storage/row/sketch.h"
+#include "storage/row/stream_elements.h"
+
+namespace syntropy {
+namespace {
+
+// A row that isn't there is a tombstone.
+RowView row_of(const RowRef& block) {
+  if (!block) return {};
+  const Result<RowView> row = decode_row(block->value());
+  return row.ok() ? *row : RowView{};
+}
+
+bool is_dead(const RowView& row) { return row.kind == RowKind::kTombstone; }
+
+std::map<std::string_view, RowView> elements_of(const RowView& row) {
+  std::map<std::string_view, RowView> elements;
+  const Result<CollectionView> view = parse_collection(row);
+  ElementReader reader(view.ok() ? view->elements : std::string_view());
+  for (ElementView element; reader.next(&element);) elements[element.name] = element.row();
+  return elements;
+}
+
+class Deriver {
+ public:
+  explicit Deriver(TickStore& store) : store_(store), named_(std::exchange(changes_.events, {})) {}
+
+  void run() {
+    changes_.rearranged = store_.databases().rearranged();
+    const TickRows::UseDisk disk(store_.rows());
+    add_expired_fields();
+    for (const DueKey& due : store_.expiry().drained()) {
+      if (!due.leaves_count || !turn_to(due.row_key)) continue;
+      changed_.insert(key_.key);
+      add_expiry(row_of(drained_row(due)));
+    }
+    // A key is new before its elements come, and deleted after they have gone.
+    for (const auto look :
+         {&Deriver::look_at_birth, &Deriver::look_at_part, &Deriver::look_at_key}) {
+      store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+        if (turn_to(entry.current->key())) (this->*look)(entry);
+      });
+    }
+    std::ranges::move(named_, std::back_inserter(changes_.events));
+    changes_.changed.assign(changed_.begin(), changed_.end());
+  }
+
+ private:
+  // False: clients don't see the row's database.
+  bool turn_to(std::string_view row_key) {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    if (!key.ok()) return false;
+    key_ = *key;
+    const std::optional<uint16_t> db = store_.databases().logical(key_.db);
+    db_ = db.value_or(0);
+    return db.has_value();
+  }
+
+  void add(EventClass type, std::string_view name) {
+    if (told_.emplace(db_, key_.key, name).second)
+      changes_.events.push_back({type, name, db_, std::string(key_.key)});
+  }
+
+  // These are no events of commands, so the rows of the same commit still give theirs.
+  void add_expired_fields() {
+    const auto is_named = [](const KeyEvent& event) { return event.client != kExpiryClient; };
+    const auto noted = std::stable_partition(named_.begin(), named_.end(), is_named);
+    of_fields_.assign(noted, named_.end());
+    named_.erase(noted, named_.end());
+    for (const KeyEvent& event : of_fields_) {
+      db_ = event.db;
+      key_.key = event.key;
+      changed_.insert(key_.key);
+      add(event.type, event.name);
+    }
+  }
+
+  // As it was before the commit.
+  RowRef drained_row(const DueKey& due) {
+    const Overlay::Entry* const entry = store_.rows().overlay().find(due.hash, due.row_key);
+    return entry != nullptr ? entry->base : store_.rows().find(due.db, due.row_key).row;
+  }
+
+  void add_expiry(const RowView& row) {
+    if (!dies_with_last_field(row)) return add(kExpiredEvent, "expired");
+    add(kHashEvent, "hexpired");
+    add(kGenericEvent, "del");
+  }
+
+  // Whether the tick has written over a field of a large hash between its time and the drain.
+  bool replaces_due_field(const RowView& before, std::string_view row_key) {
+    return owner_of(key_).kind == RowKind::kHash && before.expired(store_.expiry().now_ms()) &&
+           Parts(store_, owner_of(key_)).life(before, row_key) == Life::kCounted;
+  }
+
+  bool has_expired(const Overlay::Entry& entry) const {
+    return entry.base_expiring && entry.base_expires_at_ms <= store_.expiry().now_ms();
+  }
+  bool existed(const Overlay::Entry& entry) const {
+    return entry.base_counted && !has_expired(entry);
+  }
+  bool exists(const Overlay::Entry& entry) const {
+    return !entry.removed() && store_.counts(row_of(entry.current), entry.db, entry.current->key());
+  }
+
+  void look_at_birth(const Overlay::Entry& entry) {
+    if (has_expired(entry)) add_expiry(row_of(entry.base));
+    if (named_.empty() && !existed(entry) && exists(entry)) add(kNewKeyEvent, "new");
+  }
+
+  void look_at_part(const Overlay::Entry& entry) {
+    if (key_.subkey.empty()) return;
+    const RowView before = row_of(entry.base);
+    if (entry.removed() && before.expires_at_ms == 0) return;  // its head tells, unless it was dead
+    changed_.insert(key_.key);
+    if (replaces_due_field(before, entry.current->key())) add(kHashEvent, "hexpired");
+    if (named_.empty() && !entry.removed())
+      compare_elements(owner_of(key_).kind, name_of(key_), before, row_of(entry.current));
+  }
+
+  void look_at_key(const Overlay::Entry& entry) {
+    const bool is_there = exists(entry);
+    if (!entry.base_counted && !is_there) return;
+    changed_.insert(key_.key);
+    // A live row is removed only when its slot has moved away.
+    if (!named_.empty() || entry.removed()) return;
+    const RowView before = existed(entry) ? row_of(entry.base) : RowView{};
+    const RowView after = row_of(entry.current);
+    const bool same_expiry = key_expiry(before) == key_expiry(after);
+    if (is_collection(after.kind)) {
+      compare_collections(before, after);
+    } else if (is_there) {
+      compare_strings(before, after);
+    }
+    if (!is_there && existed(entry)) add(kGenericEvent, "del");
+    if (is_there && !same_expiry) add(kGenericEvent, key_expiry(after) == 0 ? "persist" : "expire");
+  }
+
+  void compare_strings(const RowView& before, const RowView& after) {
+    if (after.kind == RowKind::kCounter) {
+      const Result<int64_t> was = counter_value_saturated(before);
+      if (!was.ok() || *was != *counter_value_saturated(after)) add(kStringEvent, "incrby");
+    } else if (after.kind == RowKind::kSketch) {
+      if (!before.payload.ends_with(parse_sketch(after)->bytes)) add(kStringEvent, "pfadd");
+    } else if (after.kind == RowKind::kString) {
+      const bool is_same = before.kind == after.kind && before.payload == after.payload;
+      if (!is_same || before.expires_at_ms == after.expires_at_ms) add(kStringEvent, "set");
+    }
+  }
+
+  void compare_collections(const RowView& before, const RowView& after) {
+    if (is_spread(after)) return;
+    std::map<std::string_view, RowView> old;
+    if (before.kind == after.kind) old = elements_of(before);
+    for (const auto& [name, row] : elements_of(after))
+      compare_elements(after.kind, name, std::exchange(old[name], {}), row);
+    for (const auto& [name, row] : old) compare_elements(after.kind, name, row, {});
+  }
+
+  void compare_elements(RowKind kind, std::string_view name, const RowView& before,
+                        const RowView& after) {
+    const bool goes = is_dead(after);
+    if (goes ? is_dead(before) : before.version == after.version && before.payload == after.payload)
+      return;
+    if (kind == RowKind::kHash) return add(kHashEvent, goes ? "hdel" : "hset");
+    if (kind == RowKind::kSet) return add(kSetEvent, goes ? "srem" : "sadd");
+    if (kind == RowKind::kSortedSet) return add(kSortedSetEvent, goes ? "zrem" : "zadd");
+    if (kind == RowKind::kStream) return compare_stream_elements(name, is_dead(before), goes);
+    if (kind == RowKind::kLongString) return add(kStringEvent, "set");
+    if (!is_dead(before)) return add(kListEvent, goes ? "lrem" : "lset");
+    if (name.size() != kStepBytes) return add(kListEvent, "linsert");
+    add(kListEvent, static_cast<ListEnd>(name.front()) == ListEnd::kLeft ? "lpush" : "rpush");
+  }
+
+  void compare_stream_elements(std::string_view name, bool comes, bool goes) {
+    if (!comes && !goes) return;
+    const StreamSection section = StreamName(name).section;
+    if (section == StreamSection::kEntry) add(kStreamEvent, goes ? "xdel" : "xadd");
+    if (section == StreamSection::kGroup)
+      add(kStreamEvent, goes ? "xgroup-destroy" : "xgroup-create");
+    if (section == StreamSection::kConsumer)
+      add(kStreamEvent, goes ? "xgroup-delconsumer" : "xgroup-createconsumer");
+  }
+
+  TickStore& store_;
+  KeyChanges& changes_ = store_.changes();
+  std::vector<KeyEvent> named_;
+  std::vector<KeyEvent> of_fields_;  // the sets below point into its keys
+  std::set<std::string_view> changed_;
+  std::set<std::tuple<uint16_t, std::string_view, std::string_view>> told_;
+  RowKeyView key_;  // of the row at hand
+  uint16_t db_ = 0;
+};
+
+}  // namespace
+
+void derive_key_changes(TickStore& store) { Deriver(store).run(); }
+
+}  // namespace syntropy

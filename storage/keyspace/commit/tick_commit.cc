@@ -1,0 +1,275 @@
+#include "storage/keyspace/commit/tick_commit.h"
+
+#include <algorithm>
+#include <cassert>
+#include <mutex>
+#include <utility>
+
+#include "storage/base/coding.h"
+#include "storage/base/stop_point.h"
+#include "storage/keyspace/commit/derived_events.h"
+#include "storage/keyspace/commit/size_changes.h"
+#include "storage/keyspace/field_expiry.h"
+#include "storage/row/library_row.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
+
+namespace syntropy {
+namespace {
+
+// Whether there is no row, or the tombstone of a key.
+bool is_deleted(const RowRef& block) {
+  if (!block) return true;
+  const Result<RowView> row = decode_row(block->value());
+  return row.ok() && row->kind == RowKind::kTombstone && !has_subkey(block->key());
+}
+
+bool stays_deleted(const Overlay::Entry& entry) {
+  return is_deleted(entry.current) && is_deleted(entry.base);
+}
+
+}  // namespace
+
+void TickCommit::change_log(LogChange change) {
+  log_change_ = std::move(change);
+  rows_.follow_log();
+}
+
+bool TickCommit::has_writes() const {
+  return !rows_.overlay().empty() || !rows_.records().empty() || databases_.changed() ||
+         expiry_.changed() || log_change_.has_value();
+}
+
+void TickCommit::drop_transient_writes() {
+  const bool is_heard = shared_.has_copies() || shared_.interest.observer != nullptr ||
+                        shared_.interest.in_events != 0;
+  if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
+  bool lasts = false;
+  rows_.overlay().for_each([&](const Overlay::Entry& entry) {
+    lasts = lasts || entry.db == kLibraryDb || !stays_deleted(entry);
+  });
+  if (!lasts) rows_.clear();
+}
+
+DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
+  counts_.measure();
+  return counts_.of(physical_db);
+}
+
+Result<bool> TickCommit::write() {
+  rows_.overlay().prefetch();
+  index_field_expiry(store_);
+  counts_.measure();
+  batch_->clear();
+  fill_batch(*batch_);
+  ReplicationLog* const log = shared_.log.load();
+  Status written = log != nullptr ? stage_log(*log) : Status();
+  std::optional<SizeChanges> sizes;
+  if (shared_.sizes && shared_.sizes->state() != SizeLedger::State::kOff)
+    sizes = measure_size_changes(store_);
+  if (written.ok()) written = write_batch();
+  if (written.ok() && sizes) shared_.sizes->apply(*sizes);
+  if (written.ok() && shared_.interest.in_events != 0) derive_key_changes(store_);
+  const bool logged = log_staged_;
+  forget_writes();
+  if (!written.ok()) return written;
+  return logged;
+}
+
+template <class Visit>
+void TickCommit::for_each_cached(const Visit& visit) {
+  rows_.overlay().for_each(visit);
+  rows_.records().for_each([&](Overlay::Entry& entry) {
+    if (entry.current->key().front() != kPartExpiryPrefix) visit(entry);  // those are only walked
+  });
+}
+
+Status TickCommit::write_batch() {
+  // Swapped databases and the like change no row. Nor does an element that passes through an empty
+  // queue, where tombstones are not covered.
+  const auto is_transient = [](const auto& row) { return stays_deleted(*row.second); };
+  const bool changes_rows = shared_.has_copies()
+                                ? !sorted_.empty()
+                                : !std::all_of(sorted_.begin(), sorted_.end(), is_transient);
+  const bool tells = shared_.row_listener != nullptr &&
+                     (changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
+                      !databases_.changes().flush_stamp.empty());
+  const uint64_t commit_number = shared_.commits + 1;
+  if (tells) {
+    batch_->put(commits_record_key(), encode_u64(commit_number));
+    report_.tell(*shared_.row_listener, commit_number);
+  }
+  hide_rows();
+  // Compaction must leave alone what is written with a clock that was set back.
+  if (expiry_.watermark().expires_at_ms < shared_.expiry.watermark.expires_at_ms) {
+    const std::lock_guard purge_lock(shared_.unsettled.mutex);
+    shared_.purge.limit_drained_watermark(expiry_.watermark().expires_at_ms);
+  }
+  // Readers without the lock wait for such a commit to end; of all others each row stands alone.
+  const bool changes_databases =
+      databases_.rearranged() || expiry_.overrun() != shared_.expiry.overrun;
+  if (changes_databases) shared_.databases.epoch.fetch_add(1);
+  const Status written = shared_.engine.write(*batch_);
+  if (written.ok()) {
+    pass_stop_point(StopPoint::kBatchWritten);
+    publish();
+  } else {
+    for_each_cached([&](Overlay::Entry& entry) {
+      shared_.cache.abort_commit(entry.current->hash(), entry.current->key());
+    });
+  }
+  if (changes_databases) shared_.databases.epoch.fetch_add(1);
+  if (tells) {
+    if (written.ok()) shared_.commits = commit_number;
+    shared_.row_listener->changed(commit_number, written.ok());
+  }
+  return written;
+}
+
+void TickCommit::fill_batch(EngineBatch& batch) {
+  // In the order of keys: the memtable finds each place next to the last one. Their first eight
+  // bytes (slot, database, hash) nearly always tell them apart.
+  sorted_.clear();
+  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+    sorted_.emplace_back(load_be<uint64_t>(entry.current->key().data()), &entry);
+  });
+  std::sort(sorted_.begin(), sorted_.end(), [](const auto& a, const auto& b) {
+    if (a.first != b.first) return a.first < b.first;
+    return a.second->current->key() < b.second->current->key();
+  });
+  for (const auto& [position, entry] : sorted_) fill_row(batch, *entry);
+  fill_part_records(batch);
+  expiry_.save(batch);
+  counts_.save(batch);
+  if (!databases_.changes().physical.empty()) {
+    batch.put(databases_record_key(), encode_database_map(databases_.changes().physical));
+  }
+  if (databases_.changes().purged_up_to != 0) {
+    batch.put(purged_record_key(), encode_u64(databases_.changes().purged_up_to));
+  }
+  shared_.versions.save(batch);
+}
+
+void TickCommit::fill_part_records(EngineBatch& batch) {
+  rows_.records().for_each([&](const Overlay::Entry& entry) {
+    if (entry.removed()) return batch.erase(entry.current->key());
+    batch.put(entry.current->key(), entry.current->value());
+  });
+  const auto is_head = [](const auto& row) {
+    return kind_of_parts(row.second->current->value()).has_value();
+  };
+  raises_format_ = !shared_.parts.any && (!rows_.records().empty() ||
+                                          std::any_of(sorted_.begin(), sorted_.end(), is_head));
+  if (!raises_format_) return;
+  std::string format;
+  put_fixed32_le(&format, kStoreFormat);
+  batch.put(meta_key("format"), format);
+}
+
+void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
+  const std::string_view row_key = entry.current->key();
+  const uint64_t old_expiry = entry.base_expires_at_ms;
+  if (entry.removed()) {
+    batch.erase(row_key);
+    if (old_expiry != 0) batch.erase(expiry_key(old_expiry, row_key));
+    return;
+  }
+  batch.put(row_key, entry.current->value());
+  Result<RowView> row = decode_row(entry.current->value());
+  assert(row.ok());
+  const bool indexed = row->expires_at_ms != 0 && store_.counts(*row, entry.db, row_key);
+  if (old_expiry != 0 && !(indexed && old_expiry == row->expires_at_ms)) {
+    batch.erase(expiry_key(old_expiry, row_key));
+  }
+  if (indexed) {
+    batch.put(expiry_key(row->expires_at_ms, row_key), encode_u64(row->version.stamp));
+  }
+}
+
+Status TickCommit::stage_log(ReplicationLog& log) {
+  if (!databases_.changes().physical.empty()) {
+    return Status::unavailable("databases of a replicated store can't be exchanged");
+  }
+  if (!log_change_) {
+    LogRecordBuilder& record = log.builder();
+    record.clear();
+    record.reserve(rows_.overlay().bytes());
+    for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
+      const HlcStamp stamp = databases_.changes().flush_stamp[db];
+      if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
+    }
+    if (databases_.changes().purged_up_to != 0)
+      record.add_purge_watermark(databases_.changes().purged_up_to);
+    for (const auto& [position, entry] : sorted_) {
+      if (entry->removed()) {
+        record.add_purge(entry->removed_up_to, entry->current->key());
+      } else if (!entry->unchanged()) {
+        record.add_row(entry->current->key(), entry->current->value());
+      }
+    }
+    if (record.empty()) return {};  // local records alone
+  }
+  const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
+  log_staged_ = staged.ok();
+  return staged;
+}
+
+// From those who read without the lock, until they are in the engine.
+void TickCommit::hide_rows() {
+  RowCache& cache = shared_.cache;
+  for_each_cached(
+      [&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash(), !entry.base); });
+  for_each_cached([&](Overlay::Entry& entry) {
+    cache.begin_commit(entry.current->hash(), entry.current->key(), entry.base);
+  });
+}
+
+void TickCommit::show_rows() {
+  RowCache& cache = shared_.cache;
+  // What is replaced is freed soon: its memory is asked for meanwhile.
+  for_each_cached([&](Overlay::Entry& entry) {
+    cache.prefetch_place(entry.current->hash(), !entry.base);
+    __builtin_prefetch(entry.base.get(), 1);
+  });
+  for_each_cached([&](Overlay::Entry& entry) {
+    if (entry.removed()) {
+      cache.end_removal(entry.current->hash(), entry.current->key());
+    } else {
+      cache.end_commit(entry.current, entry.base);
+    }
+  });
+}
+
+// The engine has applied the batch: makes the shared state follow, even if the batch could not be
+// stored, because the counts in the batches to come build on this one.
+void TickCommit::publish() {
+  if (raises_format_) shared_.parts.any = true;
+  counts_.publish();
+  const TickDatabases::Changes& changes = databases_.changes();
+  for (uint32_t db = 0; db < changes.physical.size(); ++db) {
+    shared_.databases.physical[db].store(changes.physical[db]);
+  }
+  expiry_.publish();
+  shared_.versions.saved();
+  if (log_staged_) shared_.log.load()->publish();
+  if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
+    shared_.expiry.role = log_change_->writer ? ExpiryRole::kWriter : ExpiryRole::kFollower;
+  }
+  if (changes.purged_up_to != 0) shared_.databases.purged_up_to.store(changes.purged_up_to);
+  show_rows();
+}
+
+void TickCommit::forget_writes() {
+  std::atomic<uint64_t>& epoch = shared_.databases.library_epoch;
+  const auto is_library = [](const auto& row) { return row.second->db == kLibraryDb; };
+  if (epoch % 2 != 0 || std::any_of(sorted_.begin(), sorted_.end(), is_library)) {
+    epoch = (epoch | 1) + 1;
+  }
+  rows_.clear();
+  databases_.restore({});
+  expiry_.clear();
+  log_change_.reset();
+  log_staged_ = false;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,64 @@
+// TickCommit: the end of a tick. One batch takes its rows, their expiry index, the counts, the clock
+// and the position in the log to the engine. Then caches, shared state, log and listeners follow.
+//
+// Thread safety: one thread, which holds the keyspace's lock exclusively.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "storage/keyspace/commit/change_report.h"
+#include "storage/keyspace/key_counts.h"
+#include "storage/keyspace/tick_store.h"
+#include "storage/log/replication_log.h"
+
+namespace syntropy {
+
+class TickCommit {
+ public:
+  /// `store` must outlive this.
+  explicit TickCommit(TickStore& store) : store_(store), batch_(shared_.engine.new_batch()) {}
+
+  // Tick describes these.
+  void set_routing_generation(uint64_t generation) { generation_ = generation; }
+  void change_log(LogChange change);
+  bool has_writes() const;
+  void drop_transient_writes();
+
+  /// The keys of a database as they will be after the commit.
+  DatabaseCounts counts_of(uint16_t physical_db);
+
+  /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the log has
+  /// changed, and its readers are to be notified once the lock is released.
+  Result<bool> write();
+
+ private:
+  void fill_batch(EngineBatch& batch);
+  void fill_row(EngineBatch& batch, Overlay::Entry& entry);
+  Status stage_log(ReplicationLog& log);
+  Status write_batch();
+  void fill_part_records(EngineBatch& batch);
+  template <class Visit>
+  void for_each_cached(const Visit& visit);
+  void publish();
+  void hide_rows();
+  void show_rows();
+  void forget_writes();
+
+  TickStore& store_;
+  SharedState& shared_ = store_.shared();
+  TickRows& rows_ = store_.rows();
+  TickDatabases& databases_ = store_.databases();
+  TickExpiry& expiry_ = store_.expiry();
+  SortedRows sorted_;
+  KeyCounts counts_{store_};
+  ChangeReport report_{store_, sorted_};
+  uint64_t generation_ = UINT64_MAX;
+  std::optional<LogChange> log_change_;
+  bool log_staged_ = false;
+  bool raises_format_ = false;
+  std::unique_ptr<EngineBatch> batch_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,152 @@
+#include "storage/keyspace/large/part_directory.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <bit>
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+namespace {
+
+// On average. A page is written whole for each name that comes or goes.
+constexpr uint64_t kNamesPerPage = 12;
+constexpr uint64_t kBytesPerPage = 1024;
+
+uint32_t reversed(uint32_t bits) {
+  bits = ((bits >> 1) & 0x55555555) | ((bits & 0x55555555) << 1);
+  bits = ((bits >> 2) & 0x33333333) | ((bits & 0x33333333) << 2);
+  bits = ((bits >> 4) & 0x0F0F0F0F) | ((bits & 0x0F0F0F0F) << 4);
+  return __builtin_bswap32(bits);
+}
+
+// The page that this one, which isn't the first, was split from.
+uint64_t parent_of(uint64_t number) { return number - std::bit_floor(number); }
+
+}  // namespace
+
+uint32_t PartDirectory::position_of(std::string_view name) const {
+  return static_cast<uint32_t>(XXH3_64bits_withSeed(name.data(), name.size(), summary_.seed));
+}
+
+// A page's number is the upper bits of its positions, read backwards.
+uint64_t PartDirectory::page_at(uint32_t position) const {
+  const uint64_t number = reversed(position) & (std::bit_ceil(summary_.pages) - 1);
+  return number < summary_.pages ? number : parent_of(number);
+}
+
+std::string PartDirectory::key_of(uint64_t number) const {
+  std::string key = part_record_key(kPartPagePrefix, owner_.head_key(), owner_.kind);
+  put_fixed32_be(&key, static_cast<uint32_t>(number));
+  return key;
+}
+
+PartDirectory::Page PartDirectory::read(uint64_t number) const {
+  Page page{rows_.record(key_of(number)), {}};
+  const std::optional<PartRecord> record =
+      page.record ? decode_part_record(page.record->value()) : std::nullopt;
+  ByteReader reader(record.value_or(PartRecord{}).body);
+  page.names.reserve(2 * kNamesPerPage);
+  uint32_t bytes = 0;
+  std::string_view name;
+  while (!reader.at_end() && reader.read_varint32(&bytes) && reader.read_bytes(bytes, &name)) {
+    page.names.push_back(name);
+  }
+  if ((!record || !reader.ok()) && rows_.ok()) {
+    rows_.fail_at(owner_.key, Status::corruption("the directory of a large value is damaged"));
+  }
+  return page;
+}
+
+PartDirectory::Page PartDirectory::read_on(uint64_t* position) const {
+  const uint64_t from = std::exchange(*position, kEnd);
+  if (summary_.pages == 0 || from >= kEnd) return {};
+  const uint64_t number = page_at(static_cast<uint32_t>(from));
+  const uint64_t all = std::bit_ceil(summary_.pages);
+  const bool was_split = (number | all / 2) < summary_.pages;
+  const uint64_t width = kEnd / all * (was_split ? 1 : 2);
+  *position = from - from % width + width;
+  Page page = read(number);
+  if (from % width != 0) {
+    std::erase_if(page.names, [&](std::string_view name) { return position_of(name) < from; });
+  }
+  return page;
+}
+
+void PartDirectory::write(uint64_t number, const std::vector<std::string_view>& names) {
+  std::string value = encode_part_record({owner_.db, summary_.newest.stamp, {}});
+  value.reserve(kBytesPerPage / 2);
+  for (const std::string_view name : names) {
+    put_varint64(&value, name.size());
+    value.append(name);
+  }
+  rows_.set_record(key_of(number), value);
+  summary_.stored_pages = std::max(summary_.stored_pages, number + 1);
+}
+
+uint64_t PartDirectory::pages_wanted() const {
+  const uint64_t full =
+      std::max(summary_.listed / kNamesPerPage, summary_.name_bytes / kBytesPerPage);
+  return std::min(full + 1, summary_.listed);
+}
+
+bool PartDirectory::add(std::string_view name) {
+  const bool is_first = summary_.pages == 0;
+  if (is_first) summary_.pages = 1;
+  const uint64_t number = page_at(position_of(name));
+  Page page = is_first ? Page{} : read(number);
+  if (std::find(page.names.begin(), page.names.end(), name) != page.names.end()) return false;
+  page.names.push_back(name);
+  write(number, page.names);
+  ++summary_.listed;
+  summary_.name_bytes += name.size();
+  if (summary_.pages < pages_wanted()) split();
+  return true;
+}
+
+bool PartDirectory::remove(std::string_view name) {
+  if (summary_.pages == 0) return false;
+  const uint64_t number = page_at(position_of(name));
+  Page page = read(number);
+  if (std::erase(page.names, name) == 0) return false;
+  write(number, page.names);
+  summary_.name_bytes -= name.size();
+  if (--summary_.listed == 0) clear();
+  while (summary_.pages > 2 * pages_wanted()) join();
+  return true;
+}
+
+void PartDirectory::split() {
+  const uint64_t added = summary_.pages++;
+  const Page parent = read(parent_of(added));
+  std::vector<std::string_view> staying;
+  std::vector<std::string_view> moving;
+  for (const std::string_view name : parent.names) {
+    (page_at(position_of(name)) == added ? moving : staying).push_back(name);
+  }
+  write(parent_of(added), staying);
+  write(added, moving);
+}
+
+void PartDirectory::join() {
+  const uint64_t last = --summary_.pages;
+  const Page moving = read(last);
+  Page parent = read(parent_of(last));
+  parent.names.insert(parent.names.end(), moving.names.begin(), moving.names.end());
+  write(parent_of(last), parent.names);
+}
+
+void PartDirectory::clear() {
+  summary_.listed = 0;
+  summary_.name_bytes = 0;
+  summary_.pages = 0;
+}
+
+void PartDirectory::trim(uint64_t most) {
+  while (summary_.stored_pages > std::max(most, summary_.pages)) {
+    rows_.set_record(key_of(--summary_.stored_pages), {});
+  }
+}
+
+}  // namespace syntropy

@@ -1,0 +1,114 @@
+#include "storage/keyspace/large/part_expiry.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "storage/base/coding.h"
+#include "storage/keyspace/field_expiry.h"
+#include "storage/row/counter.h"
+
+namespace syntropy {
+namespace {
+
+// Calls `visit(record, key)` for the expiry records behind `from` up to `to_ms`, while it returns true.
+template <class Visit>
+void walk_records(TickStore& store, const ExpiryWatermark& from, uint64_t to_ms,
+                  const Visit& visit) {
+  if (to_ms < from.expires_at_ms) return;
+  store.rows().walk(part_expiry_key(from.expires_at_ms, from.row_key) + '\0',
+                    part_expiry_key(to_ms + 1, {}),
+                    [&](std::string_view record_key, std::string_view) {
+                      ByteReader reader(record_key.substr(1));
+                      ExpiryWatermark record;
+                      reader.read_fixed64_be(&record.expires_at_ms);
+                      record.row_key = reader.rest();
+                      const Result<RowKeyView> key = decode_row_key(record.row_key);
+                      const bool is_ours = key.ok() && key->db < store.shared().databases.count;
+                      return !is_ours || visit(record, *key);
+                    });
+}
+
+void set_watermark(TickRows& rows, const ExpiryWatermark& to) {
+  rows.set_record(kPartWatermarkKey, encode_part_record({0, UINT64_MAX, encode_watermark(to)}));
+}
+
+// False if the key itself has expired, which has its own event.
+bool outlives_its_parts(TickStore& store, const PartOwner& owner) {
+  const RowPlace first = store.rows().find(owner.db, owner.head_key());
+  const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};
+  return head.ok() && !head->expired(store.expiry().now_ms());
+}
+
+// The watermark has moved over the part.
+void settle_part(TickStore& store, const RowKeyView& key) {
+  Parts parts(store, owner_of(key));
+  RowPlace at = parts.find(name_of(key));
+  const uint64_t listed = parts.summary().listed;
+  parts.relist(at, name_of(key));
+  if (parts.summary().listed < listed && outlives_its_parts(store, owner_of(key))) {
+    note_field_expired(store, key.db, key.key, /*was_last=*/parts.summary().listed == 0);
+  }
+  const std::optional<RowView> part = parts.row_at(at);
+  const bool goes =
+      part && !store.shared().has_copies() && parts.life(*part, at.row_key) == Life::kDrained;
+  if (goes) parts.remove(at, name_of(key), *newest_stamp_of(*part));
+  parts.save();
+  if (!goes || parts.summary().listed != 0) return;
+  // Compaction takes no head that is merely empty.
+  RowPlace first = store.rows().find(key.db, owner_of(key).head_key());
+  const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};
+  if (head.ok() && head->kind == owner_of(key).kind && is_spread(*head)) {
+    store.write_row(first, {RowKind::kTombstone, store.next_version(first), 0, {}});
+  }
+}
+
+}  // namespace
+
+uint64_t drain_parts(TickStore& store, uint64_t limit) {
+  if (limit == 0 || !store.shared().parts.any) return 0;
+  const TickRows::UseDisk disk(store.rows());
+  rewind_part_expiry(store);
+  uint64_t drained = 0;
+  walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
+               [&](const ExpiryWatermark& record, const RowKeyView& key) {
+                 set_watermark(store.rows(), record);
+                 if (key.subkey.empty()) {
+                   drain_small_hash(store, record.expires_at_ms, record.row_key);
+                 } else {
+                   settle_part(store, key);
+                 }
+                 return ++drained < limit && store.rows().ok();
+               });
+  return drained;
+}
+
+void rewind_part_expiry(TickStore& store) {
+  const TickRows::UseDisk disk(store.rows());
+  const uint64_t drained_ms = part_watermark(store.rows()).expires_at_ms;
+  const ExpiryWatermark now{std::max(store.expiry().now_ms(), store.shared().clock.wall_ms()), {}};
+  if (now.expires_at_ms >= drained_ms) return;
+  set_watermark(store.rows(), now);
+  walk_records(store, now, drained_ms, [&](const ExpiryWatermark&, const RowKeyView& key) {
+    if (!key.subkey.empty()) settle_part(store, key);
+    return store.rows().ok();
+  });
+}
+
+uint64_t count_due_parts(TickStore& store, const PartOwner& owner) {
+  const TickRows::UseDisk disk(store.rows());
+  const Parts parts(store, owner);
+  uint64_t due = 0;
+  walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
+               [&](const ExpiryWatermark& record, const RowKeyView& key) {
+                 if (key.subkey.empty() || owner_of(key) != owner) return true;
+                 const RowPlace at = parts.find(name_of(key));
+                 const std::optional<RowView> part = parts.row_at(at);
+                 due += part && part->expires_at_ms == record.expires_at_ms &&
+                        parts.life(*part, at.row_key) == Life::kCounted;
+                 return true;
+               });
+  return due;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,91 @@
+#include "storage/merge/copy_version.h"
+
+#include <algorithm>
+#include <cassert>
+#include <functional>
+
+#include "storage/row/counter.h"
+#include "storage/row/long_string.h"
+#include "storage/row/sketch.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint16_t kCopyCounter = 0xFFFE;
+constexpr uint64_t kOriginalMask = (uint64_t{1} << 58) - 1;  // enough until the year 2109
+constexpr uint64_t kHasWriter = uint64_t{1} << 58;
+constexpr uint64_t kCopyTag = uint64_t{0b10110} << 59;
+
+// The versions within a row keep the order that its format demands.
+std::string map_versions(RowView row, const std::function<Version(Version)>& map) {
+  const Version version = map(row.version);
+  const auto inner = [&](Version old) { return std::max(map(old), version); };
+  std::string encoded;
+  if (row.kind == RowKind::kLongString) {
+    LongString head = *parse_long_string(row);
+    head.version = version;
+    head.expiry_version = inner(head.expiry_version);
+    head.changed = std::max(map(head.changed), head.expiry_version);
+    return encode_long_string(head);
+  }
+  if (row.kind == RowKind::kPiece) {
+    const Piece piece = *parse_piece(row);
+    encode_piece(version, {inner(piece.changed), piece.bytes}, &encoded);
+    return encoded;
+  }
+  if (row.kind == RowKind::kSketch) {
+    Sketch sketch = *parse_sketch(row);
+    sketch.version = version;
+    if (sketch.expiry_version != Version{}) sketch.expiry_version = inner(sketch.expiry_version);
+    sketch.changed = std::max(inner(sketch.changed), sketch.expiry_version);
+    return encode_sketch(sketch);
+  }
+  std::string payload;
+  if (row.kind == RowKind::kCounter) {
+    Counter counter = *parse_counter(row);
+    if (counter.expiry_version != Version{}) counter.expiry_version = inner(counter.expiry_version);
+    if (counter.expiry_version == version) counter.expiry_version = {};
+    encode_counter(counter, &payload);
+    row.payload = payload;
+  }
+  row.version = version;
+  encode_row(row, &encoded);
+  return encoded;
+}
+
+}  // namespace
+
+HlcStamp copy_stamp_above(HlcStamp floor) {
+  return hlc_stamp(hlc_ms(floor) + (hlc_counter(floor) < kCopyCounter ? 0 : 1), kCopyCounter);
+}
+
+Version copy_version(HlcStamp stamp, Version original) {
+  assert(hlc_counter(stamp) == kCopyCounter && original.stamp < stamp);
+  const uint64_t tag = kCopyTag | (original.writer == 0 ? 0 : kHasWriter);
+  return {stamp, tag | std::min(original.stamp, kOriginalMask)};
+}
+
+bool is_copy_version(Version version) {
+  return hlc_counter(version.stamp) == kCopyCounter &&
+         (version.writer & ~(kOriginalMask | kHasWriter)) == kCopyTag &&
+         (version.writer & kOriginalMask) < version.stamp;
+}
+
+Version original_version(Version version) {
+  if (!is_copy_version(version)) return version;
+  return {version.writer & kOriginalMask, (version.writer & kHasWriter) == 0 ? 0 : kUnknownWriter};
+}
+
+std::string with_original_versions(const RowView& row) {
+  return map_versions(row, original_version);
+}
+
+std::string with_copy_versions(const RowView& row, HlcStamp stamp) {
+  return map_versions(row, [&](Version old) { return copy_version(stamp, old); });
+}
+
+std::string with_version(const RowView& row, Version version) {
+  return map_versions(row, [&](Version old) { return old == row.version ? version : old; });
+}
+
+}  // namespace syntropy

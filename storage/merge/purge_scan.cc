@@ -1,0 +1,117 @@
+#include "storage/merge/purge_scan.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "storage/base/hlc.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/tick_store.h"
+#include "storage/row/collection.h"
+#include "storage/row/counter.h"
+#include "storage/row/library_row.h"
+#include "storage/row/life.h"
+#include "storage/row/row.h"
+
+namespace syntropy {
+namespace {
+
+std::string position_of_slot(uint32_t slot) {
+  std::string key;
+  encode_row_position(static_cast<uint16_t>(slot), 0, 0, &key);
+  return key;
+}
+
+/// `newest` is the newest stamp in the row.
+bool may_go(HlcStamp watermark, const RowCoverage& coverage, const RowKeyView& key,
+            std::string_view row_key, const RowView& row, HlcStamp newest) {
+  const Life life = life_of(row, coverage.flush_stamp(key.db), [&] {
+    return row.expires_at_ms < hlc_ms(watermark) &&
+           coverage.watermark.covers(row.expires_at_ms, row_key);
+  });
+  if (life == Life::kFlushed) return true;
+  if (newest > watermark) return false;
+  return life != Life::kCounted || !coverage.has_elements(row, row_key, 0);
+}
+
+// Reads without the lock: RowMerger::purge_row() judges again.
+bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& store,
+                 const RowKeyView& key, const RowView& part, HlcStamp newest) {
+  if (part.version.stamp <= coverage.flush_stamp(key.db)) return true;
+  if (newest > watermark) return false;
+  const PartOwner owner = owner_of(key);
+  const RowPlace first = store.rows().find(key.db, owner.head_key());
+  const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};
+  if (!head.ok()) return false;
+  const Version floor =
+      std::max(part_floor(*head, owner.kind), store.part_summary(first.row_key, owner.kind).floor);
+  // A node that still has the elements in one row would make a part of this one again.
+  if (part.version > floor && is_spread(*head)) {
+    const Result<CollectionView> view = parse_collection(*head);
+    if (!view.ok() || view->head.spread > watermark) return false;
+  }
+  const auto expired = [&](const RowView& row) {
+    return row.expires_at_ms != 0 && row.expires_at_ms < hlc_ms(watermark);
+  };
+  if (life_of_part(part, floor, [&] { return expired(part); }) != Life::kCounted) return true;
+  const Result<HlcStamp> changed = newest_stamp_of(*head);
+  return expired(*head) && changed.ok() && *changed <= watermark;
+}
+
+/// `wanted` judges a row with its newest stamp.
+template <class Wanted>
+Result<PurgeScan> scan(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
+                       std::string_view from, uint64_t max_rows, const FrozenRows& frozen,
+                       const Wanted& wanted) {
+  assert(max_rows > 0);
+  const std::string begin = from.empty() ? position_of_slot(first_slot) : std::string(from);
+  const std::unique_ptr<EngineIterator> at = keyspace.engine().iterate(
+      begin, position_of_slot(uint32_t{last_slot} + 1), frozen.snapshot.get());
+  PurgeScan scan;
+  uint64_t looked_at = 0;
+  for (at->seek(begin); at->valid(); at->next()) {
+    if (looked_at++ == max_rows) {
+      scan.next = at->key();
+      break;
+    }
+    const Result<RowKeyView> key = decode_row_key(at->key());
+    if (!key.ok()) return key.status();
+    const Result<RowView> row = decode_row(at->value());
+    if (!row.ok()) return row.status();
+    const Result<HlcStamp> newest = newest_stamp_of(*row);
+    if (!newest.ok()) return newest.status();
+    if (wanted(*key, at->key(), *row, *newest)) {
+      scan.rows.push_back({std::string(at->key()), *newest});
+    }
+  }
+  if (!at->status().ok()) return at->status();
+  return scan;
+}
+
+}  // namespace
+
+Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
+                                 HlcStamp watermark, std::string_view from, uint64_t max_rows) {
+  const FrozenRows frozen = keyspace.freeze({});
+  TickStore store(keyspace.shared());
+  store.rows().begin_command(ReadTier::kDisk);
+  const auto purgeable = [&](const RowKeyView& key, std::string_view row_key, const RowView& row,
+                             HlcStamp newest) {
+    if (!key.subkey.empty())
+      return part_may_go(watermark, frozen.coverage, store, key, row, newest);
+    return may_go(watermark, frozen.coverage, key, row_key, row, newest);
+  };
+  return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, purgeable);
+}
+
+Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
+                            HlcStamp newest_version, std::string_view from, uint64_t max_rows) {
+  const auto wanted = [&](const RowKeyView&, std::string_view key, const RowView& row, HlcStamp) {
+    if (is_library_row(key)) return false;
+    // Elements are told from flushed ones by versions of their own.
+    return row.version.stamp <= newest_version ||
+           (is_collection(row.kind) && has_older_elements(row, newest_version));
+  };
+  return scan(keyspace, first_slot, last_slot, from, max_rows, keyspace.freeze({}), wanted);
+}
+
+}  // namespace syntropy
