@@ -1,44 +1,44 @@
 syntropy_library(
   syntropy_membership
   SOURCES addresses.cc
-          ballot_rumour.cc
-          candidate.cc
-          delta.cc
-          detector_message.cc
-          detector_view.cc
-          election.cc
-          election_message.cc
-          entry.cc
-          facts.cc
-          failure_ballot.cc
-          failure_detector.cc
-          flow_control.cc
+          detector/ballot_rumour.cc
+          election/candidate.cc
+          gossip/delta.cc
+          detector/detector_message.cc
+          detector/detector_view.cc
+          election/election.cc
+          election/election_message.cc
+          base/entry.cc
+          base/facts.cc
+          detector/failure_ballot.cc
+          detector/failure_detector.cc
+          gossip/flow_control.cc
           forgotten_members.cc
-          gossip.cc
-          gossip_exchange.cc
-          gossip_message.cc
-          gossip_state.cc
-          heartbeat.cc
+          gossip/gossip.cc
+          gossip/gossip_exchange.cc
+          gossip/gossip_message.cc
+          gossip/gossip_state.cc
+          detector/heartbeat.cc
           lost_data.cc
-          manual_failover.cc
-          member_list.cc
+          election/manual_failover.cc
+          base/member_list.cc
           membership.cc
           membership_commands.cc
           membership_pump.cc
           membership_state.cc
           membership_view.cc
           message.cc
-          node_id.cc
-          observers.cc
+          base/node_id.cc
+          detector/observers.cc
           origins.cc
-          ownership.cc
-          ownership_commands.cc
-          recent_changes.cc
-          roster.cc
-          slot_map.cc
-          voter.cc
-          voter_set.cc
-          witnesses.cc
-          announced_formats.cc
+          slots/ownership.cc
+          slots/ownership_commands.cc
+          gossip/recent_changes.cc
+          detector/roster.cc
+          slots/slot_map.cc
+          election/voter.cc
+          detector/voter_set.cc
+          detector/witnesses.cc
+          base/announced_formats.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

@@ -21,7 +21,7 @@
 // slots have answered, or, if it was met, for a second in which no stranger did so; if it knows that
 // it has lost data, until nobody has spoken to it for two node timeouts. One whose disk knows the
 // others waits for the answers of three of them, or for a second: the disk may be an old one, and
-// until then it serves nothing either. Its leases wait as well (membership/witnesses.h).
+// until then it serves nothing either. Its leases wait as well (membership/detector/witnesses.h).
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -39,15 +39,15 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/election.h"
-#include "membership/failure_detector.h"
-#include "membership/gossip.h"
+#include "membership/detector/failure_detector.h"
+#include "membership/detector/roster.h"
+#include "membership/detector/witnesses.h"
+#include "membership/election/election.h"
+#include "membership/gossip/gossip.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
 #include "membership/origins.h"
-#include "membership/ownership.h"
-#include "membership/roster.h"
-#include "membership/witnesses.h"
+#include "membership/slots/ownership.h"
 
 namespace syntropy {
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "membership/announced_formats.h"
+#include "membership/base/announced_formats.h"
 #include "membership/membership.h"
 
 namespace syntropy {

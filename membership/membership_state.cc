@@ -1,6 +1,6 @@
 #include "membership/membership_state.h"
 
-#include "membership/gossip_state.h"
+#include "membership/gossip/gossip_state.h"
 #include "storage/base/coding.h"
 
 namespace syntropy {

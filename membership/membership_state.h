@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/entry.h"
-#include "membership/ownership.h"
+#include "membership/base/entry.h"
+#include "membership/slots/ownership.h"
 #include "storage/base/hlc.h"
 #include "storage/base/status.h"
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <variant>
 
-#include "membership/detector_message.h"
-#include "membership/election_message.h"
-#include "membership/facts.h"
-#include "membership/gossip_message.h"
+#include "membership/base/facts.h"
+#include "membership/detector/detector_message.h"
+#include "membership/election/election_message.h"
+#include "membership/gossip/gossip_message.h"
 
 namespace syntropy {
 

@@ -14,8 +14,8 @@
 #include <set>
 #include <string_view>
 
-#include "membership/entry.h"
-#include "membership/node_id.h"
+#include "membership/base/entry.h"
+#include "membership/base/node_id.h"
 
 namespace syntropy {
 

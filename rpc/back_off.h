@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <map>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "rpc/transport.h"
 #include "storage/base/random.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "membership/member_list.h"
+#include "membership/base/member_list.h"
 #include "rpc/codec_wire.h"
 #include "storage/base/coding.h"
 

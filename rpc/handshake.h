@@ -46,7 +46,7 @@
 #include <string>
 #include <string_view>
 
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 #include "rpc/crypto.h"
 #include "rpc/frame.h"
 #include "storage/base/status.h"

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "rpc/transport.h"
 #include "storage/base/random.h"
 

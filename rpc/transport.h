@@ -30,8 +30,8 @@
 #include <string_view>
 #include <vector>
 
-#include "membership/entry.h"
-#include "membership/node_id.h"
+#include "membership/base/entry.h"
+#include "membership/base/node_id.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

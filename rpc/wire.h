@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "rpc/transport.h"
 
 namespace syntropy {

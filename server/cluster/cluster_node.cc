@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "membership/announced_formats.h"
+#include "membership/base/announced_formats.h"
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/node_name.h"

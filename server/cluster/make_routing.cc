@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/announced_formats.h"
+#include "membership/base/announced_formats.h"
 
 namespace syntropy {
 namespace {

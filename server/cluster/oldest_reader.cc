@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "membership/announced_formats.h"
+#include "membership/base/announced_formats.h"
 
 namespace syntropy {
 namespace {

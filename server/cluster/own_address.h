@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 
 namespace syntropy {
 

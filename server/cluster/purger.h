@@ -20,7 +20,7 @@
 #include <optional>
 #include <string>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/cluster/store_work.h"
 #include "server/trees/row_trees.h"
 #include "storage/base/slot_ranges.h"

@@ -28,7 +28,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/election_view.h"
+#include "membership/election/election_view.h"
 #include "rpc/transport.h"
 #include "server/cluster/cluster.h"
 #include "server/cluster/purger.h"

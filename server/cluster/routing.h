@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 #include "storage/base/format_level.h"
 #include "storage/base/slot.h"
 #include "storage/base/slot_ranges.h"

@@ -7,7 +7,7 @@
 //              hold, prove, give away durably ─── grant ──> claims, under a new epoch
 //   spare from here on
 //
-// Spare rows (membership/ownership.h), on either side, are removed through the log once the owner of
+// Spare rows (membership/slots/ownership.h), on either side, are removed through the log once the owner of
 // their slots has been offered them all: after a move those of the source, after one that came to
 // nothing those of the target. So a crash, of either node at any point, leaves one owner
 // that has all rows; what is then too much somewhere goes by itself. Now and then a node looks for

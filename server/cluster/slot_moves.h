@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 #include "storage/base/slot_ranges.h"
 
 namespace syntropy {

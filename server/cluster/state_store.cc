@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "membership/facts.h"
+#include "membership/base/facts.h"
 #include "storage/base/last_stamp.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_keys.h"

@@ -3,7 +3,7 @@
 #include <limits>
 #include <string>
 
-#include "membership/facts.h"
+#include "membership/base/facts.h"
 #include "server/config/config.h"
 #include "server/config/option_builders.h"
 #include "server/config/options.h"
@@ -20,7 +20,7 @@ constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::int64_t>::max();
 constexpr std::int64_t kLeastNodeTimeoutMs = 300;
 constexpr std::uint64_t kLeastBacklog = 16 * kKiB;
 
-// What others can't be told (AddressFact, membership/facts.h) is refused in Redis' words. It is more
+// What others can't be told (AddressFact, membership/base/facts.h) is refused in Redis' words. It is more
 // than they say: a name with an underscore is in use.
 Status check_announced_hostname(const std::string& name) {
   if (name.size() > kMaxHostBytes) {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 #include "server/health/problems.h"
 #include "server/health/slot_rates.h"
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/config/write_acks.h"
 
 namespace syntropy {

@@ -26,7 +26,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/replication/message.h"
 #include "server/replication/row_sessions.h"
 #include "server/replication/stream.h"

@@ -22,7 +22,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/replication/comparison.h"
 #include "server/replication/follow_plan.h"
 #include "server/replication/message.h"

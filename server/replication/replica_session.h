@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/replication/comparison.h"
 #include "server/replication/message.h"
 #include "server/replication/primary_session.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/replication/comparison.h"
 #include "server/replication/row_sessions.h"
 #include "server/replication/slot_message.h"

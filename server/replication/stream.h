@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/entry.h"
+#include "membership/base/entry.h"
 #include "server/replication/message.h"
 #include "storage/base/status.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/announced_formats.h"
+#include "membership/base/announced_formats.h"
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/types/cardinality.h"

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "membership/facts.h"
+#include "membership/base/facts.h"
 #include "server/replication/follow_plan.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/log/replication_log.h"

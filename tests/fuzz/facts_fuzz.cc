@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <string>
 
-#include "membership/facts.h"
-#include "membership/ownership.h"
-#include "membership/slot_map.h"
+#include "membership/base/facts.h"
+#include "membership/slots/ownership.h"
+#include "membership/slots/slot_map.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {

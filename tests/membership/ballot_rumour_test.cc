@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "membership/failure_ballot.h"
+#include "membership/detector/failure_ballot.h"
 #include "tests/membership/ballot_view.h"
 
 namespace syntropy {

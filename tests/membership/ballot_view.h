@@ -6,8 +6,8 @@
 #include <map>
 #include <vector>
 
-#include "membership/failure_ballot.h"
-#include "membership/member_list.h"
+#include "membership/base/member_list.h"
+#include "membership/detector/failure_ballot.h"
 #include "tests/membership/detector_roster.h"
 
 namespace syntropy {

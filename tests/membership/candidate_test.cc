@@ -1,8 +1,8 @@
-#include "membership/candidate.h"
+#include "membership/election/candidate.h"
 
 #include <gtest/gtest.h>
 
-#include "membership/election.h"
+#include "membership/election/election.h"
 #include "storage/base/random.h"
 #include "tests/membership/slots_support.h"
 

@@ -1,4 +1,4 @@
-#include "membership/delta.h"
+#include "membership/gossip/delta.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "membership/detector_message.h"
+#include "membership/detector/detector_message.h"
 
 #include <gtest/gtest.h>
 

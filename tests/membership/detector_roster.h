@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/roster.h"
+#include "membership/detector/roster.h"
 
 namespace syntropy {
 

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "membership/failure_detector.h"
+#include "membership/detector/failure_detector.h"
 #include "tests/membership/detector_world.h"
 
 namespace syntropy {

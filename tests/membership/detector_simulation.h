@@ -18,7 +18,7 @@
 #include <variant>
 #include <vector>
 
-#include "membership/failure_detector.h"
+#include "membership/detector/failure_detector.h"
 #include "storage/base/random.h"
 
 namespace syntropy {

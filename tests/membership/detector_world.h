@@ -7,8 +7,8 @@
 #include <variant>
 #include <vector>
 
-#include "membership/failure_detector.h"
-#include "membership/member_list.h"
+#include "membership/base/member_list.h"
+#include "membership/detector/failure_detector.h"
 #include "tests/membership/detector_roster.h"
 
 namespace syntropy {

@@ -1,4 +1,4 @@
-#include "membership/election_message.h"
+#include "membership/election/election_message.h"
 
 #include <gtest/gtest.h>
 

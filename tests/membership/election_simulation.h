@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/election.h"
+#include "membership/election/election.h"
 #include "storage/base/random.h"
 
 namespace syntropy::testing {

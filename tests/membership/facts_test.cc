@@ -1,4 +1,4 @@
-#include "membership/facts.h"
+#include "membership/base/facts.h"
 
 #include <gtest/gtest.h>
 

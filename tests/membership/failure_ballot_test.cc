@@ -1,4 +1,4 @@
-#include "membership/failure_ballot.h"
+#include "membership/detector/failure_ballot.h"
 
 #include <gtest/gtest.h>
 

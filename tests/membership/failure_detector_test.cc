@@ -1,10 +1,10 @@
-#include "membership/failure_detector.h"
+#include "membership/detector/failure_detector.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
-#include "membership/member_list.h"
+#include "membership/base/member_list.h"
 #include "tests/membership/detector_world.h"
 
 namespace syntropy {

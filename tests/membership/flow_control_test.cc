@@ -1,4 +1,4 @@
-#include "membership/flow_control.h"
+#include "membership/gossip/flow_control.h"
 
 #include <gtest/gtest.h>
 

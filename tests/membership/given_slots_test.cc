@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "membership/ownership.h"
+#include "membership/slots/ownership.h"
 #include "tests/membership/slots_support.h"
 
 namespace syntropy {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 #include "tests/membership/gossip_support.h"
 
 namespace syntropy {

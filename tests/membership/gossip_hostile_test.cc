@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 #include "tests/membership/gossip_fixture.h"
 
 namespace syntropy {

@@ -1,5 +1,5 @@
 // The sizes are counted by hand from the schema in the header; rpc/ holds them against the encoder.
-#include "membership/gossip_message.h"
+#include "membership/gossip/gossip_message.h"
 
 #include <gtest/gtest.h>
 

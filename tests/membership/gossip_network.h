@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 #include "storage/base/random.h"
 
 namespace syntropy {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <map>
 
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 #include "tests/membership/gossip_fixture.h"
 
 namespace syntropy {

@@ -1,8 +1,8 @@
-#include "membership/gossip_state.h"
+#include "membership/gossip/gossip_state.h"
 
 #include <gtest/gtest.h>
 
-#include "membership/delta.h"
+#include "membership/gossip/delta.h"
 #include "tests/membership/gossip_support.h"
 
 namespace syntropy {

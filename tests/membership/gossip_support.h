@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/gossip_state.h"
+#include "membership/gossip/gossip_state.h"
 #include "storage/base/random.h"
 
 namespace syntropy {

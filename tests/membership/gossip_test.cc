@@ -1,5 +1,5 @@
 // What the messages of an exchange do.
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 
 #include <gtest/gtest.h>
 

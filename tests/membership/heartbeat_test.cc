@@ -1,4 +1,4 @@
-#include "membership/heartbeat.h"
+#include "membership/detector/heartbeat.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "membership/member_list.h"
+#include "membership/base/member_list.h"
 
 #include <gtest/gtest.h>
 

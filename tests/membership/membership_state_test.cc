@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "membership/facts.h"
+#include "membership/base/facts.h"
 
 namespace syntropy {
 namespace {

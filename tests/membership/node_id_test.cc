@@ -1,4 +1,4 @@
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "membership/observers.h"
+#include "membership/detector/observers.h"
 
 #include <gtest/gtest.h>
 

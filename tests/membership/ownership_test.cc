@@ -1,4 +1,4 @@
-#include "membership/ownership.h"
+#include "membership/slots/ownership.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "membership/recent_changes.h"
+#include "membership/gossip/recent_changes.h"
 
 #include <gtest/gtest.h>
 

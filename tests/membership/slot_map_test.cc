@@ -1,4 +1,4 @@
-#include "membership/slot_map.h"
+#include "membership/slots/slot_map.h"
 
 #include <gtest/gtest.h>
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "membership/election_view.h"
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
+#include "membership/election/election_view.h"
 #include "storage/base/slot_ranges.h"
 
 namespace syntropy::testing {

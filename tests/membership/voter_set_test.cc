@@ -1,4 +1,4 @@
-#include "membership/voter_set.h"
+#include "membership/detector/voter_set.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "membership/voter.h"
+#include "membership/election/voter.h"
 
 #include <gtest/gtest.h>
 

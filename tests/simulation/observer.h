@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "membership/node_id.h"
+#include "membership/base/node_id.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/log/lineage.h"
 #include "tests/simulation/sim_node.h"

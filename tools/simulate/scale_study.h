@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "membership/gossip.h"
+#include "membership/gossip/gossip.h"
 
 namespace syntropy {
 

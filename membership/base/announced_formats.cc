@@ -1,0 +1,41 @@
+#include "membership/base/announced_formats.h"
+
+#include <charconv>
+#include <cstdint>
+
+#include "membership/base/facts.h"
+
+namespace syntropy {
+namespace {
+
+constexpr std::string_view kFormatsMark = "+formats.";
+
+}  // namespace
+
+std::string announce_formats(std::string_view version, FormatLevel level) {
+  const std::string mark = std::string(kFormatsMark) + std::to_string(static_cast<uint32_t>(level));
+  return std::string(version.substr(0, kMaxSoftwareBytes - mark.size())) + mark;
+}
+
+std::optional<FormatLevel> announced_formats(const MemberRecord& member) {
+  const Result<SoftwareFact> software =
+      decode_fact<SoftwareFact>(member.value(EntryKey::kSoftware));
+  if (!software.ok()) return std::nullopt;
+  const std::string& text = software->version;
+  const size_t mark = text.rfind(kFormatsMark);
+  if (mark == std::string::npos) return std::nullopt;
+  uint32_t level = 0;
+  std::from_chars(text.data() + mark + kFormatsMark.size(), text.data() + text.size(), level);
+  return level == 0 ? std::nullopt : std::optional(static_cast<FormatLevel>(level));
+}
+
+FormatLevel formats_read_by(const MemberRecord& member) {
+  if (const std::optional<FormatLevel> level = announced_formats(member)) return *level;
+  const Entry* const software = member.find(EntryKey::kSoftware);
+  const Entry* const clock = member.find(EntryKey::kClock);
+  const bool writes_clock =
+      software != nullptr && clock != nullptr && clock->version > software->version;
+  return writes_clock ? FormatLevel::kAllTypes : FormatLevel::kStrings;
+}
+
+}  // namespace syntropy
