@@ -37,14 +37,14 @@ foreach(
   membership
   rpc
   server/system
-  server/resp
-  server/lua
+  server/protocol
+  server/services/lua
   server/config
-  server/access
-  server/trees
-  server/replication
+  server/services/access
+  server/cluster/trees
+  server/cluster/replication
   server/cluster
-  server/health
+  server/services/health
   server/services
   server/execution
   server/commands
@@ -58,7 +58,7 @@ endforeach()
 
 include(SyntropyLibrary)
 if(SYNTROPY_BUILD_PROGRAMS)
-  foreach(folder server/dashboard tools/simulate tools/cli tools/bench_support)
+  foreach(folder server/admin/dashboard tools/simulate tools/cli tools/bench_support)
     add_subdirectory(${folder})
   endforeach()
 endif()

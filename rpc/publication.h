@@ -1,4 +1,4 @@
-// Publication: what a client published, on its way to the other nodes (server/services/pubsub.h). Like every
+// Publication: what a client published, on its way to the other nodes (server/services/clients/pubsub.h). Like every
 // message of the bus it may be lost, and a node that is cut off misses it.
 //
 // Thread safety: free functions.
@@ -14,7 +14,7 @@ namespace syntropy {
 
 /// Type of its frame, beside those of rpc/codec.h. Part of the wire format.
 inline constexpr uint8_t kPublicationType = 48;
-/// The same for messages about users, whose form is in server/access/access_control.h.
+/// The same for messages about users, whose form is in server/services/access/access_control.h.
 inline constexpr uint8_t kUsersType = 49;
 
 struct Publication {

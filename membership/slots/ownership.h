@@ -21,7 +21,7 @@
 //   5. A node that has given slots away takes no new epoch until they are taken: it claims them still,
 //      and would win them back from who took them.
 //
-// Slots on the move (server/cluster/slot_mover.h). Their owner *gives* them to a shard: from then on
+// Slots on the move (server/cluster/moves/slot_mover.h). Their owner *gives* them to a shard: from then on
 // it serves them no longer, and the primary of that shard may take them, under a new epoch. Until
 // that is heard of, the owner goes on claiming them, so that whoever takes its place takes them with
 // the rest. *Spare* rows are those of slots of another node of which nothing is here that their

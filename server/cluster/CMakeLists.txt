@@ -1,7 +1,7 @@
 # Where a request may run, and where slots should go. It is used without the rest of the cluster.
 syntropy_library(
   syntropy_routing
-  SOURCES cluster_plan.cc primary_watch.cc redirect.cc slot_choice.cc
+  SOURCES cluster_plan.cc primary_watch.cc redirect.cc moves/slot_choice.cc
   LINK syntropy_membership syntropy_storage_base fmt::fmt)
 
 # A node's part in a cluster.
@@ -16,12 +16,12 @@ syntropy_library(
           make_routing.cc
           oldest_reader.cc
           own_address.cc
-          purger.cc
-          replication_codec.cc
-          replication_driver.cc
-          replication_status.cc
-          slot_arrivals.cc
-          slot_mover.cc
+          replication/purger.cc
+          replication/replication_codec.cc
+          replication/replication_driver.cc
+          replication/replication_status.cc
+          moves/slot_arrivals.cc
+          moves/slot_mover.cc
           state_store.cc
   LINK syntropy_membership
        syntropy_replication

@@ -1,5 +1,5 @@
 // Cluster: a node's part in a cluster, running. Drives the cores (membership/membership.h, the
-// replication sessions of server/replication) with a transport (rpc/transport.h) and a store, on
+// replication sessions of server/cluster/replication) with a transport (rpc/transport.h) and a store, on
 // the transport's thread, "the loop".
 //
 //   clients' threads              the loop                                 the bus
@@ -29,8 +29,8 @@
 #include "membership/membership.h"
 #include "rpc/node_login.h"
 #include "rpc/transport.h"
+#include "server/cluster/moves/slot_moves.h"
 #include "server/cluster/routing.h"
-#include "server/cluster/slot_moves.h"
 #include "server/config/write_acks.h"
 #include "storage/base/status.h"
 

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <utility>
 
-#include "server/cluster/slot_choice.h"
+#include "server/cluster/moves/slot_choice.h"
 
 namespace syntropy {
 namespace {

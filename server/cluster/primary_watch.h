@@ -1,5 +1,5 @@
 // PrimaryWatch: tells clients of Redis Sentinel which node is primary, and when that changes. Every
-// node answers as a Sentinel does (server/commands/sentinel.cc); no Sentinel runs.
+// node answers as a Sentinel does (server/commands/cluster/sentinel.cc); no Sentinel runs.
 //
 // A Sentinel client asks for a primary by a name. sentinel-master-name is that of the shard with the
 // lowest slot, which is the only one or, to a client that knows no cluster, as good as any; the

@@ -8,7 +8,7 @@
 #include <string>
 #include <unordered_map>
 
-#include "server/commands/backup_session.h"
+#include "server/commands/server/backup_session.h"
 #include "server/commands/unknown_command.h"
 #include "storage/base/compare_short.h"
 #include "storage/row/counter.h"

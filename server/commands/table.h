@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/config/values.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 namespace syntropy {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "server/config/options.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 namespace syntropy {
 namespace {

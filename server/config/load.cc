@@ -16,7 +16,7 @@
 #include "server/config/paths.h"
 #include "server/config/text_file.h"
 #include "server/config/values.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 namespace syntropy {
 namespace {

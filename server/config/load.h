@@ -3,7 +3,7 @@
 //
 //   syntropyd [--check-config] [file.conf] [--name value [value ...]] ... [-]
 //
-// File: one option per line, `name value [value ...]`, quoted as server/resp/quoting.h says; empty
+// File: one option per line, `name value [value ...]`, quoted as server/protocol/resp/quoting.h says; empty
 // lines and lines that begin with '#' say nothing; names are read in any case; a later line
 // overrides an earlier one. text_file.h has the encodings and line ends. `include path` reads another
 // file at that place; a relative path starts at the working directory, or at `dir` if nothing is there.

@@ -4,7 +4,7 @@
 namespace syntropy {
 namespace {
 
-// The rules are checked when the commands are known (server/access).
+// The rules are checked when the commands are known (server/services/access).
 Option user_option() {
   Option option;
   option.argument = "<name> <rule> ...";

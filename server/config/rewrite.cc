@@ -17,7 +17,7 @@
 #include "server/config/load.h"
 #include "server/config/options.h"
 #include "server/config/text_file.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 namespace syntropy {
 namespace {

@@ -1,6 +1,6 @@
 // Secrets among the options. Which options are secret stands in the table alone (Option::sensitive,
 // server/config/options.h): the log, error messages, CONFIG GET, the redaction of commands
-// (server/services/redaction.h) and what is below ask it.
+// (server/services/stats/redaction.h) and what is below ask it.
 //
 // Thread safety: no shared state.
 #pragma once

@@ -19,12 +19,12 @@
 #include "server/cluster/routing.h"
 #include "server/config/config.h"
 #include "server/dispatch/session.h"
+#include "server/execution/command.h"
+#include "server/execution/context.h"
 #include "server/execution/execution.h"
-#include "server/services/command.h"
-#include "server/services/context.h"
-#include "server/services/script_attempt.h"
-#include "server/services/series.h"
-#include "server/services/stats.h"
+#include "server/execution/series.h"
+#include "server/services/scripts/script_attempt.h"
+#include "server/services/stats/stats.h"
 
 namespace syntropy {
 

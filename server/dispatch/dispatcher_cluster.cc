@@ -3,8 +3,8 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/redirect.h"
+#include "server/commands/connection/transactions.h"
 #include "server/commands/table.h"
-#include "server/commands/transactions.h"
 #include "server/dispatch/dispatcher.h"
 
 namespace syntropy {

@@ -1,10 +1,10 @@
-// The dispatcher while the stored data are over their limit (server/services/evictor.h).
+// The dispatcher while the stored data are over their limit (server/services/upkeep/evictor.h).
 #include <algorithm>
 
-#include "server/commands/script_rules.h"
-#include "server/commands/transactions.h"
+#include "server/commands/connection/transactions.h"
+#include "server/commands/scripting/script_rules.h"
 #include "server/dispatch/dispatcher.h"
-#include "server/services/evictor.h"
+#include "server/services/upkeep/evictor.h"
 
 namespace syntropy {
 namespace {

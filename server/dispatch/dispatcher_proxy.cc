@@ -1,10 +1,10 @@
 // The dispatcher for clients that know no cluster: what of their requests goes to other nodes.
 #include "server/cluster/cluster.h"
-#include "server/commands/access_checks.h"
-#include "server/commands/pubsub.h"
+#include "server/commands/connection/pubsub.h"
+#include "server/commands/connection/transactions.h"
 #include "server/commands/table.h"
-#include "server/commands/transactions.h"
 #include "server/dispatch/dispatcher.h"
+#include "server/execution/access_checks.h"
 #include "server/proxy/proxy_pool.h"
 
 namespace syntropy {

@@ -10,14 +10,14 @@
 #include <algorithm>
 
 #include "server/cluster/cluster.h"
-#include "server/commands/arguments.h"
-#include "server/commands/script_loading.h"
-#include "server/commands/script_rules.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/connection/transactions.h"
+#include "server/commands/scripting/script_loading.h"
+#include "server/commands/scripting/script_rules.h"
 #include "server/commands/table.h"
-#include "server/commands/transactions.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/rehearsal.h"
-#include "server/services/scripting.h"
+#include "server/services/scripts/scripting.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

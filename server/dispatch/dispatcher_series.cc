@@ -1,10 +1,10 @@
-// The dispatcher for requests of a pipeline that are executed together (server/services/series.h).
+// The dispatcher for requests of a pipeline that are executed together (server/execution/series.h).
 #include <algorithm>
 
-#include "server/commands/key_events.h"
+#include "server/commands/common/key_events.h"
 #include "server/dispatch/dispatcher.h"
-#include "server/services/evictor.h"
-#include "server/services/key_watch.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/upkeep/evictor.h"
 
 namespace syntropy {
 

@@ -1,6 +1,6 @@
-// The dispatcher for clients that wait for elements (server/services/waiters.h).
+// The dispatcher for clients that wait for elements (server/services/clients/waiters.h).
 #include "server/dispatch/dispatcher.h"
-#include "server/services/key_watch.h"
+#include "server/services/clients/key_watch.h"
 
 namespace syntropy {
 

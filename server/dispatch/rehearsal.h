@@ -14,9 +14,9 @@
 #include <string_view>
 #include <vector>
 
-#include "server/services/command.h"
-#include "server/services/context.h"
-#include "server/services/script_attempt.h"
+#include "server/execution/command.h"
+#include "server/execution/context.h"
+#include "server/services/scripts/script_attempt.h"
 
 namespace syntropy {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "server/dispatch/dispatcher.h"
+#include "server/protocol/resp/reply.h"
 #include "server/proxy/link_protocol.h"
-#include "server/resp/reply.h"
-#include "server/services/waiters.h"
+#include "server/services/clients/waiters.h"
 
 namespace syntropy {
 namespace {

@@ -16,9 +16,9 @@
 #include <string_view>
 #include <vector>
 
+#include "server/protocol/resp/parser.h"
 #include "server/proxy/proxy_plan.h"
-#include "server/resp/parser.h"
-#include "server/services/client.h"
+#include "server/services/clients/client.h"
 
 namespace syntropy {
 
@@ -39,7 +39,7 @@ class Session {
     kFetch,   // rows are being read from disk: misses() says which
     kWorker,  // a worker executes worker_args()
     kPause,
-    kRoom,      // a round of eviction (server/services/evictor.h)
+    kRoom,      // a round of eviction (server/services/upkeep/evictor.h)
     kLogin,     // its address has been wrong too often (login_throttle.h)
     kReplicas,  // client().replica_wait says for how many
     kElements,  // client().waiter says for which

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "server/commands/table.h"
-#include "server/services/context.h"
-#include "server/services/redaction.h"
-#include "server/services/script_attempt.h"
-#include "server/services/slowlog.h"
+#include "server/execution/context.h"
+#include "server/services/scripts/script_attempt.h"
+#include "server/services/stats/redaction.h"
+#include "server/services/stats/slowlog.h"
 
 namespace syntropy {
 

@@ -7,10 +7,10 @@
 #include <string>
 
 #include "server/cluster/cluster.h"
-#include "server/cluster/good_replicas.h"
+#include "server/cluster/replication/good_replicas.h"
 #include "server/config/config_store.h"
-#include "server/services/evictor.h"
 #include "server/services/follower.h"
+#include "server/services/upkeep/evictor.h"
 #include "storage/base/stop_point.h"
 
 namespace syntropy {

@@ -19,7 +19,7 @@
 // A client never waits inside a handler. It parks between steps 2 and 3: its command is rolled
 // back, Dispatcher::run() returns a Session::Wait, and the tick goes on with other clients. Later
 // the request starts again at step 1. RunOutcome::kMissed works like this. A blocking command
-// (BLPOP) parks at the same place, and runs again in the tick that fills its key (server/services/waiters.h).
+// (BLPOP) parks at the same place, and runs again in the tick that fills its key (server/services/clients/waiters.h).
 //
 // Thread safety: any thread, each with its own tick.
 #pragma once
@@ -30,8 +30,8 @@
 #include <string_view>
 
 #include "server/config/config.h"
-#include "server/services/command.h"
-#include "server/services/context.h"
+#include "server/execution/command.h"
+#include "server/execution/context.h"
 #include "storage/base/status.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/tick.h"

@@ -5,8 +5,8 @@
 #include <fstream>
 #include <vector>
 
-#include "server/resp/parser.h"
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
+#include "server/protocol/resp/parser.h"
 
 namespace syntropy {
 namespace {

@@ -1,6 +1,6 @@
 // Replays an append-only file of Redis into a store, as a redis-server does when it starts.
 //
-//   file := [dump] *(command / "#" annotation LF)       dump: server/resp/rdb_reader.h
+//   file := [dump] *(command / "#" annotation LF)       dump: server/protocol/rdb/rdb_reader.h
 //
 // A command is an array of bulk strings. Each file begins in database 0. As with Redis'
 // `aof-load-truncated yes`, the last file may end within a command or a transaction, which is then

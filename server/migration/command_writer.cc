@@ -1,6 +1,6 @@
 #include "server/migration/command_writer.h"
 
-#include "server/resp/reply.h"
+#include "server/protocol/resp/reply.h"
 
 namespace syntropy {
 

@@ -4,9 +4,9 @@
 #include <map>
 #include <vector>
 
-#include "server/commands/values.h"
+#include "server/commands/common/values.h"
 #include "server/migration/element_changes.h"
-#include "server/resp/reply.h"
+#include "server/protocol/resp/reply.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"

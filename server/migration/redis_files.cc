@@ -9,7 +9,7 @@
 #include <string>
 
 #include "server/config/config_store.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {

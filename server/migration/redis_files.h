@@ -3,7 +3,7 @@
 //
 //   line := "file" name "seq" number "type" ("b" / "i" / "h") / "#" comment       h: no longer used
 //
-// The pairs of a line come in any order, and a name may be quoted (server/resp/quoting.h).
+// The pairs of a line come in any order, and a name may be quoted (server/protocol/resp/quoting.h).
 //
 // Thread safety: any thread.
 // Source: Redis' documentation of persistence.
@@ -12,7 +12,7 @@
 #include <filesystem>
 #include <vector>
 
-#include "server/services/context.h"
+#include "server/execution/context.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -24,9 +24,9 @@
 #include <string>
 #include <thread>
 
+#include "server/execution/context.h"
 #include "server/migration/redis_upstream.h"
 #include "server/migration/retry_pause.h"
-#include "server/services/context.h"
 #include "server/services/follower.h"
 
 namespace syntropy {

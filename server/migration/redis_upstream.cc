@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "server/commands/arguments.h"
+#include "server/commands/common/arguments.h"
 
 namespace syntropy {
 namespace {

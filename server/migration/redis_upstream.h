@@ -26,8 +26,8 @@
 #include <string_view>
 #include <vector>
 
-#include "server/resp/parser.h"
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
+#include "server/protocol/resp/parser.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -4,11 +4,11 @@
 #include <optional>
 #include <vector>
 
-#include "server/commands/arguments.h"
-#include "server/commands/key_events.h"
-#include "server/commands/stream_arguments.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/streams/stream_arguments.h"
 #include "server/commands/table.h"
-#include "server/resp/rdb_stream.h"
+#include "server/protocol/rdb/rdb_stream.h"
 #include "storage/types/stream.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 //   XADD, XTRIM ... KEEPREF|DELREF|ACKED; XDELEX, XACKDEL      are carried out
 //   XADD ... IDMP|IDMPAUTO          adds the entry, unless its id is still `*`: that was a duplicate
 //   XCFGSET, XIDMPRECORD            concern only the search for duplicates, which we lack: no effect
-//   XNACK                           hands the entries to kNobodyConsumer (server/resp/rdb_stream.h)
+//   XNACK                           hands the entries to kNobodyConsumer (server/protocol/rdb/rdb_stream.h)
 //
 // Any other unknown option makes the command's handler reply with an error.
 //
@@ -17,7 +17,7 @@
 #include <span>
 #include <string_view>
 
-#include "server/services/command.h"
+#include "server/execution/command.h"
 
 namespace syntropy {
 

@@ -7,14 +7,14 @@
 #include <utility>
 #include <vector>
 
-#include "server/commands/arguments.h"
-#include "server/commands/key_events.h"
-#include "server/commands/script_loading.h"
-#include "server/commands/script_rules.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/scripting/script_loading.h"
+#include "server/commands/scripting/script_rules.h"
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
-#include "server/resp/parser.h"
-#include "server/services/context.h"
+#include "server/execution/context.h"
+#include "server/protocol/resp/parser.h"
 
 namespace syntropy {
 namespace {

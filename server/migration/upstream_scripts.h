@@ -13,8 +13,8 @@
 #include <memory>
 #include <string_view>
 
-#include "server/lua/script.h"
-#include "server/services/command.h"
+#include "server/execution/command.h"
+#include "server/services/lua/script.h"
 
 namespace syntropy {
 

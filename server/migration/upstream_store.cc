@@ -7,13 +7,13 @@
 #include <cassert>
 #include <charconv>
 
-#include "server/commands/arguments.h"
-#include "server/commands/key_spec_parts.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/values.h"
 #include "server/commands/table.h"
-#include "server/commands/values.h"
 #include "server/execution/execution.h"
+#include "server/execution/key_spec_parts.h"
 #include "server/migration/upstream_commands.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"

@@ -25,10 +25,10 @@
 #include <utility>
 #include <vector>
 
+#include "server/execution/context.h"
 #include "server/migration/upstream_scripts.h"
-#include "server/resp/rdb_reader.h"
-#include "server/services/client.h"
-#include "server/services/context.h"
+#include "server/protocol/rdb/rdb_reader.h"
+#include "server/services/clients/client.h"
 #include "storage/keyspace/tick.h"
 
 namespace syntropy {

@@ -7,16 +7,16 @@
 #include <cerrno>
 #include <ctime>
 
-#include "server/access/access_control.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
 #include "server/proxy/proxy_pool.h"
-#include "server/services/evictor.h"
-#include "server/services/key_watch.h"
-#include "server/services/latency.h"
-#include "server/services/pubsub.h"
-#include "server/services/scripting.h"
+#include "server/services/access/access_control.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/clients/pubsub.h"
+#include "server/services/scripts/scripting.h"
+#include "server/services/stats/latency.h"
+#include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/base/thread_role.h"
 #include "storage/keyspace/keyspace.h"

@@ -1,10 +1,10 @@
-// The I/O thread for clients that wait: for elements (server/services/waiters.h), for replicas, or
+// The I/O thread for clients that wait: for elements (server/services/clients/waiters.h), for replicas, or
 // for other nodes.
 #include "server/cluster/cluster.h"
 #include "server/cluster/redirect.h"
 #include "server/network/io_thread.h"
 #include "server/proxy/link_protocol.h"
-#include "server/services/key_watch.h"
+#include "server/services/clients/key_watch.h"
 #include "server/services/replica_feed.h"
 #include "storage/base/clock.h"
 

@@ -13,10 +13,10 @@
 #include <type_traits>
 #include <utility>
 
-#include "server/access/access_control.h"
-#include "server/commands/access_checks.h"
 #include "server/config/bind_host.h"
 #include "server/config/config_store.h"
+#include "server/execution/access_checks.h"
+#include "server/services/access/access_control.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "server/config/config.h"
+#include "server/execution/context.h"
 #include "server/network/io_pool.h"
-#include "server/services/context.h"
 #include "server/system/descriptor.h"
 
 namespace syntropy {

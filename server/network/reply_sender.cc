@@ -12,8 +12,8 @@
 #include "server/cluster/cluster.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
-#include "server/services/key_watch.h"
-#include "server/services/latency.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/stats/latency.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/tick.h"
 

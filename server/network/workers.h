@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/services/stats.h"
+#include "server/services/stats/stats.h"
 
 namespace syntropy {
 

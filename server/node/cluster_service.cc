@@ -7,12 +7,12 @@
 #include <string>
 #include <utility>
 
-#include "server/access/selector.h"
 #include "server/config/bind_host.h"
 #include "server/config/rewrite.h"
 #include "server/config/secrets.h"
 #include "server/node/certificates.h"
-#include "server/services/pubsub.h"
+#include "server/services/access/selector.h"
+#include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
 #include "storage/base/slot.h"
 

@@ -16,8 +16,8 @@
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/primary_watch.h"
 #include "server/config/config.h"
+#include "server/execution/context.h"
 #include "server/node/store_threads.h"
-#include "server/services/context.h"
 #include "storage/base/random.h"
 #include "storage/engine/durability.h"
 

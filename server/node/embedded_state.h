@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "server/cluster/redirect.h"
-#include "server/commands/object.h"
+#include "server/commands/keys/object.h"
 #include "server/execution/execution.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"

@@ -1,5 +1,5 @@
 // The streams of the public API (server/public/syntropy/node.h).
-#include "server/commands/stream_arguments.h"
+#include "server/commands/streams/stream_arguments.h"
 #include "server/node/embedded_state.h"
 #include "storage/types/stream.h"
 

@@ -3,12 +3,12 @@
 #include <spdlog/spdlog.h>
 
 #include "server/cluster/cluster.h"
-#include "server/commands/cluster_view.h"
+#include "server/commands/cluster/cluster_view.h"
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
-#include "server/health/health_board.h"
-#include "server/services/health_facts.h"
-#include "server/services/stats.h"
+#include "server/services/health/health_board.h"
+#include "server/services/health/health_facts.h"
+#include "server/services/stats/stats.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

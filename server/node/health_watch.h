@@ -3,7 +3,7 @@
 // Thread safety: one thread at a time.
 #pragma once
 
-#include "server/services/context.h"
+#include "server/execution/context.h"
 
 namespace syntropy {
 

@@ -12,17 +12,17 @@
 #include <string>
 #include <vector>
 
+#include "server/admin/dashboard/dashboard.h"
 #include "server/config/help.h"
 #include "server/config/load.h"
 #include "server/config/options.h"
 #include "server/config/paths.h"
 #include "server/config/secrets.h"
-#include "server/dashboard/dashboard.h"
 #include "server/node/daemon.h"
 #include "server/node/log.h"
 #include "server/node/server.h"
 #include "server/node/start_check.h"
-#include "server/services/descriptors.h"
+#include "server/services/upkeep/descriptors.h"
 #include "server/services/version.h"
 #include "server/system/sd_notify.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "merkle/reconcile_message.h"
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

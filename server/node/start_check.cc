@@ -13,15 +13,15 @@
 #include <memory>
 #include <string>
 
-#include "server/access/user_files.h"
+#include "server/admin/dashboard/dashboard.h"
 #include "server/cluster/state_store.h"
-#include "server/commands/access_checks.h"
 #include "server/commands/table.h"
 #include "server/config/bind_host.h"
 #include "server/config/paths.h"
-#include "server/dashboard/dashboard.h"
+#include "server/execution/access_checks.h"
 #include "server/node/certificates.h"
 #include "server/node/cluster_service.h"
+#include "server/services/access/user_files.h"
 #include "server/system/descriptor.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/engine/unwritten_engine.h"

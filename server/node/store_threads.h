@@ -9,7 +9,7 @@
 #include <mutex>
 #include <thread>
 
-#include "server/cluster/store_work.h"
+#include "server/cluster/replication/store_work.h"
 #include "storage/engine/durability.h"
 
 namespace syntropy {

@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "rpc/handshake.h"
+#include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/proxy/reply_matcher.h"
-#include "server/proxy/reply_scanner.h"
 
 namespace syntropy {
 

@@ -10,12 +10,12 @@
 #include <map>
 #include <optional>
 
-#include "server/access/user.h"
 #include "server/cluster/redirect.h"
-#include "server/commands/arguments.h"
+#include "server/commands/common/arguments.h"
 #include "server/commands/table.h"
-#include "server/proxy/reply_scanner.h"
-#include "server/resp/reply.h"
+#include "server/protocol/resp/reply.h"
+#include "server/protocol/resp/reply_scanner.h"
+#include "server/services/access/user.h"
 #include "storage/base/slot.h"
 
 namespace syntropy {

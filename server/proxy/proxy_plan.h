@@ -26,8 +26,8 @@
 #include <vector>
 
 #include "server/cluster/routing.h"
-#include "server/services/client.h"
-#include "server/services/command.h"
+#include "server/execution/command.h"
+#include "server/services/clients/client.h"
 
 namespace syntropy {
 

@@ -31,9 +31,9 @@
 #include <utility>
 #include <vector>
 
+#include "server/execution/context.h"
 #include "server/proxy/proxy_plan.h"
 #include "server/proxy/reply_matcher.h"
-#include "server/services/context.h"
 #include "server/system/descriptor.h"
 
 namespace syntropy {

@@ -2,32 +2,32 @@
 syntropy_library(
   syntropy_services
   SOURCES
-    client.cc
-    context.cc
-    descriptors.cc
-    evictor.cc
-    health_facts.cc
-    interpreter_pool.cc
-    key_watch.cc
-    latency.cc
-    latency_report.cc
-    library_set.cc
-    memory_keeper.cc
-    memory_report.cc
-    monitor.cc
-    pubsub.cc
-    redaction.cc
+    clients/client.cc
+    ../execution/context.cc
+    upkeep/descriptors.cc
+    upkeep/evictor.cc
+    health/health_facts.cc
+    scripts/interpreter_pool.cc
+    clients/key_watch.cc
+    stats/latency.cc
+    stats/latency_report.cc
+    scripts/library_set.cc
+    upkeep/memory_keeper.cc
+    stats/memory_report.cc
+    stats/monitor.cc
+    clients/pubsub.cc
+    stats/redaction.cc
     replica_feed.cc
-    script_attempt.cc
-    script_cache.cc
-    script_gate.cc
-    slowlog.cc
-    snapshots.cc
-    stats.cc
-    store_rewriter.cc
-    tracking.cc
+    scripts/script_attempt.cc
+    scripts/script_cache.cc
+    scripts/script_gate.cc
+    stats/slowlog.cc
+    upkeep/snapshots.cc
+    stats/stats.cc
+    upkeep/store_rewriter.cc
+    clients/tracking.cc
     version.cc
-    waiters.cc
+    clients/waiters.cc
   LINK syntropy_system syntropy_keyspace syntropy_resp syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)

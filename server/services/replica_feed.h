@@ -27,8 +27,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/resp/rdb_value.h"
-#include "server/services/client.h"
+#include "server/protocol/rdb/rdb_value.h"
+#include "server/services/clients/client.h"
 #include "storage/keyspace/commit/key_changes.h"
 
 namespace syntropy {

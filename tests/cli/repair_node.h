@@ -7,7 +7,7 @@
 #include <ostream>
 #include <string>
 
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/engine/memory_engine.h"
 #include "tests/support/manual_clock.h"
 #include "tools/cli/value_repair.h"

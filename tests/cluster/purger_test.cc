@@ -1,4 +1,4 @@
-#include "server/cluster/purger.h"
+#include "server/cluster/replication/purger.h"
 
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "rpc/memory_transport.h"
-#include "server/cluster/replication_driver.h"
+#include "server/cluster/replication/replication_driver.h"
 #include "tests/cluster/test_work.h"
 #include "tests/replication/session_pair.h"
 

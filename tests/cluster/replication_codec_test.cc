@@ -1,5 +1,5 @@
 // The bytes of replication's messages: what is written is read back, and nothing else is taken.
-#include "server/cluster/replication_codec.h"
+#include "server/cluster/replication/replication_codec.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/cluster/replication_driver.h"
+#include "server/cluster/replication/replication_driver.h"
 
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>

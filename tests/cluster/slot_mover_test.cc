@@ -1,4 +1,4 @@
-#include "server/cluster/slot_mover.h"
+#include "server/cluster/moves/slot_mover.h"
 
 #include <gtest/gtest.h>
 

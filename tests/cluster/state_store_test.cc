@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "membership/base/facts.h"
-#include "server/replication/follow_plan.h"
+#include "server/cluster/replication/follow_plan.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"

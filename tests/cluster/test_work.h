@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/cluster/store_work.h"
+#include "server/cluster/replication/store_work.h"
 #include "storage/engine/engine.h"
 
 namespace syntropy::testing {

@@ -4,9 +4,9 @@
 
 #include <fstream>
 
-#include "server/access/user_files.h"
-#include "server/commands/access_checks.h"
 #include "server/commands/table.h"
+#include "server/execution/access_checks.h"
+#include "server/services/access/user_files.h"
 #include "tests/support/test_services.h"
 
 namespace syntropy {

@@ -1,5 +1,5 @@
 // The bit functions against the obvious implementation, bit by bit.
-#include "server/commands/bits.h"
+#include "server/commands/strings/bits.h"
 
 #include <gtest/gtest.h>
 

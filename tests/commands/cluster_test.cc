@@ -2,9 +2,9 @@
 // Error texts and their order were taken from redis-server 7.0.15.
 #include <algorithm>
 
-#include "server/commands/cluster_commands.h"
+#include "server/commands/cluster/cluster_commands.h"
 #include "server/config/config_store.h"
-#include "server/services/context.h"
+#include "server/execution/context.h"
 #include "tests/commands/command_fixture.h"
 #include "tests/support/fake_cluster.h"
 

@@ -1,5 +1,5 @@
 // How a view of the cluster is described. The formats are those of redis-server 7.0.15.
-#include "server/commands/cluster_view.h"
+#include "server/commands/cluster/cluster_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -3,11 +3,11 @@
 #include <cstdlib>
 #include <utility>
 
-#include "server/commands/key_events.h"
+#include "server/commands/common/key_events.h"
 #include "server/commands/table.h"
-#include "server/resp/quoting.h"
-#include "server/services/command.h"
-#include "server/services/key_watch.h"
+#include "server/execution/command.h"
+#include "server/protocol/resp/quoting.h"
+#include "server/services/clients/key_watch.h"
 #include "storage/keyspace/tick.h"
 
 namespace syntropy {

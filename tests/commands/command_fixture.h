@@ -24,8 +24,8 @@
 #include <string_view>
 #include <vector>
 
-#include "server/services/client.h"
-#include "server/services/command.h"
+#include "server/execution/command.h"
+#include "server/services/clients/client.h"
 #include "storage/base/random.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/row.h"

@@ -2,7 +2,7 @@
 #include <set>
 
 #include "server/commands/table.h"
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "tests/commands/command_fixture.h"
 
 namespace syntropy {

@@ -1,5 +1,5 @@
 // EXPIRE, TTL and their kin. Expected replies are those of redis-server 7.0.15.
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "tests/commands/command_fixture.h"
 
 namespace syntropy {

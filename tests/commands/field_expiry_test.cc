@@ -1,7 +1,7 @@
 // What clients learn when a field of a hash expires (storage/keyspace/field_expiry.h).
 #include <utility>
 
-#include "server/services/context.h"
+#include "server/execution/context.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/part_records.h"
 #include "tests/commands/command_fixture.h"

@@ -1,7 +1,7 @@
 // ROLE, WAIT, REPLICAOF and INFO replication. Formats and texts are those of redis-server 7.0.15.
 #include "server/cluster/cluster.h"
-#include "server/services/command.h"
-#include "server/services/context.h"
+#include "server/execution/command.h"
+#include "server/execution/context.h"
 #include "server/services/follower.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/replication_log.h"

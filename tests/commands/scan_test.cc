@@ -2,7 +2,7 @@
 #include <map>
 #include <set>
 
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "storage/base/slot.h"
 #include "tests/commands/command_fixture.h"
 

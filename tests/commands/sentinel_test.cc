@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "server/cluster/primary_watch.h"
-#include "server/services/context.h"
+#include "server/execution/context.h"
 #include "tests/commands/command_fixture.h"
 #include "tests/support/fake_cluster.h"
 

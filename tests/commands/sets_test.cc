@@ -1,5 +1,5 @@
 // What redis-server answers is compared in tests/e2e/differential; this is what it doesn't show.
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "tests/commands/command_fixture.h"
 
 namespace syntropy {

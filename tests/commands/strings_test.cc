@@ -1,6 +1,6 @@
 // Commands that read or write whole strings: replies and error texts as redis-server 7.0.15 gives
 // them, and what stays in the row.
-#include "server/services/command.h"
+#include "server/execution/command.h"
 #include "tests/commands/command_fixture.h"
 #include "tests/commands/error_replies.h"
 

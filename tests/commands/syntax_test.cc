@@ -1,5 +1,5 @@
 // The argument tree that COMMAND DOCS reads from the syntax text.
-#include "server/commands/syntax.h"
+#include "server/commands/server/syntax.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

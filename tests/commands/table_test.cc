@@ -15,8 +15,8 @@
 #include <sstream>
 #include <string>
 
-#include "server/commands/key_spec_parts.h"
-#include "server/commands/syntax.h"
+#include "server/commands/server/syntax.h"
+#include "server/execution/key_spec_parts.h"
 
 namespace syntropy {
 namespace {

@@ -1,5 +1,5 @@
 // Eviction as a client sees it, with a clock that the test moves.
-#include "server/services/evictor.h"
+#include "server/services/upkeep/evictor.h"
 
 #include <gtest/gtest.h>
 

@@ -2,8 +2,8 @@
 #include <cassert>
 #include <sstream>
 
-#include "server/access/user.h"
-#include "server/access/user_changes.h"
+#include "server/services/access/user.h"
+#include "server/services/access/user_changes.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace syntropy;

@@ -1,7 +1,7 @@
 // A host that lets a script run for a number of steps, and answers each command with its arguments.
 #pragma once
 
-#include "server/lua/interpreter.h"
+#include "server/services/lua/interpreter.h"
 
 namespace syntropy {
 

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "server/resp/rdb_string.h"
-#include "server/resp/rdb_value.h"
+#include "server/protocol/rdb/rdb_string.h"
+#include "server/protocol/rdb/rdb_value.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {

@@ -2,9 +2,9 @@
 //
 // Properties: what is decoded is the same after encoding it again; an accepted name is a valid one.
 
-#include "server/lua/script.h"
-#include "server/resp/rdb_functions.h"
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/rdb_functions.h"
+#include "server/protocol/rdb/rdb_string.h"
+#include "server/services/lua/script.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {

@@ -10,7 +10,7 @@
 #include <random>
 #include <vector>
 
-#include "server/resp/parser.h"
+#include "server/protocol/resp/parser.h"
 #include "tests/fuzz/check.h"
 #include "tests/resp/feed.h"
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {

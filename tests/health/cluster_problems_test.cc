@@ -1,4 +1,4 @@
-#include "server/health/cluster_problems.h"
+#include "server/services/health/cluster_problems.h"
 
 #include <gtest/gtest.h>
 

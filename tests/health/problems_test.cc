@@ -1,8 +1,8 @@
-#include "server/health/problems.h"
+#include "server/services/health/problems.h"
 
 #include <gtest/gtest.h>
 
-#include "server/health/health_board.h"
+#include "server/services/health/health_board.h"
 
 namespace syntropy {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "server/cluster/cluster_plan.h"
-#include "server/health/slot_rates.h"
+#include "server/services/health/slot_rates.h"
 #include "storage/base/random.h"
 
 namespace syntropy {

@@ -34,8 +34,8 @@ MAY_INCLUDE = {
     "server/": (),  # all is in its layers
     **layers("server/", SERVER_LAYERS, BELOW_SERVER),
     "server/system/": ("storage/base/", "server/system/"),
-    "server/resp/": ("storage/base/", "server/resp/"),
-    "server/lua/": ("storage/base/", "server/resp/", "server/lua/"),
+    "server/protocol/": ("storage/base/", "server/protocol/"),
+    "server/services/lua/": ("storage/base/", "server/protocol/", "server/services/lua/"),
     "server/node/": (*BELOW_SERVER, "server/", "syntropy/"),
     "server/public/": ("syntropy/", "storage/base/status.h"),
     "tools/": (*BELOW_SERVER, "server/", "syntropy/", "tools/"),

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
 
 namespace syntropy {

@@ -9,7 +9,7 @@
 
 #include <array>
 
-#include "server/resp/parser.h"
+#include "server/protocol/resp/parser.h"
 
 namespace syntropy::testing {
 namespace {

@@ -11,12 +11,12 @@
 #include <string>
 #include <vector>
 
-#include "server/commands/store_dump.h"
+#include "server/commands/server/store_dump.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
 #include "server/migration/aof_replay.h"
 #include "server/migration/redis_files.h"
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/types/collection_reader.h"
 #include "tests/support/test_services.h"
 

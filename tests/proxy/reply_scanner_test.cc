@@ -1,4 +1,4 @@
-#include "server/proxy/reply_scanner.h"
+#include "server/protocol/resp/reply_scanner.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

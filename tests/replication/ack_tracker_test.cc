@@ -1,4 +1,4 @@
-#include "server/replication/ack_tracker.h"
+#include "server/cluster/replication/ack_tracker.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/replication/follow_plan.h"
+#include "server/cluster/replication/follow_plan.h"
 
 #include <gtest/gtest.h>
 

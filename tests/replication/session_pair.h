@@ -12,9 +12,9 @@
 #include <utility>
 #include <variant>
 
-#include "server/replication/primary_session.h"
-#include "server/replication/replica_session.h"
-#include "server/replication/tree_sessions.h"
+#include "server/cluster/replication/primary_session.h"
+#include "server/cluster/replication/replica_session.h"
+#include "server/cluster/replication/tree_sessions.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"

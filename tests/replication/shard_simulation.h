@@ -17,10 +17,10 @@
 #include <string>
 #include <vector>
 
-#include "server/replication/ack_tracker.h"
-#include "server/replication/primary_session.h"
-#include "server/replication/replica_session.h"
-#include "server/replication/tree_sessions.h"
+#include "server/cluster/replication/ack_tracker.h"
+#include "server/cluster/replication/primary_session.h"
+#include "server/cluster/replication/replica_session.h"
+#include "server/cluster/replication/tree_sessions.h"
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"

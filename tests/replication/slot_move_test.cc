@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/replication/slot_export.h"
-#include "server/replication/slot_import.h"
+#include "server/cluster/moves/slot_export.h"
+#include "server/cluster/moves/slot_import.h"
 
 namespace syntropy {
 namespace {

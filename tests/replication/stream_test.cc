@@ -1,4 +1,4 @@
-#include "server/replication/stream.h"
+#include "server/cluster/replication/stream.h"
 
 #include <gtest/gtest.h>
 

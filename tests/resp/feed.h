@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/resp/parser.h"
+#include "server/protocol/resp/parser.h"
 
 namespace syntropy {
 

@@ -1,5 +1,5 @@
 // The check vectors are those of the formats' documentation, and payloads of redis-server 7.0.15.
-#include "server/resp/packed_lists.h"
+#include "server/protocol/rdb/packed_lists.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

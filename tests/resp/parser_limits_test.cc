@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/resp/parser.h"
+#include "server/protocol/resp/parser.h"
 #include "tests/resp/feed.h"
 
 namespace syntropy {

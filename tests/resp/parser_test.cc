@@ -1,4 +1,4 @@
-#include "server/resp/parser.h"
+#include "server/protocol/resp/parser.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

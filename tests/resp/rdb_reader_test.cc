@@ -1,4 +1,4 @@
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
 
 namespace syntropy {

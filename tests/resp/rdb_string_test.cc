@@ -1,11 +1,11 @@
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/rdb_string.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <random>
 
-#include "server/resp/rdb_value.h"
+#include "server/protocol/rdb/rdb_value.h"
 
 namespace syntropy {
 namespace {

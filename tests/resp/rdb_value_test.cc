@@ -1,14 +1,14 @@
 // Hashes and sets in every encoding that redis-server 2.4 to 8.4 and Valkey 9 write. Payloads of
 // redis-server 7.0.15 are its own; the others are built from the documented formats.
-#include "server/resp/rdb_value.h"
+#include "server/protocol/rdb/rdb_value.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
-#include "server/resp/packed_lists.h"
-#include "server/resp/rdb_stream.h"
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/packed_lists.h"
+#include "server/protocol/rdb/rdb_stream.h"
+#include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/coding.h"
 
 namespace syntropy {

@@ -1,5 +1,5 @@
 // A dump that is written is one that RdbReader reads; redis-server reads it in tests/e2e.
-#include "server/resp/rdb_writer.h"
+#include "server/protocol/rdb/rdb_writer.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
 
 namespace syntropy {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/resp/reply.h"
+#include "server/protocol/resp/reply.h"
 
 #include <gtest/gtest.h>
 

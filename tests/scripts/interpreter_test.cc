@@ -4,8 +4,8 @@
 
 #include <cstdlib>
 
-#include "server/lua/modules.h"
-#include "server/lua/string_table.h"
+#include "server/services/lua/modules.h"
+#include "server/services/lua/string_table.h"
 #include "tests/fuzz/counting_host.h"
 
 namespace syntropy {

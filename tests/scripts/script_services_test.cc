@@ -3,7 +3,7 @@
 
 #include <thread>
 
-#include "server/services/scripting.h"
+#include "server/services/scripts/scripting.h"
 
 namespace syntropy {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "server/proxy/link_protocol.h"
-#include "server/services/scripting.h"
+#include "server/services/scripts/scripting.h"
 #include "tests/server/test_node.h"
 #include "tests/support/fake_cluster.h"
 

@@ -1,5 +1,5 @@
 // What a node gives to an archiver.
-#include "server/commands/backup_session.h"
+#include "server/commands/server/backup_session.h"
 
 #include <gtest/gtest.h>
 

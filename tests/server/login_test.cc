@@ -1,7 +1,7 @@
 // Passwords that are wrong, in all the ways in which they can be sent.
 #include <gtest/gtest.h>
 
-#include "server/services/login_throttle.h"
+#include "server/services/clients/login_throttle.h"
 #include "tests/server/test_node.h"
 
 namespace syntropy {

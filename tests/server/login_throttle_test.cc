@@ -1,5 +1,5 @@
 // How fast passwords may be tried.
-#include "server/services/login_throttle.h"
+#include "server/services/clients/login_throttle.h"
 
 #include <gtest/gtest.h>
 

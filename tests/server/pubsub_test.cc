@@ -1,6 +1,6 @@
 // Pub/Sub through sessions: what listeners get, what a connection that listens may do, and what of
 // it others see. The replies are those of redis-server 7.0.15.
-#include "server/services/pubsub.h"
+#include "server/services/clients/pubsub.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

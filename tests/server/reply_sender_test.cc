@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "server/services/monitor.h"
+#include "server/services/stats/monitor.h"
 #include "tests/server/pool_peer.h"
 #include "tests/server/test_node.h"
 

@@ -1,12 +1,12 @@
-// Requests of a pipeline that are executed together (server/services/series.h): nobody can tell.
-#include "server/services/series.h"
+// Requests of a pipeline that are executed together (server/execution/series.h): nobody can tell.
+#include "server/execution/series.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <random>
 
-#include "server/services/key_watch.h"
+#include "server/services/clients/key_watch.h"
 #include "tests/server/test_node.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/commands/table.h"
-#include "server/services/evictor.h"
+#include "server/services/upkeep/evictor.h"
 
 namespace syntropy::testing {
 namespace {

@@ -18,7 +18,7 @@
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/session.h"
 #include "server/network/turn_order.h"
-#include "server/services/stats.h"
+#include "server/services/stats/stats.h"
 #include "storage/keyspace/tick.h"
 #include "tests/support/test_services.h"
 

@@ -12,7 +12,7 @@
 
 #include "server/network/io_pool.h"
 #include "server/proxy/proxy_pool.h"
-#include "server/services/key_watch.h"
+#include "server/services/clients/key_watch.h"
 #include "tests/server/resp_peer.h"
 #include "tests/server/test_node.h"
 #include "tests/support/fake_cluster.h"

@@ -1,10 +1,10 @@
 // The users of several nodes, whose messages are lost, repeated and reordered.
-#include "server/access/access_control.h"
+#include "server/services/access/access_control.h"
 
 #include <gtest/gtest.h>
 
-#include "server/access/user_files.h"
 #include "server/config/config_store.h"
+#include "server/services/access/user_files.h"
 #include "storage/base/random.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/soak.h"

@@ -1,6 +1,6 @@
 // The list of clients: ids, order, monitors.
 
-#include "server/services/client.h"
+#include "server/services/clients/client.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // CLIENT PAUSE's state. Replies of redis-server 7.0.15 to overlapping pauses are the model.
 
-#include "server/services/context.h"
+#include "server/execution/context.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/services/descriptors.h"
+#include "server/services/upkeep/descriptors.h"
 
 #include <gtest/gtest.h>
 

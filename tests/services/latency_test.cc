@@ -1,11 +1,11 @@
 // The latency monitor and the texts that are made of its samples.
 
-#include "server/services/latency.h"
+#include "server/services/stats/latency.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/services/latency_report.h"
+#include "server/services/stats/latency_report.h"
 
 namespace syntropy {
 namespace {

@@ -1,12 +1,12 @@
 // What MONITOR and the slow log may show.
 
-#include "server/services/monitor.h"
+#include "server/services/stats/monitor.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/services/client.h"
-#include "server/services/redaction.h"
+#include "server/services/clients/client.h"
+#include "server/services/stats/redaction.h"
 
 namespace syntropy {
 namespace {

@@ -1,6 +1,6 @@
 // The slow log: thresholds, bounds, and what is cut off entries.
 
-#include "server/services/slowlog.h"
+#include "server/services/stats/slowlog.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Snapshots on real directories, with an engine whose checkpoint can fail or wait.
 
-#include "server/services/snapshots.h"
+#include "server/services/upkeep/snapshots.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Statistics: sums over threads, resets, rates, histograms.
 
-#include "server/services/stats.h"
+#include "server/services/stats/stats.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "server/cluster/cluster_node.h"
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/base/random.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"

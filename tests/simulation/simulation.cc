@@ -7,7 +7,7 @@
 #include <map>
 #include <utility>
 
-#include "server/trees/reconcile_conversation.h"
+#include "server/cluster/trees/reconcile_conversation.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/row/collection.h"

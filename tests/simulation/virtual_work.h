@@ -9,7 +9,7 @@
 #include <functional>
 #include <vector>
 
-#include "server/cluster/store_work.h"
+#include "server/cluster/replication/store_work.h"
 #include "storage/base/random.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"

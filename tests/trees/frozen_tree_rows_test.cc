@@ -1,5 +1,5 @@
 // The tree and the rows of one moment: they belong together, and stand still, whatever is written.
-#include "server/trees/frozen_tree_rows.h"
+#include "server/cluster/trees/frozen_tree_rows.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Two stores with their trees, compared and mended through what a client carries between them.
-#include "server/trees/reconcile_conversation.h"
+#include "server/cluster/trees/reconcile_conversation.h"
 
 #include <gtest/gtest.h>
 

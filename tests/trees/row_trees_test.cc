@@ -1,6 +1,6 @@
 // The trees of a store are the sums over its rows, whatever is done to the rows, and after whatever
 // end of the process.
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 
 #include <gtest/gtest.h>
 

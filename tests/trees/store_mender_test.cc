@@ -1,6 +1,6 @@
 // What a damaged table file held comes back from another node while this one is used, and the file
 // goes.
-#include "server/trees/store_mender.h"
+#include "server/cluster/trees/store_mender.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/trees/tree_file.h"
+#include "server/cluster/trees/tree_file.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/trees/tree_journal.h"
+#include "server/cluster/trees/tree_journal.h"
 
 #include <gtest/gtest.h>
 

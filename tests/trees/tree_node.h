@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"

@@ -7,7 +7,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "server/commands/store_dump.h"
+#include "server/commands/server/store_dump.h"
 #include "server/migration/aof_replay.h"
 #include "server/node/server.h"
 

@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "server/cluster/cluster_plan.h"
-#include "server/resp/rdb_string.h"
+#include "server/protocol/rdb/rdb_string.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/cluster_waits.h"
 #include "tools/cli/commands.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/cluster/cluster_plan.h"
-#include "server/health/cluster_problems.h"
+#include "server/services/health/cluster_problems.h"
 #include "storage/base/status.h"
 #include "tools/cli/endpoint.h"
 #include "tools/cli/node_connection.h"

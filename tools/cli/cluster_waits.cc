@@ -5,7 +5,7 @@
 #include <set>
 #include <thread>
 
-#include "server/health/cluster_problems.h"
+#include "server/services/health/cluster_problems.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {

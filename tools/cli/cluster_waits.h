@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "server/health/problems.h"
+#include "server/services/health/problems.h"
 #include "tools/cli/cluster_client.h"
 
 namespace syntropy {

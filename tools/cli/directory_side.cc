@@ -4,7 +4,7 @@
 #include <chrono>
 #include <filesystem>
 
-#include "server/trees/value_exchange.h"
+#include "server/cluster/trees/value_exchange.h"
 
 namespace syntropy {
 

@@ -17,7 +17,7 @@
 #include <memory>
 #include <string>
 
-#include "server/trees/row_trees.h"
+#include "server/cluster/trees/row_trees.h"
 #include "storage/base/clock.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "storage/keyspace/keyspace.h"

@@ -60,7 +60,7 @@ bool read_summary(const RespReply& reply, ReconcileSummary* summary) {
   return true;
 }
 
-/// As server/commands/reconcile.cc writes a step.
+/// As server/commands/cluster/reconcile.cc writes a step.
 std::optional<ReconcileSide::Step> read_step(RespReply reply) {
   if (!reply.is_array() || reply.elements.size() < 5) return std::nullopt;
   std::vector<RespReply>& parts = reply.elements;

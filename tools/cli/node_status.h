@@ -1,5 +1,5 @@
 // NodeStatus: how a running node is doing, as `syntropy status` tells it. Read from the text of
-// INFO; the node itself says what is wrong (server/health/problems.h).
+// INFO; the node itself says what is wrong (server/services/health/problems.h).
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/health/problems.h"
+#include "server/services/health/problems.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "server/health/cluster_problems.h"
+#include "server/services/health/cluster_problems.h"
 #include "tools/cli/node_status.h"
 #include "tools/cli/progress.h"
 

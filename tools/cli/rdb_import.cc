@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 
 namespace syntropy {
 namespace {

@@ -1,4 +1,4 @@
-// RdbImport: writes the keys of a Redis dump (server/resp/rdb_reader.h) to a server.
+// RdbImport: writes the keys of a Redis dump (server/protocol/rdb/rdb_reader.h) to a server.
 //
 // A dump is read twice: survey() finds out whether it is sound and what is in it, before anything
 // is written; then run() writes. Types that have no place here yet are counted, and whoever imports
@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "server/resp/rdb_reader.h"
+#include "server/protocol/rdb/rdb_reader.h"
 #include "storage/base/status.h"
 #include "tools/cli/resp_router.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "server/trees/reconcile_conversation.h"
+#include "server/cluster/trees/reconcile_conversation.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "tools/cli/key_server.h"
@@ -30,7 +30,7 @@ class ReconcileSide {
   /// The side that is asked: the replies, in order. Refusals are replies as well.
   virtual Result<std::vector<std::string>> answer(const std::vector<std::string>& requests) = 0;
 
-  /// The reply of serve_values() (server/trees/value_exchange.h). kInvalidArgument: the side refuses.
+  /// The reply of serve_values() (server/cluster/trees/value_exchange.h). kInvalidArgument: the side refuses.
   virtual Result<std::string> exchange(const std::string& request) = 0;
 
   /// Slots whose rows are still to be read before the side can be compared; reading them goes on

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <memory>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "tools/cli/backup.h"
 #include "tools/cli/restore_state.h"
 #include "tools/cli/restore_target.h"

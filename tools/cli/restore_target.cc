@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/row/score.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/stream_reader.h"

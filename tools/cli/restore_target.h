@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "server/resp/rdb_value.h"
+#include "server/protocol/rdb/rdb_value.h"
 #include "storage/types/stored_value.h"
 #include "tools/cli/resp_router.h"
 

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/base/coding.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/commit/row_changes.h"

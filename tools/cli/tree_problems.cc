@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "server/resp/quoting.h"
+#include "server/protocol/resp/quoting.h"
 #include "storage/base/slot.h"
 #include "storage/row/part.h"
 #include "storage/row/row.h"

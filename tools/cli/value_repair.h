@@ -21,7 +21,7 @@
 #include <span>
 #include <vector>
 
-#include "server/trees/value_exchange.h"
+#include "server/cluster/trees/value_exchange.h"
 #include "tools/cli/key_repair.h"
 #include "tools/cli/row_comparison.h"
 

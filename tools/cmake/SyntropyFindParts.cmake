@@ -56,7 +56,7 @@ pkg_check_modules(SYNTROPY_LUA REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOP
                   lua5.1-bitop lua5.1)
 if(NOT TARGET syntropy::lua)
   add_library(syntropy::lua INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
-  # server/lua/string_table.h needs the static libraries. Debian's can't be part of a shared library.
+  # server/services/lua/string_table.h needs the static libraries. Debian's can't be part of a shared library.
   set(syntropy_lua_archives "")
   foreach(name lua5.1-cjson lua5.1-bitop lua5.1)
     find_library(SYNTROPY_ARCHIVE_${name} lib${name}.a HINTS ${SYNTROPY_LUA_LIBRARY_DIRS})

@@ -16,7 +16,7 @@ from planted.workshop import Workshop
 
 SIMULATION = "simulate_cluster"
 # What the simulation is made of.
-SIMULATED = ("storage/", "merkle/", "membership/", "server/replication/", "server/trees/",
+SIMULATED = ("storage/", "merkle/", "membership/", "server/cluster/replication/", "server/cluster/trees/",
              "server/cluster/")
 # A test that takes so much longer than without the fault hangs.
 LEAST_LIMIT_S = 20.0

@@ -1,0 +1,198 @@
+#include "server/admin/dashboard/metrics.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "server/services/health/problems.h"
+
+namespace syntropy {
+namespace {
+
+// A name that ends in _total is a counter. All others are gauges.
+struct FieldMetric {
+  const char* field;
+  const char* name;
+  const char* help;
+  double divisor = 1;
+};
+
+constexpr FieldMetric kFieldMetrics[] = {
+    {"uptime_in_seconds", "redis_uptime_in_seconds", "Time since the start."},
+    {"connected_clients", "redis_connected_clients", "Connected clients."},
+    {"blocked_clients", "redis_blocked_clients", "Clients that wait."},
+    {"maxclients", "redis_config_maxclients", "Maximum number of clients."},
+    {"total_connections_received", "redis_connections_received_total", "Connections received."},
+    {"rejected_connections", "redis_rejected_connections_total", "Connections refused."},
+    {"total_commands_processed", "redis_commands_processed_total", "Commands run."},
+    {"total_net_input_bytes", "redis_net_input_bytes_total", "Bytes from clients."},
+    {"total_net_output_bytes", "redis_net_output_bytes_total", "Bytes to clients."},
+    {"keyspace_hits", "redis_keyspace_hits_total", "Reads that found their key."},
+    {"keyspace_misses", "redis_keyspace_misses_total", "Reads that found no key."},
+    {"expired_keys", "redis_expired_keys_total", "Keys that expired."},
+    {"evicted_keys", "redis_evicted_keys_total", "Keys that were evicted."},
+    {"pubsub_channels", "redis_pubsub_channels", "Channels with subscribers."},
+    {"pubsub_patterns", "redis_pubsub_patterns", "Patterns with subscribers."},
+    {"used_memory", "redis_memory_used_bytes", "Allocated memory."},
+    {"used_memory_rss", "redis_memory_used_rss_bytes", "Resident memory."},
+    {"used_memory_peak", "redis_memory_used_peak_bytes", "Peak of allocated memory."},
+    {"maxmemory", "redis_memory_max_bytes", "The option maxmemory."},
+    {"used_cpu_sys", "redis_cpu_sys_seconds_total", "CPU time in the kernel."},
+    {"used_cpu_user", "redis_cpu_user_seconds_total", "CPU time in user mode."},
+    {"rdb_changes_since_last_save", "redis_rdb_changes_since_last_save",
+     "Changes since the last snapshot."},
+    {"rdb_last_save_time", "redis_rdb_last_save_timestamp_seconds",
+     "Time of the last snapshot, or of the start."},
+    {"rdb_last_bgsave_status", "redis_rdb_last_bgsave_status", "0 if the last snapshot failed."},
+    {"aof_last_write_status", "redis_aof_last_write_status", "0 if the last write or sync failed."},
+    {"connected_slaves", "redis_connected_slaves", "Connected replicas."},
+    {"master_repl_offset", "redis_master_repl_offset", "Replication offset."},
+    {"master_link_status", "redis_master_link_up", "1 if this replica follows its primary."},
+    {"cluster_enabled", "redis_cluster_enabled", "1 in a cluster."},
+    {"cluster_state", "redis_cluster_state", "1 if the cluster's state is ok."},
+    {"cluster_known_nodes", "redis_cluster_known_nodes", "Members of the cluster."},
+    {"cluster_size", "redis_cluster_size", "Primaries that own slots."},
+    {"cluster_current_epoch", "redis_cluster_current_epoch", "The cluster's epoch."},
+    {"cluster_slots_assigned", "redis_cluster_slots_assigned", "Slots that have an owner."},
+    {"cluster_slots_ok", "redis_cluster_slots_ok", "Slots whose owner is up."},
+    {"cluster_slots_pfail", "redis_cluster_slots_pfail", "Slots whose owner is suspected."},
+    {"cluster_slots_fail", "redis_cluster_slots_fail", "Slots whose owner is down."},
+    {"healthy", "syntropy_healthy", "1 if there is no critical problem."},
+    {"serving", "syntropy_serving", "1 if the node answers requests for keys."},
+    {"storage_status", "syntropy_storage_ok", "0 if a disk failure stops writes."},
+    {"storage_write_stalled", "syntropy_storage_write_stalled", "1 if writes wait for compaction."},
+    {"storage_disk_bytes", "syntropy_storage_disk_bytes", "Size of the store on disk."},
+    {"storage_free_bytes", "syntropy_storage_free_bytes", "Free space on the store's file system."},
+    {"storage_pending_compaction_bytes", "syntropy_storage_pending_compaction_bytes",
+     "Bytes that wait for compaction."},
+    {"aof_last_sync_time_ms", "syntropy_storage_last_sync_timestamp_seconds",
+     "Time of the last sync; 0 if there was none.", 1000},
+    {"clock_worst_drift_ms", "syntropy_clock_drift_seconds",
+     "Largest lead of another node's clock that was noted.", 1000},
+    {"clock_refused_stamps", "syntropy_clock_refused_stamps_total",
+     "Stamps that were too far ahead."},
+    {"snapshots", "syntropy_snapshots", "Snapshots on disk."},
+    {"row_cache_hits", "syntropy_row_cache_hits_total", "Rows found in the cache."},
+    {"row_cache_misses", "syntropy_row_cache_misses_total", "Rows not found in the cache."},
+    {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},
+    {"merkle_mended_rows", "syntropy_rows_repaired_total", "Rows that differed on a replica."},
+    {"merkle_purged_rows", "syntropy_rows_purged_total",
+     "Deleted rows that were removed for good."},
+};
+
+constexpr FieldMetric kCommandMetrics[] = {
+    {"calls", "redis_commands_total", "Calls of a command."},
+    {"usec", "redis_commands_duration_seconds_total", "Time spent in a command.", 1e6},
+    {"rejected_calls", "redis_commands_rejected_calls_total", "Calls that were refused."},
+    {"failed_calls", "redis_commands_failed_calls_total", "Calls that ran and failed."},
+};
+constexpr FieldMetric kDatabaseMetrics[] = {
+    {"keys", "redis_db_keys", "Keys in a database."},
+    {"expires", "redis_db_keys_expiring", "Keys with an expiry."},
+};
+constexpr FieldMetric kErrorMetric = {"count", "redis_errors_total", "Error replies by prefix."};
+
+std::string metric_label(std::string_view name, std::string_view value) {
+  std::string text = std::string(name) + "=\"";
+  for (const char c : value) {
+    // A script can choose the prefix of an error. One byte that isn't UTF-8 would fail the scrape.
+    const auto byte = static_cast<unsigned char>(c);
+    const bool plain = byte >= ' ' && byte <= '~' && c != '"' && c != '\\' && c != '%';
+    text += plain ? std::string(1, c) : fmt::format("%{:02X}", byte);
+  }
+  return text + '"';
+}
+
+// Keeps the series of one name together, as the format demands.
+class Exposition {
+ public:
+  void add(const std::string& name, const char* help, const std::string& labels, double value) {
+    std::string& text = families_[name];
+    if (text.empty())
+      text = fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help,
+                         name.ends_with("_total") ? "counter" : "gauge");
+    text += fmt::format("{}{} {}\n", name, labels.empty() ? "" : "{" + labels + "}", value);
+  }
+  void add(const FieldMetric& metric, const InfoFields& fields, const std::string& labels = {}) {
+    const std::string text = field_text(fields, metric.field);
+    if (text.empty()) return;
+    add(metric.name, metric.help, labels,
+        text == "ok" || text == "up" ? 1 : std::strtod(text.c_str(), nullptr) / metric.divisor);
+  }
+  std::string text() const {
+    std::string all;
+    for (const auto& family : families_) all += family.second;
+    return all;
+  }
+
+ private:
+  std::map<std::string, std::string> families_;
+};
+
+void add_replica_metrics(const InfoFields& info, const std::string& name, const InfoFields& parts,
+                         Exposition* out) {
+  const std::string replica =
+      metric_label("replica", field_text(parts, "ip") + ":" + field_text(parts, "port"));
+  if (name.starts_with("slave")) {
+    const int64_t lag = field_number(info, "master_repl_offset") - field_number(parts, "offset");
+    out->add("syntropy_replica_lag_bytes", "Bytes that a replica has not acknowledged.", replica,
+             static_cast<double>(std::max<int64_t>(lag, 0)));
+  } else if (name.starts_with("merkle_replica")) {
+    const int64_t age_s = field_number(parts, "equal_seconds_ago");
+    const int64_t at_s = age_s < 0 ? 0 : field_number(info, "server_time_usec") / 1'000'000 - age_s;
+    out->add("syntropy_replica_proven_equal_timestamp_seconds",
+             "Time of the last proof; 0 if there was none since the replica connected.", replica,
+             static_cast<double>(at_s));
+  }
+}
+
+void add_labelled_metrics(const InfoFields& info, Exposition* out) {
+  constexpr std::string_view kLatency = "latency_percentiles_usec_";
+  for (const auto& [name, value] : info) {
+    const InfoFields parts = parse_info_parts(value);
+    const std::string subject = name.substr(name.find('_') + 1);
+    if (name.starts_with("cmdstat_")) {
+      for (const FieldMetric& metric : kCommandMetrics)
+        out->add(metric, parts, metric_label("cmd", subject));
+    } else if (name.starts_with("db")) {
+      for (const FieldMetric& metric : kDatabaseMetrics)
+        out->add(metric, parts, metric_label("db", name));
+    } else if (name.starts_with("errorstat_")) {
+      out->add(kErrorMetric, parts, metric_label("err", subject));
+    } else if (name.starts_with(kLatency)) {
+      for (const auto& part : parts) {
+        out->add({part.first.c_str(), "syntropy_command_latency_seconds",
+                  "Percentile of a command's time since the start.", 1e6},
+                 parts,
+                 metric_label("cmd", name.substr(kLatency.size())) + "," +
+                     metric_label("percentile", part.first));
+      }
+    } else if (parts.contains("ip")) {
+      add_replica_metrics(info, name, parts, out);
+    }
+  }
+}
+
+}  // namespace
+
+std::string prometheus_text(const InfoFields& info) {
+  Exposition out;
+  out.add("redis_up", "Always 1.", {}, 1);
+  std::string labels;
+  for (const char* name : {"role", "redis_version", "redis_mode", "syntropy_version", "tcp_port"}) {
+    labels += (labels.empty() ? "" : ",") + metric_label(name, field_text(info, name));
+  }
+  out.add("redis_instance_info", "Role and version of the node.", labels, 1);
+  for (const FieldMetric& metric : kFieldMetrics) out.add(metric, info);
+  add_labelled_metrics(info, &out);
+  for (const HealthProblem& problem : read_problems(info).value_or(std::vector<HealthProblem>())) {
+    out.add("syntropy_problem", "1 for each current problem.",
+            metric_label("level", severity_name(problem.level)) + "," +
+                metric_label("kind", problem.kind) + "," + metric_label("node", problem.node),
+            1);
+  }
+  return out.text();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,14 @@
+# Replication between nodes: sessions without I/O.
+syntropy_library(
+  syntropy_replication
+  SOURCES ack_tracker.cc
+          comparison.cc
+          primary_session.cc
+          replica_session.cc
+          ../moves/slot_export.cc
+          ../moves/slot_import.cc
+          stream.cc
+          tree_sessions.cc
+  LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
+       syntropy::lzf)
+syntropy_lump(syntropy_replication 8)

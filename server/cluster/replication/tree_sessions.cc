@@ -1,0 +1,324 @@
+#include "server/cluster/replication/tree_sessions.h"
+
+#include <algorithm>
+#include <optional>
+#include <unordered_set>
+#include <utility>
+
+#include "merkle/reconciler.h"
+#include "merkle/responder.h"
+#include "server/cluster/trees/frozen_tree_rows.h"
+#include "storage/log/log_record.h"
+#include "storage/row/counter.h"
+#include "storage/row/library_row.h"
+#include "storage/row/row.h"
+
+namespace syntropy {
+namespace {
+
+// Of rows that are pushed here: clients wait for a commit to end.
+constexpr size_t kRowsPerCommit = 64;
+// They come in a steady stream instead of bursts that keep clients waiting on either side.
+constexpr size_t kPushBytes = size_t{32} << 10;
+constexpr size_t kPushesOutstanding = 2;
+
+// A record of the flush stamps; empty when there are none.
+Result<std::string> flushes_of(const RowCoverage& coverage) {
+  LogRecordBuilder record;
+  for (size_t db = 0; db < coverage.flush_stamps.size(); ++db) {
+    const HlcStamp stamp = coverage.flush_stamps[db];
+    if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
+  }
+  if (record.empty()) return std::string();
+  return record.take();
+}
+
+bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
+  const Result<RowView> row = decode_row(row_value);
+  if (!row.ok()) return false;
+  const Result<HlcStamp> newest = newest_stamp_of(*row);
+  return newest.ok() && *newest <= stamp;
+}
+
+void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
+  for (const ReconcileRow& row : rows) record->add_row(row.key, row.value);
+}
+
+}  // namespace
+
+// --- the side that is asked ----------------------------------------------------------------------
+
+class TreeSessions::Answers final : public RowAnswers {
+ public:
+  Answers(TreeSessions& sessions, LogApplier::Purged purged)
+      : sessions_(sessions), purged_(purged) {}
+
+  Status freeze(std::string_view flushes) override {
+    // A flush of another shard was none of the rows here.
+    if (!flushes.empty() && purged_ != LogApplier::Purged::kTaken) {
+      const Status taken = sessions_.applier_.take_over(flushes).status();
+      if (!taken.ok()) return taken;
+    }
+    // A replica that takes this one's place has to outrun its clock, also after hours without a write.
+    if (sessions_.keyspace_.replication_log()->writer()) sessions_.keyspace_.refresh_clock();
+    // What becomes this shard's own meanwhile is foreign no longer, and nothing of it has gone.
+    const SlotRanges foreign = sessions_.foreign();
+    Result<RowTrees::Frozen> frozen = sessions_.freeze(SlotRanges::all(), [this] {
+      position_ = sessions_.keyspace_.replication_log()->position();
+      marks_.purged = sessions_.keyspace_.purged_up_to();
+    });
+    if (!frozen.ok()) return frozen.status();
+    Result<std::string> own_flushes = flushes_of(frozen->rows.coverage);
+    if (!own_flushes.ok()) return own_flushes.status();
+    marks_.flushes = std::move(*own_flushes);
+    marks_.clock = frozen->rows.clock;
+    marks_.foreign = foreign;
+    rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
+                  [this](std::span<const ReconcileRow> rows) { return merge(rows); });
+    responder_.emplace(&*rows_);
+    return {};
+  }
+
+  const LogPosition& position() const override { return position_; }
+  const StoreMarks& marks() const override { return marks_; }
+  std::string answer(std::string_view request) override {
+    std::string reply = responder_->answer(request);
+    rows_->rest();
+    return reply;
+  }
+  uint64_t rows_read() const override { return rows_->rows_read(); }
+  Status purge(std::string_view purges) override {
+    return sessions_.applier_.take_over(purges, purged_).status();
+  }
+
+ private:
+  Status merge(std::span<const ReconcileRow> rows) {
+    while (rows.size() > kRowsPerCommit) {
+      const Status merged = merge(rows.first(kRowsPerCommit));
+      if (!merged.ok()) return merged;
+      rows = rows.subspan(kRowsPerCommit);
+    }
+    LogRecordBuilder builder;
+    add_rows(rows, &builder);
+    if (builder.empty()) return {};
+    Result<std::string> record = builder.take();
+    if (!record.ok()) return record.status();
+    return sessions_.applier_.take_over(*record, purged_).status();
+  }
+
+  TreeSessions& sessions_;
+  const LogApplier::Purged purged_;
+  LogPosition position_;
+  StoreMarks marks_;
+  std::optional<FrozenTreeRows> rows_;
+  std::optional<Responder> responder_;
+};
+
+std::shared_ptr<RowAnswers> TreeSessions::answers(LogApplier::Purged purged) {
+  return std::make_shared<Answers>(*this, purged);
+}
+
+// --- the side that asks --------------------------------------------------------------------------
+
+class TreeSessions::Questions final : public RowQuestions, private DifferenceListener {
+ public:
+  Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots) : sessions_(sessions) {
+    options_.slots = slots;
+    options_.tagged_fetches = sessions.keyspace_.shared().parts.any;
+    options_.pull = flow != RowFlow::kPush;
+    options_.push = flow != RowFlow::kPull;
+    if (flow == RowFlow::kPush) {
+      options_.window_bytes = kPushBytes;
+      options_.most_outstanding = kPushesOutstanding;
+    }
+  }
+
+  Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override {
+    if (options_.pull) {
+      const Status taken = take(theirs, source);
+      if (!taken.ok()) return taken;
+    } else {
+      told_ = sessions_.purged_for_sure();
+    }
+    Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
+    if (!frozen.ok()) return frozen.status();
+    Result<std::string> flushes = flushes_of(frozen->rows.coverage);
+    if (!flushes.ok()) return flushes.status();
+    rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
+                  [this](std::span<const ReconcileRow> rows) {
+                    add_rows(rows, &merged_);
+                    return Status();
+                  });
+    reconciler_.emplace(&*rows_, options_, static_cast<DifferenceListener*>(this));
+    Result<RowStep> step = next(source);
+    if (step.ok()) step->flushes = std::move(*flushes);
+    return step;
+  }
+
+  Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint& source) override {
+    for (const std::string& reply : replies) {
+      const Status heard = reconciler_->receive(reply);
+      if (!heard.ok()) return heard;
+      if (reconciler_->done()) break;
+    }
+    return next(source);
+  }
+
+  // A slot move may bring an old row again that the other side lacked when it froze its rows.
+  Status note_log(std::string_view records) override {
+    if (purged_ == 0 || !rows_) return {};
+    std::unique_ptr<EngineIterator> frozen;
+    LogRecordReader reader(records);
+    LogItem item;
+    Result<bool> more = reader.next(&item);
+    for (; more.ok() && *more; more = reader.next(&item)) {
+      if (item.kind != LogItem::Kind::kRow || !is_as_old_as(item.row_value, purged_)) continue;
+      if (!frozen)
+        frozen = sessions_.keyspace_.engine().iterate({}, {}, rows_->frozen().rows.snapshot.get());
+      frozen->seek(item.row_key);
+      // Where a file is damaged, the row may be there.
+      if (frozen->valid() ? frozen->key() == item.row_key : !frozen->status().ok())
+        brought_again_.emplace(item.row_key);
+    }
+    return more.status();
+  }
+
+ private:
+  void on_difference(DifferenceKind kind, std::string_view row_key) override {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    if (options_.pull && key.ok() && foreign_.contains(key->slot)) {
+      ++(kind == DifferenceKind::kMissingThere && !options_.push ? foreign_told_ : foreign_moved_);
+    }
+    if (options_.pull && kind == DifferenceKind::kMissingThere && purged_ != 0) {
+      lacking_.emplace_back(row_key);
+    }
+    if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_, row_key);
+  }
+  // As the summary does: what was moved stays counted, and what was only told is found again.
+  void on_begin_anew() override { foreign_told_ = 0; }
+
+  Status take(const StoreMarks& theirs, const LogPoint& source) {
+    purged_ = theirs.purged;
+    foreign_ = theirs.foreign;
+    const Status followed = sessions_.applier_.follow_clock(theirs.clock);
+    if (!followed.ok() || theirs.flushes.empty()) return followed;
+    return sessions_.applier_.merge(theirs.flushes, source);
+  }
+
+  Result<RowStep> next(const LogPoint& source) {
+    RowStep step;
+    if (!reconciler_->done()) step.requests = reconciler_->take_requests();
+    if (!reconciler_->status().ok()) return reconciler_->status();
+    step.done = reconciler_->done();
+    const ReconcileSummary& summary = reconciler_->summary();
+    // Copies that a move has left, or that have gone again, on a node which has been a primary meanwhile
+    // are no fault of a log.
+    step.differences = summary.differences() - foreign_moved_ - foreign_told_;
+    step.pulled = summary.rows_pulled;
+    step.pushed = summary.rows_pushed;
+    if (step.done && !summary.proven) {
+      return Status::corruption("rows that differ could not all be found");
+    }
+    rows_->rest();
+    const Status stored = store(source, step.done);
+    if (!stored.ok()) return stored;
+    // All together: where a row is gone the watermark says so, and where the watermark says that
+    // rows may be gone, all that this side has is there.
+    if (step.done && told_ != 0) {
+      purges_.add_purge_watermark(told_);
+      Result<std::string> purges = purges_.take();
+      if (!purges.ok()) return purges.status();
+      step.purges = std::move(*purges);
+    }
+    return step;
+  }
+
+  // What came with the replies, in one commit.
+  Status store(const LogPoint& source, bool done) {
+    if (!merged_.empty()) {
+      Result<std::string> record = merged_.take();
+      if (!record.ok()) return record.status();
+      const Status merged = sessions_.applier_.merge(*record, source);
+      if (!merged.ok()) return merged;
+    }
+    std::erase_if(lacking_,
+                  [this](const std::string& key) { return brought_again_.contains(key); });
+    if (!lacking_.empty()) {
+      const Status dropped = sessions_.applier_.drop(std::exchange(lacking_, {}), purged_);
+      if (!dropped.ok()) return dropped;
+    }
+    if (!done || !options_.pull) return {};
+    if (purged_ != 0) {
+      const Status raised = sessions_.applier_.raise_watermark(purged_);
+      if (!raised.ok()) return raised;
+    }
+    // The other side may purge what this one now says that it holds.
+    return sessions_.keyspace_.engine().sync();
+  }
+
+  TreeSessions& sessions_;
+  ReconcileOptions options_;
+  HlcStamp purged_ = 0;               // the other side's watermark, in a pull
+  SlotRanges foreign_;                // of the other side, in a pull
+  HlcStamp told_ = 0;                 // in a push, what this side has purged for sure
+  LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
+  LogRecordBuilder merged_;           // rows that came and aren't merged yet
+  std::vector<std::string> lacking_;  // rows that the other side hasn't got
+  uint64_t foreign_moved_ = 0;        // differences in slots of other shards, whose rows were sent
+  uint64_t foreign_told_ = 0;         // the other differences there
+  std::unordered_set<std::string> brought_again_;  // old rows of this side, by the log
+  std::optional<FrozenTreeRows> rows_;
+  std::optional<Reconciler> reconciler_;
+};
+
+std::shared_ptr<RowQuestions> TreeSessions::questions(RowFlow flow, const SlotRanges& slots) {
+  return std::make_shared<Questions>(*this, flow, slots);
+}
+
+Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,
+                                              const std::function<void()>& at_that_moment) const {
+  Result<RowTrees::Frozen> frozen = trees_.freeze(slots, at_that_moment);
+  const uint16_t slot = library_slot();
+  if (!frozen.ok() || peers_ == Peers::kOwnShard || !slots.contains(slot)) return frozen;
+  if (std::erase(frozen->databases, kLibraryDb) == 0) return frozen;
+  auto tree = std::make_unique<Tree>(*frozen->tree);
+  const CoveredRows libraries(keyspace_.engine(), frozen->rows.snapshot.get(),
+                              frozen->rows.coverage, {kLibraryDb});
+  const auto hide = [&](const RowMark& mark, std::string_view, std::string_view) {
+    tree->remove(mark);
+    return true;
+  };
+  const Status read =
+      libraries.visit(first_position(kSlotLevel, slot), first_position(kSlotLevel, slot + 1), hide);
+  if (!read.ok()) return read;
+  tree->sum_up();
+  frozen->tree = std::move(tree);
+  return frozen;
+}
+
+Result<SlotRanges> TreeSessions::occupied_slots() const {
+  Result<SlotRanges> occupied = trees_.occupied_slots();
+  if (!occupied.ok() || std::ranges::count(trees_.databases(), kLibraryDb) == 0) return occupied;
+  const SlotRange slot{library_slot(), library_slot()};
+  const Result<RowTrees::Frozen> frozen = freeze(SlotRanges{slot}, {});
+  if (!frozen.ok()) return frozen.status();
+  if (frozen->tree->slot(slot.first).rows == 0) occupied->remove(slot);
+  return occupied;
+}
+
+void TreeSessions::set_foreign(SlotRanges slots) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  foreign_ = std::move(slots);
+}
+
+SlotRanges TreeSessions::foreign() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return foreign_;
+}
+
+HlcStamp TreeSessions::purged_for_sure() const {
+  const LogPosition position = keyspace_.replication_log()->position();
+  return position.history.empty() || position.owed ? 0 : keyspace_.purged_up_to();
+}
+
+}  // namespace syntropy

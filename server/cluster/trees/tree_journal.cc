@@ -1,0 +1,228 @@
+#include "server/cluster/trees/tree_journal.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kHeaderBytes = 24;
+constexpr size_t kChangeBytes = 32;
+constexpr size_t kMostKeptBytes = size_t{256} << 10;  // of the buffer, between two commits
+constexpr uint32_t kMostChanges = (1u << 24) - 1;
+constexpr std::string_view kPrefix = "journal-";
+static_assert(sizeof(MarkChange) == kChangeBytes);
+
+uint32_t check_of(const char* record, size_t changes) {
+  const uint64_t head = XXH3_64bits(record, kHeaderBytes - sizeof(uint32_t));
+  return static_cast<uint32_t>(
+      XXH3_64bits_withSeed(record + kHeaderBytes, changes * kChangeBytes, head));
+}
+
+void encode(const TreeCommit& commit, char* out) {
+  store_le<uint64_t>(out, commit.commit);
+  store_le<uint64_t>(out + 8, commit.databases);
+  store_le<uint32_t>(out + 16, static_cast<uint32_t>(commit.changes.size()) |
+                                   static_cast<uint32_t>(commit.killed) << 24);
+  char* at = out + kHeaderBytes;
+  for (const MarkChange& change : commit.changes) {
+    store_le<uint64_t>(at, change.before.element);
+    store_le<uint64_t>(at + 8, change.before.check);
+    store_le<uint64_t>(at + 16, change.after.element);
+    store_le<uint64_t>(at + 24, change.after.check);
+    at += kChangeBytes;
+  }
+  store_le<uint32_t>(out + 20, check_of(out, commit.changes.size()));
+}
+
+// Visits the records at the beginning of `bytes`, until `visit` returns false; returns where those
+// that were visited end.
+template <class Visit>
+size_t read_records(std::string_view bytes, Visit&& visit) {
+  const size_t all = bytes.size();
+  std::vector<MarkChange> changes;
+  while (bytes.size() >= kHeaderBytes) {
+    TreeCommit commit;
+    commit.commit = load_le<uint64_t>(bytes.data());
+    commit.databases = load_le<uint64_t>(bytes.data() + 8);
+    const auto count = load_le<uint32_t>(bytes.data() + 16);
+    const size_t size = count & kMostChanges;
+    if (commit.commit == 0 || (count >> 24) > 2) break;
+    if (bytes.size() - kHeaderBytes < size * kChangeBytes) break;
+    if (load_le<uint32_t>(bytes.data() + 20) != check_of(bytes.data(), size)) break;
+    commit.killed = static_cast<RowChangeListener::Killed>(count >> 24);
+    changes.resize(size);
+    const char* at = bytes.data() + kHeaderBytes;
+    for (MarkChange& change : changes) {
+      change = {{load_le<uint64_t>(at), load_le<uint64_t>(at + 8)},
+                {load_le<uint64_t>(at + 16), load_le<uint64_t>(at + 24)}};
+      at += kChangeBytes;
+    }
+    commit.changes = changes;
+    if (!visit(commit)) break;
+    bytes.remove_prefix(kHeaderBytes + size * kChangeBytes);
+  }
+  return all - bytes.size();
+}
+
+// Whether all of them were written.
+bool write_at(int file, uint64_t offset, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t done = ::pwrite(file, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (done < 0 && errno == EINTR) continue;
+    if (done <= 0) return false;
+    offset += static_cast<uint64_t>(done);
+    bytes.remove_prefix(static_cast<size_t>(done));
+  }
+  return true;
+}
+
+// All of a file; nullopt: see errno.
+std::optional<std::string> read_all(int file) {
+  struct stat about {};
+  if (::fstat(file, &about) != 0) return std::nullopt;
+  std::string bytes(static_cast<size_t>(about.st_size), '\0');
+  size_t have = 0;
+  while (have < bytes.size()) {
+    const ssize_t got =
+        ::pread(file, bytes.data() + have, bytes.size() - have, static_cast<off_t>(have));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) return std::nullopt;
+    if (got == 0) break;
+    have += static_cast<size_t>(got);
+  }
+  bytes.resize(have);
+  return bytes;
+}
+
+}  // namespace
+
+std::vector<TreeJournal::File> TreeJournal::find_files() const {
+  std::vector<File> found;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(dir_, error)) {
+    const std::string name = entry.path().filename().string();
+    if (!name.starts_with(kPrefix)) continue;
+    uint64_t first = 0;
+    const char* end = name.data() + name.size();
+    const auto parsed = std::from_chars(name.data() + kPrefix.size(), end, first, 16);
+    if (parsed.ec == std::errc() && parsed.ptr == end) {
+      found.push_back({first, entry.path().string(), 0});
+    }
+  }
+  std::sort(found.begin(), found.end(),
+            [](const File& a, const File& b) { return a.first < b.first; });
+  return found;
+}
+
+Status TreeJournal::replay(uint64_t after, uint64_t last,
+                           const std::function<void(const TreeCommit&)>& visit) {
+  uint64_t seen = after;
+  files_.clear();
+  for (File& found : find_files()) {
+    if (found.first > last) {
+      std::error_code ignored;
+      std::filesystem::remove(found.path, ignored);
+      continue;
+    }
+    const Descriptor file(::open(found.path.c_str(), O_RDWR | O_CLOEXEC));
+    const std::optional<std::string> bytes = file.get() < 0 ? std::nullopt : read_all(file.get());
+    if (!bytes) return Status::io_error("cannot read " + found.path + ": " + std::strerror(errno));
+    found.bytes = read_records(*bytes, [&](const TreeCommit& commit) {
+      if (commit.commit > last) return false;
+      if (commit.commit != seen + 1) return commit.commit <= seen;
+      visit(commit);
+      seen = commit.commit;
+      return true;
+    });
+    if (::ftruncate(file.get(), static_cast<off_t>(found.bytes)) != 0) {
+      return Status::io_error("cannot cut " + found.path + ": " + std::strerror(errno));
+    }
+    files_.push_back(std::move(found));
+  }
+  if (seen >= last) return {};
+  return Status::incomplete(
+      fmt::format("the journal of the trees ends at commit {}, the store at {}", seen, last));
+}
+
+void TreeJournal::clear() {
+  file_.close();
+  std::error_code ignored;
+  for (const File& file : find_files()) std::filesystem::remove(file.path, ignored);
+  files_.clear();
+  begin_file_ = true;
+  status_ = {};
+}
+
+void TreeJournal::append(const TreeCommit& commit) {
+  if (!status_.ok()) return;
+  if (commit.changes.size() > kMostChanges) {
+    errno = EFBIG;
+    return fail("cannot write a commit of so many rows");
+  }
+  if (std::exchange(begin_file_, false)) {
+    const std::string path = fmt::format("{}/{}{:016x}", dir_, kPrefix, commit.commit);
+    file_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    if (file_.get() < 0) return fail("cannot create " + path);
+    // One that was begun for a commit that came to nothing has the same name.
+    if (!files_.empty() && files_.back().first == commit.commit) files_.pop_back();
+    files_.push_back({commit.commit, path, 0});
+  }
+  File& file = files_.back();
+  const size_t size = kHeaderBytes + commit.changes.size() * kChangeBytes;
+  record_.resize(size);
+  encode(commit, record_.data());
+  const bool written = write_at(file_.get(), file.bytes, record_);
+  if (size > kMostKeptBytes) std::string().swap(record_);
+  if (!written) return fail("cannot write " + file.path);
+  last_ = file.bytes;
+  last_commit_ = commit.commit;
+  file.bytes += size;
+}
+
+void TreeJournal::undo() {
+  if (!status_.ok() || files_.empty() || files_.back().bytes == last_) return;
+  // Else the commit that comes in its place would have the same number behind it.
+  if (::ftruncate(file_.get(), static_cast<off_t>(last_)) != 0) {
+    return fail("cannot cut " + files_.back().path);
+  }
+  files_.back().bytes = last_;
+}
+
+void TreeJournal::begin_file() { begin_file_ = true; }
+
+std::vector<std::string> TreeJournal::forget(uint64_t commit) {
+  const bool all = begin_file_ && last_commit_ <= commit;
+  std::vector<std::string> forgotten;
+  while (!files_.empty() && (all || (files_.size() > 1 && files_[1].first <= commit + 1))) {
+    forgotten.push_back(std::move(files_.front().path));
+    files_.erase(files_.begin());
+  }
+  if (all) file_.close();
+  return forgotten;
+}
+
+uint64_t TreeJournal::bytes() const {
+  uint64_t sum = 0;
+  for (const File& file : files_) sum += file.bytes;
+  return sum;
+}
+
+void TreeJournal::fail(const std::string& what) {
+  status_ = Status::io_error(what + ": " + std::strerror(errno));
+  file_.close();
+}
+
+}  // namespace syntropy

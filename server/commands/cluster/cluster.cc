@@ -1,0 +1,281 @@
+// CLUSTER: the table of its subcommands, what they share, and the commands by which a connection
+// says how it uses a cluster: READONLY, READWRITE, ASKING.
+#include "server/cluster/cluster.h"
+
+#include <string>
+
+#include "server/commands/cluster/cluster_commands.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
+#include "server/execution/context.h"
+#include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+
+Cluster* cluster_of(Call& call) {
+  if (call.server.cluster == nullptr) call.reply.error(kClusterDisabled);
+  return call.server.cluster;
+}
+
+std::optional<uint16_t> slot_argument(Call& call, std::string_view text, std::string_view error) {
+  const std::optional<int64_t> slot = parse_int64(text);
+  if (slot && *slot >= 0 && *slot < kSlotCount) return static_cast<uint16_t>(*slot);
+  call.reply.error(error);
+  return std::nullopt;
+}
+
+std::optional<SlotRange> slot_range_argument(Call& call, std::string_view first,
+                                             std::string_view last) {
+  const std::optional<uint16_t> from = slot_argument(call, first);
+  if (!from) return std::nullopt;
+  const std::optional<uint16_t> to = slot_argument(call, last);
+  if (!to) return std::nullopt;
+  if (*from <= *to) return SlotRange{*from, *to};
+  call.reply.error("ERR start slot number " + std::to_string(*from) +
+                   " is greater than end slot number " + std::to_string(*to));
+  return std::nullopt;
+}
+
+bool add_slots_once(Call& call, SlotRange range, SlotRanges* slots) {
+  const SlotRanges given{range};
+  if (slots->intersects(given)) {
+    const uint16_t twice = slots->intersection(given).ranges().front().first;
+    call.reply.error("ERR Slot " + std::to_string(twice) + " specified multiple times");
+    return false;
+  }
+  slots->add(range);
+  return true;
+}
+
+bool holds_keys(const Call& call) { return call.server.keyspace.key_count(0) != 0; }
+
+std::string error_text(const Status& status) { return "ERR " + std::string(status.message()); }
+
+NodeId known_node(const Membership& membership, std::string_view id) {
+  const Result<NodeId> node = NodeId::parse(id);
+  return node.ok() && membership.members().find(*node) != nullptr ? *node : NodeId();
+}
+
+bool is_replica(const Membership& membership, const NodeId& node) {
+  if (node == membership.self()) return bool{membership.primary()};
+  const std::optional<MemberView> member = membership.member(node);
+  return member && !member->role.is_primary();
+}
+
+void cluster_help_command(Call& call) {
+  if (cluster_of(call) != nullptr) help_command(call);
+}
+
+namespace {
+
+void readonly_command(Call& call) {
+  if (cluster_of(call) == nullptr) return;
+  call.client.shared.readonly.store(true, std::memory_order_relaxed);
+  call.reply.ok();
+}
+
+void readwrite_command(Call& call) {
+  if (cluster_of(call) == nullptr) return;
+  call.client.shared.readonly.store(false, std::memory_order_relaxed);
+  call.reply.ok();
+}
+
+void cluster_secret_command(Call& call) {
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  if (!call.server.cluster_secret)
+    return call.reply.error("ERR This instance has cluster support disabled");
+  const Result<std::string> secret =
+      call.server.cluster_secret(call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt);
+  if (!secret.ok()) return call.reply.error("ERR " + std::string(secret.status().message()));
+  if (call.argc() == 3) return call.reply.ok();
+  call.reply.bulk(*secret);
+}
+
+void asking_command(Call& call) {
+  if (cluster_of(call) == nullptr) return;
+  call.client.asking = 2;
+  call.reply.ok();
+}
+
+constexpr uint32_t kAsk = kStale | kWorker | kAsksLoop | kNoRows;
+constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading | kWorker | kAsksLoop | kNoRows;
+constexpr std::string_view kPlain = "@slow";
+constexpr std::string_view kAdminOnly = "@admin @slow @dangerous";
+constexpr std::string_view kPerSlot = "O(N) where N is the total number of hash slot arguments";
+constexpr std::string_view kPerRange =
+    "O(N) where N is the total number of the slots between the start slot and end slot arguments.";
+constexpr std::string_view kPerNode = "O(N) where N is the total number of Cluster nodes";
+
+constexpr CommandSpec subcommand(std::string_view name, int arity, uint32_t flags,
+                                 CommandHandler handler, std::string_view since,
+                                 std::string_view summary, std::string_view complexity,
+                                 std::string_view syntax = "") {
+  CommandSpec spec{};
+  spec.name = name;
+  spec.arity = arity;
+  spec.flags = flags;
+  spec.handler = handler;
+  spec.group = "cluster";
+  spec.since = since;
+  spec.summary = summary;
+  spec.complexity = complexity;
+  spec.syntax = syntax;
+  spec.categories = (flags & kAdmin) != 0 ? kAdminOnly : kPlain;
+  return spec;
+}
+
+constexpr CommandSpec kClusterSubcommands[] = {
+    subcommand("addslots", -3, kChange, cluster_addslots_command, "3.0.0",
+               "Assigns unowned slots to this node.", kPerSlot, "slot [slot ...]"),
+    subcommand("addslotsrange", -4, kChange, cluster_addslotsrange_command, "7.0.0",
+               "Assigns ranges of unowned slots to this node.", kPerRange,
+               "start-slot end-slot [start-slot end-slot ...]"),
+    tipped(subcommand("bumpepoch", 2, kChange, cluster_bumpepoch_command, "3.0.0",
+                      "Gives this node a config epoch above all others.", "O(1)"),
+           "nondeterministic_output"),
+    subcommand("cancelmigration", 2, kChange, cluster_cancelslotmigrations_command, "9.0.0",
+               "As CANCELSLOTMIGRATIONS.", "O(N) where N is the number of slot migrations"),
+    subcommand("cancelslotmigrations", 2, kChange, cluster_cancelslotmigrations_command, "9.0.0",
+               "Cancels outgoing slot moves that have not transferred ownership yet.",
+               "O(N) where N is the number of slot migrations"),
+    tipped(
+        subcommand("count-failure-reports", 3, kAdmin | kAsk, cluster_count_failure_reports_command,
+                   "3.0.0", "Counts the nodes that suspect a node to be down.",
+                   "O(N) where N is the number of failure reports", "node-id"),
+        "nondeterministic_output"),
+    subcommand("countkeysinslot", 3, kStale | kWorker | kAsksLoop, cluster_countkeysinslot_command,
+               "3.0.0", "Counts this node's keys in a slot.", "O(1)", "slot"),
+    subcommand("delslots", -3, kChange, cluster_delslots_command, "3.0.0",
+               "Marks slots as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
+    subcommand("delslotsrange", -4, kChange, cluster_delslotsrange_command, "7.0.0",
+               "Marks slot ranges as unowned in this node's view.", kPerRange,
+               "start-slot end-slot [start-slot end-slot ...]"),
+    subcommand("failover", -2, kChange, cluster_failover_command, "3.0.0",
+               "Promotes this replica to primary.", "O(1)", "[FORCE|TAKEOVER]"),
+    subcommand("flushslots", 2, kChange, cluster_flushslots_command, "3.0.0",
+               "Makes this node give up all its slots.", "O(1)"),
+    subcommand("forget", 3, kChange, cluster_forget_command, "3.0.0",
+               "Removes a node from the cluster, in all nodes' views.", "O(1)", "node-id"),
+    tipped(subcommand("getkeysinslot", 4, kStale | kWorker | kAsksLoop,
+                      cluster_getkeysinslot_command, "3.0.0", "Lists this node's keys in a slot.",
+                      "O(log(N)) where N is the number of requested keys", "slot count"),
+           "nondeterministic_output"),
+    subcommand("getslotmigrations", 2, kAdmin | kAsk, cluster_getslotmigrations_command, "9.0.0",
+               "Lists slot moves to and from this node, newest first.",
+               "O(N) where N is the number of slot migrations"),
+    subcommand("help", 2, kLoading | kStale | kNoRows, cluster_help_command, "5.0.0",
+               "Lists the subcommands.", "O(1)"),
+    tipped(subcommand("info", 2, kAsk, cluster_info_command, "3.0.0",
+                      "Returns the cluster state and statistics as this node sees them.", "O(1)"),
+           "nondeterministic_output"),
+    subcommand("keyslot", 3, kStale | kNoRows, cluster_keyslot_command, "3.0.0",
+               "Returns the slot of a key.", "O(N) where N is the number of bytes in the key",
+               "key-name"),
+    tipped(subcommand("links", 2, kStale | kNoRows, cluster_links_command, "7.0.0",
+                      "Lists the connections between this node and others.", kPerNode),
+           "nondeterministic_output"),
+    subcommand("meet", -4, kChange, cluster_meet_command, "3.0.0",
+               "Introduces a node to this one, and so to its cluster.", "O(1)",
+               "ip port [cluster-bus-port]"),
+    subcommand("migrateslots", -7, kChange, cluster_migrateslots_command, "9.0.0",
+               "Moves slots and their keys from this node to another primary.", kPerRange,
+               "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id"),
+    subcommand("myid", 2, kAsk, cluster_myid_command, "3.0.0", "Returns this node's id.", "O(1)"),
+    subcommand("myshardid", 2, kAsk, cluster_myshardid_command, "7.2.0",
+               "Returns the id of this node's shard.", "O(1)"),
+    tipped(subcommand("nodes", 2, kAsk, cluster_nodes_command, "3.0.0",
+                      "Lists the nodes of the cluster, one per line.", kPerNode),
+           "nondeterministic_output"),
+    tipped(subcommand("replicas", 3, kAdmin | kAsk, cluster_replicas_command, "5.0.0",
+                      "Describes the replicas of a primary in the form of CLUSTER NODES.", "O(1)",
+                      "node-id"),
+           "nondeterministic_output"),
+    subcommand("replicate", 3, kChange, cluster_replicate_command, "3.0.0",
+               "Makes this node a replica of a primary.", "O(1)", "node-id"),
+    subcommand("reset", -2, kAdmin | kNoScript | kStale | kWorker | kAsksLoop | kNoRows,
+               cluster_reset_command, "3.0.0", "Makes this node leave its cluster.",
+               "O(N) where N is the number of known nodes", "[HARD|SOFT]"),
+    subcommand("saveconfig", 2, kChange, cluster_saveconfig_command, "3.0.0",
+               "Saves this node's cluster state.", "O(1)"),
+    subcommand(
+        "secret", -2, kChange, cluster_secret_command, "7.0.0",
+        "Returns the stored secret of the cluster, or sets it on a node that knows no others.",
+        "O(1)", "[secret]"),
+    subcommand("set-config-epoch", 3, kChange, cluster_set_config_epoch_command, "3.0.0",
+               "Sets the config epoch of a node that knows no others.", "O(1)", "config-epoch"),
+    subcommand("setslot", -4, kChange, cluster_setslot_command, "3.0.0",
+               "Sets the migration state or the owner of a slot.", "O(1)",
+               "slot <IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE>"),
+    tipped(subcommand("shards", 2, kStale | kWorker | kAsksLoop | kNoRows, cluster_shards_command,
+                      "7.0.0", "Describes the shards: their slots and nodes.", kPerNode),
+           "nondeterministic_output"),
+    deprecated(
+        tipped(subcommand("slaves", 3, kAdmin | kAsk, cluster_replicas_command, "3.0.0",
+                          "Describes the replicas of a primary in the form of CLUSTER NODES.",
+                          "O(1)", "node-id"),
+               "nondeterministic_output"),
+        "5.0.0", "`CLUSTER REPLICAS`"),
+    subcommand("slot-stats", -4, kStale | kWorker | kAsksLoop, cluster_slot_stats_command, "8.0.0",
+               "Returns size and usage statistics for this shard's slots.",
+               "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
+               "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
+    deprecated(tipped(subcommand("slots", 2, kAsk, cluster_slots_command, "3.0.0",
+                                 "Lists ranges of slots with the nodes that serve them.", kPerNode),
+                      "nondeterministic_output"),
+               "7.0.0", "`CLUSTER SHARDS`"),
+};
+
+constexpr CommandSpec kClusterSpecs[] = {
+    {.name = "asking",
+     .arity = 1,
+     .flags = kFast | kNoRows,
+     .keys = {},
+     .handler = asking_command,
+     .group = "cluster",
+     .since = "3.0.0",
+     .summary = "Lets the next command use a slot that this node is importing.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@fast @connection"},
+    {.name = "cluster",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .handler = nullptr,
+     .group = "cluster",
+     .since = "3.0.0",
+     .summary = "Cluster commands.",
+     .complexity = "Depends on subcommand.",
+     .syntax = "",
+     .categories = "@slow",
+     .subcommands = kClusterSubcommands},
+    {.name = "readonly",
+     .arity = 1,
+     .flags = kLoading | kStale | kFast | kNoRows,
+     .keys = {},
+     .handler = readonly_command,
+     .group = "cluster",
+     .since = "3.0.0",
+     .summary = "Lets this connection read possibly stale data from a replica.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@fast @connection"},
+    {.name = "readwrite",
+     .arity = 1,
+     .flags = kLoading | kStale | kFast | kNoRows,
+     .keys = {},
+     .handler = readwrite_command,
+     .group = "cluster",
+     .since = "3.0.0",
+     .summary = "Takes READONLY back.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@fast @connection"},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> cluster_commands() { return kClusterSpecs; }
+
+}  // namespace syntropy

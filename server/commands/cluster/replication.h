@@ -1,0 +1,20 @@
+// What other commands ask of the node's part in replication.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include <string>
+
+#include "server/execution/command.h"
+
+namespace syntropy {
+
+/// Whom this node follows, another one of its cluster or a redis-server, as "host port"; empty:
+/// nobody.
+std::string followed_address(const Call& call);
+
+struct ReplicationStatus;
+/// That of the cluster. On a node alone, that of the replicas that follow by PSYNC.
+ReplicationStatus replication_status(const Call& call);
+
+}  // namespace syntropy

@@ -1,0 +1,172 @@
+#include "server/commands/common/collections.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/common/repeat_limit.h"
+#include "server/commands/common/scan_arguments.h"
+#include "storage/base/random.h"
+#include "storage/types/set.h"
+#include "storage/types/sorted_set.h"
+
+namespace syntropy {
+namespace {
+
+// A few bytes of request must not ask for more memory than there is.
+constexpr int64_t kMostRepeated = 1'000'000;
+
+constexpr size_t kMostScannedInOrder = 128;  // as in Redis
+
+Random& random_numbers() {
+  thread_local SeededRandom random(system_seed());
+  return random;
+}
+
+/// So many, of which any may come several times. Nothing after replying that they are too large.
+std::optional<std::vector<NamedValue>> draw_elements(Call& call, const CollectionReader& elements,
+                                                     uint64_t count, bool with_values) {
+  // The same elements are drawn twice: to count their bytes, and then to copy them.
+  const uint64_t seed = random_numbers().next();
+  SeededRandom counting(seed);
+  uint64_t bytes = 0;
+  elements.draw(count, counting, [&](const NamedValue& one) {
+    bytes += one.name.size() + (with_values ? one.value.size() : 0);
+    return bytes <= kMaxRepeatedBytes;
+  });
+  if (bytes > kMaxRepeatedBytes) {
+    call.reply.error("ERR value is out of range");
+    return std::nullopt;
+  }
+  SeededRandom copying(seed);
+  std::vector<NamedValue> chosen;
+  elements.draw(count, copying, [&](const NamedValue& one) {
+    chosen.push_back({one.name, with_values ? one.value : std::string()});
+    return true;
+  });
+  return chosen;
+}
+
+}  // namespace
+
+std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind) {
+  std::optional<CollectionReader> elements(std::in_place, call.tick, call.db(), key, kind);
+  if (!elements->is_other_type()) return elements;
+  call.reply.error(kWrongType);
+  return std::nullopt;
+}
+
+bool check_kind(Call& call, std::string_view key, RowKind kind) {
+  const std::optional<RowView> row = call.tick.get(call.db(), key);
+  if (!row || row->kind == kind) return true;
+  call.reply.error(kWrongType);
+  return false;
+}
+
+void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event) {
+  if (!check_kind(call, call.args[1], kind)) return;
+  const size_t removed =
+      remove_elements(call.tick, call.db(), call.args[1], kind, call.args.subspan(2));
+  if (removed != 0) notify_removal(call, type, event, call.args[1]);
+  reply_count(call, removed);
+}
+
+void reply_random_pairs(Call& call, RowKind kind) {
+  const bool is_hash = kind == RowKind::kHash;
+  if (call.argc() == 2) {
+    if (const auto elements = elements_at(call, call.args[1], kind))
+      reply_any_name(call, *elements);
+    return;
+  }
+  const std::optional<int64_t> count = random_count(call, 2);
+  if (!count) return;
+  const bool with_values =
+      call.argc() == 4 && equals_ignoring_case(call.args[3], is_hash ? "withvalues" : "withscores");
+  if (call.argc() > 3 && !with_values) return reply_syntax_error(call);
+  if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
+  const auto elements = elements_at(call, call.args[1], kind);
+  if (!elements) return;
+  const auto chosen =
+      *count < 0 ? draw_elements(call, *elements, static_cast<uint64_t>(-*count), with_values)
+                 : choose_elements(call, *elements, *count);
+  if (!chosen) return;
+  const bool in_pairs = with_values && call.reply.is_resp3();
+  call.reply.array(with_values && !in_pairs ? 2 * chosen->size() : chosen->size());
+  for (const auto& [name, value] : *chosen) {
+    if (in_pairs) call.reply.array(2);
+    call.reply.bulk(name);
+    if (with_values)
+      is_hash ? call.reply.bulk(value) : call.reply.double_value(decode_score(value));
+  }
+}
+
+void scan_elements(Call& call, RowKind kind) {
+  const std::optional<uint64_t> cursor = parse_cursor(call.args[2]);
+  if (!cursor) return call.reply.error("ERR invalid cursor");
+  const std::optional<CollectionReader> elements = elements_at(call, call.args[1], kind);
+  if (!elements) return;
+  ScanArguments arguments;
+  if (elements->exists() && !parse_scan_arguments(call, 3, kind, &arguments)) return;
+  std::string found;
+  ReplyWriter list(&found, call.client.protocol);
+  size_t told = 0;
+  const auto tell = [&](std::string_view name, std::string_view value) {
+    if (!arguments.matches(name)) return true;
+    list.bulk(name);
+    ++told;
+    if (kind == RowKind::kSet || arguments.without_values) return true;
+    DoubleText text;
+    list.bulk(kind == RowKind::kHash ? value : format_double(decode_score(value), &text));
+    ++told;
+    return true;
+  };
+  uint64_t next = 0;
+  if (kind == RowKind::kSortedSet && elements->size() <= kMostScannedInOrder) {
+    SortedSet(call.tick, call.db(), call.args[1]).walk({0, elements->size()}, false, tell);
+  } else {
+    DigitsBuffer digits;
+    next = elements->scan(*cursor, arguments.count, [&](std::string_view name, const RowView& row) {
+      tell(name, string_value(row, &digits));
+    });
+  }
+  call.reply.array(2);
+  call.reply.bulk(std::to_string(next));
+  call.reply.array(told);
+  call.reply.raw(found);
+}
+
+std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements) {
+  std::vector<NamedValue> chosen = elements.sample(1, random_numbers());
+  if (chosen.empty()) {
+    call.reply.null();
+    return std::nullopt;
+  }
+  call.reply.bulk(chosen.front().name);
+  return std::move(chosen.front().name);
+}
+
+std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
+                                                       int64_t count) {
+  if (count >= 0) return elements.sample(static_cast<uint64_t>(count), random_numbers());
+  return draw_elements(call, elements, static_cast<uint64_t>(-count), /*with_values=*/true);
+}
+
+std::optional<int64_t> random_count(Call& call, size_t index) {
+  const std::optional<int64_t> count = int64_argument(call, index);
+  if (!count) return std::nullopt;
+  if (*count == std::numeric_limits<int64_t>::min()) {
+    call.reply.error(
+        "ERR value is out of range, value must between -9223372036854775807 and "
+        "9223372036854775807");
+    return std::nullopt;
+  }
+  if (*count < -kMostRepeated) {
+    call.reply.error("ERR value is out of range");
+    return std::nullopt;
+  }
+  return count;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,43 @@
+// What the commands on hashes, sets and sorted sets share: reading the key, steps of HSCAN and SSCAN, choosing at
+// random.
+//
+// Thread safety: as handlers.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/execution/command.h"
+#include "storage/base/status.h"
+#include "storage/types/collection_reader.h"
+
+namespace syntropy {
+
+/// The collection at the key, which may be absent; nothing after replying kWrongType.
+std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind);
+
+/// The same check alone, for a command that only writes. False after replying kWrongType.
+bool check_kind(Call& call, std::string_view key, RowKind kind);
+
+/// HDEL, SREM and ZREM.
+void remove_named(Call& call, RowKind kind, EventClass type, std::string_view event);
+/// HRANDFIELD and ZRANDMEMBER.
+void reply_random_pairs(Call& call, RowKind kind);
+
+/// HSCAN, SSCAN and ZSCAN. Of a small collection a step is all of it, as in Redis.
+void scan_elements(Call& call, RowKind kind);
+
+/// Replies the name of one of them and returns it; or replies null.
+std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements);
+/// `count` different ones, or all; if it is negative, so many of which any may come several times.
+/// Nothing after replying with an error: the answer would be too large.
+std::optional<std::vector<NamedValue>> choose_elements(Call& call, const CollectionReader& elements,
+                                                       int64_t count);
+
+/// The count of HRANDFIELD and SRANDMEMBER; nothing after replying with an error.
+std::optional<int64_t> random_count(Call& call, size_t index);
+
+}  // namespace syntropy

@@ -1,0 +1,57 @@
+#include "server/commands/common/scan_arguments.h"
+
+#include <charconv>
+
+#include "server/commands/common/arguments.h"
+#include "server/config/glob.h"
+
+namespace syntropy {
+
+std::optional<uint64_t> parse_cursor(std::string_view text) {
+  if (text.empty()) return 0;
+  const bool negative = text.front() == '-';
+  if (negative || text.front() == '+') text.remove_prefix(1);
+  uint64_t value = 0;
+  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || stop != text.data() + text.size()) return std::nullopt;
+  return negative ? 0 - value : value;
+}
+
+bool ScanArguments::matches(std::string_view name) const {
+  return !pattern || glob_match(*pattern, name);
+}
+
+bool parse_scan_arguments(Call& call, size_t first, RowKind of, ScanArguments* arguments) {
+  for (size_t i = first; i < call.argc(); ++i) {
+    const std::string_view name = call.args[i];
+    if (of == RowKind::kHash && equals_ignoring_case(name, "novalues")) {
+      arguments->without_values = true;
+      continue;
+    }
+    if (i + 1 == call.argc()) {
+      reply_syntax_error(call);
+      return false;
+    }
+    ++i;
+    if (equals_ignoring_case(name, "count")) {
+      const std::optional<int64_t> count = int64_argument(call, i);
+      if (!count) return false;
+      if (*count < 1) {
+        reply_syntax_error(call);
+        return false;
+      }
+      arguments->count = static_cast<uint64_t>(*count);
+    } else if (equals_ignoring_case(name, "match")) {
+      arguments->pattern = call.args[i];
+    } else if (of == RowKind::kTombstone && equals_ignoring_case(name, "type")) {
+      arguments->type = call.args[i];
+    } else {
+      reply_syntax_error(call);
+      return false;
+    }
+  }
+  if (arguments->pattern == "*") arguments->pattern.reset();
+  return true;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,49 @@
+// CLIENT NODE-LOGIN: lets a node of the cluster in that knows its secret (rpc/node_login.h).
+// CLIENT SCRIPT-USER: how that node tells whose scripts it forwards.
+#include <string>
+
+#include "rpc/node_login.h"
+#include "server/cluster/cluster.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/connection/client_commands.h"
+#include "server/execution/access_checks.h"
+#include "server/execution/context.h"
+
+namespace syntropy {
+
+void client_node_login_command(Call& call) {
+  if (call.argc() > 4) return reply_wrong_arity(call);
+  const Cluster* const cluster = call.server.cluster;
+  const auto login = cluster == nullptr ? nullptr : cluster->node_login();
+  if (login == nullptr) {
+    return call.reply.error("ERR CLIENT NODE-LOGIN is for nodes of a cluster with cluster-secret");
+  }
+  const Result<NodeLogin::Step> step =
+      login->answer(cluster->gate().routing()->self, call.client.id, call.args[2],
+                    call.argc() > 3 ? call.args[3] : std::string_view());
+  if (!step.ok()) return call.reply.error("ERR " + std::string(step.status().message()));
+  if (step->known) {
+    call.client.authenticated = true;
+    call.client.user.reset();
+  }
+  call.reply.bulk(step->frame);
+}
+
+// It only takes rights away, so every user may send it.
+void client_script_user_command(Call& call) {
+  if (!call.client.authenticated) return call.reply.error("NOAUTH Authentication required.");
+  if (call.argc() != 2 && call.argc() != 4) return reply_wrong_arity(call);
+  if (call.client.asking != 0 && !call.client.in_transaction)
+    ++call.client.asking;  // it is meant for the script
+  UserPtr& limit = call.client.script_user;
+  limit = call.argc() == 2 ? nullptr : call.server.access->find(call.args[2]);
+  if (call.argc() == 2 || (limit && limit->rights_text() == call.args[3])) return call.reply.ok();
+  const User nobody(call.args[2].substr(0, User::kMostBytes));
+  const Result<User> user = nobody.with(split_words(call.args[3].substr(0, User::kMostBytes + 1)),
+                                        call.server.access->catalog());
+  limit = std::make_shared<User>(user.ok() ? *user : nobody);
+  if (user.ok()) return call.reply.ok();
+  call.reply.error("ERR " + std::string(user.status().message()));
+}
+
+}  // namespace syntropy

@@ -1,0 +1,350 @@
+// MIGRATE: moves keys to another node, one connection and one round trip for all of them.
+//
+// A key is sent as it is at one moment; it goes from here only if it is still that, else it is sent
+// again. It goes without a trace: a tombstone would be newer than what the other node has of it,
+// should the slot ever come back.
+#include <hiredis/hiredis.h>
+#include <sys/time.h>
+
+#include <algorithm>
+#include <array>
+#include <climits>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/values.h"
+#include "server/execution/context.h"
+#include "server/execution/execution.h"
+#include "storage/merge/row_merger.h"
+#include "storage/row/collection.h"
+#include "storage/row/counter.h"
+
+namespace syntropy {
+namespace {
+
+constexpr int64_t kDefaultTimeoutMs = 1000;
+constexpr int kMostTries = 100;  // of a key that clients write to meanwhile
+
+struct Request {
+  std::string host;
+  int port = 0;
+  int64_t db = 0;
+  int64_t timeout_ms = kDefaultTimeoutMs;
+  bool copy = false;
+  bool replace = false;
+  std::vector<std::string> auth;  // AUTH with its arguments; empty: none
+  std::vector<std::string> keys;
+};
+
+/// False after replying with an error.
+bool parse(Call& call, Request* request) {
+  const std::optional<int64_t> timeout = int64_argument(call, 5);
+  if (!timeout) return false;
+  const std::optional<int64_t> db = int64_argument(call, 4);
+  if (!db) return false;
+  request->host = call.args[1];
+  const std::optional<int64_t> port = parse_int64(call.args[2]);
+  if (!port || *port < 1 || *port > std::numeric_limits<uint16_t>::max()) {
+    call.reply.error("ERR Invalid port number: " + std::string(call.args[2]));
+    return false;
+  }
+  request->port = static_cast<int>(*port);
+  request->db = *db;
+  if (*timeout > 0) request->timeout_ms = *timeout;
+  for (size_t i = 6; i < call.argc(); ++i) {
+    const std::string_view option = call.args[i];
+    const size_t rest = call.argc() - i - 1;
+    if (equals_ignoring_case(option, "copy")) {
+      request->copy = true;
+    } else if (equals_ignoring_case(option, "replace")) {
+      request->replace = true;
+    } else if (equals_ignoring_case(option, "auth") && rest >= 1) {
+      request->auth = {"AUTH", std::string(call.args[++i])};
+    } else if (equals_ignoring_case(option, "auth2") && rest >= 2) {
+      request->auth = {"AUTH", std::string(call.args[i + 1]), std::string(call.args[i + 2])};
+      i += 2;
+    } else if (equals_ignoring_case(option, "keys")) {
+      if (!call.args[3].empty()) {
+        call.reply.error(
+            "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string");
+        return false;
+      }
+      request->keys.assign(call.args.begin() + static_cast<std::ptrdiff_t>(i) + 1, call.args.end());
+      return true;
+    } else {
+      reply_syntax_error(call);
+      return false;
+    }
+  }
+  request->keys.emplace_back(call.args[3]);
+  return true;
+}
+
+class Target {
+ public:
+  static std::unique_ptr<Target> connect(const Request& request, const TlsContext& tls) {
+    const timeval timeout{static_cast<time_t>(request.timeout_ms / 1000),
+                          static_cast<suseconds_t>(request.timeout_ms % 1000 * 1000)};
+    Context context(redisConnectWithTimeout(request.host.c_str(), request.port, timeout));
+    if (!context || context->err != 0) {
+      return nullptr;
+    }
+    return std::unique_ptr<Target>(new Target(std::move(context), tls, request.timeout_ms));
+  }
+
+  void append(const std::vector<std::string>& words) {
+    ReplyWriter request(&output_, 2);
+    request.array(words.size());
+    for (const std::string& word : words) request.bulk(word);
+  }
+  bool flush() {
+    const std::string output = std::exchange(output_, {});
+    for (std::string_view left = output; !left.empty();) {
+      const Result<size_t> taken = stream_.write_some(left);
+      if (!taken.ok() || (*taken == 0 && !stream_.wait(timeout_ms_))) return false;
+      left.remove_prefix(*taken);
+    }
+    return true;
+  }
+  /// The next reply: nothing: the connection is lost. Else the error in it, or an empty text.
+  std::optional<std::string> error_of_next() {
+    void* reply = nullptr;
+    if (!flush()) return std::nullopt;
+    while (redisReaderGetReply(context_->reader, &reply) == REDIS_OK && reply == nullptr) {
+      std::array<char, 4096> buffer;
+      const Result<size_t> got = stream_.read_some(buffer);
+      if (!got.ok() || (*got == 0 && !stream_.wait(timeout_ms_))) break;
+      redisReaderFeed(context_->reader, buffer.data(), *got);
+    }
+    if (reply == nullptr) return std::nullopt;
+    const Reply owned(static_cast<redisReply*>(reply));
+    if (owned->type != REDIS_REPLY_ERROR) return std::string();
+    return std::string(owned->str, owned->len);
+  }
+
+ private:
+  struct FreeContext {
+    void operator()(redisContext* context) const { redisFree(context); }
+  };
+  struct FreeReply {
+    void operator()(redisReply* reply) const { freeReplyObject(reply); }
+  };
+  using Context = std::unique_ptr<redisContext, FreeContext>;
+  using Reply = std::unique_ptr<redisReply, FreeReply>;
+
+  Target(Context context, const TlsContext& tls, int64_t timeout_ms)
+      : context_(std::move(context)),
+        stream_(context_->fd, tls),
+        timeout_ms_(static_cast<int>(std::min<int64_t>(timeout_ms, INT_MAX))) {}
+
+  Context context_;  // connects, and parses replies
+  SocketStream stream_;
+  const int timeout_ms_;
+  std::string output_;
+};
+
+/// A key as it was sent.
+struct Sent {
+  std::string key;
+  std::string row_key;
+  HlcStamp stamp = 0;  // the newest in the row
+};
+
+class Migration {
+ public:
+  Migration(Call& call, const Request& request) : call_(call), request_(request) {}
+
+  void run() {
+    std::vector<std::string> keys = request_.keys;
+    bool found = false;
+    for (int tries = 0; !keys.empty(); ++tries) {
+      if (tries == kMostTries) return fail("a key keeps changing");
+      const bool replace = request_.replace || tries > 0;
+      Result<std::vector<Sent>> sent = send(keys, replace);
+      if (!sent.ok()) return fail(sent.status().message());
+      if (unreachable_) {
+        return call_.reply.error("IOERR error or timeout writing to target instance");
+      }
+      if (sent->empty()) break;
+      found = true;
+      if (!hear(&*sent)) return;
+      keys.clear();
+      if (request_.copy) break;
+      const Status gone = remove(*sent, &keys);
+      if (!gone.ok()) return fail(gone.message());
+    }
+    if (!error_.empty()) {
+      return call_.reply.error("ERR Target instance replied with error: " + error_);
+    }
+    if (!found) return call_.reply.simple_string("NOKEY");
+    call_.reply.ok();
+  }
+
+ private:
+  void fail(std::string_view why) { call_.reply.error("ERR " + std::string(why)); }
+
+  /// Reads the keys that are here and writes them to the connection, which is made for the first.
+  Result<std::vector<Sent>> send(const std::vector<std::string>& keys, bool replace) {
+    std::vector<Sent> sent;
+    Tick tick(call_.server.keyspace);
+    const bool in_cluster = call_.server.cluster != nullptr;
+    for (const std::string& key : keys) {
+      std::optional<RowView> row;
+      std::string payload;
+      const RunOutcome read = run_command(tick, {.now_ms = call_.server.clock.wall_ms()}, [&] {
+        row = tick.get(call_.db(), key);
+        if (row) payload = dump_payload(tick, stored_value(tick, call_.db(), key, *row));
+      });
+      if (read != RunOutcome::kDone) return tick.error();
+      if (!row) continue;
+      const Result<HlcStamp> newest = newest_stamp_of(*row);
+      if (!newest.ok()) return newest.status();
+      if (!begin()) {
+        unreachable_ = true;
+        return sent;
+      }
+      const uint64_t now_ms = call_.server.clock.wall_ms();
+      const uint64_t expires_at_ms = key_expiry(*row);
+      const uint64_t ttl = expires_at_ms == 0       ? 0
+                           : expires_at_ms > now_ms ? expires_at_ms - now_ms
+                                                    : 1;
+      std::vector<std::string> words = {in_cluster ? "RESTORE-ASKING" : "RESTORE", key,
+                                        std::to_string(ttl), std::move(payload)};
+      if (replace) words.emplace_back("REPLACE");
+      target_->append(words);
+      Sent one{key, {}, *newest};
+      const uint16_t physical = call_.server.keyspace.physical_database(call_.db());
+      encode_row_key(physical, key, {}, &one.row_key);
+      sent.push_back(std::move(one));
+    }
+    return sent;
+  }
+
+  bool begin() {
+    if (target_) return true;
+    target_ = Target::connect(request_, call_.server.tls->current().nodes);
+    if (!target_) return false;
+    if (!request_.auth.empty()) target_->append(request_.auth);
+    select_ = request_.db != 0 || call_.server.cluster == nullptr;
+    if (select_) target_->append({"SELECT", std::to_string(request_.db)});
+    auth_ = !request_.auth.empty();
+    return true;
+  }
+
+  /// Reads the replies; what was refused is taken off `sent`. False after replying with an error.
+  bool hear(std::vector<Sent>* sent) {
+    if (!target_->flush()) {
+      call_.reply.error("IOERR error or timeout writing to target instance");
+      return false;
+    }
+    for (bool* const wanted : {&auth_, &select_}) {
+      if (!std::exchange(*wanted, false)) continue;
+      const std::optional<std::string> error = target_->error_of_next();
+      if (!error) return lost();
+      if (!error->empty()) {
+        call_.reply.error("ERR Target instance replied with error: " + *error);
+        return false;
+      }
+    }
+    std::vector<Sent> taken;
+    for (Sent& one : *sent) {
+      const std::optional<std::string> error = target_->error_of_next();
+      if (!error) {
+        // What was answered so far is there, and needn't be here.
+        std::vector<std::string> again;
+        if (!request_.copy) (void)remove(taken, &again);
+        return lost();
+      }
+      if (error->empty()) {
+        taken.push_back(std::move(one));
+      } else if (error_.empty()) {
+        error_ = *error;
+      }
+    }
+    *sent = std::move(taken);
+    return true;
+  }
+
+  bool lost() {
+    call_.reply.error("IOERR error or timeout reading from target instance");
+    return false;
+  }
+
+  /// Removes what is still as it was sent; the rest has to be sent again.
+  Status remove(const std::vector<Sent>& sent, std::vector<std::string>* again) {
+    if (sent.empty()) return {};
+    return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
+      for (const Sent& one : sent) {
+        const Result<bool> gone = RowMerger(tick).remove_value(one.row_key, one.stamp);
+        if (!gone.ok()) return gone.status();
+        if (!*gone) again->push_back(one.key);
+        removed_ += *gone ? 1 : 0;
+      }
+      call_.tick.set_changes(removed_);
+      return Status();
+    });
+  }
+
+  Call& call_;
+  const Request& request_;
+  std::unique_ptr<Target> target_;
+  bool unreachable_ = false;
+  bool auth_ = false;    // its reply has yet to come
+  bool select_ = false;  // the same
+  std::string error_;    // the first of the target's
+  uint64_t removed_ = 0;
+};
+
+void migrate_command(Call& call) {
+  Request request;
+  if (!parse(call, &request)) return;
+  Migration(call, request).run();
+}
+
+/// The one key, or those behind KEYS.
+bool find_migrated_keys(std::span<const std::string_view> args, std::vector<size_t>* indexes) {
+  if (args.size() < 6) return false;
+  if (!args[3].empty()) {
+    indexes->push_back(3);
+    return true;
+  }
+  for (size_t i = 6; i < args.size(); ++i) {
+    if (equals_ignoring_case(args[i], "auth")) {
+      ++i;
+    } else if (equals_ignoring_case(args[i], "auth2")) {
+      i += 2;
+    } else if (equals_ignoring_case(args[i], "keys")) {
+      for (size_t k = i + 1; k < args.size(); ++k) indexes->push_back(k);
+      return !indexes->empty();
+    }
+  }
+  indexes->push_back(3);
+  return true;
+}
+
+constexpr CommandSpec kMigrateSpecs[] = {
+    {.name = "migrate",
+     .arity = -6,
+     .flags = kWrite | kMovableKeys | kWorker | kStaysWhereItMoves,
+     .keys = {3, 3, 1, "RW access delete"},
+     .handler = migrate_command,
+     .group = "generic",
+     .since = "2.6.0",
+     .summary = "Moves keys to another node.",
+     .complexity = "O(N) where N is the size of the values",
+     .syntax = "host port <key|\"\"> destination-db timeout [COPY] [REPLACE] "
+               "[AUTH password|AUTH2 username password] [KEYS key [key ...]]",
+     .categories = "@keyspace @write @slow @dangerous",
+     .tips = "nondeterministic_output",
+     .find_keys = find_migrated_keys},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> migrate_commands() { return kMigrateSpecs; }
+
+}  // namespace syntropy

@@ -1,0 +1,58 @@
+// What the subcommands of SCRIPT and FUNCTION have in common.
+//
+// Thread safety: as the call.
+#pragma once
+
+#include "server/commands/common/arguments.h"
+#include "server/execution/context.h"
+#include "server/services/scripts/scripting.h"
+
+namespace syntropy {
+
+constexpr CommandSpec scripting_spec(std::string_view name, int arity, uint32_t flags,
+                                     CommandHandler handler, std::string_view since,
+                                     std::string_view summary, std::string_view complexity,
+                                     std::string_view syntax) {
+  return {.name = name,
+          .arity = arity,
+          .flags = flags,
+          .keys = {},
+          .handler = handler,
+          .group = "scripting",
+          .since = since,
+          .summary = summary,
+          .complexity = complexity,
+          .syntax = syntax,
+          .categories = (flags & kWrite) != 0 ? "@write @slow @scripting" : "@slow @scripting"};
+}
+
+constexpr CommandSpec scripting_container(std::string_view name, std::string_view since,
+                                          std::string_view summary,
+                                          std::span<const CommandSpec> subcommands) {
+  CommandSpec spec =
+      scripting_spec(name, -2, 0, nullptr, since, summary, "Depends on subcommand.", "");
+  spec.categories = "@slow";
+  spec.subcommands = subcommands;
+  return spec;
+}
+
+/// A proxy sends it to all primaries.
+constexpr CommandSpec to_all(CommandSpec spec, ReplyJoin join, std::string_view tips) {
+  spec.join = join;
+  return tipped(spec, tips);
+}
+
+template <bool kIsFunction>
+void kill_script_command(Call& call) {
+  const std::string_view error = call.server.scripting->gate.kill(kIsFunction);
+  if (!error.empty()) return call.reply.error(error);
+  call.reply.ok();
+}
+
+/// Whether FLUSH has no option, or SYNC or ASYNC.
+inline bool has_flush_syntax(const Call& call) {
+  return call.argc() == 2 || (call.argc() == 3 && (equals_ignoring_case(call.args[2], "sync") ||
+                                                   equals_ignoring_case(call.args[2], "async")));
+}
+
+}  // namespace syntropy

@@ -1,0 +1,77 @@
+// LOLWUT and MODULE: what tools ask to learn which server this is.
+#include <fmt/format.h>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
+#include "server/services/version.h"
+
+namespace syntropy {
+namespace {
+
+// Redis 7.0 has no picture of its own either. Clients look for "Redis ver.".
+void lolwut_command(Call& call) {
+  const bool has_version = call.argc() >= 3 && equals_ignoring_case(call.args[1], "version");
+  if (has_version && !int64_argument(call, 2)) return;
+  call.reply.verbatim("txt", fmt::format("Syntropy {}, compatible with Redis ver. {}\n",
+                                         server_version(), kRedisVersion));
+}
+
+void module_list_command(Call& call) { call.reply.array(0); }
+
+constexpr CommandSpec kModuleSubcommands[] = {
+    {.name = "help",
+     .arity = 2,
+     .flags = kLoading | kStale | kNoRows,
+     .keys = {},
+     .handler = help_command,
+     .group = "server",
+     .since = "5.0.0",
+     .summary = "Lists the subcommands.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@slow"},
+    {.name = "list",
+     .arity = 2,
+     .flags = kAdmin | kNoScript | kNoRows,
+     .keys = {},
+     .handler = module_list_command,
+     .group = "server",
+     .since = "4.0.0",
+     .summary = "Lists the loaded modules; the list is always empty.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@admin @slow @dangerous",
+     .tips = "nondeterministic_output_order"},
+};
+
+constexpr CommandSpec kAboutCommands[] = {
+    {.name = "lolwut",
+     .arity = -1,
+     .flags = kReadOnly | kFast,
+     .keys = {},
+     .handler = lolwut_command,
+     .group = "server",
+     .since = "5.0.0",
+     .summary = "Returns the version of the server.",
+     .complexity = "O(1)",
+     .syntax = "[VERSION version]",
+     .categories = "@read @fast"},
+    {.name = "module",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .handler = nullptr,
+     .group = "server",
+     .since = "4.0.0",
+     .summary = "Module commands.",
+     .complexity = "Depends on subcommand.",
+     .syntax = "",
+     .categories = "@slow",
+     .subcommands = kModuleSubcommands},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> about_commands() { return kAboutCommands; }
+
+}  // namespace syntropy

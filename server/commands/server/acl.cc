@@ -1,0 +1,234 @@
+// ACL: users and what they may do (server/services/access).
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+
+#include "rpc/crypto.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
+#include "server/commands/scripting/script_rules.h"
+#include "server/commands/server/diagnosis.h"
+#include "server/commands/table.h"
+#include "server/config/config_store.h"
+#include "server/execution/access_checks.h"
+#include "server/execution/context.h"
+#include "server/execution/key_spec_parts.h"
+#include "server/services/access/user_files.h"
+
+namespace syntropy {
+namespace {
+
+void reply_acl_change(Call& call, const Status& changed) {
+  if (!changed.ok()) return call.reply.error(fmt::format("ERR {}", changed.message()));
+  close_revoked_clients(call.server, &call.client);
+  call.reply.ok();
+}
+
+// The words of `categories` may begin with '@'.
+bool has_category(std::string_view categories, std::string_view wanted) {
+  bool found = false;
+  for_each_word(categories, [&](std::string_view word) {
+    found = found || equals_ignoring_case(wanted, word.substr(word.starts_with('@') ? 1 : 0));
+  });
+  return found;
+}
+
+void acl_cat_command(Call& call) {
+  if (call.argc() > 3) return reply_bad_subcommand(call);
+  if (call.argc() == 2) {
+    call.reply.array(count_words(kAclCategories));
+    return for_each_word(kAclCategories, [&](std::string_view word) { call.reply.bulk(word); });
+  }
+  if (!has_category(kAclCategories, call.args[2]))
+    return call.reply.error(fmt::format("ERR Unknown category '{}'", call.args[2].substr(0, 128)));
+  const size_t mark = call.reply.size();
+  size_t count = 0;
+  const auto offer = [&](const CommandSpec& spec) {
+    if (!has_category(spec.categories, call.args[2])) return;
+    call.reply.bulk(full_name(spec));
+    ++count;
+  };
+  for (const CommandSpec* spec : all_commands()) {
+    offer(*spec);
+    std::ranges::for_each(spec->subcommands, offer);
+  }
+  call.reply.insert_array_header(mark, count);
+}
+
+void acl_deluser_command(Call& call) {
+  const Result<size_t> deleted = call.server.access->delete_users(call.args.subspan(2));
+  if (!deleted.ok()) return reply_acl_change(call, deleted.status());
+  close_revoked_clients(call.server, &call.client);
+  call.reply.integer(static_cast<int64_t>(*deleted));
+}
+
+std::string_view reason_name(Denial::Reason reason) {
+  constexpr std::string_view kReasons[] = {"", "command", "key", "channel", "auth"};
+  return kReasons[static_cast<size_t>(reason)];
+}
+
+void acl_dryrun_command(Call& call) {
+  const UserPtr user = call.server.access->find(call.args[2]);
+  if (!user) return call.reply.error(fmt::format("ERR User '{}' not found", call.args[2]));
+  const CommandSpec* const spec = find_called(call.args.subspan(3));
+  if (spec == nullptr)
+    return call.reply.error(fmt::format("ERR Command '{}' not found", call.args[3]));
+  if (!arity_allows(*spec, call.argc() - 3))
+    return call.reply.error(
+        fmt::format("ERR wrong number of arguments for '{}' command", full_name(*spec)));
+  const Denial denial = check_access(*user, *spec, call.args.subspan(3));
+  if (!denial) return call.reply.ok();
+  call.reply.bulk(fmt::format("This user has no permissions to {} the '{}' {}",
+                              denial.reason == Denial::Reason::kCommand ? "run" : "access",
+                              denial.object, reason_name(denial.reason)));
+}
+
+void acl_genpass_command(Call& call) {
+  if (call.argc() > 3) return reply_bad_subcommand(call);
+  const std::optional<int64_t> bits = call.argc() == 3 ? int64_argument(call, 2) : 256;
+  if (!bits) return;
+  if (*bits <= 0 || *bits > 4096) {
+    return call.reply.error(
+        "ERR ACL GENPASS argument must be the number of bits for the output password, a positive "
+        "number up to 4096");
+  }
+  call.reply.bulk(secure_random_hex(static_cast<size_t>(*bits + 3) / 4));
+}
+
+void reply_selector(ReplyWriter& reply, const Selector& selector) {
+  reply.bulk("commands");
+  reply.bulk(selector.commands_text());
+  reply.bulk("keys");
+  reply.bulk(selector.keys_text());
+  reply.bulk("channels");
+  reply.bulk(selector.channels_text());
+}
+
+void acl_getuser_command(Call& call) {
+  const UserPtr user = call.server.access->find(call.args[2]);
+  if (!user) return call.reply.null();
+  call.reply.map(6);
+  call.reply.bulk("flags");
+  call.reply.set(user->flags().size());
+  for (const std::string_view flag : user->flags()) call.reply.bulk(flag);
+  call.reply.bulk("passwords");
+  call.reply.array(user->password_hashes().size());
+  for (const std::string& hash : user->password_hashes()) call.reply.bulk(hash);
+  reply_selector(call.reply, user->selectors().front());
+  call.reply.bulk("selectors");
+  call.reply.array(user->selectors().size() - 1);
+  for (const Selector& selector : std::span(user->selectors()).subspan(1)) {
+    call.reply.map(3);
+    reply_selector(call.reply, selector);
+  }
+}
+
+void acl_list_command(Call& call) {
+  const Users users = call.server.access->users();
+  call.reply.array(users.size());
+  for (const auto& [name, user] : users) call.reply.bulk(user_line(*user));
+}
+
+void acl_users_command(Call& call) {
+  const Users users = call.server.access->users();
+  call.reply.array(users.size());
+  for (const auto& [name, user] : users) call.reply.bulk(name);
+}
+
+void acl_log_command(Call& call) {
+  if (call.argc() > 3) return reply_bad_subcommand(call);
+  DenialLog& log = call.server.access->denials();
+  if (call.argc() == 3 && equals_ignoring_case(call.args[2], "reset")) {
+    log.clear();
+    return call.reply.ok();
+  }
+  const std::optional<int64_t> count = call.argc() == 3 ? int64_argument(call, 2) : 10;
+  if (!count) return;
+  const std::vector<DenialLog::Entry> entries =
+      log.newest(static_cast<size_t>(std::max<int64_t>(*count, 0)));
+  call.reply.array(entries.size());
+  for (const DenialLog::Entry& entry : entries) {
+    call.reply.map(7);
+    call.reply.bulk("count");
+    call.reply.integer(static_cast<int64_t>(entry.count));
+    for (const auto text : std::initializer_list<std::string_view>{
+             "reason", reason_name(entry.reason), "context", entry.context, "object", entry.object,
+             "username", entry.user, "age-seconds"})
+      call.reply.bulk(text);
+    call.reply.double_value(static_cast<double>(std::max(call.now_ms, entry.at_ms) - entry.at_ms) /
+                            1000);
+    call.reply.bulk("client-info");
+    call.reply.bulk(entry.client);
+  }
+}
+
+void acl_setuser_command(Call& call) {
+  reply_acl_change(call, call.server.access->set_user(call.args[2], call.args.subspan(3)));
+}
+void acl_load_command(Call& call) { reply_acl_change(call, call.server.access->load_file()); }
+void acl_save_command(Call& call) { reply_acl_change(call, call.server.access->save_file()); }
+void acl_whoami_command(Call& call) { call.reply.bulk(call.client.shared.copy_user()); }
+
+constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
+                               CommandHandler handler, std::string_view syntax,
+                               std::string_view summary) {
+  return {.name = name,
+          .arity = arity,
+          .flags = flags | kLoading | kStale | kNoRows,
+          .keys = {},
+          .handler = handler,
+          .group = "server",
+          .since = name == "dryrun" ? "7.0.0" : "6.0.0",
+          .summary = summary,
+          .complexity = "O(1)",
+          .syntax = syntax,
+          .categories = (flags & kAdmin) != 0 ? "@admin @slow @dangerous" : "@slow"};
+}
+
+constexpr CommandSpec kAclSubcommands[] = {
+    acl_spec("cat", -2, kNoScript, acl_cat_command, "[categoryname]",
+             "Lists the categories of commands, or the commands in one."),
+    acl_spec("deluser", -3, kAdmin | kNoScript, acl_deluser_command, "username [username ...]",
+             "Deletes users and closes their connections."),
+    acl_spec("dryrun", -4, kAdmin | kNoScript, acl_dryrun_command,
+             "username command [arg [arg ...]]", "Tells whether a user may run a command."),
+    acl_spec("genpass", -2, kNoScript, acl_genpass_command, "[bits]",
+             "Makes a random password, of 256 bits by default."),
+    acl_spec("getuser", 3, kAdmin | kNoScript, acl_getuser_command, "username",
+             "Tells what a user may do."),
+    acl_spec("help", 2, 0, help_command, "", "Lists the subcommands."),
+    acl_spec("list", 2, kAdmin | kNoScript, acl_list_command, "",
+             "Lists the users with their rules."),
+    acl_spec("load", 2, kAdmin | kNoScript, acl_load_command, "",
+             "Replaces the users with those in aclfile."),
+    acl_spec("log", -2, kAdmin | kNoScript, acl_log_command, "[count|RESET]",
+             "Lists the latest denials and wrong passwords."),
+    acl_spec("save", 2, kAdmin | kNoScript, acl_save_command, "", "Writes the users to aclfile."),
+    acl_spec("setuser", -3, kAdmin | kNoScript, acl_setuser_command, "username [rule [rule ...]]",
+             "Creates a user, or adds rules to one."),
+    acl_spec("users", 2, kAdmin | kNoScript, acl_users_command, "",
+             "Lists the names of the users."),
+    acl_spec("whoami", 2, kNoScript, acl_whoami_command, "", "Names the user of this connection."),
+};
+
+constexpr CommandSpec kAclCommands[] = {
+    {.name = "acl",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .handler = nullptr,
+     .group = "server",
+     .since = "6.0.0",
+     .summary = "Commands on users and what they may do.",
+     .complexity = "Depends on subcommand.",
+     .syntax = "",
+     .categories = "@slow",
+     .subcommands = kAclSubcommands},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> acl_commands() { return kAclCommands; }
+
+}  // namespace syntropy

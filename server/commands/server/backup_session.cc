@@ -1,0 +1,236 @@
+#include "server/commands/server/backup_session.h"
+
+#include <algorithm>
+#include <unordered_map>
+#include <utility>
+
+#include "server/cluster/cluster.h"
+#include "server/execution/context.h"
+#include "server/execution/execution.h"
+#include "server/services/replica_feed.h"
+#include "storage/keyspace/libraries.h"
+#include "storage/log/backup_item.h"
+#include "storage/row/library_row.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kBackupPageBytes = size_t{1} << 20;
+constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what isn't sent
+constexpr size_t kChangeChunkBytes = size_t{8} << 20;
+constexpr uint64_t kMostClockStepBackMs = 1000;
+
+Result<SlotRanges> slots_at_rest(const Routing& routing) {
+  for (const auto* const moving : {&routing.migrating, &routing.importing}) {
+    if (moving->empty()) continue;
+    return Status::unavailable("slot " + std::to_string(moving->front().slot) +
+                               " is being moved key by key; finish or cancel that move");
+  }
+  SlotRanges slots;
+  for (uint16_t first = 0, end = 0; first < kSlotCount; first = end) {
+    while (end < kSlotCount && routing.owner[end] == routing.owner[first]) ++end;
+    const Routing::Node* const owner = routing.owner_of(first);
+    if (owner != nullptr && owner->id == routing.self)
+      slots.add(SlotRange{first, static_cast<uint16_t>(end - 1)});
+  }
+  slots.remove(routing.given);
+  if (slots.empty()) return Status::unavailable("this node owns no slots");
+  return slots;
+}
+
+bool may_be_replaced(const ServerContext& server) {
+  return server.cluster != nullptr &&
+         !server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
+}
+
+bool is_copying_redis(const ServerContext& server) {
+  return !follower_refusal(server, /*reads=*/true, /*writes=*/false).empty();
+}
+
+void put_database_numbers(Tick& tick, std::string* out) {
+  const uint32_t count = tick.store().shared().databases.count;
+  std::string numbers(count * sizeof(uint16_t), '\0');
+  for (uint32_t i = 0; i < count; ++i) {
+    const auto db = static_cast<uint16_t>(i);
+    store_le(&numbers[tick.store().databases().physical(db) * sizeof(uint16_t)], db);
+  }
+  put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
+}
+
+std::string_view unless_tombstone(std::string_view value) {
+  const Result<RowView> row = decode_row(value);
+  return row.ok() && row->kind == RowKind::kTombstone ? std::string_view() : value;
+}
+
+}  // namespace
+
+Result<SlotRanges> BackupSession::served_slots(const ServerContext& server) {
+  if (server.feed == nullptr || is_copying_redis(server))
+    return Status::unavailable("this node is loading its data");
+  if (may_be_replaced(server)) return Status::unavailable("this node is cut off from its cluster");
+  if (server.cluster == nullptr) return SlotRanges::all();
+  return slots_at_rest(*server.cluster->gate().routing());
+}
+
+Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client,
+                                                 bool records) {
+  const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
+  if (!session->client_) return Status::unavailable("the connection is closed");
+  if (!records) session->ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
+  Tick tick(server.keyspace);
+  Start start;
+  Status served;
+  session->rows_ = server.keyspace.freeze([&](uint64_t) {
+    const Result<SlotRanges> slots = served_slots(server);
+    served = slots.status();
+    if (!served.ok()) return;
+    start.slots = session->slots_ = *slots;
+    start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
+    put_database_numbers(tick, &start.items);
+    server.feed->set_tap(session->client_, session);
+  });
+  if (!served.ok()) return served;
+  tick.read_from(*session->rows_.snapshot, 0);
+  walk_library_rows(tick.store().rows(), [&](std::string_view key, std::string_view value) {
+    put_backup_row(&start.items, key, unless_tombstone(value));
+    return true;
+  });
+  if (!tick.error().ok()) return tick.error();
+  return start;
+}
+
+std::shared_ptr<BackupSession> BackupSession::of(const ServerContext& server, uint64_t client) {
+  if (server.feed == nullptr) return nullptr;
+  return std::dynamic_pointer_cast<BackupSession>(server.feed->tap_of(client));
+}
+
+// Whether a part is alive depends on its head, so the restore decides that.
+bool BackupSession::belongs_in_backup(const RowKeyView& key, const RowView& row,
+                                      std::string_view row_key) const {
+  const RowCoverage& coverage = rows_.coverage;
+  if (key.db >= server_.keyspace.databases() || is_library_row(row_key)) return false;
+  if (row.kind == RowKind::kTombstone || row.version.stamp <= coverage.flush_stamp(key.db))
+    return false;
+  return !key.subkey.empty() || row.expires_at_ms == 0 || coverage.overrun.returns ||
+         !coverage.was_drained(row, row_key);
+}
+
+Result<BackupSession::Page> BackupSession::read_rows(std::string_view from, std::string_view to,
+                                                     std::string_view hashes) const {
+  if (!rows_.snapshot)
+    return Status::invalid_argument("the rows are closed: send BACKUP OPEN again");
+  if (from >= to || to > kRowKeysEnd) return Status::invalid_argument("invalid range of row keys");
+  Page page;
+  page.next = to;
+  page.found.assign(hashes.size() / sizeof(uint64_t), '0');
+  std::unordered_map<uint64_t, size_t> known(page.found.size());
+  for (size_t i = 0; i < page.found.size(); ++i)
+    known[load_le<uint64_t>(&hashes[i * sizeof(uint64_t)])] = i;
+  const auto at = server_.engine.iterate(std::string(from), std::string(to), rows_.snapshot.get());
+  size_t read_bytes = 0;
+  for (at->seek(from); at->valid(); at->next()) {
+    if (page.items.size() >= kBackupPageBytes || read_bytes >= kBackupReadBytes) {
+      page.next = at->key();
+      break;
+    }
+    read_bytes += at->key().size() + at->value().size();
+    const Result<RowKeyView> key = decode_row_key(at->key());
+    const Result<RowView> row = decode_row(at->value());
+    if (!key.ok() || !row.ok() || !check_row(*key, *row).ok())
+      return Status::corruption("a row is damaged: run 'syntropy verify' on this node");
+    if (!belongs_in_backup(*key, *row, at->key())) continue;
+    const uint64_t hash = backup_row_hash(at->key(), at->value());
+    page.digest += hash;
+    page.keys += rows_.coverage.is_live(*key, *row, at->key(), started_ms_);
+    if (const auto found = known.find(hash); found != known.end()) {
+      page.found[found->second] = '1';
+    } else {
+      put_backup_row(&page.items, at->key(), at->value());
+    }
+  }
+  if (!at->status().ok()) return at->status();
+  return page;
+}
+
+void BackupSession::end_recording(std::string why) {
+  if (ended_.ok()) ended_ = Status::unavailable(std::move(why));
+  pending_.clear();
+  std::string().swap(staged_);
+}
+
+// Each commit asks, so slots that leave and return between two requests are noticed.
+bool BackupSession::is_recording() {
+  if (!ended_.ok() || client_->shared.closing) return false;
+  const uint64_t wall_ms = server_.clock.wall_ms();
+  if (wall_ms + kMostClockStepBackMs < now_ms_) end_recording("this node's clock was set back");
+  now_ms_ = std::max(now_ms_, wall_ms);
+  if (is_copying_redis(server_)) end_recording("this node is loading a new copy of its data");
+  if (server_.cluster == nullptr) return ended_.ok();
+  const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
+  if (std::exchange(checked_, routing) != routing) {
+    const Result<SlotRanges> slots = slots_at_rest(*routing);
+    if (!slots.ok() || *slots != slots_) end_recording("this node's slots have changed");
+  }
+  return ended_.ok();
+}
+
+void BackupSession::committing(Tick& tick) {
+  const std::lock_guard lock(mutex_);
+  if (!is_recording()) return;
+  const TickDatabases::Changes& databases = tick.store().databases().changes();
+  if (!databases.physical.empty()) put_database_numbers(tick, &staged_);
+  for (size_t db = 0; db < databases.flush_stamp.size(); ++db) {
+    if (databases.flush_stamp[db] == 0) continue;
+    std::string number;
+    put_fixed16_le(&number, static_cast<uint16_t>(db));
+    put_backup_item(&staged_, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
+  }
+  tick.store().rows().overlay().for_each([&](const Overlay::Entry& entry) {
+    const std::string_view key = entry.current->key();
+    if (!ended_.ok() || entry.unchanged()) return;
+    if (!slots_.contains(load_be<uint16_t>(key.data())) && !is_library_row(key)) return;
+    const std::string_view value = entry.removed() ? "" : unless_tombstone(entry.current->value());
+    if (pending_bytes_ + staged_.size() + key.size() + value.size() > kMostPendingBytes)
+      return end_recording("more than 256 MiB of changes were waiting for the archiver");
+    put_backup_row(&staged_, key, value);
+  });
+}
+
+void BackupSession::committed(bool written) {
+  const std::lock_guard lock(mutex_);
+  const std::string items = std::exchange(staged_, {});
+  if (!written || items.empty()) return;
+  if (pending_.empty() || pending_.back().items.size() >= kChangeChunkBytes)
+    pending_.push_back({now_ms_});
+  std::string& chunk = pending_.back().items;
+  pending_bytes_ -= chunk.size();
+  put_backup_item(&chunk, {BackupItem::Kind::kTime, now_ms_});
+  chunk += items;
+  pending_bytes_ += chunk.size();
+}
+
+void BackupSession::lost_track() {
+  const std::lock_guard lock(mutex_);
+  end_recording("this node has discarded its data");
+}
+
+Result<BackupSession::Changes> BackupSession::take_changes() {
+  const std::lock_guard lock(mutex_);
+  if (!is_recording())
+    return ended_.ok() ? Status::unavailable("the connection is closed") : ended_;
+  Changes changes;
+  if (!pending_.empty()) {
+    changes.items = std::move(pending_.front().items);
+    pending_bytes_ -= changes.items.size();
+    pending_.pop_front();
+  }
+  changes.has_more = !pending_.empty();
+  // If it was replaced, another node takes writes that aren't recorded.
+  if (!may_be_replaced(server_))
+    changes.complete_ms = (changes.has_more ? pending_.front().first_ms : now_ms_) - 1;
+  return changes;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,160 @@
+// CONFIG: reading and changing options at run time (server/config/config_store.h).
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "server/commands/cluster/replication.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
+#include "server/config/config_store.h"
+#include "server/config/glob.h"
+#include "server/execution/access_checks.h"
+#include "server/execution/command.h"
+#include "server/execution/context.h"
+#include "server/services/stats/stats.h"
+#include "server/services/upkeep/evictor.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+namespace {
+
+/// Redis has it for an option, under both names. Here REPLICAOF or the cluster decides it, and the
+/// store remembers it.
+void put_followed(const Call& call, const std::vector<std::string>& patterns,
+                  std::vector<ConfigStore::Pair>* pairs) {
+  for (const std::string_view name : {"replicaof", "slaveof"}) {
+    const auto wanted = std::find_if(
+        patterns.begin(), patterns.end(),
+        [name](const std::string& pattern) { return glob_match(pattern, name, /*nocase=*/true); });
+    if (wanted == patterns.end()) continue;
+    std::erase_if(*pairs, [name](const ConfigStore::Pair& pair) {
+      return equals_ignoring_case(pair.first, name);
+    });
+    // As ConfigStore::get(): a name that isn't a pattern comes back as it was written.
+    const bool is_name = wanted->find_first_of("*?[") == std::string::npos;
+    pairs->emplace_back(is_name ? *wanted : std::string(name), followed_address(call));
+  }
+}
+
+void config_get_command(Call& call) {
+  const std::vector<std::string> patterns(call.args.begin() + 2, call.args.end());
+  std::vector<ConfigStore::Pair> pairs = call.server.config.get(patterns);
+  put_followed(call, patterns, &pairs);
+  call.reply.map(pairs.size());
+  for (const auto& [name, value] : pairs) {
+    call.reply.bulk(name);
+    call.reply.bulk(value);
+  }
+}
+
+/// OK, or the failure as an error reply.
+void reply_status(Call& call, const Status& status) {
+  if (status.ok()) return call.reply.ok();
+  call.reply.error("ERR " + std::string(status.message()));
+}
+
+void config_set_command(Call& call) {
+  if (call.argc() % 2 != 0) return reply_syntax_error(call);
+  std::vector<ConfigStore::Pair> pairs;
+  for (size_t i = 2; i < call.argc(); i += 2) {
+    pairs.emplace_back(call.args[i], call.args[i + 1]);
+  }
+  const Status set = call.server.config.set(pairs);
+  // The same path may hold a new certificate.
+  const bool reloads = set.ok() && call.server.reload_certificates &&
+                       std::ranges::any_of(pairs, [](const auto& pair) {
+                         return glob_match("tls-*", pair.first, /*nocase=*/true);
+                       });
+  reply_status(call, reloads ? call.server.reload_certificates() : set);
+}
+
+void config_rewrite_command(Call& call) {
+  reply_status(call, call.server.access->rewrite_config());
+}
+
+void config_resetstat_command(Call& call) {
+  call.server.stats.reset(call.server.keyspace.stats().expired_keys);
+  call.server.evictor->reset_stats();
+  call.reply.ok();
+}
+
+const CommandSpec kConfigSubcommands[] = {
+    {.name = "get",
+     .arity = -3,
+     .flags = kAdminFlags,
+     .keys = {},
+     .handler = config_get_command,
+     .group = "server",
+     .since = "2.0.0",
+     .summary = "Returns the options whose names match the patterns, and their values.",
+     .complexity = "O(N) when N is the number of configuration parameters provided",
+     .syntax = "parameter [parameter ...]",
+     .categories = kDangerous},
+    {.name = "help",
+     .arity = 2,
+     .flags = kLoading | kStale | kNoRows,
+     .keys = {},
+     .handler = help_command,
+     .group = "server",
+     .since = "5.0.0",
+     .summary = "Lists the subcommands.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = "@slow"},
+    {.name = "resetstat",
+     .arity = 2,
+     .flags = kAdminFlags,
+     .keys = {},
+     .handler = config_resetstat_command,
+     .group = "server",
+     .since = "2.0.0",
+     .summary = "Resets the statistics of INFO.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = kDangerous},
+    {.name = "rewrite",
+     .arity = 2,
+     .flags = kAdminFlags | kWorker,
+     .keys = {},
+     .handler = config_rewrite_command,
+     .group = "server",
+     .since = "2.8.0",
+     .summary = "Writes the current options to the configuration file.",
+     .complexity = "O(1)",
+     .syntax = "",
+     .categories = kDangerous},
+    {.name = "set",
+     .arity = -4,
+     .flags = kAdminFlags,
+     .keys = {},
+     .handler = config_set_command,
+     .group = "server",
+     .since = "2.0.0",
+     .summary = "Changes one or more options atomically.",
+     .complexity = "O(N) when N is the number of configuration parameters provided",
+     .syntax = "parameter value [parameter value ...]",
+     .categories = kDangerous,
+     .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+};
+
+const CommandSpec kConfigSpecs[] = {
+    {.name = "config",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .handler = nullptr,
+     .group = "server",
+     .since = "2.0.0",
+     .summary = "Configuration commands.",
+     .complexity = "Depends on subcommand.",
+     .syntax = "",
+     .categories = "@slow",
+     .subcommands = kConfigSubcommands},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> config_commands() { return kConfigSpecs; }
+
+}  // namespace syntropy

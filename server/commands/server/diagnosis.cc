@@ -1,0 +1,73 @@
+// The commands for watching the server. DEBUG, INFO, LATENCY, MEMORY and SLOWLOG have files of
+// their own; MONITOR is here.
+
+#include "server/commands/server/diagnosis.h"
+
+#include <algorithm>
+#include <string>
+
+#include "server/commands/common/arguments.h"
+#include "server/execution/context.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kMaxShownName = 128;
+
+void monitor_command(Call& call) {
+  if (call.client.in_transaction) {
+    return call.reply.error("ERR MONITOR isn't allowed for DENY BLOCKING client");
+  }
+  // As in Redis, a second MONITOR has no reply.
+  if (call.client.shared.monitor.load(std::memory_order_relaxed)) return;
+  call.server.clients.set_monitor(call.client, true);
+  call.reply.ok();
+}
+
+CommandSpec debug_spec() {
+  return {.name = "debug",
+          .arity = -2,
+          .flags = kAdminFlags,
+          .keys = {},
+          .handler = debug_command,
+          .group = "server",
+          .since = "1.0.0",
+          .summary = "Commands for testing the server.",
+          .complexity = "Depends on subcommand.",
+          .syntax = "subcommand [argument ...]",
+          .categories = kDangerous};
+}
+
+CommandSpec monitor_spec() {
+  return {.name = "monitor",
+          .arity = 1,
+          .flags = kAdminFlags,
+          .keys = {},
+          .handler = monitor_command,
+          .group = "server",
+          .since = "1.0.0",
+          .summary = "Shows every command that the server executes from now on.",
+          .complexity = "O(1) for each command executed",
+          .syntax = "",
+          .categories = kDangerous};
+}
+
+}  // namespace
+
+void reply_bad_subcommand(Call& call) {
+  std::string command(call.args[0]);
+  std::transform(command.begin(), command.end(), command.begin(), [](char c) {
+    return c >= 'a' && c <= 'z' ? static_cast<char>(c - ('a' - 'A')) : c;
+  });
+  call.reply.error("ERR unknown subcommand or wrong number of arguments for '" +
+                   std::string(call.args[1].substr(0, kMaxShownName)) + "'. Try " + command +
+                   " HELP.");
+}
+
+std::span<const CommandSpec> diagnosis_commands() {
+  static const CommandSpec specs[] = {debug_spec(),  info_spec(),    latency_spec(),
+                                      memory_spec(), monitor_spec(), slowlog_spec()};
+  return specs;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,139 @@
+// What several sets have in common, or don't: SINTER, SUNION, SDIFF and their kin.
+#include <unordered_set>
+#include <vector>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/collections.h"
+#include "server/commands/common/key_events.h"
+#include "storage/types/set.h"
+
+namespace syntropy {
+namespace {
+
+using Members = std::vector<std::string>;
+using Operation = Members (*)(std::span<const CollectionReader>);
+
+Members all_in_common(std::span<const CollectionReader> sets) { return intersection(sets); }
+
+/// Nothing after replying kWrongType.
+std::optional<std::vector<CollectionReader>> sets_at(Call& call,
+                                                     std::span<const std::string_view> keys) {
+  std::vector<CollectionReader> sets;
+  sets.reserve(keys.size());
+  // Behind the first key, naming a set again changes no result. It would only multiply the work.
+  constexpr size_t kFewKeys = 4;
+  std::unordered_set<std::string_view> named;
+  for (const std::string_view key : keys) {
+    std::optional<CollectionReader> set = elements_at(call, key, RowKind::kSet);
+    if (!set) return std::nullopt;
+    if (sets.size() >= kFewKeys && !named.insert(key).second) continue;
+    sets.push_back(*std::move(set));
+  }
+  return sets;
+}
+
+void reply_members(Call& call, Operation operation) {
+  const auto sets = sets_at(call, call.args.subspan(1));
+  if (!sets) return;
+  const Members members = operation(*sets);
+  call.reply.set(members.size());
+  for (const std::string_view member : members) call.reply.bulk(member);
+}
+
+void store_members(Call& call, Operation operation) {
+  const auto sets = sets_at(call, call.args.subspan(2));
+  if (!sets) return;
+  const Members members = operation(*sets);
+  notify_store(call, kSetEvent, call.spec.name, call.args[1], members.size());
+  put_members(call.tick, call.db(), call.args[1], members);
+  call.reply.integer(static_cast<int64_t>(members.size()));
+}
+
+void sinter_command(Call& call) { reply_members(call, all_in_common); }
+void sunion_command(Call& call) { reply_members(call, set_union); }
+void sdiff_command(Call& call) { reply_members(call, difference); }
+void sinterstore_command(Call& call) { store_members(call, all_in_common); }
+void sunionstore_command(Call& call) { store_members(call, set_union); }
+void sdiffstore_command(Call& call) { store_members(call, difference); }
+
+void sintercard_command(Call& call) {
+  const std::optional<int64_t> count = parse_int64(call.args[1]);
+  if (!count || *count < 1) return call.reply.error("ERR numkeys should be greater than 0");
+  if (static_cast<uint64_t>(*count) > call.argc() - 2) {
+    return call.reply.error("ERR Number of keys can't be greater than number of args");
+  }
+  const auto keys = static_cast<size_t>(*count);
+  int64_t limit = 0;
+  for (size_t i = 2 + keys; i < call.argc(); i += 2) {
+    if (!equals_ignoring_case(call.args[i], "limit") || i + 1 == call.argc()) {
+      return reply_syntax_error(call);
+    }
+    limit = parse_int64(call.args[i + 1]).value_or(-1);
+    if (limit < 0) return call.reply.error("ERR LIMIT can't be negative");
+  }
+  const auto sets = sets_at(call, call.args.subspan(2, keys));
+  if (!sets) return;
+  const size_t most = limit == 0 ? SIZE_MAX : static_cast<size_t>(limit);
+  call.reply.integer(static_cast<int64_t>(intersection(*sets, most).size()));
+}
+
+constexpr std::string_view kCost = "O(N) where N is the number of members of all sets.";
+
+constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
+                              std::string_view summary) {
+  return {.name = name,
+          .arity = -2,
+          .flags = kReadOnly | kManyRows,
+          .keys = {1, -1, 1, "RO access"},
+          .handler = handler,
+          .group = "set",
+          .since = "1.0.0",
+          .summary = summary,
+          .complexity = kCost,
+          .syntax = "key [key ...]",
+          .categories = "@read @set @slow",
+          .tips = "nondeterministic_output_order"};
+}
+
+constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
+                              std::string_view summary,
+                              std::string_view key_flags = "OW update|RO access") {
+  return {.name = name,
+          .arity = -3,
+          .flags = kWrite | kDenyOom,
+          .keys = {1, -1, 1, key_flags},
+          .handler = handler,
+          .group = "set",
+          .since = "1.0.0",
+          .summary = summary,
+          .complexity = kCost,
+          .syntax = "destination key [key ...]",
+          .categories = "@write @set @slow"};
+}
+
+constexpr CommandSpec kSetAlgebraSpecs[] = {
+    telling("sdiff", sdiff_command, "Returns the members of a set that no other set has."),
+    storing("sdiffstore", sdiffstore_command, "Stores the members of a set that no other set has."),
+    telling("sinter", sinter_command, "Returns the members that all sets have."),
+    {.name = "sintercard",
+     .arity = -3,
+     .flags = kReadOnly | kMovableKeys | kManyRows,
+     .keys = {0, 0, 0, "RO access", 1},
+     .handler = sintercard_command,
+     .group = "set",
+     .since = "7.0.0",
+     .summary = "Counts the members that all sets have.",
+     .complexity = kCost,
+     .syntax = "numkeys key [key ...] [LIMIT limit]",
+     .categories = "@read @set @slow"},
+    storing("sinterstore", sinterstore_command, "Stores the members that all sets have.",
+            "RW update|RO access"),
+    telling("sunion", sunion_command, "Returns the members that any of the sets has."),
+    storing("sunionstore", sunionstore_command, "Stores the members that any of the sets has."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> set_algebra_commands() { return kSetAlgebraSpecs; }
+
+}  // namespace syntropy

@@ -1,0 +1,53 @@
+// What the commands on sorted sets share.
+//
+// Thread safety: as handlers.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "storage/types/sorted_set.h"
+
+namespace syntropy {
+
+/// How members stand in an array.
+enum class ScoreShape : uint8_t { kWithout, kFlat, kPairs };
+
+/// What WITHSCORES means in the client's protocol.
+inline ScoreShape score_shape(const Call& call, bool with_scores) {
+  if (!with_scores) return ScoreShape::kWithout;
+  return call.reply.is_resp3() ? ScoreShape::kPairs : ScoreShape::kFlat;
+}
+
+inline void begin_scored(Call& call, uint64_t members, ScoreShape shape) {
+  call.reply.array(shape == ScoreShape::kFlat ? 2 * members : members);
+}
+
+/// Scores, here and below, are encoded.
+inline void reply_scored(Call& call, std::string_view member, std::string_view score,
+                         ScoreShape shape) {
+  if (shape == ScoreShape::kPairs) call.reply.array(2);
+  call.reply.bulk(member);
+  if (shape != ScoreShape::kWithout) call.reply.double_value(decode_score(score));
+}
+
+inline void reply_scored(Call& call, std::span<const NamedValue> members, ScoreShape shape) {
+  begin_scored(call, members.size(), shape);
+  for (const auto& [member, score] : members) reply_scored(call, member, score, shape);
+}
+
+/// Replaces the key by the members, and replies their number.
+inline void store_scored(Call& call, std::string_view key, std::span<const NamedValue> members,
+                         std::string_view event) {
+  notify_store(call, kSortedSetEvent, event, key, members.size());
+  put_sorted_set(call.tick, call.db(), key, members);
+  reply_count(call, members.size());
+}
+
+/// The rest of ZADD, once its arguments are read. `counts_changes`: CH.
+void add_scored(Call& call, std::span<const ScoredMember> members, const AddRules& rules,
+                bool counts_changes);
+
+}  // namespace syntropy

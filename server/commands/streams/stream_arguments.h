@@ -1,0 +1,50 @@
+// What the commands on streams share: ids as arguments, entries as replies.
+//
+// Functions that take a Call reply with the error themselves.
+//
+// Thread safety: as handlers.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "server/execution/command.h"
+#include "storage/types/stream.h"
+
+namespace syntropy {
+
+inline constexpr std::string_view kInvalidStreamId =
+    "ERR Invalid stream ID specified as stream command argument";
+
+/// "ms-sequence", or "ms" with the sequence given here.
+std::optional<EntryId> parse_entry_id(std::string_view text, uint64_t sequence = 0);
+std::optional<EntryId> id_argument(Call& call, std::string_view text, uint64_t sequence = 0);
+/// All arguments from `first` on.
+std::optional<std::vector<EntryId>> id_arguments(Call& call, size_t first);
+/// Each end is an id, "(id" to leave it out, "-" or "+".
+std::optional<IdRange> id_range_arguments(Call& call, std::string_view first,
+                                          std::string_view last);
+
+/// The group at the key, or kWrongType or NOGROUP. `context` ends the latter.
+std::optional<StreamGroup> find_group(Call& call, const StreamReader& stream, std::string_view key,
+                                      std::string_view group, std::string_view context = {});
+/// The error of XGROUP and XINFO, whose third and fourth arguments are key and group.
+void reply_no_group(Call& call);
+void reply_subcommand_syntax(Call& call);
+
+/// At the time of the command.
+StreamConsumer consumer_of(const Call& call, std::string_view group, std::string_view name);
+/// Stream::touch_consumer(), with its event.
+void touch_consumer(Call& call, Stream& stream, std::string_view key,
+                    const StreamConsumer& consumer);
+
+void reply_id(ReplyWriter& reply, EntryId id);
+/// Replies with each entry that it gets: its id and its fields.
+StreamReader::EntryVisitor entry_replier(ReplyWriter& reply);
+/// StreamReader::walk() as an array.
+void reply_entries(ReplyWriter& reply, const StreamReader& stream, IdRange ids, uint64_t count,
+                   bool backwards = false);
+
+}  // namespace syntropy

@@ -1,0 +1,263 @@
+// XREAD and XREADGROUP.
+#include <algorithm>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/pops.h"
+#include "server/commands/common/repeat_limit.h"
+#include "server/commands/streams/stream_arguments.h"
+#include "server/services/clients/waiters.h"
+#include "server/services/scripts/script_attempt.h"
+
+namespace syntropy {
+namespace {
+
+// For a client that has waited and named no COUNT, as in Redis.
+constexpr uint64_t kCountAfterWait = 1000;
+
+struct ReadRequest {
+  std::optional<StreamConsumer> consumer;  // of XREADGROUP
+  bool needs_ack = true;
+  uint64_t count = UINT64_MAX;
+  std::optional<uint64_t> timeout_ms;  // as in PopRequest
+  std::span<const std::string_view> keys;
+  std::vector<EntryId> after;  // for each key; max() stands for ">"
+};
+
+// Where the word STREAMS is; args.size() if it isn't there.
+size_t streams_word_at(std::span<const std::string_view> args) {
+  size_t at = 1;
+  while (at < args.size() && !equals_ignoring_case(args[at], "streams")) {
+    if (equals_ignoring_case(args[at], "group")) {
+      at += 3;
+    } else {
+      at += equals_ignoring_case(args[at], "noack") ? 1 : 2;
+    }
+  }
+  return std::min(at, args.size());
+}
+
+bool find_stream_keys(std::span<const std::string_view> args, std::vector<size_t>* indexes) {
+  const size_t first = streams_word_at(args) + 1;
+  if (first >= args.size() || (args.size() - first) % 2 != 0) return false;
+  for (size_t i = 0; i < (args.size() - first) / 2; ++i) indexes->push_back(first + i);
+  return true;
+}
+
+std::optional<uint64_t> block_argument(Call& call, size_t index) {
+  if (call.client.attempt != nullptr && call.client.attempt->in_script) {
+    return refuse(call, "ERR " + std::string(call.args[0]) +
+                            " command is not allowed with BLOCK option from scripts");
+  }
+  const std::optional<int64_t> ms =
+      int64_argument(call, index, "ERR timeout is not an integer or out of range");
+  if (!ms) return std::nullopt;
+  if (*ms < 0) return refuse(call, "ERR timeout is negative");
+  if (static_cast<uint64_t>(*ms) > INT64_MAX - call.now_ms)
+    return refuse(call, "ERR timeout is out of range");
+  return *ms;
+}
+
+std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
+  ReadRequest request;
+  if (call.client.served_key) request.count = kCountAfterWait;
+  const uint64_t unbounded = request.count;
+  for (size_t i = 1; i < call.argc(); ++i) {
+    const size_t more = call.argc() - i - 1;
+    const auto is = [&](std::string_view option, size_t values) {
+      return more >= values && equals_ignoring_case(call.args[i], option);
+    };
+    if (is("block", 1)) {
+      request.timeout_ms = block_argument(call, ++i);
+      if (!request.timeout_ms) return std::nullopt;
+    } else if (is("count", 1)) {
+      const std::optional<int64_t> count = int64_argument(call, ++i);
+      if (!count) return std::nullopt;
+      request.count = *count > 0 ? static_cast<uint64_t>(*count) : unbounded;
+    } else if (is("group", 2)) {
+      if (!of_group)
+        return refuse(
+            call,
+            "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
+      request.consumer = consumer_of(call, call.args[i + 1], call.args[i + 2]);
+      i += 2;
+    } else if (is("noack", 0)) {
+      if (!of_group)
+        return refuse(
+            call,
+            "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
+      request.needs_ack = false;
+    } else if (is("streams", 1)) {
+      if (more % 2 != 0)
+        return refuse(call,
+                      "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
+                      "be specified.");
+      if (of_group && !request.consumer)
+        return refuse(call, "ERR Missing GROUP option for XREADGROUP");
+      request.keys = call.args.subspan(i + 1, more / 2);
+      return request;
+    } else {
+      break;
+    }
+  }
+  return refuse(call, kSyntaxError);
+}
+
+// Checks the key, and says behind which id it is read.
+std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std::string_view key,
+                                     std::string_view text) {
+  const StreamReader stream(call.tick, call.db(), key);
+  if (!request.consumer) {
+    if (!check_type(call, stream)) return std::nullopt;
+    if (text == ">")
+      return refuse(call,
+                    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
+                    "<group> <consumer> option.");
+    return text == "$" ? stream.last_id() : id_argument(call, text);
+  }
+  if (call.client.served_key && !stream.group(request.consumer->group)) {
+    return refuse(call,
+                  stream.exists()
+                      ? "NOGROUP the consumer group this client was blocked on no longer exists"
+                      : "UNBLOCKED the stream key no longer exists");
+  }
+  if (!find_group(call, stream, key, request.consumer->group, " in XREADGROUP with GROUP option"))
+    return std::nullopt;
+  if (text == "$") {
+    return refuse(call,
+                  "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+                  "history of this consumer by specifying a proper ID, or use the > ID to get new "
+                  "messages. The $ ID would just return an empty result set.");
+  }
+  return text == ">" ? EntryId::max() : id_argument(call, text);
+}
+
+std::optional<ReadRequest> parse_read(Call& call) {
+  std::optional<ReadRequest> request = parse_read_options(call, (call.spec.flags & kWrite) != 0);
+  if (!request) return std::nullopt;
+  std::span<const std::string_view> ids = call.args.last(request->keys.size());
+  if (call.client.served_key) {
+    const auto at = static_cast<size_t>(std::ranges::find(request->keys, *call.client.served_key) -
+                                        request->keys.begin());
+    request->keys = request->keys.subspan(at, 1);
+    ids = ids.subspan(at, 1);
+  }
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const std::optional<EntryId> after = read_position(call, *request, request->keys[i], ids[i]);
+    if (!after) return std::nullopt;
+    request->after.push_back(*after);
+  }
+  return request;
+}
+
+// Replies with the entries of one key, and returns how many. nullopt: the key has no place in the reply.
+std::optional<uint64_t> read_stream(Call& call, const ReadRequest& request, std::string_view key,
+                                    EntryId after) {
+  const StreamReader::EntryVisitor reply = entry_replier(call.reply);
+  uint64_t entries = 0;
+  if (request.consumer) {
+    Stream stream(call.tick, call.db(), key);
+    if (after != EntryId::max()) {
+      touch_consumer(call, stream, key, *request.consumer);
+      return stream.deliver_again(*request.consumer, IdRange::after(after), request.count, reply);
+    }
+    entries = stream.deliver(*request.consumer, request.count, request.needs_ack, reply);
+    if (entries != 0) touch_consumer(call, stream, key, *request.consumer);
+  } else {
+    entries = StreamReader(call.tick, call.db(), key)
+                  .walk(IdRange::after(after), request.count, false, reply);
+  }
+  return entries == 0 ? std::nullopt : std::optional(entries);
+}
+
+// False: there is nothing to reply.
+bool read_streams(Call& call, const ReadRequest& request) {
+  ReplyWriter& reply = call.reply;
+  const size_t begin = reply.size();
+  RepeatLimit limit(reply, request.keys);
+  std::optional<Tick::Savepoint> undelivered;
+  if (request.consumer && request.keys.size() > 1) undelivered = call.tick.savepoint();
+  size_t streams = 0;
+  for (size_t i = 0; i < request.keys.size(); ++i) {
+    const size_t before_key = reply.size();
+    if (!reply.is_resp3()) reply.array(2);
+    reply.bulk(request.keys[i]);
+    const size_t before_entries = reply.size();
+    if (const auto entries = read_stream(call, request, request.keys[i], request.after[i])) {
+      reply.insert_array_header(before_entries, *entries);
+      ++streams;
+    } else {
+      reply.truncate(before_key);
+    }
+    if (limit.admit()) continue;
+    if (undelivered) call.tick.rollback_to(*undelivered);
+    return true;
+  }
+  if (streams == 0) return false;
+  reply.is_resp3() ? reply.insert_map_header(begin, streams)
+                   : reply.insert_array_header(begin, streams);
+  return true;
+}
+
+// A wish is this and a group's name, or else an id.
+constexpr char kGroupWish = '>';
+
+bool has_stream_answer(Tick& tick, uint16_t db, std::string_view key, std::string_view wish) {
+  const StreamReader stream(tick, db, key);
+  if (!wish.starts_with(kGroupWish)) return stream.top_id() > parse_entry_id(wish);
+  const std::optional<StreamGroup> group = stream.group(wish.substr(1));
+  return !group || stream.has_unread(wish.substr(1), *group);
+}
+
+void xread_command(Call& call) {
+  const std::optional<ReadRequest> request = parse_read(call);
+  if (!request || read_streams(call, *request)) return;
+  if (!request->timeout_ms || call.client.in_transaction || call.client.served_key)
+    return call.reply.null_array();
+  if (!request->consumer) {
+    call.tick.begin_write();  // no entry may come between the last look and the wait
+    if (read_streams(call, *request)) return;
+  }
+  Waiter& waiter = begin_waiting(call, *request->timeout_ms, has_stream_answer);
+  const size_t ids_at = call.argc() - request->keys.size();
+  for (size_t i = 0; i < request->keys.size(); ++i) {
+    std::string& id = waiter.args[ids_at + i];
+    if (!request->consumer) id = request->after[i].text();  // "$" means now
+    waiter.wishes.emplace(request->keys[i], request->consumer
+                                                ? kGroupWish + std::string(request->consumer->group)
+                                                : id);
+  }
+}
+
+constexpr CommandSpec kStreamReadCommands[] = {
+    {.name = "xread",
+     .arity = -4,
+     .flags = kReadOnly | kBlocking | kMovableKeys | kManyRows,
+     .keys = {.flags = "RO access", .streams_from = 1},
+     .handler = xread_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Reads streams after the given ids, or waits for entries.",
+     .complexity = "O(log N + M) for M entries.",
+     .syntax = "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+     .categories = "@read @stream @slow @blocking",
+     .find_keys = find_stream_keys},
+    {.name = "xreadgroup",
+     .arity = -7,
+     .flags = kWrite | kBlocking | kMovableKeys,
+     .keys = {.flags = "RO access", .streams_from = 4},
+     .handler = xread_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Delivers entries to a consumer of a group, or waits for some.",
+     .complexity = "O(log N) for each entry.",
+     .syntax = "<GROUP group consumer> [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key "
+               "...] id [id ...]",
+     .categories = "@write @stream @slow @blocking",
+     .find_keys = find_stream_keys},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_read_commands() { return kStreamReadCommands; }
+
+}  // namespace syntropy

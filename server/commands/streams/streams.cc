@@ -1,0 +1,334 @@
+// The entries of streams: XADD, XRANGE, XDEL, XTRIM and their kin.
+#include <algorithm>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/streams/stream_arguments.h"
+#include "server/execution/series.h"
+
+namespace syntropy {
+namespace {
+
+// The options of XADD and XTRIM.
+class TrimOptions {
+ public:
+  explicit TrimOptions(Call& call) : call_(call) {}
+
+  /// Reads them from the third argument on. Returns where they end, or nothing after an error.
+  std::optional<size_t> parse(bool* no_create = nullptr) {
+    for (; at_ < call_.argc(); ++at_) {
+      const std::string_view word = call_.args[at_];
+      const bool has_value = at_ + 1 < call_.argc();
+      const bool by_length = equals_ignoring_case(word, "maxlen");
+      if (has_value && (by_length || equals_ignoring_case(word, "minid"))) {
+        trim_ = threshold(by_length);
+        if (!trim_) return std::nullopt;
+      } else if (has_value && equals_ignoring_case(word, "limit")) {
+        limit_ = natural("ERR The LIMIT argument must be >= 0.");
+        if (!limit_) return std::nullopt;
+      } else if (no_create == nullptr || !set_flag(word, {{"nomkstream", no_create}})) {
+        break;
+      }
+    }
+    return at_;
+  }
+
+  /// False after an error.
+  bool check(bool must_trim) const {
+    std::string_view error;
+    if (!trim_ && limit_.value_or(0) != 0) {
+      error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy";
+    } else if (!trim_ && must_trim) {
+      error = "ERR syntax error, XTRIM must be called with a trimming strategy";
+    } else if (limit_ && !(trim_ && trim_->is_approximate) && !call_.client.is_upstream) {
+      error = "ERR syntax error, LIMIT cannot be used without the special ~ option";
+    }
+    if (!error.empty()) call_.reply.error(error);
+    return error.empty();
+  }
+
+  uint64_t apply(Stream& stream) {
+    constexpr uint64_t kDefaultLimit = 100 * StreamTrim::kStep;
+    if (!trim_) return 0;
+    if (trim_->is_approximate && limit_ != 0U) trim_->limit = limit_.value_or(kDefaultLimit);
+    const uint64_t removed = stream.trim(*trim_);
+    if (removed != 0) notify(call_, kStreamEvent, "xtrim");
+    return removed;
+  }
+
+ private:
+  std::optional<uint64_t> natural(std::string_view if_negative) {
+    const std::optional<int64_t> number = int64_argument(call_, ++at_);
+    if (!number) return std::nullopt;
+    if (*number < 0) return refuse(call_, if_negative);
+    return *number;
+  }
+
+  std::optional<StreamTrim> threshold(bool by_length) {
+    if (trim_)
+      return refuse(
+          call_, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+    StreamTrim trim;
+    const std::string_view sign = at_ + 2 < call_.argc() ? call_.args[at_ + 1] : "";
+    trim.is_approximate = sign == "~";
+    if (sign == "~" || sign == "=") ++at_;
+    if (by_length) {
+      const std::optional<uint64_t> length = natural("ERR The MAXLEN argument must be >= 0.");
+      if (!length) return std::nullopt;
+      trim.max_length = *length;
+    } else {
+      const std::optional<EntryId> id = id_argument(call_, call_.args[++at_]);
+      if (!id) return std::nullopt;
+      trim.min_id = *id;
+    }
+    return trim;
+  }
+
+  Call& call_;
+  size_t at_ = 2;
+  std::optional<StreamTrim> trim_;
+  std::optional<uint64_t> limit_;  // 0: none
+};
+
+void xadd_command(Call& call) {
+  TrimOptions options(call);
+  bool no_create = false;
+  const std::optional<size_t> id_at = options.parse(&no_create);
+  if (!id_at) return;
+  const std::string_view text = *id_at < call.argc() ? call.args[*id_at] : "*";
+  const bool is_partial = text.ends_with("-*") && text.find('-') == text.size() - 2;
+  std::optional<EntryId> id;
+  if (text != "*") {
+    id = id_argument(call, is_partial ? text.substr(0, text.size() - 2) : text);
+    if (!id) return;
+  }
+  if (!options.check(/*must_trim=*/false)) return;
+  const auto fields = call.args.subspan(std::min(*id_at + 1, call.argc()));
+  if (fields.empty() || fields.size() % 2 != 0) return reply_wrong_arity(call);
+  if (!is_partial && id == EntryId{})
+    return call.reply.error("ERR The ID specified in XADD must be greater than 0-0");
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, stream)) return;
+  if (no_create && !stream.exists()) return call.reply.null();
+  const EntryId last_id = stream.last_id();
+  if (last_id == EntryId::max())
+    return call.reply.error(
+        "ERR The stream has exhausted the last possible ID, unable to add more items");
+  if (!id) id = automatic_id(last_id, call.now_ms);
+  if (is_partial && id->ms == last_id.ms) id->sequence = last_id.sequence + 1;
+  if (*id <= last_id)
+    return call.reply.error(
+        "ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  stream.add(*id, fields);
+  notify(call, kStreamEvent, "xadd");
+  options.apply(stream);
+  reply_id(call.reply, *id);
+}
+
+// Of "XADD key [MAXLEN [=|~] length] * ...", where the fields begin; 0: it is another form.
+size_t parse_plain_xadd(Series::Request args, std::optional<StreamTrim>* trim) {
+  size_t at = 2;
+  if (equals_ignoring_case(args[at], "maxlen")) {
+    const std::string_view sign = args[++at];
+    if (sign == "~" || sign == "=") ++at;
+    const int64_t length = parse_int64(args[at++]).value_or(-1);
+    if (length < 0) return 0;
+    *trim = {.max_length = static_cast<uint64_t>(length), .is_approximate = sign == "~"};
+  }
+  const bool has_pairs = at + 1 < args.size() && (args.size() - at) % 2 != 0;
+  return has_pairs && args[at] == "*" ? at + 1 : 0;
+}
+
+// To trim once, after the last entry, leaves as many entries as to trim after each.
+void xadd_series(Call& call, Series& series) {
+  std::optional<StreamTrim> trim;
+  const size_t fields_at = parse_plain_xadd(call.args, &trim);
+  if (fields_at == 0) return;
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (stream.is_other_type()) return;
+  if (trim && stream.length() > trim->max_length + StreamTrim::kStep) return;  // LIMIT may matter
+  std::vector<Stream::NewEntry> entries;
+  entries.reserve(series.size());
+  for (std::optional<EntryId> id = stream.last_id(); entries.size() < series.size();) {
+    const Series::Request request = series[entries.size()];
+    id = automatic_id(*id, call.now_ms);
+    if (!id || !std::ranges::equal(request.first(fields_at), call.args.first(fields_at))) break;
+    entries.push_back({*id, request.subspan(fields_at)});
+    reply_id(call.reply, *id);
+    series.note_reply(call.reply);
+  }
+  if (entries.empty()) return;
+  stream.add(entries);
+  if (trim) stream.trim(*trim);
+}
+
+void xtrim_command(Call& call) {
+  TrimOptions options(call);
+  const std::optional<size_t> end = options.parse();
+  if (!end) return;
+  if (*end != call.argc()) return reply_syntax_error(call);
+  if (!options.check(/*must_trim=*/true)) return;
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (check_type(call, stream)) reply_count(call, options.apply(stream));
+}
+
+void xdel_command(Call& call) {
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, stream)) return;
+  if (!stream.exists()) return reply_count(call, 0);
+  const std::optional<std::vector<EntryId>> ids = id_arguments(call, 2);
+  if (!ids) return;
+  const uint64_t removed = stream.remove(*ids);
+  if (removed != 0) notify(call, kStreamEvent, "xdel");
+  reply_count(call, removed);
+}
+
+void xlen_command(Call& call) {
+  const StreamReader stream(call.tick, call.db(), call.args[1]);
+  if (check_type(call, stream)) reply_count(call, stream.length());
+}
+
+template <bool kBackwards>
+void xrange_command(Call& call) {
+  const std::optional<IdRange> ids =
+      id_range_arguments(call, call.args[kBackwards ? 3 : 2], call.args[kBackwards ? 2 : 3]);
+  if (!ids) return;
+  std::optional<int64_t> count = INT64_MAX;
+  for (size_t i = 4; i < call.argc(); i += 2) {
+    if (i + 1 == call.argc() || !equals_ignoring_case(call.args[i], "count"))
+      return reply_syntax_error(call);
+    count = int64_argument(call, i + 1);
+    if (!count) return;
+  }
+  const StreamReader stream(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, stream)) return;
+  if (stream.exists() && *count <= 0) return call.reply.null_array();
+  reply_entries(call.reply, stream, *ids, static_cast<uint64_t>(*count), kBackwards);
+}
+
+void xsetid_command(Call& call) {
+  const std::optional<EntryId> id = id_argument(call, call.args[2]);
+  if (!id) return;
+  std::optional<int64_t> added;
+  std::optional<EntryId> deleted = EntryId{};
+  for (size_t i = 3; i < call.argc(); i += 2) {
+    const std::string_view option = i + 1 < call.argc() ? call.args[i] : "";
+    if (equals_ignoring_case(option, "entriesadded")) {
+      added = int64_argument(call, i + 1);
+      if (!added) return;
+      if (*added < 0) return call.reply.error("ERR entries_added must be positive");
+    } else if (equals_ignoring_case(option, "maxdeletedid")) {
+      deleted = id_argument(call, call.args[i + 1]);
+      if (!deleted) return;
+      if (*id < *deleted)
+        return call.reply.error(
+            "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+    } else {
+      return reply_syntax_error(call);
+    }
+  }
+  Stream stream(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, stream)) return;
+  if (!stream.exists()) return call.reply.error(kNoSuchKey);
+  if (*id < stream.top_id())
+    return call.reply.error(
+        "ERR The ID specified in XSETID is smaller than the target stream top item");
+  const StreamCounts counts = stream.counts();
+  const uint64_t total = added ? static_cast<uint64_t>(*added) : counts.added;
+  if (total < counts.length)
+    return call.reply.error(
+        "ERR The entries_added specified in XSETID is smaller than the target stream length");
+  stream.set_counts(*id, total, *deleted == EntryId{} ? counts.max_deleted_id : *deleted);
+  notify(call, kStreamEvent, "xsetid");
+  call.reply.ok();
+}
+
+constexpr CommandSpec kStreamCommands[] = {
+    {.name = "xadd",
+     .arity = -5,
+     .flags = kWrite | kDenyOom | kFast,
+     .keys = {1, 1, 1, "RW update"},
+     .handler = xadd_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Appends an entry to a stream.",
+     .complexity = "O(log N), and as much for each trimmed entry.",
+     .syntax = "key [NOMKSTREAM] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]] id field value "
+               "[field value ...]",
+     .categories = "@write @stream @fast",
+     .tips = "nondeterministic_output",
+     .series_handler = xadd_series},
+    {.name = "xdel",
+     .arity = -3,
+     .flags = kWrite | kFast,
+     .keys = {1, 1, 1, "RW delete"},
+     .handler = xdel_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Removes entries from a stream.",
+     .complexity = "O(log N) for each entry.",
+     .syntax = "key id [id ...]",
+     .categories = "@write @stream @fast"},
+    {.name = "xlen",
+     .arity = 2,
+     .flags = kReadOnly | kFast,
+     .keys = {1, 1, 1, "RO"},
+     .handler = xlen_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Counts the entries of a stream.",
+     .complexity = "O(log N)",
+     .syntax = "key",
+     .categories = "@read @stream @fast"},
+    {.name = "xrange",
+     .arity = -4,
+     .flags = kReadOnly,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = xrange_command<false>,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Lists the entries between two ids.",
+     .complexity = "O(log N + M) for M entries.",
+     .syntax = "key start-id end-id [COUNT count]",
+     .categories = "@read @stream @slow"},
+    {.name = "xrevrange",
+     .arity = -4,
+     .flags = kReadOnly,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = xrange_command<true>,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "As XRANGE, the last entry first.",
+     .complexity = "O(log N + M) for M entries.",
+     .syntax = "key end-id start-id [COUNT count]",
+     .categories = "@read @stream @slow"},
+    {.name = "xsetid",
+     .arity = -3,
+     .flags = kWrite | kDenyOom | kFast,
+     .keys = {1, 1, 1, "RW update"},
+     .handler = xsetid_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Sets the last id of a stream, and its counts.",
+     .complexity = "O(log N)",
+     .syntax = "key last-id [ENTRIESADDED count] [MAXDELETEDID id]",
+     .categories = "@write @stream @fast"},
+    {.name = "xtrim",
+     .arity = -4,
+     .flags = kWrite,
+     .keys = {1, 1, 1, "RW delete"},
+     .handler = xtrim_command,
+     .group = "stream",
+     .since = "5.0.0",
+     .summary = "Removes the oldest entries of a stream.",
+     .complexity = "O(log N) for each entry.",
+     .syntax = "key <MAXLEN|MINID> [=|~] threshold [LIMIT count]",
+     .categories = "@write @stream @slow",
+     .tips = "nondeterministic_output"},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_commands() { return kStreamCommands; }
+
+}  // namespace syntropy

@@ -1,0 +1,254 @@
+// Commands on the bits of a string.
+#include <algorithm>
+
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/key_events.h"
+#include "server/commands/strings/bits.h"
+
+namespace syntropy {
+namespace {
+
+constexpr std::string_view kBadBit = "ERR bit is not an integer or out of range";
+
+enum class IndexUnit : uint8_t { kByte, kBit };
+
+// Reads BYTE or BIT; false after replying with a syntax error.
+bool parse_index_unit(Call& call, std::string_view text, IndexUnit* unit) {
+  if (equals_ignoring_case(text, "bit")) {
+    *unit = IndexUnit::kBit;
+  } else if (equals_ignoring_case(text, "byte")) {
+    *unit = IndexUnit::kByte;
+  } else {
+    reply_syntax_error(call);
+    return false;
+  }
+  return true;
+}
+
+struct BitRange {
+  uint64_t first = 0;
+  uint64_t last = 0;
+};
+
+// Bits of a string of `size` bytes. Negative indexes count from its end; nullopt when the range is
+// empty.
+std::optional<BitRange> to_bit_range(int64_t first, int64_t last, IndexUnit unit, size_t size) {
+  const int64_t bits_per_index = unit == IndexUnit::kBit ? 1 : 8;
+  const int64_t length = static_cast<int64_t>(size) * 8 / bits_per_index;
+  if (first < 0) first = std::max<int64_t>(first + length, 0);
+  if (last < 0) last = std::max<int64_t>(last + length, 0);
+  last = std::min(last, length - 1);
+  if (first > last) return std::nullopt;
+  return BitRange{static_cast<uint64_t>(first * bits_per_index),
+                  static_cast<uint64_t>((last + 1) * bits_per_index - 1)};
+}
+
+// Calls `visit(bytes, bits, before)` for chunks of the string while it returns true. `bits`: those of the
+// range, counted from the chunk's start. `before`: how many bits the string has in front of the chunk.
+template <class Visit>
+void walk_bits(StringReader& string, BitRange range, const Visit& visit) {
+  string.read_chunks(range.first / 8, range.last / 8 - range.first / 8 + 1,
+                     [&](uint64_t offset, std::string_view bytes) {
+                       const uint64_t before = 8 * offset;
+                       const BitRange bits{
+                           std::max(range.first, before) - before,
+                           std::min<uint64_t>(range.last - before, 8 * bytes.size() - 1)};
+                       return visit(bytes, bits, before);
+                     });
+}
+
+void setbit_command(Call& call) {
+  const std::optional<uint64_t> position = parse_bit_offset(call, call.args[2]);
+  if (!position) return;
+  const std::optional<int64_t> bit = int64_argument(call, 3, kBadBit);
+  if (!bit) return;
+  if (*bit != 0 && *bit != 1) return call.reply.error(kBadBit);
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+
+  std::string byte(string.read(*position / 8, 1));
+  const bool old = get_bit(byte, *position % 8);
+  // What changes nothing is no write: a watched key stays untouched, as in Redis.
+  if (byte.empty() || old != (*bit == 1)) {
+    byte.resize(1);
+    set_bit(&byte, *position % 8, *bit == 1);
+    write_range(call.tick, call.db(), call.args[1], *position / 8, byte);
+    notify(call, kStringEvent, call.spec.name);
+  }
+  call.reply.integer(old ? 1 : 0);
+}
+
+void getbit_command(Call& call) {
+  const std::optional<uint64_t> position = parse_bit_offset(call, call.args[2]);
+  if (!position) return;
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  call.reply.integer(get_bit(string.read(*position / 8, 1), *position % 8) ? 1 : 0);
+}
+
+void bitcount_command(Call& call) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!string.exists()) return call.reply.integer(0);  // whatever the other arguments are
+  int64_t first = 0;
+  int64_t last = -1;
+  IndexUnit unit = IndexUnit::kByte;
+  if (call.argc() == 4 || call.argc() == 5) {
+    const std::optional<int64_t> first_given = int64_argument(call, 2);
+    if (!first_given) return;
+    const std::optional<int64_t> last_given = int64_argument(call, 3);
+    if (!last_given) return;
+    first = *first_given;
+    last = *last_given;
+    if (first < 0 && last < 0 && first > last) return call.reply.integer(0);
+    if (call.argc() == 5 && !parse_index_unit(call, call.args[4], &unit)) return;
+  } else if (call.argc() != 2) {
+    return reply_syntax_error(call);
+  }
+  const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
+  if (!range) return call.reply.integer(0);
+  uint64_t count = 0;
+  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t) {
+    count += count_bits(bytes, bits.first, bits.last);
+    return true;
+  });
+  call.reply.integer(static_cast<int64_t>(count));
+}
+
+void bitpos_command(Call& call) {
+  const std::optional<int64_t> bit = int64_argument(call, 2);
+  if (!bit) return;
+  if (*bit != 0 && *bit != 1) return call.reply.error("ERR The bit argument must be 1 or 0.");
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  if (!string.exists()) return call.reply.integer(*bit == 1 ? -1 : 0);
+
+  int64_t first = 0;
+  int64_t last = -1;
+  IndexUnit unit = IndexUnit::kByte;
+  if (call.argc() > 6) return reply_syntax_error(call);
+  if (call.argc() >= 4) {
+    const std::optional<int64_t> first_given = int64_argument(call, 3);
+    if (!first_given) return;
+    first = *first_given;
+  }
+  if (call.argc() == 6 && !parse_index_unit(call, call.args[5], &unit)) return;
+  const bool has_end = call.argc() >= 5;
+  if (has_end) {
+    const std::optional<int64_t> last_given = int64_argument(call, 4);
+    if (!last_given) return;
+    last = *last_given;
+  }
+  const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
+  if (!range) return call.reply.integer(-1);
+  std::optional<uint64_t> found;
+  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t before) {
+    found = find_bit(bytes, *bit == 1, bits.first, bits.last);
+    if (found) *found += before;
+    return !found;
+  });
+  if (found) return call.reply.integer(static_cast<int64_t>(*found));
+  // Without an end, the string is taken as followed by zeros.
+  const bool zero_behind = *bit == 0 && !has_end;
+  call.reply.integer(zero_behind ? static_cast<int64_t>(8 * string.size()) : -1);
+}
+
+void bitop_command(Call& call) {
+  BitOperation operation = BitOperation::kOr;
+  bool invert = false;
+  if (equals_ignoring_case(call.args[1], "and")) {
+    operation = BitOperation::kAnd;
+  } else if (equals_ignoring_case(call.args[1], "xor")) {
+    operation = BitOperation::kXor;
+  } else if (equals_ignoring_case(call.args[1], "not")) {
+    invert = true;
+  } else if (!equals_ignoring_case(call.args[1], "or")) {
+    return reply_syntax_error(call);
+  }
+  if (invert && call.argc() != 4) {
+    return call.reply.error("ERR BITOP NOT must be called with a single source key.");
+  }
+
+  std::string result;
+  for (size_t i = 3; i < call.argc(); ++i) {
+    StringReader string(call.tick, call.db(), call.args[i]);
+    if (!check_type(call, string)) return;
+    if (i == 3) {
+      result.assign(string.all());
+    } else {
+      combine_bits(operation, string.all(), &result);
+    }
+  }
+  if (invert) invert_bits(&result);
+  notify_store(call, kStringEvent, "set", call.args[2], result.size());
+  if (result.empty()) {
+    call.tick.erase(call.db(), call.args[2]);
+  } else {
+    call.tick.put(call.db(), call.args[2], RowKind::kString, result, 0);
+  }
+  call.reply.integer(static_cast<int64_t>(result.size()));
+}
+
+constexpr CommandSpec kBitmapsSpecs[] = {
+    {.name = "bitcount",
+     .arity = -2,
+     .flags = kReadOnly,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = bitcount_command,
+     .group = "bitmap",
+     .since = "2.6.0",
+     .summary = "Counts the set bits of a string or of a range of it.",
+     .complexity = "O(N)",
+     .syntax = "key [start end [BYTE|BIT]]",
+     .categories = "@read @bitmap @slow"},
+    {.name = "bitop",
+     .arity = -4,
+     .flags = kWrite | kDenyOom,
+     .keys = {2, -1, 1, "OW update|RO access"},
+     .handler = bitop_command,
+     .group = "bitmap",
+     .since = "2.6.0",
+     .summary = "Combines strings bit by bit (AND, OR, XOR, NOT) into another key.",
+     .complexity = "O(N)",
+     .syntax = "operation destkey key [key ...]",
+     .categories = "@write @bitmap @slow"},
+    {.name = "bitpos",
+     .arity = -3,
+     .flags = kReadOnly,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = bitpos_command,
+     .group = "bitmap",
+     .since = "2.8.7",
+     .summary = "Finds the first set or clear bit of a string or of a range of it.",
+     .complexity = "O(N)",
+     .syntax = "key bit [start [end [BYTE|BIT]]]",
+     .categories = "@read @bitmap @slow"},
+    {.name = "getbit",
+     .arity = 3,
+     .flags = kReadOnly | kFast,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = getbit_command,
+     .group = "bitmap",
+     .since = "2.2.0",
+     .summary = "Returns one bit of a string; 0 beyond its end.",
+     .complexity = "O(1)",
+     .syntax = "key offset",
+     .categories = "@read @bitmap @fast"},
+    {.name = "setbit",
+     .arity = 4,
+     .flags = kWrite | kDenyOom,
+     .keys = {1, 1, 1, "RW access update"},
+     .handler = setbit_command,
+     .group = "bitmap",
+     .since = "2.2.0",
+     .summary = "Sets or clears one bit of a string, growing it with zero bytes.",
+     .complexity = "O(N) where N is the length of the string.",
+     .syntax = "key offset value",
+     .categories = "@write @bitmap @slow"},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> bitmap_commands() { return kBitmapsSpecs; }
+
+}  // namespace syntropy

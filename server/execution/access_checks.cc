@@ -1,0 +1,214 @@
+#include "server/execution/access_checks.h"
+
+#include <fmt/format.h>
+
+#include "server/commands/connection/client_commands.h"
+#include "server/commands/table.h"
+#include "server/commands/unknown_command.h"
+#include "server/config/config_store.h"
+#include "server/execution/requested_keys.h"
+#include "server/services/clients/pubsub.h"
+#include "server/services/scripts/script_attempt.h"
+#include "storage/base/clock.h"
+
+namespace syntropy {
+namespace {
+
+// What a key's flags ask for, as Redis' documentation of key specifications has it.
+uint8_t access_of_flags(std::string_view flags) {
+  const auto has = [&](std::string_view flag) { return flags.find(flag) != flags.npos; };
+  return (has("access") ? kReadsKey : 0) |
+         (has("update") || has("insert") || has("delete") ? kWritesKey : 0);
+}
+
+// The same for all keys of a command, by its index; nullopt if it depends on the key or the request.
+std::vector<std::optional<uint8_t>> uniform_accesses() {
+  std::vector<std::optional<uint8_t>> accesses(command_count());
+  for (size_t i = 0; i < accesses.size(); ++i) {
+    const std::string_view flags = command_at(i).keys.flags;
+    if (command_at(i).find_keys == nullptr && flags.find('|') == flags.npos &&
+        flags.find("variable_flags") == flags.npos)
+      accesses[i] = access_of_flags(flags);
+  }
+  return accesses;
+}
+
+// Whether the command names one key, at `keys.first`, and nothing else that needs a right.
+bool has_one_key(const CommandSpec& spec) {
+  return spec.keys.first > 0 && spec.keys.last == spec.keys.first && spec.keys.count_at == 0 &&
+         (spec.flags & kPubSub) == 0;
+}
+
+void find_channels(std::string_view command, std::span<const std::string_view> args,
+                   AccessRequest* request) {
+  request->channels_are_patterns = command == "psubscribe";
+  if ((command == "publish" || command == "spublish") && args.size() > 1)
+    request->channels = args.subspan(1, 1);
+  if (command == "subscribe" || command == "ssubscribe" || command == "psubscribe")
+    request->channels = args.subspan(1);
+}
+
+std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path) {
+  const auto by_reason = [&](std::string_view of_command, std::string_view of_key,
+                             std::string_view of_channel) {
+    if (reason == Denial::Reason::kCommand) return std::string(of_command);
+    return std::string(reason == Denial::Reason::kKey ? of_key : of_channel);
+  };
+  constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
+  if (path == AccessPath::kScript) {
+    return "ERR The user executing the script can't " +
+           by_reason("run this command or subcommand",
+                     "access at least one of the keys mentioned in the command arguments",
+                     "publish to the channel mentioned in the command");
+  }
+  if (path == AccessPath::kExec) {
+    return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+           "EXEC call. This command is no longer allowed for the following reason: no permission "
+           "to " +
+           by_reason("execute the command or subcommand", "touch the specified keys", kOfChannels);
+  }
+  return "NOPERM this user has no permissions to " +
+         by_reason(fmt::format("run the '{}' command", command),
+                   "access one of the keys used as arguments", kOfChannels);
+}
+
+void note_denial(const ServerContext& server, Client& client, const Denial& denial,
+                 std::string_view user, bool in_script) {
+  const char* const context = client.in_multi || client.in_transaction ? "multi" : "toplevel";
+  const DenialLog::Entry entry{denial.reason,
+                               in_script ? "lua" : context,
+                               std::string(denial.object.substr(0, DenialLog::kMostTextBytes)),
+                               std::string(user),
+                               describe_client(client, server.clock.monotonic_us() / 1000),
+                               server.clock.wall_ms()};
+  const auto add = [&server, entry] {
+    server.access->denials().add(entry, server.config.current()->security.acl_log_max_len);
+  };
+  if (client.attempt == nullptr) return add();
+  client.attempt->once(add, entry.object.size() + entry.user.size() + entry.client.size());
+}
+
+void assign_user(Client& client, UserPtr user) {
+  const std::lock_guard lock(client.shared.mutex);
+  client.shared.user = user->name();
+  client.user = std::move(user);
+  client.user_generation = 0;
+}
+
+bool has_lost_channel(const ServerContext& server, const Client& client, const User& user) {
+  for (const Listening kind :
+       {Listening::kChannel, Listening::kPattern, Listening::kShardChannel}) {
+    for (const std::string& name : server.pubsub.names_of(client, kind)) {
+      if (!user.allows_channel(name, kind == Listening::kPattern)) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+CommandCatalog command_catalog() {
+  CommandCatalog catalog;
+  for (size_t i = 0; i < command_count(); ++i)
+    catalog.commands.push_back({full_name(command_at(i)), command_at(i).categories});
+  catalog.is_absent = [](std::string_view name) { return !lacking(name).empty(); };
+  return catalog;
+}
+
+Denial check_access(const User& user, const CommandSpec& spec,
+                    std::span<const std::string_view> args, bool reads_any_key) {
+  if ((spec.flags & kNoAuth) != 0) return {};
+  static const std::vector<std::optional<uint8_t>> kUniform = uniform_accesses();
+  const size_t command = command_index(spec);
+  // Most requests have one key, and are allowed.
+  if (const auto at = static_cast<size_t>(spec.keys.first);
+      has_one_key(spec) && kUniform[command] && at < args.size() && !reads_any_key &&
+      user.selectors().front().allows(command, {args[at], *kUniform[command]}))
+    return {};
+  constexpr size_t kKeptKeys = 1024;
+  thread_local AccessRequest request;
+  request.command = command;
+  request.first_argument = args.size() > 1 ? args[1] : std::string_view();
+  request.reads_any_key = reads_any_key;
+  request.keys.clear();
+  request.channels = {};
+  if ((spec.flags & kPubSub) != 0) {
+    find_channels(full_name(spec), args, &request);
+  } else if (const std::optional<uint8_t> access = kUniform[request.command]) {
+    for_each_key(spec, args, [&](std::string_view key) { request.keys.push_back({key, *access}); });
+  } else {
+    for (const RequestedKey& key : requested_keys(spec, args))
+      request.keys.push_back({key.name, access_of_flags(key.flags)});
+  }
+  Denial denial = user.check(request);
+  if (request.keys.capacity() > kKeptKeys) request = {};
+  if (denial.reason == Denial::Reason::kCommand) denial.object = full_name(spec);
+  return denial;
+}
+
+const User* restricted_user(const ServerContext& server, const Client& client) {
+  if (!client.user) return nullptr;
+  if (const uint64_t generation = server.access->generation();
+      generation != client.user_generation) {
+    client.user_generation = generation;
+    const UserPtr user = server.access->find(client.user->name());
+    client.user = user ? user : std::make_shared<User>(client.user->name());
+  }
+  return client.user->allows_everything() ? nullptr : client.user.get();
+}
+
+Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,
+                    std::span<const std::string_view> args, bool reads_any_key) {
+  const bool in_script = client.attempt != nullptr && client.attempt->in_script;
+  if (in_script && client.script_user) {
+    if (const Denial denial = check_access(*client.script_user, spec, args, reads_any_key))
+      return denial;
+  }
+  // A script keeps the rights with which it began, or half of it might be done.
+  const User* const user = in_script ? client.user.get() : restricted_user(server, client);
+  return user == nullptr || user->allows_everything()
+             ? Denial()
+             : check_access(*user, spec, args, reads_any_key);
+}
+
+std::string access_refusal(const ServerContext& server, Client& client, const CommandSpec& spec,
+                           std::span<const std::string_view> args, AccessPath path) {
+  const Denial denial = check_access(server, client, spec, args);
+  if (!denial) return {};
+  const bool in_script = path == AccessPath::kScript;
+  note_denial(server, client, denial,
+              (in_script && client.script_user ? client.script_user : client.user)->name(),
+              in_script);
+  return denial_error(denial.reason, full_name(spec), path);
+}
+
+bool log_in(const ServerContext& server, Client& client, std::string_view name,
+            std::string_view password) {
+  UserPtr user = server.access->find(name);
+  if (!user || !user->accepts(password)) {
+    note_denial(server, client, {Denial::Reason::kAuth, 0, "AUTH"}, name, /*in_script=*/false);
+    return false;
+  }
+  assign_user(client, std::move(user));
+  return client.authenticated = true;
+}
+
+void log_out(const ServerContext& server, Client& client) {
+  assign_user(client, server.access->default_user());
+  client.script_user.reset();
+  client.authenticated = client.user->is_open();
+}
+
+void close_revoked_clients(const ServerContext& server, Client* asking) {
+  for (const std::shared_ptr<Client>& client : server.clients.all()) {
+    const UserPtr user = server.access->find(client->shared.copy_user());
+    if (user && !(is_listening(*client) && has_lost_channel(server, *client, *user))) continue;
+    if (client.get() == asking) {
+      client->close_after_reply = true;
+    } else if (client->request_close) {
+      client->request_close();
+    }
+  }
+}
+
+}  // namespace syntropy

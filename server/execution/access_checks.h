@@ -1,0 +1,45 @@
+// Holds requests against users (server/services/access). Every way to a command passes access_refusal(): the dispatcher before it
+// runs, queues or forwards a request, EXEC again for each queued one, and a script for each call.
+//
+// Thread safety: a client's own thread. Functions without a client, and close_revoked_clients(), from any thread.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/execution/command.h"
+#include "server/execution/context.h"
+#include "server/services/access/access_control.h"
+
+namespace syntropy {
+
+enum class AccessPath : uint8_t { kRequest, kExec, kScript };
+
+/// By command_index().
+CommandCatalog command_catalog();
+
+/// The result points into `args`.
+Denial check_access(const User& user, const CommandSpec& spec,
+                    std::span<const std::string_view> args, bool reads_any_key = false);
+Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,
+                    std::span<const std::string_view> args, bool reads_any_key = false);
+
+/// The client's user as it is now; null if it may do everything.
+const User* restricted_user(const ServerContext& server, const Client& client);
+
+/// Redis' error, which is noted for ACL LOG; empty if the request is allowed.
+std::string access_refusal(const ServerContext& server, Client& client, const CommandSpec& spec,
+                           std::span<const std::string_view> args, AccessPath path);
+
+/// If the password is wrong, that is noted for ACL LOG, and the client stays who it was.
+bool log_in(const ServerContext& server, Client& client, std::string_view name,
+            std::string_view password);
+/// The client becomes "default", and is authenticated if that needs no password.
+void log_out(const ServerContext& server, Client& client);
+
+/// After a change of users: closes the clients whose user is gone, or that listen to a channel they have lost.
+/// `asking` gets its reply first.
+void close_revoked_clients(const ServerContext& server, Client* asking = nullptr);
+
+}  // namespace syntropy

@@ -1,0 +1,159 @@
+// ServerContext: what a command handler can reach beyond its rows.
+//
+// Owned by the node (server/node/server.h), which outlives every call. Everything that is reached
+// through it is safe for use from any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "server/services/clients/login_throttle.h"
+#include "server/system/tls.h"
+
+namespace syntropy {
+
+class AccessControl;
+class Clock;
+class ConfigStore;
+class Durability;
+class ProxyPool;
+class PubSub;
+class PurgePolicy;
+class ClientRegistry;
+class Cluster;
+class ReplicaFeed;
+class RowTrees;
+class Engine;
+class Evictor;
+class Follower;
+class HealthBoard;
+class KeyWatch;
+class Keyspace;
+class LatencyMonitor;
+struct Scripting;
+class SlowLog;
+class Snapshots;
+class ServerStats;
+class StoreRewriter;
+
+/// CLIENT PAUSE, and the pause of writes in which a replica takes a primary's place.
+class PauseState {
+ public:
+  enum class Mode { kWrite, kAll };
+
+  /// Pauses until then (wall ms). As in Redis, a pause in force is only ever made longer and
+  /// stricter by another one.
+  void pause(uint64_t now_ms, uint64_t until_ms, Mode mode);
+  void unpause();
+  /// The same for writes, beside it: neither ends the other.
+  void pause_for_failover(uint64_t until_ms) { failover_until_ms_.store(until_ms); }
+  void end_failover() { failover_until_ms_.store(0); }
+  /// Whether a command has to wait; `is_write`: it (or its transaction) writes.
+  bool holds(uint64_t now_ms, bool is_write) const;
+  uint64_t until_ms() const { return until_ms_.load(std::memory_order_relaxed); }
+
+ private:
+  std::mutex mutex_;
+  std::atomic<uint64_t> until_ms_{0};
+  std::atomic<bool> all_{false};
+  std::atomic<uint64_t> failover_until_ms_{0};
+};
+
+/// See server/services/clients/key_watch.h.
+std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
+                                         ClientRegistry& clients);
+
+struct ShutdownRequest {
+  bool save = false;  // SHUTDOWN SAVE: flush to table files first; the data are durable either way
+  bool force = false;
+};
+
+/// Without scripts (server/services/scripts/scripting.h).
+std::shared_ptr<Scripting> make_scripting();
+
+/// Without a limit (server/services/upkeep/evictor.h).
+std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace);
+/// See server/services/upkeep/store_rewriter.h.
+std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
+
+/// See server/services/access/access_control.h.
+std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock);
+/// See server/services/health/health_board.h.
+std::shared_ptr<HealthBoard> make_health_board();
+
+/// An atomic that can be copied while the context is being made.
+template <class T>
+struct ContextAtomic : std::atomic<T> {
+  ContextAtomic(T value) : std::atomic<T>(value) {}
+  ContextAtomic(const ContextAtomic& other) : std::atomic<T>(other.load()) {}
+  using std::atomic<T>::operator=;
+};
+
+struct ServerContext {
+  ConfigStore& config;
+  Keyspace& keyspace;
+  Engine& engine;
+  Clock& clock;
+  ClientRegistry& clients;
+  PubSub& pubsub;
+  ServerStats& stats;
+  SlowLog& slowlog;
+  LatencyMonitor& latency;
+  Snapshots& snapshots;
+  PauseState& pause;
+  Durability& durability;
+  const PurgePolicy& purge;
+
+  std::string run_id;       // 40 hex digits, new at every start
+  std::string config_file;  // absolute, or empty
+  std::string executable;
+  ContextAtomic<uint16_t> port = 0;  // for clients; 0: none
+  uint64_t started_ms = 0;           // wall
+  size_t io_threads = 1;
+
+  /// Ends the process in good order, soon. Empty: the node is part of a program, which alone may.
+  std::function<void(ShutdownRequest)> shutdown;
+  /// Of io_threads, those that serve clients at the moment.
+  std::function<size_t()> active_io_threads;
+  /// Makes every I/O thread stop for that long (DEBUG SLEEP).
+  std::function<void(uint64_t micros)> stall;
+  /// Holds up who guesses passwords.
+  std::unique_ptr<LoginThrottle> logins = std::make_unique<LoginThrottle>();
+  /// Never null.
+  std::shared_ptr<Scripting> scripting = make_scripting();
+  /// Never null.
+  std::shared_ptr<AccessControl> access = make_access_control(config, clock);
+  /// Never null.
+  std::shared_ptr<TlsContexts> tls = std::make_shared<TlsContexts>();
+  /// Reads the files of TLS again. On an error the old certificates stay in use.
+  std::function<Status()> reload_certificates = {};
+  /// In a cluster: CLUSTER SECRET. Sets the secret if one is given, and returns it.
+  std::function<Result<std::string>(std::optional<std::string_view>)> cluster_secret = {};
+  /// Null unless the node is part of a cluster (cluster-enabled).
+  Cluster* cluster = nullptr;
+  /// Null unless in a cluster: what clients that know none have for others goes by it.
+  ProxyPool* proxy = nullptr;
+  /// Null in a cluster.
+  Follower* follower = nullptr;
+  /// Null while the node starts.
+  ReplicaFeed* feed = nullptr;
+  /// Null when the node keeps no trees ('merkle-trees no').
+  RowTrees* trees = nullptr;
+  /// Never null.
+  std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
+  /// Never null.
+  std::shared_ptr<Evictor> evictor = make_evictor(keyspace);
+  /// Never null.
+  std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
+  /// Never null.
+  std::shared_ptr<HealthBoard> health = make_health_board();
+  /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
+  ContextAtomic<bool> expires_actively = true;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,103 @@
+// Values of all types that there are here, in Redis' RDB format: what DUMP, RESTORE, MIGRATE, dumps and
+// their import move.
+//
+//   string  type 0          server/protocol/rdb/rdb_string.h
+//   hash    type 4          length *(string string)
+//           type 24         min:u64 length *(length string string)       fields may expire: min + n - 1;
+//                                                                        0: never
+//           9, 13, 16       one string: zipmap, ziplist, listpack        (packed_lists.h)
+//           22, 23, 25      as 24 without min, n being the time; listpacks of name, value and time
+//           Valkey's 22     length *(string string expiry:i64)           -1: never
+//   set     type 2          length *string
+//           11, 20          one string: intset, listpack
+//   list    type 1          length *string
+//           10              one string: ziplist
+//           14, 18          length *ziplist; length *(1 string | 2 listpack)
+//   sorted  type 5          length *(string score:f64)
+//   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
+//           12, 17          one string: ziplist, listpack
+//   stream  15, 19, 21, 26, 27   server/protocol/rdb/rdb_stream.h
+//
+// Written are 0, 1, 2, 4, 5 and 19, the forms that the most versions read. A hash with a field that
+// expires is written as its RdbDialect says.
+//
+// A few compressed bytes can stand for millions of elements. So a large value is first checked and
+// counted without keeping its elements, and only then unpacked.
+//
+// Thread safety: pure functions and values.
+// Source: as server/protocol/rdb/packed_lists.h.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/status.h"
+#include "storage/base/stream_content.h"
+
+namespace syntropy {
+
+enum class RdbType : uint8_t { kString, kHash, kSet, kList, kSortedSet, kStream };
+
+struct RdbElement {
+  std::string name;            // a field, a member, or the element of a list
+  std::string value;           // of a hash's field
+  uint64_t expires_at_ms = 0;  // the same; 0: never
+  double score = 0;            // not NaN
+};
+
+struct RdbValue {
+  RdbType type = RdbType::kString;
+  std::string text;                  // of a string
+  std::vector<RdbElement> elements;  // of a hash, set, list or sorted set
+  StreamContent stream = {};
+
+  /// Whether no key can hold it.
+  bool is_empty() const {
+    return type != RdbType::kString && type != RdbType::kStream && elements.empty();
+  }
+};
+
+/// Who can read what is written. They differ in how they take fields that expire.
+enum class RdbDialect : uint8_t {
+  kRedis70,  // version 10, for all servers: the expiry of fields is left out
+  kRedis74,  // version 12, type 24
+  kValkey9,  // version 80, type 22
+};
+
+/// Writes a hash, set, list or sorted set, one element at a time.
+class RdbElementWriter {
+ public:
+  /// `first_expiry_ms`: of the field that expires first; 0: none does.
+  RdbElementWriter(RdbType type, uint64_t first_expiry_ms, RdbDialect dialect);
+
+  uint8_t rdb_type() const { return rdb_type_; }
+  /// Appends what comes between the type and the elements, of which exactly `count` must follow.
+  void begin(std::string* out, uint64_t count) const;
+  void add(std::string* out, const RdbElement& element) const;
+
+ private:
+  const uint64_t first_expiry_ms_;
+  const uint8_t rdb_type_;
+};
+
+/// Which of the types above it is written as, in the dialect kRedis74.
+uint8_t rdb_type_of(const RdbValue& value);
+/// The payload that DUMP answers. Its version is the lowest that has the type.
+std::string encode_dump_value(const RdbValue& value);
+
+/// Whether values of that type are read here. Valkey means something else by some.
+bool is_known_rdb_type(uint8_t type, bool valkey);
+
+/// The value of that type that `body` is.
+///   kInvalidArgument  a type that has no place here, which the message names; or a collection that is
+///                     too large to be written (storage/base/limits.h)
+///   kCorruption       ill-formed, with bytes left over, an element named twice, or above `max_bytes`
+///                     in all
+Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
+                                bool valkey = false);
+/// The same of a payload that verify_dump_payload() accepted. There, no elements are kCorruption.
+Result<RdbValue> decode_dump_value(std::string_view payload, size_t max_bytes);
+
+}  // namespace syntropy

@@ -1,0 +1,23 @@
+// The users that the configuration defines: by `aclfile` or `user` lines, and by `requirepass`.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include "server/config/config.h"
+#include "server/services/access/user.h"
+
+namespace syntropy {
+
+/// The result has "default". An error names the file and the line, or the user.
+Result<Users> read_users(const Config& config, const CommandCatalog& catalog);
+
+/// Whether a node of a cluster can read what it has stored in `dir` about changed users.
+Status check_user_changes(const std::string& dir);
+
+/// "user name rules", as in ACL LIST and `aclfile`.
+std::string user_line(const User& user);
+
+/// Changes `user` lines and `requirepass` so that read_users() gives these users.
+void express_users(const Users& users, SecurityConfig* security);
+
+}  // namespace syntropy

@@ -1,0 +1,229 @@
+// Client: what the server knows of one connection, apart from its socket.
+//
+// Thread safety: a client belongs to the I/O thread that serves it. Other threads may only read
+// `shared` (atomics and strings under its mutex, for CLIENT LIST and INFO) and call request_close.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/config/write_acks.h"
+
+namespace syntropy {
+
+struct CommandSpec;
+class User;
+struct Waiter;
+
+/// CLIENT TRACKING.
+enum class TrackingMode : uint8_t { kOff, kAllReads, kOptIn, kOptOut, kBroadcast };
+
+/// The part that other threads read.
+struct ClientShared {
+  std::atomic<uint32_t> db{0};
+  std::atomic<int> protocol{2};
+  std::atomic<int> queued{-1};  // commands queued by MULTI; -1 outside
+  std::atomic<uint32_t> watched{0};
+  std::atomic<uint64_t> last_active_ms{0};  // monotonic
+  // What it makes the node hold, in bytes; all of it together is held_bytes().
+  std::atomic<uint64_t> query_bytes{0};        // unparsed input
+  std::atomic<uint64_t> output_bytes{0};       // replies not yet taken by the kernel
+  std::atomic<uint64_t> transaction_bytes{0};  // what MULTI queues and WATCH watches
+  std::atomic<uint64_t> listening_bytes{0};    // names of channels and patterns
+  std::atomic<uint64_t> forwarded_bytes{0};    // requests at other nodes, and replies to them
+  std::atomic<uint64_t> other_bytes{0};        // spare room in buffers, a worker's arguments
+  std::atomic<uint64_t> total_in{0};           // bytes received so far
+  std::atomic<uint64_t> total_out{0};
+  std::atomic<const CommandSpec*> last_command{nullptr};
+  /// To how many channels, patterns and shard channels it listens (pubsub.h's Listening).
+  std::array<std::atomic<uint32_t>, 3> listening{};
+  std::atomic<bool> monitor{false};
+  std::atomic<bool> replica{false};  // it gets the stream of writes (replica_feed.h)
+  std::atomic<bool> no_evict{false};
+  std::atomic<bool> no_touch{false};
+  std::atomic<bool> blocked{false};  // parked: waits for a fetch, a worker or the end of a pause
+  std::atomic<bool> closing{false};
+  std::atomic<bool> unix_socket{false};
+  std::atomic<bool> readonly{false};  // READONLY: a replica answers its reads
+
+  std::atomic<TrackingMode> tracking{TrackingMode::kOff};
+  std::atomic<int64_t> redirect{-1};  // as CLIENT GETREDIR tells it
+  std::atomic<bool> redirect_broken{false};
+
+  std::mutex mutex;  // guards the strings
+  std::string name;
+  std::string user = "default";
+  std::string lib_name;
+  std::string lib_version;
+
+  std::string copy_user() {
+    std::lock_guard lock(mutex);
+    return user;
+  }
+  std::string copy_name() {
+    std::lock_guard lock(mutex);
+    return name;
+  }
+};
+
+/// A key watched by WATCH and what it was then (Tick::fingerprint, latest_stamp).
+struct WatchedKey {
+  uint16_t db;
+  std::string key;
+  uint64_t fingerprint;
+  uint64_t since;
+  std::shared_ptr<const void> token = nullptr;  // KeyWatch::watch_token(), if the key is here
+};
+
+class ReconcileConversation;
+class ScriptAttempt;
+
+struct QueuedCommand {
+  const CommandSpec* spec;
+  std::vector<std::string> args;
+};
+
+struct Client {
+  uint64_t id = 0;
+  std::string address;        // ip:port or path:0, of the peer
+  std::string local_address;  // of our side
+  int fd = -1;                // for CLIENT LIST only
+  uint64_t connected_ms = 0;  // monotonic
+  /// Whom its wrong passwords count for: an IPv4 address, or the first half of an IPv6 address,
+  /// for who has one of these has them all. 0: this machine's.
+  uint64_t network = 0;
+
+  int protocol = 2;
+  uint16_t db = 0;
+  bool is_extra = false;     // let in although there were 'maxclients', to administer the node
+  bool is_upstream = false;  // it stands for the redis-server that this node follows
+  bool authenticated = false;
+  /// Null: it is this node or another one, and may do everything (server/execution/access_checks.h).
+  mutable std::shared_ptr<const User> user;
+  mutable uint64_t user_generation = 0;  // when `user` was looked up
+  /// Further limits its scripts, when a node forwards those for a client. Mostly null.
+  std::shared_ptr<const User> script_user;
+  uint64_t stranger_since_ms = 0;  // monotonic; while it isn't authenticated
+  uint64_t login_ticket = 0;       // not 0: its password is yet to be looked at (login_throttle.h)
+  bool login_failed = false;       // its last password was wrong
+  std::optional<WriteAcks> write_acks;  // unset: as cluster-write-acks says
+
+  // Transactions.
+  bool in_multi = false;
+  bool in_transaction = false;  // EXEC or a script is executing commands
+  bool exec_aborted = false;    // a queued command was refused: EXEC answers EXECABORT
+  size_t held_bytes = 0;        // by the queue and the watched keys, about
+  std::vector<QueuedCommand> queue;
+  std::vector<WatchedKey> watched;
+  /// Not null while a script runs, or a transaction that has one.
+  ScriptAttempt* attempt = nullptr;
+
+  // Cluster mode.
+  bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
+  uint8_t asking = 0;    // ASKING goes for the next command: 2 while it runs, 1 for that one
+  /// Set by WAIT, outside of transactions: the connection waits, and the count is its reply.
+  struct ReplicaWait {
+    uint64_t replicas = 0;
+    uint64_t timeout_ms = 0;  // 0: never
+  };
+  std::optional<ReplicaWait> replica_wait;
+
+  /// Set by a blocking command that has found nothing, until the wait ends (waiters.h).
+  std::shared_ptr<Waiter> waiter;
+  /// Set if this stands in for a waiting client: the key that has elements now.
+  std::optional<std::string_view> served_key;
+  uint8_t caching = 0;  // CLIENT CACHING goes for the next command, as `asking` does
+
+  enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
+  ReplyMode reply_mode = ReplyMode::kOn;
+  /// While replies are off: of the command at hand, what is sent all the same, as it was written.
+  std::string pushes;
+
+  /// What REPLCONF said before SYNC.
+  struct DumpOptions {
+    bool follows = false;       // it is a server that would follow this one
+    bool dump_only = false;     // no commands are wanted behind the dump
+    bool marked = false;        // its end is told by a mark, else its length is told first
+    bool without_keys = false;  // only functions are wanted
+    bool without_functions = false;
+    std::string host;  // where it says that it listens
+    uint16_t port = 0;
+  };
+  DumpOptions dump_options;
+
+  /// What RECONCILE has begun on this connection.
+  std::shared_ptr<ReconcileConversation> reconcile;
+
+  bool close_after_reply = false;
+  bool close_unanswered = false;  // with close_after_reply: what was answered isn't sent either
+
+  ClientShared shared;
+
+  /// Closes the connection from any thread, soon. Set once before the client is registered.
+  std::function<void()> request_close;
+  /// Sends bytes outside of a reply (MONITOR lines, pushes), from any thread, soon.
+  std::function<void(std::string)> push;
+  /// Answers the request that waits, from any thread, soon. For whoever has got it from Waiters::take().
+  std::function<void(std::string reply)> end_wait;
+};
+
+/// Whether it is to hear when what the command at hand reads changes.
+inline bool tracks_reads(const Client& client) {
+  const TrackingMode mode = client.shared.tracking;
+  return mode == TrackingMode::kAllReads ||
+         mode == (client.caching != 0 ? TrackingMode::kOptIn : TrackingMode::kOptOut);
+}
+
+/// Memory that the client makes the node hold, beyond what each connection takes: what
+/// maxmemory-clients bounds. In bytes. Any thread.
+uint64_t held_bytes(Client& client);
+
+/// Whether it listens to anything (Pub/Sub). Any thread.
+inline bool is_listening(const Client& client) {
+  for (const std::atomic<uint32_t>& count : client.shared.listening) {
+    if (count.load(std::memory_order_relaxed) != 0) return true;
+  }
+  return false;
+}
+
+/// Whether the command at hand gets no reply (CLIENT REPLY).
+inline bool is_silent(const Client& client) {
+  return client.reply_mode == Client::ReplyMode::kOff ||
+         client.reply_mode == Client::ReplyMode::kSkipThis;
+}
+
+/// All clients of the server.
+/// Thread safety: any thread.
+class ClientRegistry {
+ public:
+  /// Gives the client its id (growing, never reused) and lists it.
+  void add(const std::shared_ptr<Client>& client);
+  void remove(uint64_t id);
+  std::shared_ptr<Client> find(uint64_t id) const;
+  /// In the order of ids.
+  std::vector<std::shared_ptr<Client>> all() const;
+  size_t size() const;
+  size_t blocked() const;
+
+  /// Those that asked for MONITOR. The count is cheap enough to be asked before every command.
+  bool has_monitors() const { return monitors_.load(std::memory_order_relaxed) != 0; }
+  void set_monitor(Client& client, bool on);
+  std::vector<std::shared_ptr<Client>> monitors() const;
+
+ private:
+  mutable std::mutex mutex_;
+  uint64_t next_id_ = 1;
+  std::vector<std::shared_ptr<Client>> clients_;     // by id
+  std::vector<std::shared_ptr<Client>> monitoring_;  // those with shared.monitor set
+  std::atomic<size_t> monitors_{0};  // monitoring_.size(), readable without the mutex
+};
+
+}  // namespace syntropy

@@ -1,0 +1,42 @@
+#include "server/services/clients/key_watch.h"
+
+#include "server/execution/context.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+
+std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
+                                         ClientRegistry& clients) {
+  return std::make_shared<KeyWatch>(keyspace.shared().interest, pubsub, clients);
+}
+
+KeyWatch::KeyWatch(KeyInterest& interest, PubSub& pubsub, ClientRegistry& clients)
+    : interest_(interest), pubsub_(pubsub), waiters_(interest), tracking_(interest, clients) {
+  interest_.listener = this;
+}
+
+KeyWatch::~KeyWatch() {
+  interest_.in_events = 0;
+  interest_.in_fills = 0;
+  interest_.listener = nullptr;
+}
+
+void KeyWatch::set_notifications(uint32_t classes) {
+  if ((classes & (kKeyspaceChannels | kKeyeventChannels)) == 0) classes = 0;
+  if (classes != 0) ++interest_.in_events;
+  if (classes_.exchange(classes) != 0) --interest_.in_events;
+}
+
+void KeyWatch::committed(const KeyChanges& changes) {
+  waiters_.signal(changes.filled, /*wakes=*/true);
+  tracking_.invalidate(changes);
+  for (const KeyEvent& event : changes.events) {
+    if (!publishes(event.type)) continue;
+    const std::string db = std::to_string(event.db) + "__:";
+    if (publishes(kKeyspaceChannels)) pubsub_.publish("__keyspace@" + db + event.key, event.name);
+    if (publishes(kKeyeventChannels))
+      pubsub_.publish("__keyevent@" + db + std::string(event.name), event.key);
+  }
+}
+
+}  // namespace syntropy

@@ -1,0 +1,45 @@
+// KeyWatch: hands the keyspace's stream of changes (storage/keyspace/commit/key_changes.h) to waiting clients,
+// to clients that cache, and as keyspace notifications to Pub/Sub.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include "server/services/clients/pubsub.h"
+#include "server/services/clients/tracking.h"
+#include "server/services/clients/waiters.h"
+
+namespace syntropy {
+
+class KeyWatch final : public KeyListener {
+ public:
+  /// All must outlive this. No tick may run while it is made or destroyed.
+  KeyWatch(KeyInterest& interest, PubSub& pubsub, ClientRegistry& clients);
+  ~KeyWatch() override;
+
+  Waiters& waiters() { return waiters_; }
+  Tracking& tracking() { return tracking_; }
+
+  /// The option notify-keyspace-events, as bits of EventClass. One thread at a time.
+  void set_notifications(uint32_t classes);
+  bool publishes(EventClass type) const { return (classes_ & type) != 0; }
+
+  /// Each key that WATCH watches holds one. While any does, keys that come and go must leave a trace.
+  std::shared_ptr<const void> watch_token() const { return watch_token_; }
+  bool has_watched_keys() const { return watch_token_.use_count() > 1; }
+
+  void committed(const KeyChanges& changes) override;
+
+ private:
+  KeyInterest& interest_;
+  PubSub& pubsub_;
+  Waiters waiters_;
+  Tracking tracking_;
+  std::atomic<uint32_t> classes_{0};
+  const std::shared_ptr<const void> watch_token_ = std::make_shared<char>();
+};
+
+}  // namespace syntropy

@@ -1,0 +1,123 @@
+#include "server/services/health/health_facts.h"
+
+#include <sys/statvfs.h>
+
+#include <algorithm>
+
+#include "server/cluster/cluster.h"
+#include "server/config/config_store.h"
+#include "server/services/clients/client.h"
+#include "server/services/follower.h"
+#include "server/services/health/health_board.h"
+#include "server/services/stats/stats.h"
+#include "server/services/upkeep/evictor.h"
+#include "server/services/upkeep/snapshots.h"
+#include "storage/base/clock.h"
+#include "storage/engine/durability.h"
+#include "storage/engine/engine.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+namespace {
+
+void add_store_facts(const ServerContext& server, HealthFacts* facts) {
+  facts->disk_error = server.engine.health().message();
+  facts->sync_failed = !server.durability.last_sync_ok();
+  facts->snapshot_failed = !server.snapshots.info().last_ok;
+  facts->store_full = server.evictor->is_full();
+  facts->free_bytes = free_disk_bytes(server);
+  const EngineStats engine = server.engine.stats();
+  facts->write_stalled = engine.write_stalled;
+  facts->store_bytes = engine.disk_bytes;
+  const InfoFields more(engine.more.begin(), engine.more.end());
+  facts->disk_recoveries = static_cast<uint64_t>(field_number(more, "rocksdb_recoveries"));
+  facts->tail_dropped = field_number(more, "rocksdb_unsynced_tail_dropped_at_start") != 0;
+  const KeyspaceStats keyspace = server.keyspace.stats();
+  if (keyspace.clock_refusals != 0) facts->refused_drift_ms = keyspace.clock_worst_drift_ms;
+}
+
+void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
+  // While the node starts, its routing has no nodes.
+  facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
+                                                server.clock.lease_ms(), server.clock.wall_ms());
+  facts->covered = routing.covered;
+  const ReplicationStatus replication = server.cluster->replication();
+  for (const Routing::Node& node : routing.nodes) {
+    const std::string address = known_address(node);
+    if (node.id == routing.self) facts->address = address;
+    const auto has_caught_up = [&](const ReplicationStatus::Replica& replica) {
+      return replica.id == node.id && replica.caught_up;
+    };
+    facts->members.push_back(
+        {.address = address.empty() ? node.id.hex() : address,
+         .shard = server.health->shard_of(node.id).hex(),
+         .failed = node.failed,
+         .is_behind = node.primary == routing.self &&
+                      std::ranges::none_of(replication.replicas, has_caught_up),
+         .is_old = node.formats < kNewestFormatLevel});
+  }
+  for (const uint16_t owner : routing.owner) {
+    if (owner < facts->members.size()) ++facts->members[owner].slots;
+  }
+  facts->repaired_rows = replication.mended_rows;
+  for (const ReplicationStatus::Replica& replica : replication.replicas) {
+    if (replica.equal_ms != UINT64_MAX)
+      facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
+  }
+  if (!routing.primary) return;
+  facts->lacks_replicas = false;
+  if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
+  facts->lost_primary = known_address(replication.primary);
+  if (facts->lost_primary.empty()) facts->lost_primary = routing.primary.hex();
+  facts->primary_refusal = replication.primary.refusal;
+  // A replica has no history until its first copy is complete, even if the copy has broken off.
+  const ReplicationLog* const log = server.keyspace.replication_log();
+  facts->copying = replication.primary.state == ReplicationStatus::Link::State::kSyncing ||
+                   (log != nullptr && log->position().history.empty());
+}
+
+}  // namespace
+
+std::optional<uint64_t> free_disk_bytes(const ServerContext& server) {
+  struct statvfs disk {};
+  if (::statvfs(server.config.current()->storage.dir.c_str(), &disk) != 0) return std::nullopt;
+  return uint64_t{disk.f_bavail} * disk.f_frsize;
+}
+
+HealthFacts health_facts(const ServerContext& server, const Status& writes) {
+  const auto config = server.config.current();
+  HealthFacts facts;
+  add_store_facts(server, &facts);
+  facts.clients = server.clients.size();
+  facts.max_clients = config->clients.max_clients;
+  facts.proof_interval_s = static_cast<uint64_t>(config->replication.anti_entropy_interval_s);
+  if (server.follower != nullptr && server.follower->mode() != Follower::Mode::kNone) {
+    facts.loading = server.follower->mode() == Follower::Mode::kCopying;
+    const Follower::View view = server.follower->view();
+    if (view.link != Follower::Link::kFollowing) facts.lost_primary = known_address(view);
+  } else {
+    facts.lacks_replicas = writes.message().starts_with("NOREPLICAS");
+  }
+  if (server.cluster == nullptr) return facts;
+  if (const auto routing = server.cluster->gate().routing())
+    add_cluster_facts(server, *routing, &facts);
+  return facts;
+}
+
+void sample_slot_rates(const ServerContext& server) {
+  server.health->slot_rates().sample(server.clock.monotonic_us() / 1000, [&server] {
+    std::vector<SlotRates::Counter> counters;
+    const auto routing = server.cluster->gate().routing();
+    if (!routing || !server.config.current()->cluster.slot_stats) return counters;
+    const std::vector<SlotTotals> totals = server.stats.slots();
+    counters.resize(kSlotCount);
+    for (size_t slot = 0; slot < counters.size(); ++slot) {
+      const Routing::Node* const owner = routing->owner_of(static_cast<uint16_t>(slot));
+      counters[slot].served = owner != nullptr && owner->id == routing->self;
+      if (!totals.empty()) counters[slot].bytes = totals[slot].bytes_in + totals[slot].bytes_out;
+    }
+    return counters;
+  });
+}
+
+}  // namespace syntropy

@@ -1,0 +1,282 @@
+#include "server/services/health/problems.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "storage/base/slot.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint64_t kLeastFreeBytes = uint64_t{256} << 20;
+constexpr uint64_t kMissedProofs = 10;
+constexpr const char* kCatchUpAdvice = "Wait for it to catch up. If it doesn't, read its log.";
+
+class ProblemFinder {
+ public:
+  explicit ProblemFinder(const HealthFacts& facts) : facts_(facts) {}
+
+  std::vector<HealthProblem> find() && {
+    check_disk();
+    if (!facts_.members.empty()) check_cluster();
+    check_service();
+    check_replication();
+    std::stable_sort(found_.begin(), found_.end(),
+                     [](const auto& a, const auto& b) { return a.level < b.level; });
+    return std::move(found_);
+  }
+
+ private:
+  using Shard = std::vector<const HealthFacts::Member*>;
+
+  void add(Severity level, const char* kind, const std::string& node, std::string title,
+           std::string advice) {
+    HealthProblem problem{level, kind, node, std::move(title), std::move(advice)};
+    // Two members may have had one address.
+    if (std::none_of(found_.begin(), found_.end(),
+                     [&](const auto& other) { return other.is_same(problem); })) {
+      found_.push_back(std::move(problem));
+    }
+  }
+  void add_own(Severity level, const char* kind, const std::string& what, const char* advice) {
+    add(level, kind, facts_.address,
+        (facts_.address.empty() ? "This node" : facts_.address) + " " + what, advice);
+  }
+  void check_disk();
+  void check_service();
+  void check_replication();
+  void check_cluster();
+  void check_shard(const Shard& shard);
+
+  const HealthFacts& facts_;
+  std::vector<HealthProblem> found_;
+};
+
+void ProblemFinder::check_disk() {
+  if (!facts_.disk_error.empty()) {
+    add_own(Severity::kCritical, "disk-failed",
+            "has a failed disk, so writes are refused: " + facts_.disk_error,
+            "Free some space or replace the disk. The node retries every second.");
+  } else if (facts_.sync_failed) {
+    add_own(Severity::kCritical, "sync-failed", "could not sync to disk",
+            "Check the disk. The newest writes may not be durable.");
+  }
+  if (facts_.snapshot_failed) {
+    add_own(Severity::kCritical, "snapshot-failed", "could not make its last snapshot",
+            "Look for the reason in its log. Then make a new snapshot.");
+  }
+  if (facts_.free_bytes &&
+      *facts_.free_bytes < std::max(kLeastFreeBytes, facts_.store_bytes / 10 * 3)) {
+    add_own(Severity::kWarning, "disk-low",
+            fmt::format("has only {} MiB of free disk space", *facts_.free_bytes >> 20),
+            "Free some space. Compaction needs room for new files.");
+  }
+  if (facts_.write_stalled) {
+    add_own(Severity::kWarning, "write-stall", "delays writes because compaction is behind",
+            "Write less or use a faster disk.");
+  }
+  if (facts_.disk_recoveries != 0) {
+    add_own(Severity::kNotice, "disk-recovered", "has recovered from a disk failure",
+            "Check the disk.");
+  }
+  if (facts_.tail_dropped) {
+    add_own(Severity::kNotice, "unsynced-writes-lost",
+            "lost unsynced writes when its machine stopped",
+            "If every write must survive a power loss, set 'appendfsync always'.");
+  }
+}
+
+void ProblemFinder::check_service() {
+  if (facts_.cut_off) {
+    add_own(Severity::kCritical, "cut-off", "is cut off from the cluster and refuses clients",
+            "Check the other nodes and the network. The node's log has the reason.");
+  }
+  if (facts_.loading) {
+    add_own(Severity::kCritical, "loading", "refuses clients until it has copied its primary",
+            "Wait for the copy. INFO replication shows the progress.");
+  }
+  if (facts_.copying) {
+    add_own(Severity::kCritical, "incomplete-copy", "has not finished copying its primary",
+            "Wait for the copy. INFO replication shows the progress.");
+  }
+  if (facts_.store_full) {
+    add_own(Severity::kCritical, "store-full", "is at its size limit and refuses new data",
+            "Delete keys or raise 'max-stored-bytes'.");
+  }
+  if (facts_.lacks_replicas) {
+    add_own(Severity::kCritical, "too-few-replicas",
+            "refuses writes because it has too few replicas",
+            "Start a replica or lower 'min-replicas-to-write'.");
+  }
+  if (facts_.max_clients != 0 && facts_.clients * 10 >= facts_.max_clients * 9) {
+    const bool full = facts_.clients >= facts_.max_clients;
+    add_own(full ? Severity::kCritical : Severity::kWarning,
+            full ? "clients-at-limit" : "clients-near-limit",
+            fmt::format("has {} of {} allowed clients", facts_.clients, facts_.max_clients),
+            "Close unused connections or raise 'maxclients'.");
+  }
+  if (facts_.refused_drift_ms != 0) {
+    add_own(Severity::kWarning, "clock-drift",
+            fmt::format("has seen another node's clock {} ms ahead", facts_.refused_drift_ms),
+            "Synchronize the clocks of the machines.");
+  }
+}
+
+void ProblemFinder::check_replication() {
+  if (!facts_.lost_primary.empty()) {
+    add_own(Severity::kWarning, "not-following",
+            "is not in sync with its primary " + facts_.lost_primary +
+                (facts_.primary_refusal.empty() ? "" : ": " + facts_.primary_refusal),
+            kCatchUpAdvice);
+  }
+  for (const HealthFacts::Member& member : facts_.members) {
+    if (member.is_behind && !member.failed) {
+      add(Severity::kWarning, "not-following", member.address,
+          member.address + " is not in sync with its primary " + facts_.address, kCatchUpAdvice);
+    }
+    if (member.is_old) {
+      add(Severity::kWarning, "old-version", member.address,
+          member.address + " runs a version that can't read all formats",
+          "Upgrade it. Until then its shard refuses the writes that need a newer format.");
+    }
+  }
+  for (const HealthFacts::Replica& replica : facts_.replicas) {
+    if (facts_.proof_interval_s == 0 ||
+        replica.proof_age_s <= kMissedProofs * facts_.proof_interval_s)
+      continue;
+    add(Severity::kWarning, "proof-old", replica.address,
+        fmt::format("{} was last proven equal {} s ago", replica.address, replica.proof_age_s),
+        "Check the replica's load. It may be too slow to follow.");
+  }
+  if (facts_.repaired_rows != 0) {
+    add_own(Severity::kNotice, "rows-repaired",
+            fmt::format("has repaired {} rows that differed in its shard", facts_.repaired_rows),
+            "Check the shard's disks with 'syntropy verify'.");
+  }
+}
+
+void ProblemFinder::check_cluster() {
+  std::map<std::string, Shard> shards;
+  uint32_t owned = 0;
+  for (const HealthFacts::Member& member : facts_.members) {
+    shards[member.shard].push_back(&member);
+    owned += member.slots;
+  }
+  for (const auto& shard : shards) check_shard(shard.second);
+  if (owned >= kSlotCount) return;
+  add(Severity::kCritical, "slots-unassigned", {},
+      fmt::format("{} slots have no owner{}", kSlotCount - owned,
+                  facts_.covered ? "" : ", so all keys are refused"),
+      owned == 0
+          ? "Create or join a cluster. Use 'syntropy cluster create' or 'syntropy cluster add'."
+          : "Assign the slots. Use CLUSTER ADDSLOTSRANGE on a primary.");
+}
+
+void ProblemFinder::check_shard(const Shard& shard) {
+  const HealthFacts::Member& owner = **std::max_element(
+      shard.begin(), shard.end(), [](const auto* a, const auto* b) { return a->slots < b->slots; });
+  const auto up =
+      std::count_if(shard.begin(), shard.end(), [](const auto* member) { return !member->failed; });
+  for (const HealthFacts::Member* member : shard) {
+    if (!member->failed) continue;
+    const std::string& node = member->address;
+    if (member->slots != 0) {
+      add(Severity::kCritical, up == 0 ? "shard-down" : "no-primary", node,
+          fmt::format("{} is down and its {} slots are not served", node, member->slots),
+          fmt::format("Start {}. {}{}", node,
+                      up == 0 ? "It has the newest data of its shard."
+                              : "If you can't, and no replica is elected, promote one.",
+                      facts_.covered
+                          ? ""
+                          : " Until then all keys are refused ('cluster-require-full-coverage')."));
+      continue;
+    }
+    const bool last = up == 1 && owner.slots != 0;
+    add(Severity::kWarning, last ? "last-copy" : "node-down", node,
+        node + (last ? " is down and its shard has one copy left" : " is down"),
+        fmt::format("Start {}. It catches up by itself. If it is gone for good, add another node "
+                    "and remove this one.",
+                    node));
+  }
+  if (shard.size() == 1 && up == 1 && owner.slots != 0) {
+    add(Severity::kNotice, "no-replica", owner.address, owner.address + " has no replica",
+        "Add a replica. Without one, the shard stops if this node fails.");
+  }
+}
+
+// What the INFO of a node without a list tells.
+HealthFacts facts_in(const InfoFields& info, const std::string& address) {
+  const auto number = [&](std::string_view name) {
+    return static_cast<uint64_t>(field_number(info, name));
+  };
+  const auto is_not = [&](std::string_view name, std::string_view good) {
+    return info.contains(name) && field_text(info, name) != good;
+  };
+  HealthFacts facts;
+  facts.address = address;
+  if (is_not("storage_status", "ok")) {
+    facts.disk_error = field_text(info, "storage_error");
+    if (facts.disk_error.empty()) facts.disk_error = "no reason given";
+  }
+  facts.sync_failed = is_not("aof_last_write_status", "ok");
+  facts.snapshot_failed = is_not("rdb_last_bgsave_status", "ok");
+  facts.write_stalled = number("storage_write_stalled") != 0;
+  facts.tail_dropped = number("storage_rocksdb_unsynced_tail_dropped_at_start") != 0;
+  facts.disk_recoveries = number("storage_rocksdb_recoveries");
+  facts.clients = number("connected_clients");
+  facts.max_clients = number("maxclients");
+  if (number("clock_refused_stamps") != 0)
+    facts.refused_drift_ms = std::max<uint64_t>(1, number("clock_worst_drift_ms"));
+  facts.loading = number("loading") != 0;
+  facts.copying = number("master_sync_in_progress") != 0;
+  if (is_not("master_link_status", "up"))
+    facts.lost_primary = field_text(info, "master_host") + ":" + field_text(info, "master_port");
+  return facts;
+}
+
+}  // namespace
+
+std::string_view severity_name(Severity level) {
+  constexpr std::string_view kNames[] = {"critical", "warning", "notice", "good"};
+  return kNames[static_cast<size_t>(level)];
+}
+
+std::vector<HealthProblem> find_problems(const HealthFacts& facts) {
+  return ProblemFinder(facts).find();
+}
+
+std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info) {
+  if (!info.contains("problems")) return std::nullopt;
+  std::vector<HealthProblem> problems;
+  while (true) {
+    const std::string name = fmt::format("problem{}", problems.size());
+    if (!info.contains(name)) return problems;
+    const InfoFields parts = parse_info_parts(field_text(info, name));
+    HealthProblem& problem = problems.emplace_back();
+    for (const Severity level : {Severity::kCritical, Severity::kWarning}) {
+      if (field_text(parts, "level") == severity_name(level)) problem.level = level;
+    }
+    problem.kind = field_text(parts, "kind");
+    problem.node = field_text(parts, "node");
+    problem.since_ms = static_cast<uint64_t>(field_number(parts, "since_ms"));
+    problem.title = field_text(info, name + "_title");
+    problem.advice = field_text(info, name + "_advice");
+  }
+}
+
+std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address) {
+  if (std::optional<std::vector<HealthProblem>> listed = read_problems(info)) return *listed;
+  std::vector<HealthProblem> problems = find_problems(facts_in(info, address));
+  const auto is_notice = [](const auto& problem) { return problem.level == Severity::kNotice; };
+  problems.insert(
+      std::ranges::find_if(problems, is_notice),
+      {Severity::kWarning, "old-version", address,
+       (address.empty() ? "This node" : address) + " runs a version that doesn't list its problems",
+       "Upgrade it. Until then only some of its problems are seen."});
+  return problems;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,91 @@
+// The one list of problems. INFO, `syntropy status`, the log, the metrics and the dashboard all show it. docs/monitoring.md lists the kinds.
+//
+// Thread safety: values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/services/health/info_fields.h"
+
+namespace syntropy {
+
+/// The worst comes first. Only events can be kGood.
+enum class Severity : uint8_t { kCritical, kWarning, kNotice, kGood };
+
+/// "critical", "warning", "notice" or "good".
+std::string_view severity_name(Severity level);
+
+struct HealthProblem {
+  Severity level = Severity::kNotice;
+  std::string kind;    // a stable name, such as "last-copy"
+  std::string node;    // host:port of the node concerned; empty: the whole cluster, or a lone node
+  std::string title;   // one sentence without its full stop
+  std::string advice;  // sentences; the first is the next step
+  uint64_t since_ms = 0;  // Unix time; 0: it has just begun
+
+  bool is_same(const HealthProblem& other) const {
+    return kind == other.kind && node == other.node;
+  }
+  std::string text() const { return title + ". " + advice; }
+};
+
+/// What a node knows at one moment. The defaults describe a healthy lone node.
+struct HealthFacts {
+  struct Member {
+    std::string address;
+    std::string shard;   // equal for the members of one shard
+    uint32_t slots = 0;  // that it owns
+    bool failed = false;
+    bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
+    bool is_old = false;     // it reads fewer formats than this node
+  };
+  struct Replica {
+    std::string address;
+    uint64_t proof_age_s = 0;  // since it was proven equal
+  };
+
+  std::string address;     // empty unless this node is in a cluster and knows it
+  std::string disk_error;  // not empty: writes are refused
+  bool sync_failed = false;
+  bool snapshot_failed = false;
+  bool write_stalled = false;
+  bool tail_dropped = false;    // unsynced writes were lost before this start
+  bool store_full = false;      // at its limit, with nothing to evict
+  bool lacks_replicas = false;  // min-replicas-to-write
+  uint64_t disk_recoveries = 0;
+  uint64_t store_bytes = 0;
+  std::optional<uint64_t> free_bytes;
+  uint64_t clients = 0;
+  uint64_t max_clients = 0;       // 0: no limit
+  uint64_t refused_drift_ms = 0;  // of the stamp that was furthest ahead; 0: none was refused
+  bool loading = false;           // copies a redis-server, and serves no keys meanwhile
+  bool copying = false;           // a replica in a cluster whose copy isn't complete
+  std::string lost_primary;       // address of a primary that it should follow and doesn't
+  std::string primary_refusal;    // why that primary doesn't serve this node; empty: unknown
+
+  std::vector<Member> members;    // with this node; empty outside a cluster
+  std::vector<Replica> replicas;  // of this node, if they have a proof
+  bool cut_off = false;
+  bool covered = true;            // Routing::covered
+  uint64_t proof_interval_s = 0;  // 0: replicas are not compared
+  uint64_t repaired_rows = 0;
+
+  /// Whether the node answers requests for keys.
+  bool serving() const { return !loading && !cut_off && covered; }
+};
+
+/// The worst first. No two of them are is_same().
+std::vector<HealthProblem> find_problems(const HealthFacts& facts);
+
+/// From INFO problems. Nothing if the node is too old to have that section.
+std::optional<std::vector<HealthProblem>> read_problems(const InfoFields& info);
+
+/// The list in a node's INFO. If the node is too old to have one: what its other fields show, and a
+/// warning that says so. `address` is that of HealthFacts.
+std::vector<HealthProblem> problems_of_node(const InfoFields& info, const std::string& address);
+
+}  // namespace syntropy
