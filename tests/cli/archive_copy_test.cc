@@ -8,8 +8,8 @@
 
 #include "storage/base/slot.h"
 #include "tests/support/temp_dir.h"
-#include "tools/cli/archive_reach.h"
-#include "tools/cli/restore_state.h"
+#include "tools/cli/backup/archive_reach.h"
+#include "tools/cli/backup/restore_state.h"
 
 namespace syntropy {
 namespace {

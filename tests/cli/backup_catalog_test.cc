@@ -1,4 +1,4 @@
-#include "tools/cli/backup_catalog.h"
+#include "tools/cli/backup/backup_catalog.h"
 
 #include <gtest/gtest.h>
 

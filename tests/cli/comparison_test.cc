@@ -1,4 +1,4 @@
-#include "tools/cli/comparison.h"
+#include "tools/cli/compare/comparison.h"
 
 #include <gtest/gtest.h>
 

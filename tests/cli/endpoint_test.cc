@@ -1,4 +1,4 @@
-#include "tools/cli/endpoint.h"
+#include "tools/cli/compare/endpoint.h"
 
 #include <gtest/gtest.h>
 

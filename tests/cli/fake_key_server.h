@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/cli/comparison.h"
-#include "tools/cli/key_server.h"
+#include "tools/cli/compare/comparison.h"
+#include "tools/cli/compare/key_server.h"
 
 namespace syntropy {
 

@@ -1,11 +1,11 @@
-#include "tools/cli/key_repair.h"
+#include "tools/cli/compare/key_repair.h"
 
 #include <gtest/gtest.h>
 
 #include <nlohmann/json.hpp>
 
 #include "tests/cli/fake_key_server.h"
-#include "tools/cli/comparison_report.h"
+#include "tools/cli/compare/comparison_report.h"
 
 namespace syntropy {
 namespace {

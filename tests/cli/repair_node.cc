@@ -10,7 +10,7 @@
 #include "storage/types/collection_reader.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/string_reader.h"
-#include "tools/cli/store_check.h"
+#include "tools/cli/verify/store_check.h"
 
 namespace syntropy::testing {
 namespace {

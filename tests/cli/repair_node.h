@@ -10,7 +10,7 @@
 #include "server/cluster/trees/row_trees.h"
 #include "storage/engine/memory_engine.h"
 #include "tests/support/manual_clock.h"
-#include "tools/cli/value_repair.h"
+#include "tools/cli/compare/value_repair.h"
 
 namespace syntropy::testing {
 

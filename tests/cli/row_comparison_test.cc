@@ -1,5 +1,5 @@
 // Two stores with their trees, whose rows are compared as `syntropy compare` does it.
-#include "tools/cli/row_comparison.h"
+#include "tools/cli/compare/row_comparison.h"
 
 #include <gtest/gtest.h>
 

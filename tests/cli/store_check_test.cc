@@ -1,5 +1,5 @@
 // The check of a store's records: silent on every sound store, and naming each kind of damage.
-#include "tools/cli/store_check.h"
+#include "tools/cli/verify/store_check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "tools/cli/tree_problems.h"
+#include "tools/cli/verify/tree_problems.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Repairs between stores with separate histories, one scene for each way in which they could harm.
-#include "tools/cli/value_repair.h"
+#include "tools/cli/compare/value_repair.h"
 
 #include <gtest/gtest.h>
 

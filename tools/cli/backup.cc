@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <memory>
 
-#include "tools/cli/backup_run.h"
+#include "tools/cli/backup/backup_run.h"
 
 namespace syntropy {
 namespace {

@@ -15,7 +15,7 @@
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/cluster_waits.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/endpoint.h"
+#include "tools/cli/compare/endpoint.h"
 #include "tools/cli/lost_shard.h"
 #include "tools/cli/node_connection.h"
 #include "tools/cli/progress.h"

@@ -12,7 +12,7 @@
 #include "server/cluster/cluster_plan.h"
 #include "server/services/health/cluster_problems.h"
 #include "storage/base/status.h"
-#include "tools/cli/endpoint.h"
+#include "tools/cli/compare/endpoint.h"
 #include "tools/cli/node_connection.h"
 
 namespace syntropy {

@@ -1,6 +1,6 @@
 // What `syntropy compare` and `syntropy repair` share: their options, and the two ways to go: row
-// by row between Syntropy nodes and directories (tools/cli/row_comparison.h), key by key with any
-// server that speaks the Redis protocol (tools/cli/comparison.h).
+// by row between Syntropy nodes and directories (tools/cli/compare/row_comparison.h), key by key with any
+// server that speaks the Redis protocol (tools/cli/compare/comparison.h).
 //
 // Thread safety: one thread.
 #pragma once
@@ -10,11 +10,11 @@
 #include <optional>
 #include <string>
 
-#include "tools/cli/comparison.h"
-#include "tools/cli/comparison_report.h"
-#include "tools/cli/endpoint.h"
-#include "tools/cli/key_repair.h"
-#include "tools/cli/resp_key_server.h"
+#include "tools/cli/compare/comparison.h"
+#include "tools/cli/compare/comparison_report.h"
+#include "tools/cli/compare/endpoint.h"
+#include "tools/cli/compare/key_repair.h"
+#include "tools/cli/compare/resp_key_server.h"
 
 namespace syntropy {
 

@@ -10,10 +10,10 @@
 
 #include "server/migration/redis_files.h"
 #include "storage/base/clock.h"
-#include "tools/cli/aof_conversion.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/import/aof_conversion.h"
+#include "tools/cli/import/rdb_import.h"
 #include "tools/cli/progress.h"
-#include "tools/cli/rdb_import.h"
 
 namespace syntropy {
 namespace {

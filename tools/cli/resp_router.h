@@ -11,7 +11,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/base/status.h"
-#include "tools/cli/key_server.h"
+#include "tools/cli/compare/key_server.h"
 #include "tools/cli/node_connection.h"
 
 namespace syntropy {

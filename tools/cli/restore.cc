@@ -7,8 +7,8 @@
 
 #include "server/protocol/resp/quoting.h"
 #include "tools/cli/backup.h"
-#include "tools/cli/restore_state.h"
-#include "tools/cli/restore_target.h"
+#include "tools/cli/backup/restore_state.h"
+#include "tools/cli/backup/restore_target.h"
 
 namespace syntropy {
 namespace {

@@ -9,12 +9,12 @@
 
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/directory_store.h"
-#include "tools/cli/endpoint.h"
+#include "tools/cli/compare/directory_store.h"
+#include "tools/cli/compare/endpoint.h"
 #include "tools/cli/password_options.h"
 #include "tools/cli/progress.h"
-#include "tools/cli/store_check.h"
-#include "tools/cli/tree_problems.h"
+#include "tools/cli/verify/store_check.h"
+#include "tools/cli/verify/tree_problems.h"
 
 namespace syntropy {
 namespace {

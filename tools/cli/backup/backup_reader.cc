@@ -1,0 +1,118 @@
+#include "tools/cli/backup/backup_reader.h"
+
+#include <algorithm>
+
+#include "storage/row/part.h"
+
+namespace syntropy {
+
+BackupRows::BackupRows(const BackupFolder& folder, const Backup& backup) {
+  const auto chain = chain_of(folder.catalog(), backup);
+  status_ = chain.status();
+  for (size_t i = 0; status_.ok() && i < chain->size(); ++i) {
+    const Backup& link = *(*chain)[i];
+    Result<BlockReader> file =
+        BlockReader::open(folder.rows_path(link.number), link.id, link.rows_bytes);
+    status_ = file.status();
+    if (file.ok()) push(std::make_unique<Layer>(Layer{std::move(*file), link.number}));
+  }
+  if (valid() && row().value.empty()) next();
+}
+
+// Of equal keys, that of the newest backup comes first.
+bool BackupRows::comes_later(const std::unique_ptr<Layer>& a, const std::unique_ptr<Layer>& b) {
+  const int order = a->row().key.compare(b->row().key);
+  return order != 0 ? order > 0 : a->number < b->number;
+}
+
+void BackupRows::push(std::unique_ptr<Layer> layer) {
+  if (layer->at == layer->rows.size()) {
+    if (layer->file.at_end()) return;
+    Result<std::string> block = layer->file.next();
+    status_ = block.status();
+    if (!status_.ok()) return;
+    layer->block = std::move(*block);
+    Result<std::vector<BackupItem>> rows = parse_backup_items(layer->block);
+    const auto is_row = [](const BackupItem& item) { return item.kind == BackupItem::Kind::kRow; };
+    if (!rows.ok() || !std::all_of(rows->begin(), rows->end(), is_row)) {
+      status_ = Status::corruption("the rows of backup " + std::to_string(layer->number) +
+                                   " are malformed");
+      return;
+    }
+    layer->rows = std::move(*rows);
+    layer->at = 0;
+  }
+  heap_.push_back(std::move(layer));
+  std::push_heap(heap_.begin(), heap_.end(), comes_later);
+}
+
+void BackupRows::next() {
+  do {
+    passed_key_ = row().key;
+    std::pop_heap(heap_.begin(), heap_.end(), comes_later);
+    std::unique_ptr<Layer> layer = std::move(heap_.back());
+    heap_.pop_back();
+    ++layer->at;
+    push(std::move(layer));
+  } while (valid() && (row().key == passed_key_ || row().value.empty()));
+}
+
+Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uint64_t until_ms,
+                           const BackupPulse& pulse,
+                           const std::function<Status(size_t shard, const BackupItem&)>& visit) {
+  if (backup.changes_bytes == 0) return backup.archive_damage;
+  const std::string path = folder.changes_path(backup.number);
+  Result<BlockReader> file = BlockReader::open(path, ~backup.id, backup.changes_bytes);
+  if (!file.ok()) return file.status();
+  std::vector<bool> is_past(backup.shards.size());
+  while (!file->at_end() && std::find(is_past.begin(), is_past.end(), false) != is_past.end()) {
+    const Result<std::string> block = file->next();
+    if (!block.ok()) return block.status();
+    const Result<std::vector<BackupItem>> items = parse_backup_items(*block);
+    if (!items.ok() || items->front().kind != BackupItem::Kind::kShard ||
+        items->front().number >= is_past.size())
+      return Status::corruption(path + " is malformed");
+    const size_t shard = items->front().number;
+    Status done = pulse("reading changes", file->offset(), backup.changes_bytes);
+    for (auto item = items->begin() + 1; item != items->end() && done.ok() && !is_past[shard];
+         ++item) {
+      if (item->kind == BackupItem::Kind::kTime) {
+        is_past[shard] = item->number > until_ms;
+      } else {
+        done = visit(shard, *item);
+      }
+    }
+    if (!done.ok()) return done;
+  }
+  return {};
+}
+
+Status check_backup_row(std::string_view row_key, std::string_view value) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  if (!key.ok() || value.empty()) return key.status();
+  const Result<RowView> row = decode_row(value);
+  return row.ok() ? check_row(*key, *row) : row.status();
+}
+
+Status verify_backup(const BackupFolder& folder, const Backup& backup, const BackupPulse& pulse) {
+  constexpr uint64_t kRowsPerPulse = 256;
+  BackupRows rows(folder, backup);
+  uint64_t digest = 0;
+  for (uint64_t count = 0; rows.valid(); rows.next()) {
+    const BackupItem& row = rows.row();
+    Status checked = check_backup_row(row.key, row.value);
+    if (checked.ok() && ++count % kRowsPerPulse == 0)
+      checked = pulse("verifying", slot_of_row(row.key), kSlotCount);
+    if (!checked.ok()) return checked;
+    digest += backup_row_hash(row.key, row.value);
+  }
+  if (!rows.status().ok()) return rows.status();
+  if (digest != backup.digest)
+    return Status::corruption(folder.rows_path(backup.number) +
+                              " doesn't match the digest of its manifest");
+  return read_backup_changes(folder, backup, UINT64_MAX, pulse, [](size_t, const BackupItem& item) {
+    return item.kind == BackupItem::Kind::kRow ? check_backup_row(item.key, item.value) : Status();
+  });
+}
+
+}  // namespace syntropy

@@ -1,0 +1,210 @@
+#include "tools/cli/backup/restore_state.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "storage/engine/rocks/rocks_engine.h"
+#include "storage/merge/row_merger.h"
+#include "storage/row/library_row.h"
+#include "storage/row/life.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kTempBatchBytes = size_t{1} << 20;
+constexpr size_t kTempCacheBytes = size_t{32} << 20;
+
+// Merges rows into a keyspace, many in one commit.
+class PartAssembler {
+ public:
+  explicit PartAssembler(Keyspace& keyspace) : tick_(keyspace) {}
+
+  Status add(const BackupItem& row) {
+    tick_.begin_command(0, ReadTier::kDisk);
+    tick_.begin_write();
+    const Status merged = RowMerger(tick_).merge_row(row.key, row.value).status();
+    tick_.release_savepoints();
+    return merged.ok() && tick_.pending_bytes() >= kTempBatchBytes ? commit() : merged;
+  }
+  Status commit() { return tick_.commit(); }
+
+ private:
+  Tick tick_;
+};
+
+}  // namespace
+
+RestoreState::~RestoreState() {
+  changes_.reset();
+  std::error_code ignored;
+  if (!temp_.empty()) std::filesystem::remove_all(temp_, ignored);
+}
+
+Result<std::unique_ptr<Engine>> RestoreState::open_store(const std::string& name) const {
+  RocksOptions options;
+  options.dir = temp_ + "/" + name;
+  options.block_cache_bytes = kTempCacheBytes;
+  options.max_open_files = 256;
+  return open_rocks_engine(options, nullptr);
+}
+
+Status RestoreState::load(const std::string& temp_dir) {
+  std::string path = temp_dir + "/syntropy-restore-XXXXXX";
+  if (::mkdtemp(path.data()) == nullptr)
+    return file_error("create a temporary folder in", temp_dir);
+  temp_ = path;
+  Result<std::unique_ptr<Engine>> store = open_store("changes");
+  if (!store.ok()) return store.status();
+  changes_ = std::move(*store);
+  const std::unique_ptr<EngineBatch> batch = changes_->new_batch();
+  for (const BackupShard& saved : point_.backup->shards) {
+    for (const SlotRange& range : saved.slots.ranges())
+      std::fill_n(shard_of_slot_.begin() + range.first, range.count(), shards_.size());
+    Shard& shard = shards_.emplace_back();
+    const Result<std::vector<BackupItem>> items = parse_backup_items(saved.items);
+    if (!items.ok()) return items.status();
+    for (const BackupItem& item : *items) {
+      if (Status applied = apply(shard, item, *batch); !applied.ok()) return applied;
+    }
+  }
+  if (!point_.changes_until_ms) return {};
+  Status done = read_backup_changes(
+      folder_, *point_.backup, *point_.changes_until_ms, pulse_,
+      [&](size_t shard, const BackupItem& item) { return apply(shards_[shard], item, *batch); });
+  if (done.ok() && !batch->empty()) done = changes_->write(*batch);
+  return done.ok() ? changes_->health() : done;
+}
+
+Status RestoreState::apply(Shard& shard, const BackupItem& item, EngineBatch& batch) {
+  if (item.kind == BackupItem::Kind::kDatabases) {
+    shard.databases = item.value;
+    databases_ = std::max(databases_, static_cast<uint32_t>(item.value.size() / sizeof(uint16_t)));
+  }
+  if (item.kind == BackupItem::Kind::kFlush)
+    shard.flushed[load_le<uint16_t>(item.key.data())] = item.number;
+  if (item.kind != BackupItem::Kind::kRow) return {};
+  if (is_library_row(item.key)) {
+    shard.libraries[std::string(item.key)] = item.value;
+    return check_backup_row(item.key, item.value);
+  }
+  if (!selection_.has_slot(slot_of_row(item.key))) return {};
+  batch.put(item.key, item.value);
+  if (batch.bytes() < kTempBatchBytes) return {};
+  const Status written = changes_->write(batch);
+  batch.clear();
+  return written;
+}
+
+std::vector<std::string> RestoreState::libraries() const {
+  std::map<std::string_view, RowView> newest;
+  for (const Shard& shard : shards_) {
+    for (const auto& [key, value] : shard.libraries) {
+      if (value.empty()) continue;
+      const RowView row = *decode_row(value);
+      if (newest[key].version < row.version) newest[key] = row;
+    }
+  }
+  std::vector<std::string> code;
+  code.reserve(newest.size());
+  for (const auto& [key, row] : newest) code.emplace_back(row.payload);
+  return code;
+}
+
+std::optional<uint16_t> RestoreState::database_of(const RowKeyView& key) const {
+  const std::string& numbers = shards_[shard_of_slot_[key.slot]].databases;
+  if (key.db >= numbers.size() / sizeof(uint16_t)) return std::nullopt;
+  return load_le<uint16_t>(&numbers[key.db * sizeof(uint16_t)]);
+}
+
+Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor& visit) {
+  if (item.value.empty() || !selection_.has_slot(slot_of_row(item.key))) return {};
+  if (Status checked = check_backup_row(item.key, item.value); !checked.ok()) return checked;
+  const RowKeyView key = *decode_row_key(item.key);
+  const RowView row = *decode_row(item.value);
+  const std::optional<uint16_t> db = database_of(key);
+  if (!db || (selection_.db && selection_.db != db) ||
+      (selection_.key && *selection_.key != key.key))
+    return {};
+  return is_there(row, shards_[shard_of_slot_[key.slot]].flushed[key.db]) ? visit(item, key, row)
+                                                                          : Status();
+}
+
+Status RestoreState::walk(std::string_view work, const RowVisitor& visit) {
+  constexpr uint64_t kRowsPerPulse = 256;
+  BackupRows saved(folder_, *point_.backup);
+  const auto changed = changes_->iterate({}, std::string(kRowKeysEnd), nullptr);
+  changed->seek({});
+  for (uint64_t count = 0;; ++count) {
+    if (!saved.status().ok()) return saved.status();
+    if (!changed->valid() && (!saved.valid() || !changed->status().ok())) return changed->status();
+    const bool is_changed =
+        changed->valid() && (!saved.valid() || changed->key() <= saved.row().key);
+    const BackupItem item =
+        is_changed ? BackupItem{.key = changed->key(), .value = changed->value()} : saved.row();
+    const uint16_t slot = slot_of_row(item.key);
+    if (selection_.slots && slot > selection_.slots->ranges().back().last) return {};
+    Status done = visit_if_selected(item, visit);
+    if (done.ok() && count % kRowsPerPulse == 0) done = pulse_(work, slot, kSlotCount);
+    if (!done.ok()) return done;
+    if (saved.valid() && saved.row().key == item.key) saved.next();
+    if (is_changed) changed->next();
+  }
+}
+
+Result<RestoreState::Survey> RestoreState::survey() {
+  Survey found;
+  const uint64_t then_ms = point_.time_ms();
+  const uint64_t begun_ms = now_ms();
+  const Status read =
+      walk("checking", [&](const BackupItem&, const RowKeyView& key, const RowView& row) {
+        if (key.subkey.empty() && !row.expired(then_ms))
+          ++(row.expired(begun_ms) ? found.expired : found.keys[*database_of(key)]);
+        return Status();
+      });
+  if (!read.ok()) return read;
+  return found;
+}
+
+Status RestoreState::for_each(const Visitor& visit) {
+  const Result<std::unique_ptr<Engine>> store = open_store("parts");
+  if (!store.ok()) return store.status();
+  PurgePolicy purge(PurgePolicy::Mode::kNever);
+  KeyspaceOptions options;
+  options.databases = databases_;
+  options.row_cache_bytes = kTempCacheBytes;
+  options.new_writer_id = point_.backup->id;
+  const Result<std::unique_ptr<Keyspace>> keyspace =
+      Keyspace::open(**store, clock_, purge, options);
+  if (!keyspace.ok()) return keyspace.status();
+  PartAssembler assembler(**keyspace);
+  Tick reader(**keyspace);  // for a value in one row it only tells the time
+  reader.begin_command(now_ms(), ReadTier::kDisk);
+  Status done =
+      walk("restoring", [&](const BackupItem& item, const RowKeyView& key, const RowView& row) {
+        if (row.expired(reader.now_ms())) return Status();
+        if (!key.subkey.empty() || has_parts(row)) return assembler.add(item);
+        return visit(*database_of(key), reader, {key.db, key.key, row});
+      });
+  if (done.ok()) done = assembler.commit();
+  return done.ok() ? visit_assembled(**keyspace, visit) : done;
+}
+
+Status RestoreState::visit_assembled(Keyspace& keyspace, const Visitor& visit) {
+  const auto at = keyspace.engine().iterate({}, std::string(kRowKeysEnd), nullptr);
+  Tick tick(keyspace);
+  for (at->seek({}); at->valid(); at->next()) {
+    if (has_subkey(at->key())) continue;
+    const RowKeyView key = *decode_row_key(at->key());
+    tick.begin_command(now_ms(), ReadTier::kDisk);
+    const std::optional<StoredValue> value = find_value(tick, key.db, key.key);
+    Status done = value ? visit(*database_of(key), tick, *value) : tick.error();
+    tick.end_shared();
+    if (done.ok()) done = pulse_("restoring large values", key.slot, kSlotCount);
+    if (!done.ok()) return done;
+  }
+  return at->status();
+}
+
+}  // namespace syntropy

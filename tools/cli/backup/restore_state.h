@@ -1,0 +1,94 @@
+// RestoreState: the keys and functions as of one restore point.
+//
+// The last archived change of a row replaces the backup's row. The changes are sorted in a temporary
+// store, and values in parts are assembled in another one. So memory doesn't grow with the backup.
+//
+// Errors: those of tools/cli/backup/backup_reader.h, of the temporary stores, and of the callbacks.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "storage/types/stored_value.h"
+#include "tools/cli/backup/backup_reader.h"
+
+namespace syntropy {
+
+/// Which keys are restored. An unset field selects all.
+struct RestoreSelection {
+  std::optional<uint16_t> db;
+  std::optional<SlotRanges> slots;  // not empty; must be set if `key` is
+  std::optional<std::string> key;
+
+  bool has_slot(uint16_t slot) const { return !slots || slots->contains(slot); }
+};
+
+class RestoreState {
+ public:
+  /// The value can be read through the tick during the call. A collection may turn out to be empty.
+  using Visitor = std::function<Status(uint16_t db, Tick& tick, const StoredValue& value)>;
+
+  struct Survey {
+    std::map<uint16_t, uint64_t>
+        keys;              // by database; large collections count even if they are empty
+    uint64_t expired = 0;  // keys that were alive at the restore point, and aren't now
+  };
+
+  /// `folder` must outlive this.
+  RestoreState(const BackupFolder& folder, const RestorePoint& point, RestoreSelection selection,
+               BackupPulse pulse)
+      : folder_(folder),
+        point_(point),
+        selection_(std::move(selection)),
+        pulse_(std::move(pulse)) {}
+  /// Removes the temporary stores.
+  ~RestoreState();
+
+  /// The first call. Creates the temporary stores below `temp_dir`, and reads the changes.
+  Status load(const std::string& temp_dir);
+  /// Reads and checks all that for_each() will read.
+  Result<Survey> survey();
+  /// Visits the keys that haven't expired. Call it once.
+  Status for_each(const Visitor& visit);
+  /// The code of each library. If shards differ, the version that was loaded last.
+  std::vector<std::string> libraries() const;
+
+ private:
+  struct Shard {
+    std::string databases;                         // as in BackupItem
+    std::map<uint16_t, HlcStamp> flushed;          // by physical database
+    std::map<std::string, std::string> libraries;  // rows
+  };
+  using RowVisitor =
+      std::function<Status(const BackupItem& item, const RowKeyView& key, const RowView& row)>;
+
+  // What had expired at the restore point stays dead, even if this machine's clock is behind.
+  uint64_t now_ms() const { return std::max(clock_.wall_ms(), point_.time_ms()); }
+  Result<std::unique_ptr<Engine>> open_store(const std::string& name) const;
+  Status apply(Shard& shard, const BackupItem& item, EngineBatch& batch);
+  std::optional<uint16_t> database_of(const RowKeyView& key) const;
+  Status walk(std::string_view work, const RowVisitor& visit);
+  Status visit_if_selected(const BackupItem& item, const RowVisitor& visit);
+  Status visit_assembled(Keyspace& keyspace, const Visitor& visit);
+
+  const BackupFolder& folder_;
+  const RestorePoint point_;
+  const RestoreSelection selection_;
+  const BackupPulse pulse_;
+  SystemClock clock_;
+  std::string temp_;
+  std::unique_ptr<Engine> changes_;
+  std::vector<Shard> shards_;
+  std::vector<size_t> shard_of_slot_ = std::vector<size_t>(kSlotCount);
+  uint32_t databases_ = 1;  // the most that a shard has
+};
+
+}  // namespace syntropy

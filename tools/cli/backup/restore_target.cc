@@ -1,0 +1,221 @@
+#include "tools/cli/backup/restore_target.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "server/protocol/resp/quoting.h"
+#include "storage/row/score.h"
+#include "storage/types/ordered_reader.h"
+#include "storage/types/stream_reader.h"
+#include "storage/types/string_reader.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kCommandBytes = size_t{1} << 20;
+constexpr size_t kEntryCostBytes = 128;  // added for each key or element, which bounds their number
+constexpr size_t kMostToldFailures = 10;
+
+// Calls `take` with the elements so far whenever there are many, and returns the rest.
+RdbValue read_in_steps(Tick& tick, const StoredValue& stored,
+                       const std::function<void(const RdbValue&)>& take) {
+  const RowKind kind = stored.row.kind;
+  if (is_string(stored.row))
+    return {RdbType::kString, std::string(StringReader(tick, stored).all()), {}};
+  if (kind == RowKind::kStream)
+    return {RdbType::kStream, {}, {}, StreamReader(tick, stored).content()};
+  RdbValue step;
+  size_t bytes = 0;
+  const auto add = [&](RdbElement element) {
+    if (bytes >= kCommandBytes) {
+      take(step);
+      step.elements.clear();
+      bytes = 0;
+    }
+    bytes += element.name.size() + element.value.size() + kEntryCostBytes;
+    step.elements.push_back(std::move(element));
+  };
+  if (is_ordered(kind)) {
+    const bool is_list = kind == RowKind::kList;
+    step.type = is_list ? RdbType::kList : RdbType::kSortedSet;
+    const OrderedReader elements(tick, stored);
+    elements.walk(elements.all(), false, [&](std::string_view name, std::string_view value) {
+      add({std::string(is_list ? value : name), {}, 0, is_list ? 0 : decode_score(value)});
+      return true;
+    });
+  } else {
+    step.type = kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
+    DigitsBuffer digits;
+    CollectionReader(tick, stored).for_each([&](std::string_view name, const RowView& element) {
+      add({std::string(name), std::string(string_value(element, &digits)), element.expires_at_ms});
+    });
+  }
+  return step;
+}
+
+std::vector<RespCommand> commands_to_add(const std::string& key, const RdbValue& step) {
+  static const std::map<RdbType, std::string> kNames = {{RdbType::kHash, "HSET"},
+                                                        {RdbType::kSet, "SADD"},
+                                                        {RdbType::kList, "RPUSH"},
+                                                        {RdbType::kSortedSet, "ZADD"}};
+  std::vector<RespCommand> commands = {RespCommand{kNames.at(step.type), key}};
+  for (const RdbElement& element : step.elements) {
+    if (step.type == RdbType::kSortedSet) commands[0].push_back(fmt::format("{}", element.score));
+    commands[0].push_back(element.name);
+    if (step.type == RdbType::kHash) commands[0].push_back(element.value);
+    if (element.expires_at_ms != 0)
+      commands.push_back(
+          {"HPEXPIREAT", key, std::to_string(element.expires_at_ms), "FIELDS", "1", element.name});
+  }
+  return commands;
+}
+
+RespCommand restore_command(const std::string& key, const RdbValue& value, uint64_t expires_at_ms,
+                            bool replaces) {
+  RespCommand command = {"RESTORE", key, std::to_string(expires_at_ms)};
+  command.push_back(encode_dump_value(value));
+  command.emplace_back("ABSTTL");
+  if (replaces) command.emplace_back("REPLACE");
+  return command;
+}
+
+// It has the key's hash tag, if there is one.
+std::string marker_of(const std::string& key) { return "syntropy-restore-unfinished:" + key; }
+
+}  // namespace
+
+Result<RespRouter*> RestoreTarget::router(uint16_t db) {
+  if (routers_.contains(db)) return &routers_.at(db);
+  Result<RespRouter> opened = RespRouter::open(address_, db);
+  if (!opened.ok()) return opened.status();
+  if (opened->node_count() > 1 && !address_.socket.empty())
+    return Status::invalid_argument(
+        "to restore into a cluster, use --host and --port instead of --socket");
+  return &routers_.emplace(db, std::move(*opened)).first->second;
+}
+
+Result<uint64_t> RestoreTarget::key_count(uint16_t db) {
+  const Result<RespRouter*> nodes = router(db);
+  if (!nodes.ok()) return nodes.status();
+  uint64_t keys = 0;
+  for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
+    const Result<RespReply> reply = (*nodes)->ask_node(node, {"DBSIZE"});
+    if (!reply.ok()) return reply.status();
+    if (reply->is_error()) return Status::unavailable(address_.text() + ": " + reply->text);
+    keys += static_cast<uint64_t>(reply->integer);
+  }
+  return keys;
+}
+
+Status RestoreTarget::load_library(const std::string& code) {
+  const Result<RespRouter*> nodes = router(0);
+  if (!nodes.ok()) return nodes.status();
+  RespCommand command = {"FUNCTION", "LOAD", code};
+  if (existing_ == Existing::kReplace) command.insert(command.end() - 1, "REPLACE");
+  std::string refusal;
+  for (size_t node = 0; node < (*nodes)->node_count(); ++node) {
+    const Result<RespReply> reply = (*nodes)->ask_node(node, command);
+    if (!reply.ok()) return reply.status();
+    const bool is_kept = existing_ == Existing::kKeep && reply->is_error("ERR Library ") &&
+                         reply->text.ends_with("already exists");
+    if (reply->is_error() && !is_kept) refusal = reply->text;
+  }
+  if (!refusal.empty()) note_failure(code.substr(0, code.find('\n')), refusal);
+  return {};
+}
+
+void RestoreTarget::note_failure(const std::string& name, std::string_view why) {
+  if (++counts_.failed <= kMostToldFailures)
+    counts_.failures.push_back(fmt::format("{}: {}", quote_arg(name), why));
+}
+
+bool RestoreTarget::was_taken(const std::string& key, const RespReply& reply) {
+  if (reply.is_error("BUSYKEY")) {
+    ++counts_.kept;
+  } else if (reply.is_error()) {
+    note_failure(key, reply.text);
+  }
+  return !reply.is_error();
+}
+
+Result<RespReply> RestoreTarget::ask(uint16_t db, const RespCommand& command) {
+  const Result<RespRouter*> nodes = router(db);
+  Result<std::vector<RespReply>> replies = nodes.ok() ? (*nodes)->ask({command}) : nodes.status();
+  if (!replies.ok()) return replies.status();
+  if (replies->front().is_error())
+    return Status::unavailable(address_.text() + ": " + replies->front().text);
+  return std::move(replies->front());
+}
+
+// False: the key is kept, or the node has refused it.
+Result<bool> RestoreTarget::begin_steps(uint16_t db, const std::string& key,
+                                        const RdbValue& first) {
+  const Result<RespReply> unfinished = ask(db, {"EXISTS", marker_of(key)});
+  const Result<RespReply> exists = unfinished.ok() ? ask(db, {"EXISTS", key}) : unfinished;
+  if (!exists.ok()) return exists.status();
+  const bool replaces = existing_ == Existing::kReplace || unfinished->integer != 0;
+  // A marker beside a key that is kept would let a later restore replace that key.
+  if (exists->integer != 0 && !replaces) {
+    ++counts_.kept;
+    return false;
+  }
+  if (Status marked = ask(db, {"SET", marker_of(key), "1"}).status(); !marked.ok()) return marked;
+  Result<bool> taken = send_step(db, {restore_command(key, first, 0, replaces)});
+  if (!taken.ok() || *taken || unfinished->integer != 0) return taken;
+  if (Status unmarked = ask(db, {"DEL", marker_of(key)}).status(); !unmarked.ok()) return unmarked;
+  return false;
+}
+
+// False: the node has refused it.
+Result<bool> RestoreTarget::send_step(uint16_t db, const std::vector<RespCommand>& commands) {
+  const Result<RespRouter*> nodes = router(db);
+  const Result<std::vector<RespReply>> replies =
+      nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
+  if (!replies.ok()) return replies.status();
+  return std::all_of(replies->begin(), replies->end(),
+                     [&](const RespReply& reply) { return was_taken(commands[0][1], reply); });
+}
+
+Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
+                            const StoredValue& value) {
+  const uint64_t expires_at_ms = key_expiry(value.row);
+  size_t steps = 0;
+  Result<bool> taken = true;
+  const RdbValue rest = read_in_steps(tick, value, [&](const RdbValue& step) {
+    if (!taken.ok() || !*taken) return;
+    taken = steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
+  });
+  if (!taken.ok() || !*taken) return taken.status();
+  if (!tick.error().ok()) {
+    note_failure(key, tick.error().message());
+  } else if (steps != 0) {
+    // The expiry comes last. Otherwise a later step could create the key again, without one.
+    std::vector<RespCommand> last = commands_to_add(key, rest);
+    if (expires_at_ms != 0) last.push_back({"PEXPIREAT", key, std::to_string(expires_at_ms)});
+    taken = send_step(db, last);
+    if (!taken.ok() || !*taken) return taken.status();
+    if (Status done = ask(db, {"DEL", marker_of(key)}).status(); !done.ok()) return done;
+    ++counts_.written;
+  } else if (!rest.is_empty()) {
+    const RespCommand& command = batches_[db].emplace_back(
+        restore_command(key, rest, expires_at_ms, existing_ == Existing::kReplace));
+    batched_bytes_ += key.size() + command[3].size() + kEntryCostBytes;
+  }
+  return batched_bytes_ >= kCommandBytes ? flush() : Status();
+}
+
+Status RestoreTarget::flush() {
+  batched_bytes_ = 0;
+  for (const auto& [db, commands] : std::exchange(batches_, {})) {
+    const Result<RespRouter*> nodes = router(db);
+    const Result<std::vector<RespReply>> replies =
+        nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
+    if (!replies.ok()) return replies.status();
+    for (size_t i = 0; i < commands.size(); ++i)
+      counts_.written += was_taken(commands[i][1], (*replies)[i]);
+  }
+  return {};
+}
+
+}  // namespace syntropy

@@ -1,0 +1,265 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <thread>
+
+#include "storage/base/clock.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/compare.h"
+#include "tools/cli/compare/comparison_report.h"
+#include "tools/cli/compare/server_survey.h"
+#include "tools/cli/compare/text_server.h"
+#include "tools/cli/progress.h"
+
+namespace syntropy {
+namespace {
+
+/// Real time, the progress line, and the limits.
+class KeyHost final : public ComparisonHost {
+ public:
+  KeyHost(const CompareOptions& options, KeyServer& a, KeyServer& b)
+      : options_(options), a_(a), b_(b), started_us_(clock_.monotonic_us()) {}
+
+  uint64_t now_ms() override { return clock_.monotonic_us() / 1000; }
+  void wait_ms(uint64_t ms) override { std::this_thread::sleep_for(std::chrono::milliseconds(ms)); }
+  void after_page(const ComparisonCounts& counts) override {
+    const uint64_t walked = counts.walked_a + counts.walked_b;
+    const uint64_t bytes = a_.traffic().bytes + b_.traffic().bytes;
+    progress_.show(counts.walked_b == 0 ? "comparing the keys of A" : "looking for more keys at B",
+                   0, 0,
+                   fmt::format("{} keys, {} different, {}", with_separators(walked),
+                               with_separators(counts.total()), bytes_text(bytes)));
+    const uint64_t elapsed_us = clock_.monotonic_us() - started_us_;
+    const uint64_t wait_us =
+        std::max(throttle_us(walked, options_.limit_keys_per_second, elapsed_us),
+                 throttle_us(bytes, options_.limit_bytes_per_second, elapsed_us));
+    if (wait_us != 0) std::this_thread::sleep_for(std::chrono::microseconds(wait_us));
+  }
+  void clear() { progress_.clear(); }
+
+ private:
+  const CompareOptions& options_;
+  KeyServer& a_;
+  KeyServer& b_;
+  SystemClock clock_;
+  const uint64_t started_us_;
+  Progress progress_;
+};
+
+Result<Endpoint> endpoint_of(const CompareOptions::Side& side, const CompareOptions& options) {
+  Result<Endpoint> endpoint = parse_endpoint(side.text);
+  if (!endpoint.ok()) return endpoint;
+  NodeAddress& address = endpoint->address;
+  if (!side.user.empty()) address.user = side.user;
+  if (!side.password.empty()) address.password = side.password;
+  address.timeout_s = options.timeout_s;
+  const bool tls = address.tls.enabled;
+  address.tls = options.tls;
+  address.tls.enabled |= tls;
+  return endpoint;
+}
+
+/// What a page takes of a second at the limit, so that the limit holds in the small as well.
+ScanOptions scan_of(const CompareOptions& options) {
+  ScanOptions scan = options.scan;
+  if (options.limit_keys_per_second != 0) {
+    const uint64_t tenth = std::max<uint64_t>(options.limit_keys_per_second / 10, 1);
+    scan.batch = static_cast<size_t>(std::min<uint64_t>(scan.batch, tenth));
+  }
+  return scan;
+}
+
+/// One side, and the database of it that was opened first.
+struct KeySide {
+  const Endpoint& endpoint;
+  std::string_view name;
+  std::unique_ptr<RespKeyServer> server = nullptr;
+  DatabaseSurvey survey = {};
+};
+
+/// One run over two servers: their databases, and their libraries of functions.
+class KeyRun {
+ public:
+  KeyRun(const CompareOptions& options, const Endpoint& a, const Endpoint& b,
+         ComparisonReport* report)
+      : options_(options), a_{a, "A"}, b_{b, "B"}, report_(*report) {}
+
+  Status run() {
+    const uint64_t started_us = clock_.monotonic_us();
+    if (options_.repair) report_.repair.emplace();
+    report_.dry_run = options_.repair && options_.repair->dry_run;
+    report_.max_remembered = options_.comparison.max_remembered;
+    Status status = open(&a_);
+    if (status.ok()) status = open(&b_);
+    if (!status.ok()) return status;
+    status = compare(*a_.server, *b_.server, [](std::string_view why) { return std::string(why); });
+    if (!options_.database_chosen && !a_.endpoint.database && !b_.endpoint.database) {
+      if (status.ok()) status = compare_other_databases();
+      if (status.ok() && options_.slots.empty() && options_.scan.match.empty()) {
+        status = compare_libraries();
+      }
+    }
+    add_traffic(*a_.server, *b_.server);
+    report_.elapsed_us = clock_.monotonic_us() - started_us;
+    return status;
+  }
+
+ private:
+  /// Adds to the reason for a difference where the key is.
+  using Place = std::function<std::string(std::string_view why)>;
+
+  Status open(KeySide* side) {
+    const uint32_t database = side->endpoint.database.value_or(options_.database);
+    auto server = RespKeyServer::open(side->endpoint.address, database, scan_of(options_), clock_);
+    if (!server.ok()) return server.status();
+    side->server = std::move(*server);
+    Result<DatabaseSurvey> survey = survey_databases(side->server->router());
+    if (!survey.ok()) return survey.status();
+    side->survey = std::move(*survey);
+    if (database == 0 || !side->survey.ignores_select) return {};
+    return Status::invalid_argument(side->endpoint.text() + " has only database 0");
+  }
+
+  /// A database that the side doesn't have is empty, and takes nothing.
+  Result<std::unique_ptr<KeyServer>> open_database(const KeySide& side, uint32_t database) {
+    if (!side.survey.ignores_select) {
+      auto server = RespKeyServer::open(side.endpoint.address, database, scan_of(options_), clock_);
+      if (server.ok()) return std::unique_ptr<KeyServer>(std::move(*server));
+      // If SELECT is only forbidden, the database may hold keys, and must not pass for empty.
+      const Status& refused = server.status();
+      const bool is_empty = side.survey.used ? !side.survey.used->contains(database)
+                                             : refused.message().find(": ERR") != std::string::npos;
+      if (!is_empty || !refused.is(StatusCode::kInvalidArgument)) return refused;
+    }
+    const std::string refusal = fmt::format("{} has no database {}", side.name, database);
+    return std::unique_ptr<KeyServer>(std::make_unique<TextServer>(
+        [] { return TextServer::Texts(); },
+        [refusal](const std::string&, const std::optional<std::string>&) { return refusal; }));
+  }
+
+  Status compare_other_databases() {
+    constexpr uint32_t kUsualDatabases = 16;  // are tried where a server doesn't tell
+    std::set<uint32_t> databases;
+    for (const KeySide* const side : {&a_, &b_}) {
+      if (side->survey.used) databases.insert(side->survey.used->begin(), side->survey.used->end());
+      for (uint32_t db = 0; !side->survey.used && db < kUsualDatabases; ++db) databases.insert(db);
+    }
+    databases.erase(0);
+    for (const uint32_t db : databases) {
+      const auto at_a = open_database(a_, db);
+      if (!at_a.ok()) return at_a.status();
+      const auto at_b = open_database(b_, db);
+      if (!at_b.ok()) return at_b.status();
+      const Status status =
+          compare(**at_a, **at_b, [db](std::string_view why) { return in_database(db, why); });
+      add_traffic(**at_a, **at_b);
+      if (!status.ok()) return status;
+    }
+    return {};
+  }
+
+  Status compare_libraries() {
+    for (const KeySide* const side : {&a_, &b_}) {
+      const Status listed = load_libraries(side->server->router()).status();
+      if (listed.ok()) continue;
+      return {listed.code(),
+              fmt::format("the functions of {} cannot be compared: {}. With --match '*', only "
+                          "keys are compared",
+                          side->name, listed.message())};
+    }
+    const auto libraries_of = [](RespRouter& router) {
+      return TextServer([&router] { return load_libraries(router); },
+                        [&router](const std::string& name, const std::optional<std::string>& code) {
+                          return store_library(router, name, code);
+                        });
+    };
+    TextServer at_a = libraries_of(a_.server->router());
+    TextServer at_b = libraries_of(b_.server->router());
+    return compare(at_a, at_b, [](std::string_view) { return std::string(kLibraryNote); });
+  }
+
+  Status compare(KeyServer& a, KeyServer& b, const Place& place) {
+    KeyHost host(options_, a, b);
+    ComparisonOptions comparing = options_.comparison;
+    if (!options_.slots.empty()) comparing.slots = *parse_slots(options_.slots);
+    const RepairOptions repairing = options_.repair.value_or(RepairOptions{});
+    const std::string note = place("").empty() ? "" : "  " + place("");
+    KeyRepair repair(a, b, repairing, [&](Mending mending, const Difference& difference) {
+      if (!repairing.dry_run || options_.json) return;
+      host.clear();
+      std::printf("would %s  %s%s\n", std::string(mending_text(mending)).c_str(),
+                  quoted_key(difference.key).c_str(), note.c_str());
+    });
+    Comparison comparison(a, b, comparing, host, [&](std::span<const Difference> differences) {
+      for (const Difference& difference : differences) {
+        std::vector<Difference>& first = report_.first[difference.kind];
+        if (first.size() >= options_.max_keys) continue;
+        first.push_back({difference.kind, difference.key, place(difference.why)});
+      }
+      return options_.repair ? repair.mend(differences) : Status();
+    });
+    const Status status = comparison.run();
+    host.clear();
+    report_.counts.add(comparison.counts());
+    if (report_.repair) report_.repair->add(repair.counts(), place(""));
+    return status;
+  }
+
+  void add_traffic(const KeyServer& a, const KeyServer& b) {
+    for (const auto& [server, sum] :
+         {std::pair(&a, &report_.traffic_a), std::pair(&b, &report_.traffic_b)}) {
+      sum->bytes += server->traffic().bytes;
+      sum->round_trips += server->traffic().round_trips;
+    }
+  }
+
+  const CompareOptions& options_;
+  const SystemClock clock_{};
+  KeySide a_;
+  KeySide b_;
+  ComparisonReport& report_;
+};
+
+int run_compare_keys(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
+  ComparisonReport report;
+  report.a = a.text();
+  report.b = b.text();
+  const Status status = KeyRun(options, a, b, &report).run();
+  if (status.ok()) return print_report(report, options.json);
+  // What had been mended until then stays so, and is worth knowing.
+  if (report.repair && report.repair->mended() != 0) {
+    std::fprintf(stderr, "syntropy: %s keys were repaired before the error:\n",
+                 with_separators(report.repair->mended()).c_str());
+  }
+  return report_failure(status);
+}
+
+}  // namespace
+
+int print_report(const ComparisonReport& report, bool json) {
+  if (json) {
+    std::puts(
+        report_json(report).dump(2, ' ', false, nlohmann::json::error_handler_t::replace).c_str());
+  } else {
+    std::fputs(report_text(report).c_str(), stdout);
+  }
+  return report.good() ? kExitOk : kExitUnhealthy;
+}
+
+int run_compare(const CompareOptions& options) {
+  const Result<Endpoint> a = endpoint_of(options.a, options);
+  if (!a.ok()) return report_failure(a.status());
+  const Result<Endpoint> b = endpoint_of(options.b, options);
+  if (!b.ok()) return report_failure(b.status());
+  const Result<CompareWay> way = way_of(*a, *b, options);
+  if (!way.ok()) return report_failure(way.status());
+  if (*way == CompareWay::kRows) return run_compare_rows(*a, *b, options);
+  return run_compare_keys(*a, *b, options);
+}
+
+}  // namespace syntropy
