@@ -28,8 +28,8 @@ syntropy_library(
           handshake.cc
           link.cc
           meet_log.cc
-          memory_network.cc
-          memory_transport.cc
+          ../tests/support/memory_network.cc
+          ../tests/support/memory_transport.cc
           node_login.cc
           publication.cc
   LINK syntropy_membership

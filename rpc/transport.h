@@ -1,6 +1,6 @@
 // Transport: what carries a node's messages to other nodes, behind an interface, so that the node
 // runs on sockets (rpc/asio_transport.h) and on an in-memory network in virtual time
-// (rpc/memory_transport.h) alike. Both are a Bus (rpc/bus.h) over different wires.
+// (tests/support/memory_transport.h) alike. Both are a Bus (rpc/bus.h) over different wires.
 //
 // Messages are small and droppable, like datagrams: nothing waits for them, nothing repeats them,
 // and where a peer doesn't take them the oldest give way to the newest. Messages of one connection

@@ -70,29 +70,28 @@ configure_file(environment.cmake.in environment.cmake @ONLY)
 
 foreach(
   folder
-  base
   storage
+  storage/base
   merkle
-  migration
-  proxy
   membership
-  simulate
   rpc
-  resp
-  config
-  services
-  health
-  commands
-  cluster
-  replication
-  simulation
-  upkeep
-  trees
   server
+  server/protocol
+  server/config
+  server/cluster
+  server/cluster/replication
+  server/cluster/trees
+  server/services
+  server/services/health
+  server/services/scripts
+  server/services/upkeep
+  server/commands
+  server/proxy
+  server/migration
+  tools/cli
+  tools/simulate
+  simulation
   races
-  scripts
-  eviction
-  cli
   e2e
   fuzz
   lint

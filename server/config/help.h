@@ -1,6 +1,6 @@
 // What a user reads about the options, made from the table: --help, the reference table of
 // docs/configuration.md and the sample file docs/syntropy.conf. A test compares the two files with
-// these functions and rewrites them on demand (tests/config/help_test.cc).
+// these functions and rewrites them on demand (tests/server/config/help_test.cc).
 //
 // Thread safety: pure functions.
 #pragma once

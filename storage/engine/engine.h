@@ -1,6 +1,6 @@
 // Engine: an ordered, durable byte map. What Syntropy needs from RocksDB, and no more, so that the
 // same code runs on RocksEngine (storage/engine/rocks/rocks_engine.h) in a server and on MemoryEngine
-// (storage/engine/memory_engine.h) in tests and simulations.
+// (tests/support/memory_engine.h) in tests and simulations.
 //
 // Order of durability: write() makes a batch visible to all readers at once and survives the end of
 // the process, if health() is ok after it; sync() makes everything written before its call survive

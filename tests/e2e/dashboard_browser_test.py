@@ -230,7 +230,7 @@ class Prometheus(DashboardCase):
         self.promtool("check", "metrics", text=metrics)
         alerts = TOP / "docs/monitoring/alerts.yml"
         self.promtool("check", "rules", alerts)
-        self.promtool("test", "rules", TOP / "tests/health/alerts_test.yml")
+        self.promtool("test", "rules", TOP / "tests/server/services/health/alerts_test.yml")
         panels = json.loads((TOP / "docs/monitoring/grafana.json").read_text())["panels"]
         rules = [{"record": f"panel{panel['id']}",
                   "expr": panel["targets"][0]["expr"].replace("$__rate_interval", "1m")}

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The steps of docs/operating.md, from real programs of a release. SYNTROPY_E2E_LEVEL_1 and
 SYNTROPY_E2E_LEVEL_2 name a syntropyd that reads that format level and announces none. Without
-them these tests are skipped; tests/cluster/rolling_upgrade_test.cc has the rules."""
+them these tests are skipped; tests/server/cluster/rolling_upgrade_test.cc has the rules."""
 
 import os
 

@@ -12,7 +12,7 @@
 
 #include "server/protocol/resp/parser.h"
 #include "tests/fuzz/check.h"
-#include "tests/resp/feed.h"
+#include "tests/server/protocol/feed.h"
 
 namespace syntropy {
 namespace {

@@ -1,41 +1,41 @@
 syntropy_test(
   membership_tests
-  SOURCES ballot_rumour_test.cc
-          candidate_test.cc
-          delta_test.cc
-          detector_faults_test.cc
-          detector_message_test.cc
-          detector_serves_test.cc
-          detector_simulation.cc
-          election_message_test.cc
-          election_simulation.cc
-          election_simulation_test.cc
-          facts_test.cc
-          failure_ballot_test.cc
-          failure_detector_test.cc
-          flow_control_test.cc
-          given_slots_test.cc
-          gossip_hostile_test.cc
-          gossip_message_test.cc
-          gossip_rounds_test.cc
-          gossip_simulation_test.cc
-          gossip_state_test.cc
-          gossip_test.cc
-          heartbeat_test.cc
+  SOURCES detector/ballot_rumour_test.cc
+          election/candidate_test.cc
+          gossip/delta_test.cc
+          detector/detector_faults_test.cc
+          detector/detector_message_test.cc
+          detector/detector_serves_test.cc
+          detector/detector_simulation.cc
+          election/election_message_test.cc
+          election/election_simulation.cc
+          election/election_simulation_test.cc
+          base/facts_test.cc
+          detector/failure_ballot_test.cc
+          detector/failure_detector_test.cc
+          gossip/flow_control_test.cc
+          slots/given_slots_test.cc
+          gossip/gossip_hostile_test.cc
+          gossip/gossip_message_test.cc
+          gossip/gossip_rounds_test.cc
+          gossip/gossip_simulation_test.cc
+          gossip/gossip_state_test.cc
+          gossip/gossip_test.cc
+          detector/heartbeat_test.cc
           lost_data_test.cc
-          manual_failover_test.cc
-          member_list_test.cc
+          election/manual_failover_test.cc
+          base/member_list_test.cc
           membership_commands_test.cc
           membership_state_test.cc
           membership_test.cc
-          node_id_test.cc
-          observers_test.cc
+          base/node_id_test.cc
+          detector/observers_test.cc
           origins_test.cc
-          ownership_test.cc
-          recent_changes_test.cc
-          slot_map_test.cc
+          slots/ownership_test.cc
+          gossip/recent_changes_test.cc
+          slots/slot_map_test.cc
           small_cluster.cc
           takeover_test.cc
-          voter_set_test.cc
-          voter_test.cc
+          detector/voter_set_test.cc
+          election/voter_test.cc
   LINK syntropy_membership)

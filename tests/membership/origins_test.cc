@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/membership/slots_support.h"
+#include "tests/membership/slots/slots_support.h"
 
 namespace syntropy {
 namespace {

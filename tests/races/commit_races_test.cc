@@ -9,12 +9,12 @@
 
 #include "server/execution/execution.h"
 #include "storage/engine/durability.h"
-#include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/row.h"
 #include "tests/support/manual_clock.h"
+#include "tests/support/memory_engine.h"
 #include "tests/support/thread_stop.h"
 
 namespace syntropy::testing {

@@ -1,6 +1,6 @@
 // What the in-memory network alone can show: cuts, time, and the same trace for the same seed.
 
-#include "rpc/memory_network.h"
+#include "tests/support/memory_network.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "rpc/asio_transport.h"
-#include "rpc/memory_transport.h"
 #include "tests/rpc/recorder.h"
+#include "tests/support/memory_transport.h"
 
 namespace syntropy::testing {
 

@@ -1,34 +1,34 @@
 syntropy_test(
   server_tests
   SOURCES
-    admission_test.cc
-    changes_test.cc
-    cluster_routing_test.cc
-    cold_read_test.cc
-    embedded_node_test.cc
-    execution_test.cc
-    failed_commit_test.cc
-    health_log_test.cc
-    interleaving_test.cc
-    io_balance_test.cc
-    io_pool_test.cc
-    io_thread_test.cc
-    listener_test.cc
-    login_test.cc
-    login_throttle_test.cc
-    pubsub_test.cc
-    replica_wait_test.cc
-    reply_sender_test.cc
-    sequential_model.cc
-    series_test.cc
-    session_test.cc
+    execution/admission_test.cc
+    dispatch/changes_test.cc
+    dispatch/cluster_routing_test.cc
+    dispatch/cold_read_test.cc
+    node/embedded_node_test.cc
+    execution/execution_test.cc
+    dispatch/failed_commit_test.cc
+    cluster/health_log_test.cc
+    dispatch/interleaving_test.cc
+    network/io_balance_test.cc
+    network/io_pool_test.cc
+    network/io_thread_test.cc
+    network/listener_test.cc
+    dispatch/login_test.cc
+    services/login_throttle_test.cc
+    dispatch/pubsub_test.cc
+    network/replica_wait_test.cc
+    network/reply_sender_test.cc
+    dispatch/sequential_model.cc
+    dispatch/series_test.cc
+    dispatch/session_test.cc
     test_node.cc
-    transaction_test.cc
-    turn_order_test.cc
-    waiting_clients_test.cc
+    dispatch/transaction_test.cc
+    network/turn_order_test.cc
+    dispatch/waiting_clients_test.cc
     ../support/fake_cluster.cc
     ../support/test_services.cc
-    backup_session_test.cc
+    commands/backup_session_test.cc
   LINK syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.

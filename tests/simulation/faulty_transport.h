@@ -1,6 +1,6 @@
 // FaultyTransport: a MemoryTransport whose messages are lost, doubled, late and out of order, as on
 // a network of datagrams; and that stands still while its process is stopped. Streams are as TCP
-// has them, whole and in order: they suffer from what the network does (rpc/memory_network.h).
+// has them, whole and in order: they suffer from what the network does (tests/support/memory_network.h).
 //
 // Thread safety: none.
 #pragma once
@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include "rpc/memory_transport.h"
 #include "storage/base/random.h"
 #include "tests/simulation/process.h"
+#include "tests/support/memory_transport.h"
 
 namespace syntropy::testing {
 

@@ -27,12 +27,12 @@
 #include <utility>
 #include <vector>
 
-#include "rpc/memory_network.h"
-#include "storage/engine/memory_engine.h"
 #include "storage/log/lineage.h"
 #include "storage/row/counter.h"
 #include "storage/row/row.h"
 #include "storage/row/version.h"
+#include "tests/support/memory_engine.h"
+#include "tests/support/memory_network.h"
 
 namespace syntropy::testing {
 

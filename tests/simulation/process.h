@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "rpc/memory_network.h"
 #include "storage/base/clock.h"
+#include "tests/support/memory_network.h"
 
 namespace syntropy::testing {
 

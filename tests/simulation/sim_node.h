@@ -13,12 +13,12 @@
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/trees/row_trees.h"
 #include "storage/base/random.h"
-#include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
 #include "tests/simulation/faulty_transport.h"
 #include "tests/simulation/process.h"
 #include "tests/simulation/virtual_work.h"
+#include "tests/support/memory_engine.h"
 
 namespace syntropy::testing {
 

@@ -20,13 +20,13 @@
 #include <string>
 #include <vector>
 
-#include "rpc/memory_network.h"
 #include "storage/base/random.h"
 #include "tests/simulation/expiring_keys.h"
 #include "tests/simulation/ledger.h"
 #include "tests/simulation/observer.h"
 #include "tests/simulation/sim_node.h"
 #include "tests/simulation/stream_clients.h"
+#include "tests/support/memory_network.h"
 
 namespace syntropy::testing {
 

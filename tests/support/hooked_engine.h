@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/engine/memory_engine.h"
+#include "tests/support/memory_engine.h"
 
 namespace syntropy::testing {
 

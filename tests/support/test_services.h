@@ -16,10 +16,10 @@
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/durability.h"
-#include "storage/engine/memory_engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
 #include "tests/support/manual_clock.h"
+#include "tests/support/memory_engine.h"
 #include "tests/support/temp_dir.h"
 
 namespace syntropy::testing {

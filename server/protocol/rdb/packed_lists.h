@@ -8,7 +8,7 @@
 //
 // Thread safety: none.
 // Source: the formats of redis-server 2.4 to 8.4 as they are documented; check vectors in
-// tests/resp/packed_lists_test.cc.
+// tests/server/protocol/packed_lists_test.cc.
 #pragma once
 
 #include <cstdint>

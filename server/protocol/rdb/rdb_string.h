@@ -18,7 +18,7 @@
 // it saves at least four), so both dump the same bytes for the same value.
 //
 // Thread safety: pure functions.
-// Source: redis-server 7.0.15's payloads (check vectors in tests/resp/rdb_string_test.cc).
+// Source: redis-server 7.0.15's payloads (check vectors in tests/server/protocol/rdb_string_test.cc).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,0 @@
-syntropy_test(
-  eviction_tests
-  SOURCES evictor_test.cc key_uses_test.cc size_ledger_test.cc ../server/test_node.cc
-          ../support/test_services.cc
-  LINK syntropy_dispatch syntropy::jemalloc)

@@ -1,5 +1,0 @@
-syntropy_test(
-  script_tests
-  SOURCES attempt_test.cc interpreter_test.cc script_services_test.cc ../server/test_node.cc
-          ../support/test_services.cc
-  LINK syntropy_dispatch)

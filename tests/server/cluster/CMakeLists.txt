@@ -1,0 +1,27 @@
+syntropy_test(
+  cluster_tests
+  SOURCES
+    clock_watch_test.cc
+    redirect_test.cc
+  LINK syntropy_routing)
+
+syntropy_test(
+  cluster_node_tests
+  SOURCES
+    own_address_test.cc
+    replication_codec_test.cc
+    state_store_test.cc
+  LINK syntropy_cluster)
+
+# Scenes of one node among a few others, in virtual time.
+syntropy_test(
+  cluster_scene_tests
+  SOURCES
+    cluster_node_test.cc
+    purger_test.cc
+    replication_driver_test.cc
+    rolling_upgrade_test.cc
+    slot_mover_test.cc
+  LINK simulation)
+
+syntropy_test(set_back_clock_tests SOURCES ../../storage/keyspace/set_back_clock_test.cc LINK syntropy_keyspace)

@@ -1,0 +1,263 @@
+#include "server/cluster/cluster_node.h"
+
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "rpc/codec.h"
+#include "tests/server/cluster/cluster_scene.h"
+
+namespace syntropy {
+namespace {
+
+using testing::SimNode;
+
+class ClusterNodeTest : public testing::ClusterScene {
+ protected:
+  /// Node 3, which replicates one of three owners, asks them for its place though it is alive.
+  void ask_for_votes() {
+    ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
+    node(3).cluster().obey_membership();
+  }
+  /// The epoch of the vote, if the message is one.
+  static std::optional<uint64_t> vote_in(uint8_t type, std::string_view payload) {
+    const Result<Message> message = decode_message(type, payload);
+    if (!message.ok()) return std::nullopt;
+    const auto* election = std::get_if<ElectionMessage>(&*message);
+    const auto* vote = election == nullptr ? nullptr : std::get_if<Vote>(election);
+    return vote == nullptr ? std::nullopt : std::optional(vote->epoch);
+  }
+  /// What await() tells within `ms`.
+  Status await(SimNode& node, WriteAcks acks, uint64_t ms) {
+    std::optional<Status> told;
+    node.cluster().await(acks, ms, [&told](const Status& status) { told = status; });
+    run_until([&told] { return told.has_value(); }, ms + 100);
+    return told.value_or(Status::unavailable("nothing is told"));
+  }
+  bool leads(SimNode& node) { return node.up() && !node.membership().primary(); }
+};
+
+// --- what is stored before it is told ------------------------------------------------------------
+
+TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
+  form(3, 4);
+  int votes = 0;
+  sent_ = [&](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
+    const std::optional<uint64_t> epoch = vote_in(type, payload);
+    if (!epoch) return;
+    ++votes;
+    const OwnershipState own = remembered(from).ownership;
+    EXPECT_EQ(own.last_vote_epoch, *epoch) << from.name();
+    EXPECT_EQ(own.voted_for, to) << from.name();
+  };
+  ask_for_votes();
+  EXPECT_TRUE(run_until([&] { return leads(node(3)); }, 1000));
+  EXPECT_GE(votes, 2);
+}
+
+// After an OK the operator tells the former owner to give the slot up.
+TEST_F(ClusterNodeTest, SlotThatIsNotStoredIsNotConfirmed) {
+  form(3, 3);
+  SimNode& target = node(1);
+  target.engine().fail_next_sync(Status::io_error("the disk fails"));
+  ASSERT_TRUE(target.membership().set_slot_owner(0, target.id(), target.now()).ok());
+  EXPECT_FALSE(target.cluster().commit_membership().ok());
+  EXPECT_FALSE(target.cluster().commit_membership().ok()) << "nor when it is asked again";
+  EXPECT_FALSE(remembered(target).ownership.slots.contains(0));
+  target.engine().mend();
+  EXPECT_TRUE(target.cluster().commit_membership().ok());
+  EXPECT_TRUE(remembered(target).ownership.slots.contains(0));
+}
+
+TEST_F(ClusterNodeTest, WhoCannotStoreItsVoteGivesNone) {
+  form(3, 4);
+  for (size_t i = 0; i < 3; ++i) fail_disk(node(i));
+  int votes = 0;
+  sent_ = [&](SimNode&, const NodeId&, uint8_t type, std::string_view payload) {
+    votes += vote_in(type, payload).has_value();
+  };
+  ask_for_votes();
+  run(900);
+  EXPECT_EQ(votes, 0);
+  EXPECT_FALSE(leads(node(3)));
+  EXPECT_TRUE(run_until([&] { return leads(node(3)); }, 10'000)) << "once the disks are well";
+  EXPECT_GE(votes, 2);
+}
+
+TEST_F(ClusterNodeTest, NothingLeavesWhileItsStateCannotBeStored) {
+  form(3, 3);
+  int sent = 0;
+  sent_ = [&](SimNode& from, const NodeId&, uint8_t, std::string_view) {
+    sent += &from == &node(1);
+  };
+  run(300);
+  ASSERT_GT(sent, 0);
+  fail_disk(node(1));
+  ASSERT_TRUE(node(1).membership().set_slot_migrating(6000, node(0).id(), node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  sent = 0;
+  run(900);
+  EXPECT_EQ(sent, 0);
+  run(3000);
+  EXPECT_GT(sent, 0);
+  EXPECT_EQ(remembered(node(1)).ownership.migrating.size(), 1u);
+}
+
+TEST_F(ClusterNodeTest, RowsThatWereToGoBeforeItFollowedGoAfterARestartToo) {
+  form(2, 2);
+  nodes_.push_back(std::make_unique<SimNode>(2, network_, settings_, 3, watch_));
+  SimNode& newcomer = node(2);
+  newcomer.start();
+  run(100);
+  ASSERT_TRUE(newcomer.membership().meet(node(0).host(), SimNode::kBusPort, newcomer.now()).ok());
+  newcomer.cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return all_have_met() && at_rest(); }, 30'000));
+  ASSERT_TRUE(
+      newcomer.write(0, [](Tick& tick) { tick.put(0, "stray", RowKind::kString, "v", 0); }).ok());
+  ASSERT_TRUE(newcomer.engine().sync().ok());
+  ASSERT_TRUE(newcomer.membership().replicate(node(0).id(), newcomer.now()).ok());
+  newcomer.cluster().obey_membership();
+  newcomer.lose_power();
+  ASSERT_TRUE(has_row(newcomer, "stray"));
+  newcomer.start();
+  ASSERT_TRUE(run_until([&] { return newcomer.membership().primary() && at_rest(); }, 30'000));
+  EXPECT_FALSE(has_row(newcomer, "stray"));
+  EXPECT_FALSE(has_row(node(0), "stray")) << "it was nobody's";
+}
+
+// Elections go by whose copy is complete, and that of another shard is none of this one.
+TEST_F(ClusterNodeTest, CopyOfAnotherShardIsWorthNothing) {
+  form(2, 4);
+  SimNode& moved = node(3);
+  const auto told = [&] { return moved.membership().member(moved.id())->replication; };
+  ASSERT_TRUE(run_until([&] { return told().complete; }, 5000));
+  fail_disk(moved);  // so that its log stays as it was
+  ASSERT_TRUE(moved.membership().replicate(node(0).id(), moved.now()).ok());
+  moved.cluster().obey_membership();
+  run(500);
+  EXPECT_FALSE(told().complete);
+  EXPECT_TRUE(run_until(
+      [&] { return told().complete && told().lineage == node(0).log().position().lineage(); },
+      30'000));
+}
+
+// --- who serves ----------------------------------------------------------------------------------
+
+TEST_F(ClusterNodeTest, PrimaryThatIsCutOffHasStoppedWhenItsReplicaServes) {
+  form(3, 4);
+  ASSERT_TRUE(node(0).serves(0));
+  cut_off(0);
+  ASSERT_TRUE(run_until(
+      [&] {
+        EXPECT_FALSE(node(0).serves(0) && node(3).serves(0));
+        EXPECT_TRUE(node(0).with_majority() || !node(0).may_serve()) << "its clients know at once";
+        return node(3).serves(0);
+      },
+      30'000));
+  EXPECT_FALSE(node(0).serves(0));
+}
+
+// Its log can't be closed, for that is stored; and the disk works again before it is tried anew.
+TEST_F(ClusterNodeTest, ReplacedPrimaryWhoseDiskFailsExecutesNothingThatWasJudgedBefore) {
+  form(3, 6);
+  SimNode& old = node(0);
+  const std::string key = keys_in({{0, 5460}}, 1).front();
+  const uint64_t judged = old.generation();
+  ASSERT_TRUE(put(old, key).ok());
+  run(100);
+  fail_disk(old);
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kTakeover, node(3).now()).ok());
+  node(3).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return old.membership().primary() == node(3).id(); }, 5000));
+  run(10);
+  ASSERT_TRUE(old.engine().recover().ok() || old.engine().recover().ok());
+  ASSERT_TRUE(old.log().writer());
+  EXPECT_FALSE(
+      old.write(judged, [&](Tick& tick) { tick.put(0, key, RowKind::kString, "late", 0); }).ok());
+  EXPECT_TRUE(run_until([&] { return !old.log().writer(); }, 5000));
+}
+
+TEST_F(ClusterNodeTest, CopyOfANodeNeitherServesNorSpeaks) {
+  form(3, 3);
+  nodes_.push_back(std::make_unique<SimNode>(3, network_, settings_, 4, watch_));
+  SimNode& copy = node(3);
+  copy.replace_disk(node(0).copy_disk());
+  copy.start();
+  ASSERT_EQ(copy.id(), node(0).id());
+  run(3000);
+  int sent = 0;
+  sent_ = [&](SimNode& from, const NodeId&, uint8_t, std::string_view) { sent += &from == &copy; };
+  run(3000);
+  EXPECT_EQ(sent, 0);
+  EXPECT_FALSE(copy.serves(0));
+  EXPECT_TRUE(node(0).serves(0));
+}
+
+TEST_F(ClusterNodeTest, PrimaryThatStartsAgainServesOnceTheOthersHaveAnswered) {
+  form(3, 3);
+  node(0).kill();
+  cut_off(0);
+  node(0).start();
+  run(5000);
+  EXPECT_FALSE(node(0).serves(0));
+  EXPECT_FALSE(put(node(0), "k").ok()) << "its log is nobody's yet";
+  heal(0);
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0); }, 30'000));
+  EXPECT_TRUE(put(node(0), "k").ok());
+}
+
+TEST_F(ClusterNodeTest, WritesOfAPrimaryThatWasReplacedAreHandedOverWhenItIsBack) {
+  form(3, 4);
+  cut_off(0);
+  const std::string key = keys_in({{0, 100}}, 1).front();
+  ASSERT_TRUE(node(0).serves(0));
+  ASSERT_TRUE(put(node(0), key).ok());
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, 30'000));
+  ASSERT_FALSE(has_row(node(3), key));
+  heal(0);
+  ASSERT_TRUE(run_until([&] { return !leads(node(0)) && at_rest(); }, 30'000));
+  EXPECT_TRUE(has_row(node(3), key));
+  EXPECT_TRUE(has_row(node(0), key));
+}
+
+// --- what replicas have --------------------------------------------------------------------------
+
+TEST_F(ClusterNodeTest, ReplicasThatAreAwayCountAmongAllAndAmongTheMajority) {
+  form(3, 7);  // 3 and 6 replicate 0
+  const std::string key = keys_in({{0, 100}}, 1).front();
+  ASSERT_TRUE(put(node(0), key).ok());
+  EXPECT_TRUE(await(node(0), WriteAcks::kAll, 300).ok());
+  node(6).kill();
+  ASSERT_TRUE(put(node(0), key).ok());
+  EXPECT_TRUE(await(node(0), WriteAcks::kMajority, 300).ok()) << "two of three";
+  EXPECT_FALSE(await(node(0), WriteAcks::kAll, 300).ok());
+  node(3).kill();
+  ASSERT_TRUE(put(node(0), key).ok());
+  EXPECT_FALSE(await(node(0), WriteAcks::kMajority, 300).ok()) << "one of three";
+  run(5000);
+  ASSERT_EQ(node(0).membership().liveness(node(3).id()), Liveness::kFailed);
+  EXPECT_FALSE(await(node(0), WriteAcks::kMajority, 300).ok()) << "nor when they are FAIL";
+  EXPECT_TRUE(await(node(0), WriteAcks::kOne, 300).ok());
+}
+
+TEST_F(ClusterNodeTest, NothingIsPurgedWhileAPrimaryThatWasReplacedIsAway) {
+  form(3, 7);  // 3 and 6 replicate 0
+  const std::string key = keys_in({{0, 100}}, 1).front();
+  ASSERT_TRUE(put(node(0), key).ok());
+  ASSERT_TRUE(await(node(0), WriteAcks::kAll, 300).ok());
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0) || node(6).serves(0); }, 30'000));
+  SimNode& heir = node(3).serves(0) ? node(3) : node(6);
+  ASSERT_TRUE(erase(heir, key).ok());
+  run(20'000);
+  EXPECT_TRUE(has_row(heir, key)) << "without its tombstone the key would come back with node 0";
+  node(0).start();
+  EXPECT_TRUE(run_until([&] { return !has_row(heir, key); }, 30'000));
+  run(1000);
+  EXPECT_FALSE(has_row(node(0), key));
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,112 @@
+// What clients learn when a field of a hash expires (storage/keyspace/field_expiry.h).
+#include <utility>
+
+#include "server/execution/context.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/row/part_records.h"
+#include "tests/server/commands/command_fixture.h"
+#include "tests/support/engine_helpers.h"
+
+namespace syntropy {
+namespace {
+
+/// The parameter: whether the hash is in parts.
+class FieldExpiry : public CommandFixture,
+                    public KeyListener,
+                    public ::testing::WithParamInterface<bool> {
+ protected:
+  FieldExpiry() {
+    run_args({"HSET", "h", "a", std::string(GetParam() ? 20'000 : 1, 'x'), "b", "1", "c", "1"});
+    interest_.listener = this;
+    ++interest_.in_events;
+  }
+
+  void committed(const KeyChanges& changes) override {
+    for (const KeyEvent& event : changes.events) told_ += std::string(event.name) + " ";
+    for (const std::string& key : changes.changed) told_ += "[" + key + "]";
+  }
+
+  /// The events, and in brackets the keys to invalidate, once that time has passed.
+  std::string after_ms(uint64_t ms) {
+    Keyspace& keyspace = server().keyspace;  // commits what is pending
+    told_.clear();
+    advance_ms(ms);
+    // One by one: a step of the timer may end anywhere.
+    while (*keyspace.expire_due(now_ms(), 1) != 0) {
+    }
+    return told_;
+  }
+
+  KeyInterest& interest_ = server().keyspace.shared().interest;
+  std::string told_;
+};
+
+INSTANTIATE_TEST_SUITE_P(SmallAndLarge, FieldExpiry, ::testing::Bool());
+
+TEST_P(FieldExpiry, EachIsToldOnceAndTheLastDeletesTheKey) {
+  run("HPEXPIRE h 100 FIELDS 1 a");
+  run("HPEXPIRE h 200 FIELDS 1 b");
+  run("HPEXPIRE h 300 FIELDS 1 c");
+  EXPECT_EQ(after_ms(99), "");
+  EXPECT_EQ(after_ms(2), "hexpired [h]");
+  EXPECT_EQ(after_ms(2), "");
+  EXPECT_EQ(after_ms(100), "hexpired [h]");
+  EXPECT_EQ(after_ms(100), "hexpired del [h]");
+  EXPECT_EQ(after_ms(1000), "");
+  EXPECT_EQ(testing::scan(server().keyspace.engine(), std::string(1, kPartExpiryPrefix),
+                          kPartWatermarkKey)
+                .size(),
+            0U);
+}
+
+TEST_P(FieldExpiry, AnExpiryThatWasTakenBackIsNotTold) {
+  run("HPEXPIRE h 100 FIELDS 3 a b c");
+  run("HPERSIST h FIELDS 1 a");
+  run("HSET h b 2");
+  run("HDEL h c");
+  EXPECT_EQ(after_ms(200), "");
+  for (const char* removal : {"DEL h", "FLUSHALL"}) {
+    run("HSET h a 1 b 1");
+    run("HPEXPIRE h 100 FIELDS 1 a");
+    run(removal);
+    EXPECT_EQ(after_ms(200), "") << removal;
+  }
+}
+
+TEST_P(FieldExpiry, AKeyThatExpiresFirstHasItsOwnEventAlone) {
+  run("HPEXPIRE h 200 FIELDS 1 a");
+  run("PEXPIRE h 100");
+  EXPECT_THAT(after_ms(300), ::testing::StartsWith("expired [h]"));
+  EXPECT_THAT(told_, ::testing::Not(::testing::HasSubstr("hexpired")));
+}
+
+TEST_P(FieldExpiry, ItFollowsTheHashToAnotherKey) {
+  run("HPEXPIRE h 100 FIELDS 1 b");
+  run("RENAME h g");
+  run("SWAPDB 0 1");
+  EXPECT_THAT(after_ms(200), ::testing::StartsWith("hexpired [g]"));
+}
+
+TEST_P(FieldExpiry, AWriteBeforeTheTimerDoesNotSwallowIt) {
+  run("HPEXPIRE h 100 FIELDS 1 b");
+  advance_ms(101);
+  told_.clear();
+  run("HSET h b 2");
+  EXPECT_EQ(told_, "hexpired hset [h]");
+  EXPECT_EQ(after_ms(1), "");
+}
+
+TEST_P(FieldExpiry, ItBreaksAWatchButItsDrainDoesNot) {
+  run("HPEXPIRE h 100 FIELDS 1 b");
+  const uint64_t before = fingerprint("h");
+  advance_ms(99);
+  EXPECT_EQ(fingerprint("h"), before);
+  advance_ms(2);
+  const uint64_t after = fingerprint("h");
+  EXPECT_NE(after, before);
+  after_ms(1);
+  EXPECT_EQ(fingerprint("h"), after);
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,190 @@
+// Streams on two sides of a partition.
+#include <gmock/gmock.h>
+
+#include <set>
+
+#include "storage/types/stream.h"
+#include "tests/storage/merge/merging_node.h"
+#include "tests/support/soak.h"
+
+namespace syntropy::testing {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+// Entries are named by their only value.
+class StreamSide : public MergingNode {
+ public:
+  using MergingNode::MergingNode;
+
+  void with(const std::function<void(Stream&)>& body) {
+    clock().advance_ms(1);
+    Tick tick(keyspace());
+    tick.begin_command(clock().wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    Stream stream(tick, 0, "s");
+    body(stream);
+    ASSERT_TRUE(tick.error().ok() && tick.commit().ok());
+  }
+
+  void add(uint64_t ms, std::string_view value) {
+    with([&](Stream& stream) { stream.add(*automatic_id(stream.last_id(), ms), {{"", value}}); });
+  }
+
+  std::vector<std::string> read(uint64_t count = 1000, bool acknowledges = false) {
+    std::vector<std::string> values;
+    with([&](Stream& stream) {
+      std::vector<EntryId> ids;
+      stream.deliver({"g", "c"}, count, true, [&](TaggedId entry, std::string_view fields) {
+        values.emplace_back(fields.substr(2));
+        if (acknowledges) ids.push_back(entry.id);
+      });
+      stream.acknowledge("g", ids);
+    });
+    return values;
+  }
+
+  std::vector<std::string> pending() {
+    std::vector<std::string> values;
+    with([&](Stream& stream) {
+      stream.walk_pending("g", {}, [&](TaggedId entry, const StreamDelivery&) {
+        values.emplace_back(stream.fields(entry).substr(2));
+        return true;
+      });
+    });
+    return values;
+  }
+};
+
+struct StreamSides {
+  StreamSides() {
+    a.with([](Stream& stream) { stream.set_group("g", {}, 0); });
+    heal();
+  }
+
+  void heal() {
+    for (int round = 0; round < 4 && a.rows() != b.rows(); ++round) {
+      b.merge({a.rows(), {}});
+      a.merge({b.rows(), {}});
+    }
+    EXPECT_TRUE(a.rows() == b.rows());
+    b.check_derived();
+  }
+
+  StreamSide a{100};
+  StreamSide b{200};
+};
+
+class StreamMerge : public ::testing::Test, public StreamSides {};
+
+TEST(StreamElements, CheckVector) {
+  const std::string zeros(7, '\0');
+  EXPECT_EQ(entry_name({{5, 1}, 2}), "x" + zeros + "\5" + zeros + "\1" + zeros + "\2");
+}
+
+TEST_F(StreamMerge, AnEntryThatComesBehindTheGroupIsDeliveredFirst) {
+  a.add(1, "late");
+  b.add(2, "read");
+  b.read();
+  b.add(3, "next");
+  b.merge({a.rows(), {}});
+  EXPECT_THAT(b.read(), ElementsAre("late", "next"));
+  EXPECT_THAT(b.read(), IsEmpty());
+}
+
+TEST_F(StreamMerge, SoIsOneThatTheGroupHasPassedElsewhere) {
+  b.add(1, "late");
+  a.add(2, "read");
+  a.read();
+  b.merge({a.rows(), {}});
+  EXPECT_THAT(b.read(), ElementsAre("late"));
+}
+
+TEST_F(StreamMerge, AnAcknowledgementWinsOverANewerDelivery) {
+  a.add(1, "one");
+  a.add(2, "two");
+  heal();
+  a.read(2, /*acknowledges=*/true);
+  b.clock().advance_ms(1000);
+  b.read(1);
+  heal();
+  EXPECT_THAT(b.pending(), IsEmpty());
+  EXPECT_THAT(b.read(), IsEmpty());
+}
+
+TEST_F(StreamMerge, UnlessTheGroupWasSetBack) {
+  a.add(1, "one");
+  a.read(1, /*acknowledges=*/true);
+  heal();
+  b.with([](Stream& stream) { stream.set_group("g", {}, 0); });
+  b.read();
+  heal();
+  EXPECT_THAT(b.pending(), ElementsAre("one"));
+}
+
+TEST_F(StreamMerge, TwinsComeTogetherAndLateEntriesSurviveACopy) {
+  a.add(1, "late");
+  b.add(2, "read");
+  b.read();
+  a.add(3, "twin");
+  b.add(3, "twin");
+  heal();
+  b.with([](Stream& stream) { stream.replace(stream.content(), 0); });
+  EXPECT_THAT(b.read(2), ElementsAre("late", "twin", "twin"));
+}
+
+TEST_F(StreamMerge, ADeletionOnItsWayTakesWhatTheMergeHasWritten) {
+  a.add(1, "late");
+  b.add(2, "read");
+  b.read();
+  const Rows before = a.rows();
+  a.clock().advance_ms(1000);
+  a.run([](Tick& tick) { tick.erase(0, "s"); });
+  b.clock().advance_ms(2000);
+  b.merge({before, {}});
+  heal();
+  EXPECT_EQ(b.keyspace().key_count(0), 0U);
+}
+
+// Rows seep through in any order while both sides go on.
+void run_stream_history(uint64_t seed) {
+  SeededRandom random(seed);
+  StreamSides sides;
+  std::set<std::string> unread;
+  std::set<std::string> acknowledged;
+  for (int step = 0; step < 60; ++step) {
+    const bool first = random.one_in(2);
+    StreamSide& side = first ? sides.a : sides.b;
+    side.clock().advance_ms(random.below(50));
+    if (random.one_in(6)) {
+      Rows some = (first ? sides.b : sides.a).rows();
+      std::erase_if(some, [&](const auto&) { return random.one_in(2); });
+      side.merge({some, {}});
+    } else if (random.one_in(2)) {
+      side.add(random.below(step + 1U), *unread.insert(std::to_string(step)).first);
+    } else {
+      const bool acknowledges = random.one_in(2);
+      for (const std::string& value : side.read(1 + random.below(3), acknowledges)) {
+        unread.erase(value);
+        if (acknowledges) acknowledged.insert(value);
+      }
+    }
+  }
+  sides.heal();
+  for (const std::string& value : sides.a.read())
+    EXPECT_EQ(unread.erase(value), 1U) << value << " comes again";
+  EXPECT_THAT(unread, IsEmpty());
+  for (const std::string& value : sides.a.pending())
+    EXPECT_FALSE(acknowledged.contains(value)) << value;
+}
+
+TEST(StreamHistories, EveryEntryReachesTheGroupAndAcknowledgedOnesStaySo) {
+  for (uint64_t seed = 1; seed <= soak_rounds(500) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    run_stream_history(seed);
+  }
+}
+
+}  // namespace
+}  // namespace syntropy::testing

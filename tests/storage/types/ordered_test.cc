@@ -1,0 +1,330 @@
+// Lists, sorted sets and HyperLogLogs: against models on one node, and what two nodes make of them.
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+
+#include "storage/merge/purge_scan.h"
+#include "storage/types/cardinality.h"
+#include "storage/types/geo.h"
+#include "storage/types/hash.h"
+#include "storage/types/list.h"
+#include "storage/types/sorted_set.h"
+#include "tests/storage/merge/merging_node.h"
+
+namespace syntropy::testing::ordered {
+namespace {
+
+using ::testing::ElementsAre;
+using Texts = std::vector<std::string>;
+
+// An index, and the keys that it should have.
+class IndexModel {
+ public:
+  // Long keys make deep trees.
+  IndexModel(Tick& tick, uint64_t seed)
+      : tick_(tick),
+        random_(seed),
+        padding_(seed % 3 * 400, 'p'),
+        owner_{0, "k", seed % 2 == 0 ? RowKind::kList : RowKind::kSortedSet},
+        index_(tick.store().rows(), owner_, "k", summary_) {}
+
+  void step(bool grows) {
+    if (random_.one_in(10)) {
+      ASSERT_NO_FATAL_FAILURE(change_several(grows != random_.one_in(4)));
+    } else if (keys_.empty() || random_.one_in(4) != grows) {
+      const std::string key = padding_ + std::to_string(random_.below(5000));
+      ASSERT_EQ(index_.put(key, "v"), keys_.insert(key).second);
+    } else {
+      const std::string key = *at(random_.one_in(2) ? 0 : random_.below(keys_.size()));
+      ASSERT_TRUE(index_.remove(key));
+      ASSERT_FALSE(index_.remove(key));
+      keys_.erase(key);
+    }
+    index_.trim(0);
+    ASSERT_EQ(summary_.nodes == 0, keys_.empty());
+    if (!keys_.empty() && random_.one_in(20)) compare();
+  }
+
+  // Some steps, which may be rolled back, as may those within them.
+  void try_steps(bool grows, int depth) {
+    const Tick::Savepoint savepoint = tick_.savepoint();
+    const auto before = std::pair(summary_, keys_);
+    for (uint64_t left = random_.below(8); left > 0; --left) {
+      ASSERT_NO_FATAL_FAILURE(depth > 0 && random_.one_in(3) ? try_steps(grows, depth - 1)
+                                                             : step(grows));
+    }
+    if (!random_.one_in(3)) return;
+    tick_.rollback_to(savepoint);
+    std::tie(summary_, keys_) = before;
+    if (!keys_.empty()) compare();
+  }
+
+ private:
+  std::set<std::string>::const_iterator at(uint64_t rank) const {
+    return std::next(keys_.begin(), static_cast<ptrdiff_t>(rank));
+  }
+
+  // Mostly neighbours, with gaps, repeats and steps back among them.
+  void change_several(bool puts) {
+    Texts keys;
+    if (puts || keys_.empty()) {
+      uint64_t number = 100 + random_.below(5000);
+      for (uint64_t left = random_.below(60); left > 0; --left) {
+        number = random_.one_in(8) ? number + random_.below(5) - 2 : number + 1;
+        keys.push_back(padding_ + std::to_string(number));
+      }
+    } else {
+      const RankRange ranks =
+          RankRange{0, keys_.size()}.part(random_.below(keys_.size()), random_.below(60));
+      for (auto key = at(ranks.from), end = at(ranks.to); key != end; ++key) {
+        if (!random_.one_in(16)) keys.push_back(*key);
+        if (random_.one_in(16)) keys.push_back(random_.one_in(2) ? *key : *key + "absent");
+      }
+    }
+    std::vector<OrderNode::Entry> entries;
+    size_t changed = 0;
+    for (const std::string& key : keys) {
+      entries.push_back({key, "v"});
+      changed += puts ? keys_.insert(key).second : keys_.erase(key);
+    }
+    ASSERT_EQ(puts ? index_.put(entries) : index_.remove(entries), changed);
+  }
+
+  void compare() {
+    const RankRange ranks =
+        RankRange{0, keys_.size()}.part(random_.below(keys_.size()), random_.below(200));
+    ASSERT_EQ(index_.rank(*at(ranks.from)), ranks.from);
+    const bool backwards = random_.one_in(2);
+    Texts seen;
+    index_.walk(ranks.from, ranks.to, backwards,
+                [&](const OrderNode& leaf, size_t from, size_t to) {
+                  while (from < to) seen.emplace_back(leaf.key(backwards ? --to : from++));
+                  return true;
+                });
+    if (backwards) std::reverse(seen.begin(), seen.end());
+    ASSERT_TRUE(seen == Texts(at(ranks.from), at(ranks.to)));
+  }
+
+  Tick& tick_;
+  SeededRandom random_;
+  const std::string padding_;
+  const PartOwner owner_;
+  PartSummary summary_;
+  OrderIndex index_;
+  std::set<std::string> keys_;
+};
+
+TEST(OrderIndex, IsASetWithRanksWhileItGrowsAndShrinks) {
+  const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 300 : 6;
+  for (uint64_t seed = 0; seed < seeds; ++seed) {
+    MergingNode(1).run([&](Tick& tick) {
+      IndexModel model(tick, seed);
+      for (int i = 0; i < 10'000; ++i) ASSERT_NO_FATAL_FAILURE(model.step(i < 5000)) << seed;
+    });
+  }
+}
+
+TEST(OrderIndex, ARollbackRestoresTheCountsThatWereChangedInPlace) {
+  for (uint64_t seed = 0; seed < 6; ++seed) {
+    MergingNode(1).run([&](Tick& tick) {
+      IndexModel model(tick, seed);
+      for (int i = 0; i < 120; ++i) {
+        ASSERT_NO_FATAL_FAILURE(model.try_steps(i < 80, 2)) << seed;
+        if (i % 2 == 0) tick.release_savepoints();
+      }
+    });
+  }
+}
+
+Texts texts_of(MergingNode& node, RowKind kind = RowKind::kList) {
+  Texts texts;
+  node.run([&](Tick& tick) {
+    const OrderedReader reader(tick, 0, "k", kind);
+    for (const auto& [name, value] : reader.copy(reader.all()))
+      texts.push_back(kind == RowKind::kList ? value : name);
+  });
+  return texts;
+}
+
+TEST(List, PlacesStayShortWhereverElementsAreInserted) {
+  MergingNode node(1);
+  Texts model;
+  node.run([&](Tick& tick) {
+    for (size_t i = 0; i < 600; ++i) {
+      const size_t rank = i < 400 ? i / 2 : 7;
+      List(tick, 0, "k")
+          .insert(rank,
+                  *model.insert(model.begin() + static_cast<ptrdiff_t>(rank), std::to_string(i)));
+    }
+    for (const std::string& place : List(tick, 0, "k").names({0, 600}))
+      ASSERT_LT(place.size(), 1000u);
+  });
+  EXPECT_EQ(texts_of(node), model);
+  node.check_derived();
+}
+
+TEST(List, ACommandThatMissesRowsIsRolledBackWhole) {
+  MergingNode node(1, {}, /*replicated=*/false);
+  node.engine().set_cold(true);
+  SeededRandom random(1);
+  Texts model;
+  for (int i = 0; i < 600; ++i) {
+    node.keyspace().set_row_cache_bytes(0);
+    node.keyspace().set_row_cache_bytes(size_t{64} << 20);
+    const std::string value = std::to_string(i) + std::string(random.below(400), 'v');
+    const auto rank = static_cast<ptrdiff_t>(random.below(model.size() + 1));
+    const bool pops = model.size() > random.below(600);
+    Tick tick(node.keyspace());
+    int tries = 0;  // an absent row is missed every time
+    do {
+      ASSERT_TRUE(node.keyspace().fetch(tick.misses()).ok());
+      tick.begin_command(node.clock().wall_ms(), ++tries < 9 ? ReadTier::kMemory : ReadTier::kDisk);
+      tick.begin_write();
+      List list(tick, 0, "k");
+      pops ? void(list.pop(1, false)) : list.insert(std::min<uint64_t>(rank, list.size()), value);
+      ASSERT_TRUE(tick.error().ok()) << tick.error().message();
+      if (!tick.misses().empty()) tick.rollback_command();
+      ASSERT_TRUE(tick.commit().ok());
+    } while (!tick.misses().empty());
+    pops ? model.erase(model.begin()) : model.insert(model.begin() + rank, value);
+  }
+  EXPECT_EQ(texts_of(node), model);
+  node.check_derived();
+}
+
+TEST(Geo, AnAreaIsCoveredAtThePolesAndTheDateLine) {
+  EXPECT_EQ(geo_score({13.361389, 38.115556}), 3479099956230698);
+  SeededRandom random(1);
+  const auto any = [&] {
+    return GeoPoint{static_cast<double>(random.below(73)) * 5 - 180,
+                    static_cast<double>(random.below(35)) * 5 - 85};
+  };
+  for (int i = 0; i < 20'000; ++i) {
+    const double score = geo_score(any());
+    const GeoPoint center = any();
+    const double reach = geo_distance(center, geo_point(score));
+    const GeoArea area{center, i % 2 == 0, reach, reach};
+    const auto has = [&](auto range) { return range.first <= score && score < range.second; };
+    if (!area.distance_to(geo_point(score))) continue;
+    ASSERT_EQ(std::ranges::count_if(area.cover(), has), 1) << i;
+  }
+}
+
+// The parameter: from how many elements on the first node spreads a collection.
+class TwoSides : public ::testing::TestWithParam<size_t> {
+ protected:
+  void later(MergingNode& node, const std::function<void(Tick&)>& body) {
+    a_.clock().advance_ms(10);
+    b_.clock().advance_ms(10);
+    node.run(body);
+  }
+  void push(MergingNode& node, std::string_view value, ListEnd end = ListEnd::kRight) {
+    later(node, [&](Tick& tick) { List(tick, 0, "k").push(end, {&value, 1}); });
+  }
+  void add(MergingNode& node, ScoredMember member) {
+    later(node, [&](Tick& tick) { SortedSet(tick, 0, "k").add({&member, 1}, {}); });
+  }
+  void observe(MergingNode& node, std::string_view element) {
+    later(node, [&](Tick& tick) {
+      ASSERT_TRUE(observe_elements(tick, 0, "k", {&element, 1}).ok());
+    });
+  }
+  uint64_t estimate() {
+    HyperLogLog registers;
+    a_.run([&](Tick& tick) { ASSERT_TRUE(read_registers(tick, 0, "k", &registers).ok()); });
+    return registers.estimate();
+  }
+  void purge(HlcStamp watermark) {
+    const auto dead = scan_purgeable(a_.keyspace(), 0, kSlotCount - 1, watermark, {}, UINT64_MAX);
+    ASSERT_TRUE(LogApplier(a_.keyspace()).purge(watermark, dead->rows).ok());
+  }
+  void heal() {
+    const Change of_a{a_.rows(), {}};
+    a_.merge({b_.rows(), {}});
+    b_.merge(of_a);
+    EXPECT_TRUE(a_.rows() == b_.rows());
+    a_.check_derived();
+    b_.check_derived();
+  }
+
+  MergingNode a_{1000, {.elements = GetParam()}};
+  MergingNode b_{2000};
+};
+INSTANTIATE_TEST_SUITE_P(Spread, TwoSides, ::testing::Values(0, 3, 100));
+
+TEST_P(TwoSides, AListHasAllPushesByTimeAndNothingThatWasPopped) {
+  for (const char* value : {"x", "1", "y"}) push(a_, value);
+  heal();
+  later(a_, [](Tick& tick) { List(tick, 0, "k").pop(1, false); });
+  later(b_, [](Tick& tick) { List(tick, 0, "k").pop(1, true); });
+  push(a_, "2");
+  push(b_, "3");
+  push(a_, "4");
+  push(b_, "0", ListEnd::kLeft);
+  push(a_, "-1", ListEnd::kLeft);
+  heal();
+  EXPECT_THAT(texts_of(b_), ElementsAre("-1", "0", "1", "2", "3", "4"));
+}
+
+TEST_P(TwoSides, ADeletionTakesOnlyOlderElements) {
+  for (int i = 0; i < 50; ++i) push(a_, "old");
+  later(b_, [](Tick& tick) {
+    tick.put(0, "k", RowKind::kString, "", 0);
+    tick.erase(0, "k");
+  });
+  push(a_, "new");
+  heal();
+  EXPECT_THAT(texts_of(a_), ElementsAre("new"));
+}
+
+TEST_P(TwoSides, EachMemberHasItsNewestScore) {
+  add(a_, {9, "x"});
+  add(b_, {0, "z"});
+  add(b_, {1, "x"});
+  add(a_, {3, "z"});
+  add(a_, {2, "y"});
+  add(a_, {-1, "w"});
+  heal();
+  EXPECT_THAT(texts_of(a_, RowKind::kSortedSet), ElementsAre("w", "x", "y", "z"));
+}
+
+TEST_P(TwoSides, HyperLogLogsUniteUntilOneIsDeleted) {
+  observe(a_, "1");
+  observe(b_, "2");
+  later(a_, [](Tick& tick) { tick.set_expiry(0, "k", tick.now_ms() + 9000); });
+  observe(b_, "3");
+  heal();
+  EXPECT_EQ(estimate(), 3u);
+  b_.run([](Tick& tick) { EXPECT_NE(tick.get(0, "k")->expires_at_ms, 0u); });
+  later(b_, [](Tick& tick) { tick.erase(0, "k"); });
+  observe(b_, "4");
+  heal();
+  EXPECT_EQ(estimate(), 1u);
+}
+
+TEST_P(TwoSides, ATombstoneWhosePurgeWasMissedKillsNoNewCounter) {
+  later(a_, [](Tick& tick) {
+    tick.put(0, "k", RowKind::kString, "", 0);
+    tick.erase(0, "k");
+  });
+  heal();
+  purge(a_.keyspace().freeze({}).clock);
+  later(a_, [](Tick& tick) { EXPECT_EQ(*increment_field(tick, 0, "k", "n", 5), 5); });
+  heal();
+  later(b_, [](Tick& tick) { EXPECT_EQ(*increment_field(tick, 0, "k", "n", 1), 6); });
+}
+
+TEST_P(TwoSides, ADeadPartStaysUntilAllKnowOfTheSpreading) {
+  for (const char* value : {"x", "y"}) push(b_, value);
+  later(b_, [](Tick& tick) { List(tick, 0, "k").pop(1, false); });
+  heal();
+  const HlcStamp proved = a_.keyspace().freeze({}).clock;
+  for (int i = 0; i < 40; ++i) push(a_, "z");
+  purge(proved);
+  heal();
+}
+
+}  // namespace
+}  // namespace syntropy::testing::ordered
