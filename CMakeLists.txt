@@ -43,6 +43,7 @@ foreach(
   server/services/access
   server/cluster/trees
   server/cluster/replication
+  server/cluster/moves
   server/cluster
   server/services/health
   server/services

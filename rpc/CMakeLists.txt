@@ -28,8 +28,6 @@ syntropy_library(
           handshake.cc
           link.cc
           meet_log.cc
-          ../tests/support/memory_network.cc
-          ../tests/support/memory_transport.cc
           node_login.cc
           publication.cc
   LINK syntropy_membership

@@ -7,6 +7,8 @@
 # lumps, except the ALONE ones, whose names clash with others. The second is a libFuzzer
 # program with its seeds in tests/fuzz/corpus/<name>, built by the `fuzz` preset alone.
 
+add_subdirectory(support)
+
 if(SYNTROPY_BUILD_FUZZERS)
   add_custom_target(fuzzers)
   function(syntropy_fuzzer name)

@@ -24,7 +24,7 @@ syntropy_library(
           moves/slot_mover.cc
           state_store.cc
   LINK syntropy_membership
-       syntropy_replication
+       syntropy_moves
        syntropy_routing
        syntropy_rpc
        syntropy_keyspace

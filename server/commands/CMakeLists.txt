@@ -91,7 +91,7 @@ syntropy_library(
     server/backup.cc
     server/backup_session.cc
     server/store_dump.cc
-  LINK syntropy_execution syntropy_services syntropy_types syntropy_resp syntropy_config
+  LINK syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis
        OpenSSL::Crypto
   PRECOMPILED precompiled_logging)

@@ -20,6 +20,6 @@ syntropy_library(syntropy_config
     secrets.cc
     text_file.cc
     values.cc
-  LINK syntropy_membership syntropy_resp fmt::fmt)
+  LINK syntropy_membership syntropy_protocol fmt::fmt)
 syntropy_lump(syntropy_config 12 help.cc load.cc option_table.cc option_table_cluster.cc
               option_table_redis.cc values.cc)

@@ -3,7 +3,6 @@ syntropy_library(
   SOURCES descriptor_pool.cc
           durability.cc
           memory_divider.cc
-          ../../tests/support/memory_engine.cc
           rocks/memtable/memtable_list.cc
           rocks/page_cache_reads.cc
           rocks/rocks_batch.cc

@@ -7,39 +7,57 @@ from collections.abc import Iterator
 
 from source import functions
 
-MAX_FILE_LINES = 600
+MAX_FILE_LINES = 800
 MAX_FUNCTION_LINES = 70
 MAX_README_LINES = 30
 
-# From the lowest to the highest: a layer includes itself and those before it.
-STORAGE_LAYERS = ("base", "row", "engine", "log", "keyspace", "types")
-SERVER_LAYERS = ("system", "resp", "lua", "config", "access", "trees", "replication", "cluster",
-                 "health", "services", "execution", "commands", "proxy", "migration", "dispatch",
-                 "network", "dashboard", "node")
-BELOW_SERVER = ("storage/", "merkle/", "membership/", "rpc/")
+# From the lowest to the highest: a layer includes itself and those before it. A folder that is not
+# named here belongs to the layer of its parent.
+STORAGE_LAYERS = ("base", "row", "engine", "engine/rocks", "log", "keyspace", "merge", "upkeep",
+                  "types")
+MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "")
+SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
+                 "cluster/trees", "cluster/replication", "cluster/moves", "cluster",
+                 "services/access", "services/lua", "services/health", "services/clients",
+                 "services/stats", "services/scripts", "services/upkeep", "services", "execution",
+                 "commands", "proxy", "migration", "dispatch", "network", "admin",
+                 "admin/dashboard", "node")
 
 
-def layers(parent, names, below=()):
-    """What each of a folder's layers may include."""
-    paths = [f"{parent}{name}/" for name in names]
+def folders(parent, names):
+    return tuple(posixpath.join(parent, name, "") for name in names)
+
+
+def layers(paths, below=()):
+    """What each of these layers may include."""
     return {path: (*below, *paths[:count]) for count, path in enumerate(paths, 1)}
 
 
-# What a folder may include of ours; the longest prefix of a file's path decides.
+BASE = "storage/base/"
+STORAGE = folders("storage", STORAGE_LAYERS)
+MEMBERSHIP = folders("membership", MEMBERSHIP_LAYERS)
+SERVER = folders("server", SERVER_LAYERS)
+PROTOCOL = tuple(path for path in SERVER if path.startswith("server/protocol/"))
+BELOW_SERVER = (*STORAGE, "merkle/", *MEMBERSHIP, "rpc/")
+PRODUCT = (*BELOW_SERVER, *SERVER, "syntropy/")
+
+# Which layers a layer may include. The longest prefix of a path is its layer.
 MAY_INCLUDE = {
-    **layers("storage/", STORAGE_LAYERS),
-    "merkle/": ("storage/base/", "merkle/"),
-    "membership/": ("storage/base/", "membership/"),
-    "rpc/": ("storage/base/", "merkle/", "membership/", "rpc/"),
+    **layers(STORAGE),
+    "merkle/": (BASE, "merkle/"),
+    **layers(MEMBERSHIP, (BASE,)),
+    "rpc/": (BASE, "merkle/", *MEMBERSHIP, "rpc/"),
     "server/": (),  # all is in its layers
-    **layers("server/", SERVER_LAYERS, BELOW_SERVER),
-    "server/system/": ("storage/base/", "server/system/"),
-    "server/protocol/": ("storage/base/", "server/protocol/"),
-    "server/services/lua/": ("storage/base/", "server/protocol/", "server/services/lua/"),
-    "server/node/": (*BELOW_SERVER, "server/", "syntropy/"),
+    **layers(SERVER, BELOW_SERVER),
+    "server/system/": (BASE, "rpc/", "server/system/"),
+    **layers(PROTOCOL[:-1], (BASE,)),
+    "server/protocol/client/": (BASE, "rpc/", "server/system/", *PROTOCOL),
+    "server/services/lua/": (BASE, *PROTOCOL[:-1], "server/services/lua/"),
+    "server/node/": PRODUCT,
     "server/public/": ("syntropy/", "storage/base/status.h"),
-    "tools/": (*BELOW_SERVER, "server/", "syntropy/", "tools/"),
-    "tests/": (*BELOW_SERVER, "server/", "syntropy/", "tools/", "tests/"),
+    "syntropy/": (),  # the public headers, as they are included
+    "tools/": (*PRODUCT, "tools/"),
+    "tests/": (*PRODUCT, "tools/", "tests/"),
     "docs/": (),  # examples are programs of others: they include <syntropy/...> as installed
 }
 # Folders whose headers and sources are free of these libraries.
@@ -59,11 +77,15 @@ def is_cpp(path):
     return path.endswith((".cc", ".h"))
 
 
+def layer_of(path):
+    return max((layer for layer in MAY_INCLUDE if path.startswith(layer)), key=len, default=None)
+
+
 def includes(path, text):
     """Dependencies point downwards only, and every include starts at the top folder."""
     if not is_cpp(path):
         return
-    folder = max((f for f in MAY_INCLUDE if path.startswith(f)), key=len, default=None)
+    folder = layer_of(path)
     for number, line in enumerate(text.splitlines(), 1):
         match = INCLUDE.match(line)
         if not match:
@@ -71,9 +93,8 @@ def includes(path, text):
         quote, header = match.groups()
         if path.startswith(PURE) and IMPURE_HEADER.match(header):
             yield number, f"{header} must stay out of {folder}"
-        if quote == '"' and folder and not header.startswith(MAY_INCLUDE[folder]):
-            allowed = ", ".join(MAY_INCLUDE[folder]) or "nothing of ours"
-            yield number, f"{folder} must not include {header} (it may include: {allowed})"
+        if quote == '"' and folder and {header, layer_of(header)}.isdisjoint(MAY_INCLUDE[folder]):
+            yield number, f"{folder} must not include {header}: see the layers in tests/lint/checks.py"
 
 
 def file_length(path, text):

@@ -1,4 +1,4 @@
 syntropy_test(
   race_tests
   SOURCES commit_races_test.cc
-  LINK syntropy_execution syntropy_commands)
+  LINK memory_engine syntropy_execution syntropy_commands)

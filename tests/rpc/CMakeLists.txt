@@ -11,4 +11,4 @@ syntropy_test(
           node_login_test.cc
           stream_test.cc
           transport_test.cc
-  LINK syntropy_rpc)
+  LINK memory_network)

@@ -29,7 +29,7 @@ syntropy_test(
     ../support/fake_cluster.cc
     ../support/test_services.cc
     commands/backup_session_test.cc
-  LINK syntropy_node syntropy::jemalloc)
+  LINK memory_engine syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.
 if(SYNTROPY_SANITIZE STREQUAL "undefined")

@@ -16,7 +16,7 @@ syntropy_library(
           stream_clients.cc
           trouble.cc
           virtual_work.cc
-  LINK syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
+  LINK memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 5)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)

@@ -28,7 +28,7 @@ add_library(
   compare/staged_copy.cc
   compare/text_server.cc)
 target_link_libraries(
-  syntropy_cli PUBLIC syntropy_flags syntropy_resp syntropy_services syntropy_keyspace syntropy_trees
+  syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
                       syntropy::hiredis CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)

@@ -16,8 +16,7 @@ from planted.workshop import Workshop
 
 SIMULATION = "simulate_cluster"
 # What the simulation is made of.
-SIMULATED = ("storage/", "merkle/", "membership/", "server/cluster/replication/", "server/cluster/trees/",
-             "server/cluster/")
+SIMULATED = ("storage/", "merkle/", "membership/", "server/cluster/", "server/execution/")
 # A test that takes so much longer than without the fault hangs.
 LEAST_LIMIT_S = 20.0
 LIMIT_FACTOR = 6

@@ -5,8 +5,6 @@ syntropy_library(
           comparison.cc
           primary_session.cc
           replica_session.cc
-          ../moves/slot_export.cc
-          ../moves/slot_import.cc
           stream.cc
           tree_sessions.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees

@@ -14,5 +14,5 @@ syntropy_library(
     script.cc
     string_table.cc
     struct_pack.cc
-  LINK syntropy_resp syntropy::lua syntropy::xxhash OpenSSL::Crypto)
+  LINK syntropy_protocol syntropy::lua syntropy::xxhash OpenSSL::Crypto)
 syntropy_lump(syntropy_lua 6)

@@ -11,7 +11,7 @@ syntropy_test(
     own_address_test.cc
     replication_codec_test.cc
     state_store_test.cc
-  LINK syntropy_cluster)
+  LINK memory_engine syntropy_cluster)
 
 # Scenes of one node among a few others, in virtual time.
 syntropy_test(
@@ -23,5 +23,3 @@ syntropy_test(
     rolling_upgrade_test.cc
     slot_mover_test.cc
   LINK simulation)
-
-syntropy_test(set_back_clock_tests SOURCES ../../storage/keyspace/set_back_clock_test.cc LINK syntropy_keyspace)

@@ -416,7 +416,7 @@ std::string list_for_the_manual() {
 }
 
 TEST(CommandTable, StandsInTheManual) {
-  const auto top = std::filesystem::path(__FILE__).parent_path().parent_path().parent_path();
+  const auto top = std::filesystem::path(__FILE__).parent_path() / "../../..";
   const auto path = top / "docs/commands.md";
   std::ostringstream content;
   content << std::ifstream(path).rdbuf();

@@ -18,7 +18,7 @@ syntropy_test(
     store_home_test.cc
     value_repair_test.cc
     value_repair_property_test.cc
-  LINK syntropy_backup syntropy_cli syntropy::jemalloc
+  LINK memory_engine syntropy_backup syntropy_cli syntropy::jemalloc
   ALONE endpoint_test.cc)
 
 # The binary itself, against nodes of its own.

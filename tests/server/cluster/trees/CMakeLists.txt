@@ -8,4 +8,4 @@ syntropy_test(
           tree_file_test.cc
           tree_journal_test.cc
           tree_node.cc
-  LINK syntropy_trees)
+  LINK memory_engine syntropy_trees)

@@ -2,4 +2,4 @@ syntropy_test(
   script_tests
   SOURCES attempt_test.cc interpreter_test.cc script_services_test.cc ../../test_node.cc
           ../../../support/test_services.cc
-  LINK syntropy_dispatch)
+  LINK memory_engine syntropy_dispatch)

@@ -1,0 +1,3 @@
+# The engine and the network in memory.
+syntropy_library(memory_engine SOURCES memory_engine.cc LINK syntropy_engine)
+syntropy_library(memory_network SOURCES memory_network.cc memory_transport.cc LINK syntropy_rpc)
