@@ -53,11 +53,11 @@ MAY_INCLUDE = {
     **layers(PROTOCOL[:-1], (BASE,)),
     "server/protocol/client/": (BASE, "rpc/", "server/system/", *PROTOCOL),
     "server/services/lua/": (BASE, *PROTOCOL[:-1], "server/services/lua/"),
-    "server/node/": PRODUCT,
+    "server/node/": (*PRODUCT, "server/public/"),
     "server/public/": ("syntropy/", "storage/base/status.h"),
     "syntropy/": (),  # the public headers, as they are included
-    "tools/": (*PRODUCT, "tools/"),
-    "tests/": (*PRODUCT, "tools/", "tests/"),
+    "tools/": (*PRODUCT, "server/public/", "tools/"),
+    "tests/": (*PRODUCT, "server/public/", "tools/", "tests/"),
     "docs/": (),  # examples are programs of others: they include <syntropy/...> as installed
 }
 # Folders whose headers and sources are free of these libraries.
