@@ -166,7 +166,7 @@ Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::st
     return std::optional(Work{rows_, work, std::string(in.rest())});
   }
   if (kind == kEnd || kind == kMissed) {
-    end_.emplace().missed = kind == kMissed;
+    end_.emplace(End()).missed = kind == kMissed;
     if (kind == kEnd) in.read_varint64(&end_->differences);
     if (in.ok()) {
       rows_.reset();

@@ -252,7 +252,7 @@ bool RdbReader::take_opcode() {
     consume(1);
     pass_over(hint.shape, hint.name);
     type_ = opcode;
-    if (opcode == kFunctions) kept_.emplace();
+    if (opcode == kFunctions) kept_ = Kept();
     return true;
   }
   // Of fixed size, or nearly: taken whole.
@@ -337,7 +337,7 @@ bool RdbReader::take_key() {
     state_ = State::kValue;
   } else {
     pass_over(*rdb_shape_of(type_, valkey_), rdb_type_name(type_));
-    if (is_known_rdb_type(type_, valkey_)) kept_.emplace();
+    if (is_known_rdb_type(type_, valkey_)) kept_ = Kept();
   }
   entry_.database = database_;
   entry_.key = std::move(key);
