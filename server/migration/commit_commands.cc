@@ -1,6 +1,7 @@
 #include "server/migration/commit_commands.h"
 
 #include <algorithm>
+#include <cassert>
 #include <map>
 #include <vector>
 
@@ -10,10 +11,10 @@
 #include "storage/keyspace/checked_row.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"
-#include "storage/row/score.h"
 #include "storage/row/stream_elements.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/string_reader.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -44,44 +45,26 @@ class KeyCommands {
   bool write_changes(const RowView& before) {
     if (before.kind != row_.kind || has_parts(before) != has_parts(row_)) return false;
     if (has_parts(row_) ? part_floor(before, row_.kind) != part_floor(row_, row_.kind)
-                        : is_string(row_))
+                        : !is_collection(row_.kind))
       return false;
     const ChangedElements changes = has_parts(row_) ? changed_parts() : changed_elements(before);
-    if (row_.kind == RowKind::kLongString) {
-      write_pieces(before, changes);
-    } else if (is_sequence(row_.kind)) {
-      if (!(row_.kind == RowKind::kList ? write_list_changes : write_stream_changes)(tick_, value_,
-                                                                                     changes, out_))
-        return false;
-    } else {
-      write_elements(changes);
-    }
+    if (!write_changed(before, changes)) return false;
     if (key_expiry(before) != key_expiry(row_)) write_expiry();
     return true;
   }
 
   /// `replaces`: the replica may have something at the key.
   void write_whole(bool replaces) {
-    if (is_string(row_)) {
-      StringReader string(tick_, value_);
-      if (row_.expires_at_ms == 0) return out_.add({"SET", key_, string.all()});
-      return out_.add({"SET", key_, string.all(), "PXAT", std::to_string(row_.expires_at_ms)});
-    }
-    if (replaces) out_.add({"DEL", key_});
-    if (row_.kind == RowKind::kStream) {
+    if (replaces && shape_ != ValueShape::kString) out_.add({"DEL", key_});
+    if (shape_ == ValueShape::kStream) {
       write_stream();
-    } else if (row_.kind == RowKind::kList) {
-      const OrderedReader list(tick_, value_);
-      list.walk(list.all(), false, [&](std::string_view, std::string_view element) {
-        out_.extend("RPUSH", key_, {element});
+    } else {
+      export_unsorted(tick_, value_, [&](const ExportedElement& element) {
+        write_element(element);
         return true;
       });
-    } else {
-      CollectionReader(tick_, value_).for_each([&](std::string_view name, const RowView& element) {
-        write_element(name, element);
-      });
     }
-    if (key_expiry(row_) != 0) write_expiry();
+    if (key_expiry(row_) != 0 && shape_ != ValueShape::kString) write_expiry();
   }
 
  private:
@@ -122,28 +105,58 @@ class KeyCommands {
     out_.add({"PEXPIREAT", key_, std::to_string(key_expiry(row_))});
   }
 
-  void write_element(std::string_view name, const RowView& element) {
-    if (row_.kind == RowKind::kSet) return out_.extend("SADD", key_, {name});
-    if (row_.kind == RowKind::kSortedSet) {
-      DoubleText score;
-      return out_.extend("ZADD", key_,
-                         {format_double(decode_score(element.payload), &score), name});
+  void write_element(const ExportedElement& element) {
+    DoubleText score;
+    switch (shape_) {
+      case ValueShape::kString:
+        if (row_.expires_at_ms == 0) return out_.add({"SET", key_, element.value});
+        return out_.add({"SET", key_, element.value, "PXAT", std::to_string(row_.expires_at_ms)});
+      case ValueShape::kList:
+        return out_.extend("RPUSH", key_, {element.name});
+      case ValueShape::kSet:
+        return out_.extend("SADD", key_, {element.name});
+      case ValueShape::kSortedSet:
+        return out_.extend("ZADD", key_, {format_double(element.score, &score), element.name});
+      case ValueShape::kHash:
+        out_.extend("HSET", key_, {element.name, element.value});
+        if (element.expires_at_ms == 0) return;
+        return out_.add_last({"HPEXPIREAT", key_, std::to_string(element.expires_at_ms), "FIELDS",
+                              "1", element.name});
+      case ValueShape::kStream:
+        assert(false && "write_stream() sends the entries");
     }
-    DigitsBuffer digits;
-    out_.extend("HSET", key_, {name, string_value(element, &digits)});
-    if (element.expires_at_ms != 0)
-      out_.add_last(
-          {"HPEXPIREAT", key_, std::to_string(element.expires_at_ms), "FIELDS", "1", name});
+  }
+
+  // False: nothing was written.
+  bool write_changed(const RowView& before, const ChangedElements& changes) {
+    switch (shape_) {
+      case ValueShape::kList:
+        return write_list_changes(tick_, value_, changes, out_);
+      case ValueShape::kStream:
+        return write_stream_changes(tick_, value_, changes, out_);
+      case ValueShape::kString:
+        write_pieces(before, changes);
+        break;
+      case ValueShape::kHash:
+        write_elements(changes, "HDEL");
+        break;
+      case ValueShape::kSet:
+        write_elements(changes, "SREM");
+        break;
+      case ValueShape::kSortedSet:
+        write_elements(changes, "ZREM");
+    }
+    return true;
   }
 
   // Removals come last, so that the key is never empty.
-  void write_elements(const ChangedElements& changes) {
+  void write_elements(const ChangedElements& changes, std::string_view remove_command) {
+    DigitsBuffer digits;
     for (const auto& [name, change] : changes) {
-      if (change.after) write_element(name, *change.after);
+      if (change.after) write_element(export_element(row_.kind, name, *change.after, &digits));
     }
-    const std::string_view of_sets = row_.kind == RowKind::kSet ? "SREM" : "ZREM";
     for (const auto& [name, change] : changes) {
-      if (!change.after) out_.extend(row_.kind == RowKind::kHash ? "HDEL" : of_sets, key_, {name});
+      if (!change.after) out_.extend(remove_command, key_, {name});
     }
   }
 
@@ -177,6 +190,7 @@ class KeyCommands {
   const StoredValue value_;
   const RowView& row_ = value_.row;
   const std::string_view key_ = value_.key;
+  const ValueShape shape_ = type_of(row_.kind).shape;
   const WrittenKey& written_;
   CommandWriter& out_;
 };

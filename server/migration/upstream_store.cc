@@ -8,7 +8,6 @@
 #include <charconv>
 
 #include "server/commands/common/arguments.h"
-#include "server/commands/common/values.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
 #include "server/execution/key_spec_parts.h"
@@ -17,6 +16,7 @@
 #include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -113,7 +113,7 @@ Status UpstreamStore::put(const RdbReader::Entry& entry) {
   Status added;
   const Status ran = run([&] {
     if (entry.is_first) {
-      write_value(*tick_, client_.db, entry.key, entry.value, entry.is_last ? expiry : 0);
+      added = import_value(*tick_, client_.db, entry.key, entry.value, entry.is_last ? expiry : 0);
       return;
     }
     added = append_value(*tick_, client_.db, entry.key, entry.value);

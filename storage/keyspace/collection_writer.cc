@@ -95,7 +95,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     } else if (const RowView row = *decode_row(*after);
                row.kind == RowKind::kCounter &&
                row.version.stamp <= parts.summary().restamp_floor) {
-      parts.write(at, change.name, renew_element(row, terms_.version));  // or restamping never ends
+      parts.write(at, change.name, renew_row(row, terms_.version));  // or restamping never ends
     } else {
       parts.write(at, change.name, *after);
     }
@@ -126,7 +126,7 @@ void CollectionWriter::store_row(std::string_view row, uint32_t elements) {
   const PartLimits& limits = store_.shared().part_limits;
   const bool needs_index = is_ordered(owner_.kind) && (elements > limits.ordered_elements ||
                                                        row.size() > limits.ordered_bytes);
-  if (owner_.kind == RowKind::kStream || needs_index || elements > limits.elements ||
+  if (kind_entry(owner_.kind).is_always_spread || needs_index || elements > limits.elements ||
       row.size() > limits.collection_bytes)
     return spread(*decode_row(row));
   store_.write_encoded(at_, row);

@@ -12,7 +12,7 @@ namespace {
 /// Calls `visit(expires_at_ms)` for each field of a small hash in which some field expires.
 template <class Visit>
 void visit_field_times(const RowView& row, const Visit& visit) {
-  if (row.kind != RowKind::kHash) return;
+  if (!kind_entry(row.kind).elements_expire) return;
   const Result<CollectionView> view = parse_collection(row);
   if (!view.ok() || !view->may_expire) return;
   ElementReader reader(view->elements);
@@ -75,17 +75,17 @@ std::vector<uint64_t> field_expiry_times(const RowView& row) {
 }
 
 bool dies_with_last_field(const RowView& row) {
-  return row.kind == RowKind::kHash && row.expires_at_ms != key_expiry(row);
+  return kind_entry(row.kind).elements_expire && row.expires_at_ms != key_expiry(row);
 }
 
 void index_field_expiry(TickStore& store) {
-  const auto is_hash = [](const RowRef& block) {
+  const auto has_fields = [](const RowRef& block) {
     if (!block || block->value().empty()) return false;
     const Result<RowView> row = decode_row(block->value());
-    return row.ok() && row->kind == RowKind::kHash;
+    return row.ok() && kind_entry(row->kind).elements_expire;
   };
   store.rows().overlay().for_each([&](const Overlay::Entry& entry) {
-    if (is_hash(entry.current) || is_hash(entry.base)) index_small_hash(store, entry);
+    if (has_fields(entry.current) || has_fields(entry.base)) index_small_hash(store, entry);
   });
 }
 
@@ -113,7 +113,7 @@ void note_field_expired(TickStore& store, uint16_t physical_db, std::string_view
 
 uint64_t count_fields_left(TickStore& store, uint16_t physical_db, std::string_view key,
                            const RowView& row) {
-  if (row.kind != RowKind::kHash) return 0;
+  if (!kind_entry(row.kind).elements_expire) return 0;
   if (is_spread(row)) {
     const PartOwner owner{physical_db, key, row.kind};
     const PartSummary summary = Parts(store, owner).summary();

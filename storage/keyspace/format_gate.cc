@@ -6,6 +6,7 @@
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/row/part.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -22,23 +23,9 @@ Status write_held_level(Engine& engine, FormatLevel level) {
 }  // namespace
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
-  if (has_subkey(row_key) || is_library_row(row_key)) return FormatLevel::kAllTypes;
-  switch (decode_row(row)->kind) {
-    case RowKind::kTombstone:
-    case RowKind::kString:
-    case RowKind::kCounter:
-      return FormatLevel::kStrings;
-    case RowKind::kHash:
-    case RowKind::kSet:
-    case RowKind::kSortedSet:
-    case RowKind::kList:
-    case RowKind::kStream:
-    case RowKind::kLongString:
-    case RowKind::kSketch:
-    case RowKind::kPiece:
-      return FormatLevel::kAllTypes;
-  }
-  return kNewestFormatLevel;
+  if (is_library_row(row_key)) return FormatLevel::kAllTypes;
+  if (has_subkey(row_key)) return kind_entry(owner_of(*decode_row_key(row_key)).kind).level;
+  return kind_entry(decode_row(row)->kind).level;
 }
 
 Status FormatGate::load(Engine& engine, bool has_parts) {

@@ -10,7 +10,6 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 
@@ -64,7 +63,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   if (expires_at_ms != 0 && expires_at_ms <= expiry_.now_ms()) return erase(db, key);
   std::optional<RowView> row = get(db, key);
   if (!row) return false;
-  if (row->kind == RowKind::kLongString) {
+  if (layout_of(row->kind) == Layout::kLongString) {
     ++key_changes_;
     StringPieces(store_to_write(), rows_.located().db, key, *row)
         .set_expiry(rows_.located(), expires_at_ms);
@@ -77,26 +76,10 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
                          expire_collection(*row, version, expires_at_ms, shared_.has_copies()));
     return true;
   }
-  if (row->kind == RowKind::kSketch) {
-    const Sketch old = *parse_sketch(*row);
-    ++key_changes_;
-    store_.write_encoded(rows_.located(),
-                         encode_sketch({old.version, expires_at_ms, std::max(version, old.changed),
-                                        version, old.bytes}));
-    return true;
-  }
-  row->expires_at_ms = expires_at_ms;
   std::string payload;
-  if (row->kind == RowKind::kCounter) {
-    // Keeps the base version, so that increments made elsewhere meanwhile still add up.
-    const Status set = counter_set_expiry(*row, version, &payload);
-    if (!set.ok()) {
-      rows_.fail(set);
-      return false;
-    }
-    row->payload = payload;
-  } else {
-    row->version = version;
+  if (const Status set = set_row_expiry(&*row, version, expires_at_ms, &payload); !set.ok()) {
+    rows_.fail(set);
+    return false;
   }
   write_key(rows_.located(), *row);
   return true;

@@ -5,8 +5,8 @@
 #include <functional>
 
 #include "storage/row/counter.h"
+#include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -21,32 +21,39 @@ std::string map_versions(RowView row, const std::function<Version(Version)>& map
   const Version version = map(row.version);
   const auto inner = [&](Version old) { return std::max(map(old), version); };
   std::string encoded;
-  if (row.kind == RowKind::kLongString) {
-    LongString head = *parse_long_string(row);
-    head.version = version;
-    head.expiry_version = inner(head.expiry_version);
-    head.changed = std::max(map(head.changed), head.expiry_version);
-    return encode_long_string(head);
-  }
-  if (row.kind == RowKind::kPiece) {
-    const Piece piece = *parse_piece(row);
-    encode_piece(version, {inner(piece.changed), piece.bytes}, &encoded);
-    return encoded;
-  }
-  if (row.kind == RowKind::kSketch) {
-    Sketch sketch = *parse_sketch(row);
-    sketch.version = version;
-    if (sketch.expiry_version != Version{}) sketch.expiry_version = inner(sketch.expiry_version);
-    sketch.changed = std::max(inner(sketch.changed), sketch.expiry_version);
-    return encode_sketch(sketch);
-  }
   std::string payload;
-  if (row.kind == RowKind::kCounter) {
-    Counter counter = *parse_counter(row);
-    if (counter.expiry_version != Version{}) counter.expiry_version = inner(counter.expiry_version);
-    if (counter.expiry_version == version) counter.expiry_version = {};
-    encode_counter(counter, &payload);
-    row.payload = payload;
+  switch (layout_of(row.kind)) {
+    case Layout::kLongString: {
+      LongString head = *parse_long_string(row);
+      head.version = version;
+      head.expiry_version = inner(head.expiry_version);
+      head.changed = std::max(map(head.changed), head.expiry_version);
+      return encode_long_string(head);
+    }
+    case Layout::kPiece: {
+      const Piece piece = *parse_piece(row);
+      encode_piece(version, {inner(piece.changed), piece.bytes}, &encoded);
+      return encoded;
+    }
+    case Layout::kJoinable: {
+      Joinable value = *parse_joinable(row);
+      value.version = version;
+      if (value.expiry_version != Version{}) value.expiry_version = inner(value.expiry_version);
+      value.changed = std::max(inner(value.changed), value.expiry_version);
+      return encode_joinable(row.kind, value);
+    }
+    case Layout::kCounter: {
+      Counter counter = *parse_counter(row);
+      Version& expiry = counter.expiry_version;
+      if (expiry != Version{}) expiry = inner(expiry);
+      if (expiry == version) expiry = {};
+      encode_counter(counter, &payload);
+      row.payload = payload;
+      break;
+    }
+    case Layout::kPlain:
+    case Layout::kCollection:
+      break;
   }
   row.version = version;
   encode_row(row, &encoded);

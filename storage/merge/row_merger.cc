@@ -39,6 +39,43 @@ Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row
   return merge_news(row_key, row_value, deletions, 0);
 }
 
+Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_view row_value) {
+  const Result<RowView> row = decode_row(row_value);
+  const Result<RowPlace*> at = store_.locate_given(row_key);
+  if (row.ok() && row->expires_at_ms != 0 && at.ok() && (*at)->row) {
+    const Result<RowView> stored = decode_row((*at)->row->value());
+    const Version burial{expiry_version_of(*row).stamp + 1, 0};  // as an overrun is settled
+    if (stored.ok() && expiry_version_of(*stored) == burial &&
+        (stored->kind == RowKind::kTombstone || stored->expired(1))) {
+      return RowPurger(store_).purge_row(row_key, *newest_stamp_of(*stored),
+                                         RowPurger::LiveRow::kRemove);
+    }
+  }
+  is_from_owner_ = true;
+  Result<bool> merged = merge_row(row_key, row_value);
+  is_from_owner_ = false;
+  return merged;
+}
+
+Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {
+  const Result<RowView> row = decode_row(row_value);
+  if (!row.ok()) return row.status();
+  const Result<HlcStamp> newest = newest_stamp_of(*row);
+  if (!newest.ok()) return newest.status();
+  const Result<RowPlace*> at = store_.locate_given(row_key);
+  if (!at.ok()) return at.status();
+  if (*newest <= databases_.purged_up_to() && !(*at)->row) return false;
+  if (!is_collection(row->kind)) return merge_row(row_key, row_value);
+  const Status checked = check_collection(*row);
+  if (!checked.ok()) return checked;
+  // What is stored knows what was deleted.
+  if ((*at)->row)
+    return merge_news(row_key, row_value, Deletions::kCount, databases_.purged_up_to());
+  std::string news;
+  drop_purged(*row, databases_.purged_up_to(), &news);
+  return merge_row(row_key, news);
+}
+
 // Elements that are as old as `purged` don't become parts where there are none.
 Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view row_value,
                                    Deletions deletions, HlcStamp purged) {
@@ -118,7 +155,7 @@ void RowMerger::follow_clocks_of(const RowView& row) {
 }
 
 Result<bool> RowMerger::merge_flush(uint16_t physical_db, HlcStamp stamp) {
-  assert(expiry_.drained().empty());
+  assert(store_.expiry().drained().empty());
   if (physical_db >= shared_.databases.count) {
     return Status::invalid_argument("a flush of database " + std::to_string(physical_db) +
                                     ", of which this node has " +

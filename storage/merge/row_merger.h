@@ -1,4 +1,4 @@
-// RowMerger: what a tick does with the rows, flushes and purges of other nodes.
+// RowMerger: what a tick does with the rows and flushes of other nodes. RowPurger removes rows.
 //
 // Nodes that merge the same rows and flush stamps hold the same ones, in whatever order and however
 // often they come. SWAPDB has no version and is not merged: a node with a replication log refuses to
@@ -12,6 +12,7 @@
 
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/row_purger.h"
 
 namespace syntropy {
 
@@ -51,23 +52,18 @@ class RowMerger {
   /// tick that has drained. Errors as merge_row().
   Result<bool> merge_flush(uint16_t physical_db, HlcStamp stamp);
 
-  // --- purging: row_merger_purge.cc has the rules. It goes to the log of a writer ---------------
-
-  /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
-  /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
-  /// no log, it is alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
-  /// What is written in its place is stamped above `stamp`. Errors as merge_row().
-  enum class LiveRow { kKeep, kRemoveForeign, kRemove };
-  Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
-  /// The same for a first row, alive or not, and all parts of its key: the value has gone to another node.
-  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp);
-  /// Writes what is alive there anew, with a version above `floor`: as it is, but that a counter
-  /// begins again from its sum. Parts go with their head, some at a time. False: more are left, for
-  /// the next tick. Errors as merge_row().
-  Result<bool> restamp_row(std::string_view row_key, HlcStamp floor);
-  /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
-  /// that is written here is stamped above it.
-  void raise_purge_watermark(HlcStamp stamp);
+  // The former names of RowPurger's calls.
+  using LiveRow = RowPurger::LiveRow;
+  Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep) {
+    return RowPurger(store_).purge_row(row_key, stamp, alive);
+  }
+  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp) {
+    return RowPurger(store_).remove_value(row_key, stamp);
+  }
+  Result<bool> restamp_row(std::string_view row_key, HlcStamp floor) {
+    return RowPurger(store_).restamp_row(row_key, floor);
+  }
+  void raise_purge_watermark(HlcStamp stamp) { RowPurger(store_).raise_purge_watermark(stamp); }
 
  private:
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,
@@ -75,7 +71,6 @@ class RowMerger {
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,
                                    std::string* buffer) const;
   void follow_clocks_of(const RowView& row);
-  bool is_ours(const RowView& row) const;
   Result<DatabaseCounts> count_survivors(uint16_t physical_db);
   Status clear_survivors(uint16_t physical_db);
 
@@ -84,19 +79,11 @@ class RowMerger {
   bool merge_elements(const RowKeyView& key, const RowView& small, const RowView& spread,
                       std::string_view merged, HlcStamp purged);
   void recount_flushed_parts(uint16_t physical_db);
-  std::optional<RowView> head_of(const PartOwner& owner);
-  bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
-  bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
-                  LiveRow alive);
-  void note_spreading_settled(const PartOwner& owner, const RowView& row);
-  bool has_stored_parts(const RowKeyView& key);
-  bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
 
   TickStore& store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
-  TickExpiry& expiry_ = store_.expiry();
   bool is_from_owner_ = false;  // during merge_from_owner()
 };
 

@@ -1,57 +1,23 @@
-// What a tick removes for good, once it is proved that nobody needs it any more.
-//
-// Every replica of a range has held a dead row, at one position of the log, before the writer
-// purges it. So nobody brings the row that it deleted, except who was away since; and he is told by
-// the stamps:
-//
-//   1. Rows go by the newest stamp in them, not by their version, which in a counter that was
-//      incremented is that of its base. What was written after the proof is above the watermark
-//      and stays.
-//   2. The writer doesn't purge what is alive: between the proof and the purge a dead counter can
-//      have come to life by a merge that brought nothing newer. Followers do as the log says.
-//   3. What is written from then on, counters that begin anew included, is above the watermark
-//      (TickStore::purge_floor()). So whatever comes back with another node loses against it.
-//   4. A row of which nothing is above the watermark, and of which this node knows nothing, was
-//      purged here, and is no news (merge_unless_purged()); so is an element of a collection. The other way round, a writer that has come back
-//      with an older disk hears from a follower with a greater watermark what was purged meanwhile,
-//      and removes it, alive or not; but nothing that it wrote itself since: with its disk it may
-//      have lost how far its clock was ahead.
 #include <algorithm>
 #include <cassert>
 
 #include "storage/keyspace/checked_row.h"
-#include "storage/merge/row_merger.h"
+#include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/large/string_pieces.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/collection.h"
-#include "storage/row/counter.h"
 
 namespace syntropy {
 
 // Whether something in the row was written by this writer: since the last start that was not clean.
 // What it has handed over to another primary since then counts as that one's.
-bool RowMerger::is_ours(const RowView& row) const {
+bool RowPurger::is_ours(const RowView& row) const {
   if (*newest_stamp_of(row) <= shared_.versions.handed_over()) return false;
   if (row.version.writer == shared_.versions.writer()) return true;
-  if (is_collection(row.kind)) {
-    const Result<CollectionView> view = parse_collection(row);
-    return !view.ok() ||
-           std::any_of(view->head.seen.begin(), view->head.seen.end(),
-                       [&](Version seen) { return seen.writer == shared_.versions.writer(); });
-  }
-  if (row.kind == RowKind::kLongString || row.kind == RowKind::kPiece ||
-      row.kind == RowKind::kSketch) {
-    Version changed;
-    ByteReader payload(row.payload);
-    return !read_version(&payload, &changed) || changed.writer == shared_.versions.writer();
-  }
-  if (row.kind != RowKind::kCounter) return false;
-  const Result<Counter> counter = parse_counter(row);
-  return !counter.ok() || std::any_of(counter->entries.begin(), counter->entries.end(),
-                                      [&](const CounterEntry& entry) {
-                                        return entry.writer == shared_.versions.writer();
-                                      });
+  return was_changed_by(row, shared_.versions.writer());
 }
 
-Result<bool> RowMerger::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive) {
+Result<bool> RowPurger::purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive) {
   if (stamp == UINT64_MAX) return Status::corruption("purge: the stamp is no time");
   const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
@@ -77,7 +43,7 @@ Result<bool> RowMerger::purge_row(std::string_view row_key, HlcStamp stamp, Live
   return true;
 }
 
-Result<bool> RowMerger::restamp_row(std::string_view row_key, HlcStamp floor) {
+Result<bool> RowPurger::restamp_row(std::string_view row_key, HlcStamp floor) {
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
   RowPlace& at = **place;
@@ -96,12 +62,12 @@ Result<bool> RowMerger::restamp_row(std::string_view row_key, HlcStamp floor) {
     store_.write_encoded(at, renew_collection(*row, version, all_up_to(above), key_expiry(*row),
                                               expiry_.now_ms(), shared_.has_copies()));
   } else {
-    store_.write_encoded(at, renew_element(*row, version));
+    store_.write_encoded(at, renew_row(*row, version));
   }
   return rows_.ok() ? Result<bool>(done) : rows_.outcome();
 }
 
-void RowMerger::raise_purge_watermark(HlcStamp stamp) {
+void RowPurger::raise_purge_watermark(HlcStamp stamp) {
   assert(stamp != UINT64_MAX);
   if (stamp <= databases_.purged_up_to()) return;
   databases_.set_purged_up_to(stamp);
@@ -109,40 +75,105 @@ void RowMerger::raise_purge_watermark(HlcStamp stamp) {
   shared_.versions.follow(stamp);
 }
 
-Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_view row_value) {
-  const Result<RowView> row = decode_row(row_value);
-  const Result<RowPlace*> at = store_.locate_given(row_key);
-  if (row.ok() && row->expires_at_ms != 0 && at.ok() && (*at)->row) {
-    const Result<RowView> stored = decode_row((*at)->row->value());
-    const Version burial{expiry_version_of(*row).stamp + 1, 0};  // keyspace_overrun.cc
-    if (stored.ok() && expiry_version_of(*stored) == burial &&
-        (stored->kind == RowKind::kTombstone || stored->expired(1))) {
-      return purge_row(row_key, *newest_stamp_of(*stored), LiveRow::kRemove);
-    }
-  }
-  is_from_owner_ = true;
-  Result<bool> merged = merge_row(row_key, row_value);
-  is_from_owner_ = false;
-  return merged;
+// The checked first row of the key, if it is a head of that kind.
+std::optional<RowView> RowPurger::head_of(const PartOwner& owner) {
+  const RowPlace at = rows_.find(owner.db, owner.head_key());
+  if (!at.row || kind_of_parts(at.row->value()) != owner.kind) return std::nullopt;
+  const RowView head = *decode_row(at.row->value());
+  if (!check_payload(*at.row.get(), head).ok()) return std::nullopt;
+  rows_.pin(at.row);
+  return head;
 }
 
-Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::string_view row_value) {
-  const Result<RowView> row = decode_row(row_value);
-  if (!row.ok()) return row.status();
-  const Result<HlcStamp> newest = newest_stamp_of(*row);
-  if (!newest.ok()) return newest.status();
-  const Result<RowPlace*> at = store_.locate_given(row_key);
-  if (!at.ok()) return at.status();
-  if (*newest <= databases_.purged_up_to() && !(*at)->row) return false;
-  if (!is_collection(row->kind)) return merge_row(row_key, row_value);
-  const Status checked = check_collection(*row);
-  if (!checked.ok()) return checked;
-  // What is stored knows what was deleted.
-  if ((*at)->row)
-    return merge_news(row_key, row_value, Deletions::kCount, databases_.purged_up_to());
-  std::string news;
-  drop_purged(*row, databases_.purged_up_to(), &news);
-  return merge_row(row_key, news);
+// A part whose head hasn't come yet is alive.
+bool RowPurger::is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part) {
+  if (part.version.stamp <= databases_.flush_stamp(key.db)) return false;
+  Parts parts(store_, owner_of(key));
+  parts.follow_head();
+  parts.save();
+  if (parts.life(part, at.row_key) != Life::kCounted) return false;
+  const std::optional<RowView> head = head_of(owner_of(key));
+  return !head || !head->expired(expiry_.now_ms());
+}
+
+// A node that returns with an older disk has the elements in one row, and must not make parts of those
+// that were purged. So the head says that all nodes once knew of the spreading.
+void RowPurger::note_spreading_settled(const PartOwner& owner, const RowView& row) {
+  CollectionHead head = parse_collection(row)->head;
+  if (head.spread > databases_.purged_up_to()) return;
+  if (head.spread <= std::max(head.purged, head.cleared.stamp)) return;
+  head.purged = head.spread;
+  std::string settled;
+  CollectionBuilder().finish(row.kind, row.version, std::move(head), &settled);
+  RowPlace at = rows_.find(owner.db, owner.head_key());
+  store_.write_encoded(at, settled);
+}
+
+bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
+                           LiveRow alive) {
+  if (!rows_.follows_log() && alive != LiveRow::kRemove) {
+    // A part keeps its version when its collection is spread. So a node that lacks an old one may
+    // not have purged it: it may just not have heard of the spreading.
+    const std::optional<RowView> head = head_of(owner_of(key));
+    const HlcStamp spread = head && is_spread(*head) ? parse_collection(*head)->head.spread : 0;
+    if (spread > std::max(stamp, databases_.purged_up_to())) return false;
+    const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread > stamp;
+    if (may_live && is_live_part(key, at, part)) return false;
+    if (alive == LiveRow::kKeep && head && is_spread(*head)) {
+      note_spreading_settled(owner_of(key), *head);
+    }
+  }
+  Parts parts(store_, owner_of(key));
+  parts.remove(at, name_of(key), stamp);
+  parts.save();
+  return true;
+}
+
+Result<bool> RowPurger::remove_value(std::string_view row_key, HlcStamp stamp) {
+  Result<bool> removed = purge_row(row_key, stamp, LiveRow::kRemove);
+  if (!removed.ok() || !*removed) return removed;
+  const RowKeyView key = *decode_row_key(row_key);
+  if (!has_stored_parts(key)) return true;
+  rows_.walk(parts_begin(key.slot), parts_end(key.slot),
+             [&](std::string_view part_key, std::string_view) {
+               const Result<RowKeyView> part = decode_row_key(part_key);
+               if (part.ok() && part->db == key.db && part->key == key.key)
+                 removed = purge_row(part_key, stamp, LiveRow::kRemove);
+               return removed.ok();
+             });
+  if (!removed.ok()) return removed;
+  return rows_.ok() ? Result<bool>(true) : rows_.outcome();
+}
+
+bool RowPurger::has_stored_parts(const RowKeyView& key) {
+  if (!shared_.parts.any) return false;
+  for (size_t number = 0; number < kKindEntries.size(); ++number) {
+    const PartOwner owner{key.db, key.key, static_cast<RowKind>(number)};
+    if (may_have_parts(owner.kind) && Parts(store_, owner).summary().rows != 0) return true;
+  }
+  return false;
+}
+
+bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version) {
+  const PartOwner owner{at.db, decode_row_key(at.row_key)->key, head.kind};
+  if (layout_of(head.kind) == Layout::kLongString) {
+    // Pieces have the version of their head, so all get it at once.
+    const StringPieces pieces(store_, owner.db, owner.key, head);
+    std::string bytes;
+    pieces.read(0, pieces.size(), &bytes);
+    StringPieces::create(store_, at, owner.key, bytes, head.expires_at_ms, floor);
+    return true;
+  }
+  Parts parts(store_, owner);
+  const bool done = parts.restamp_some(floor, version);
+  parts.save();
+  const std::string renewed =
+      expire_collection(head, version, key_expiry(head), shared_.has_copies());
+  // In the end the head is what the flush would make of it.
+  std::string cleared;
+  clear_collection(*decode_row(renewed), done ? all_up_to(floor) : Version{}, &cleared);
+  store_.write_encoded(at, cleared);
+  return done;
 }
 
 }  // namespace syntropy

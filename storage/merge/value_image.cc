@@ -7,9 +7,9 @@
 #include "storage/keyspace/checked_row.h"
 #include "storage/merge/copy_version.h"
 #include "storage/row/counter.h"
+#include "storage/row/joinable.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -129,20 +129,28 @@ uint64_t digest_of_row(const RowView& row) {
   if (!is_collection(row.kind)) {
     put_fixed64_le(&facts, is_sum_from_nothing(row) ? 0 : row.version.stamp);
     put_fixed64_le(&facts, row.expires_at_ms);
-    content = row.payload;
   }
-  if (row.kind == RowKind::kCounter) {
-    Counter counter = *parse_counter(row);
-    counter.expiry_version = {};
-    encode_counter(counter, &facts);
-    content = {};
-  } else if (row.kind == RowKind::kLongString) {
-    put_fixed64_le(&facts, parse_long_string(row)->bytes);
-    content = {};
-  } else if (row.kind == RowKind::kPiece) {
-    content = parse_piece(row)->bytes;
-  } else if (row.kind == RowKind::kSketch) {
-    content = parse_sketch(row)->bytes;
+  switch (layout_of(row.kind)) {
+    case Layout::kPlain:
+      content = row.payload;
+      break;
+    case Layout::kCounter: {
+      Counter counter = *parse_counter(row);
+      counter.expiry_version = {};
+      encode_counter(counter, &facts);
+      break;
+    }
+    case Layout::kLongString:
+      put_fixed64_le(&facts, parse_long_string(row)->bytes);
+      break;
+    case Layout::kPiece:
+      content = parse_piece(row)->bytes;
+      break;
+    case Layout::kJoinable:
+      content = parse_joinable(row)->state;
+      break;
+    case Layout::kCollection:
+      break;  // its elements have digests of their own
   }
   return XXH3_64bits_withSeed(facts.data(), facts.size(),
                               XXH3_64bits(content.data(), content.size()));

@@ -70,10 +70,10 @@ struct ValueImage {
 /// kCorruption. The tick is between two commands, and holds no lock.
 Result<ValueImage> read_image(Tick& tick, const ValueQuery& query, uint64_t now_ms);
 
-/// Whether it is a counter or HyperLogLog that began at an absent key. Its version then tells only of
+/// Whether it is a counter or joinable row that began at an absent key. Its version then tells only of
 /// the flushes and purges of its store (TickStore::origin_version()).
 inline bool is_sum_from_nothing(const RowView& row) {
-  return row.version.writer == 0 && (row.kind == RowKind::kCounter || row.kind == RowKind::kSketch);
+  return row.version.writer == 0 && accumulates(row.kind);
 }
 
 /// Of a checked row that has its original versions. Writers are left out: copies have lost them.

@@ -118,13 +118,10 @@ ValueChange ValueMerger::merge_checked(StoredKey& ours, const ValueImage& image)
     return join_strings(ours, image, theirs);
   }
   if (image.is_partial || !image.is_live) return ValueChange::kNone;
-  const auto is_single_row = [](const RowView& row) {
-    return !is_collection(row.kind) && row.kind != RowKind::kLongString;
-  };
   if (ours.is_live()) {
     const std::string our_bytes = with_original_versions(*ours.value());
     const RowView present = *decode_row(our_bytes);
-    if (is_single_row(present) && is_single_row(theirs)) {
+    if (!may_have_parts(present.kind) && !may_have_parts(theirs.kind)) {
       const std::optional<std::string> newer = newer_value(present, theirs);
       return newer ? write_single_row(ours, *decode_row(*newer)) : ValueChange::kNone;
     }
@@ -132,7 +129,7 @@ ValueChange ValueMerger::merge_checked(StoredKey& ours, const ValueImage& image)
   } else if (!ours.value() && ours.deletion().covers(theirs)) {
     return ValueChange::kNone;
   }
-  if (is_single_row(theirs)) return write_single_row(ours, theirs);
+  if (!may_have_parts(theirs.kind)) return write_single_row(ours, theirs);
   if (theirs.kind == RowKind::kLongString) return replace_string(ours, image, theirs);
   return ElementMerger(store_, stamps_, ours, first.kind).merge(image);
 }

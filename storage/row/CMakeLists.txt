@@ -11,8 +11,9 @@ syntropy_library(
           part.cc
           part_records.cc
           row.cc
-          sketch.cc
           stream_elements.cc
+          joinable.cc
+          kinds.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)

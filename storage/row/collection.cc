@@ -211,7 +211,7 @@ Result<CollectionView> parse_collection(const RowView& row) {
 Status check_collection(const RowView& row) {
   const Result<CollectionView> view = parse_collection(row);
   if (!view.ok()) return view.status();
-  if (row.kind == RowKind::kStream && !view->elements.empty())
+  if (kind_entry(row.kind).is_always_spread && !view->elements.empty())
     return ill_formed("a stream that is not spread");
   ElementReader reader(view->elements);
   CollectionBuilder again(view->elements.size());
@@ -267,7 +267,7 @@ bool is_element_of(RowKind collection, const RowView& element) {
   if (!is_ordered(collection) || element.kind == RowKind::kTombstone)
     return is_element(element.kind);
   return element.kind == RowKind::kString && element.expires_at_ms == 0 &&
-         (is_sequence(collection) || is_score(element.payload));
+         (!has_scores(collection) || is_score(element.payload));
 }
 
 bool is_spread(const RowView& row) { return is_collection(row.kind) && has_flag(row, kSpread); }

@@ -52,19 +52,6 @@
 
 namespace syntropy {
 
-/// Whether it is a collection whose elements stand in the order of their names.
-constexpr bool is_sequence(RowKind kind) {
-  return kind == RowKind::kList || kind == RowKind::kStream;
-}
-
-/// Whether it is a collection whose elements have an order.
-constexpr bool is_ordered(RowKind kind) { return kind == RowKind::kSortedSet || is_sequence(kind); }
-
-/// Whether rows of that kind have a collection as their payload.
-constexpr bool is_collection(RowKind kind) {
-  return kind == RowKind::kHash || kind == RowKind::kSet || is_ordered(kind);
-}
-
 /// Whether an element may be of that kind.
 constexpr bool is_element(RowKind kind) {
   return kind == RowKind::kTombstone || kind == RowKind::kString || kind == RowKind::kCounter;

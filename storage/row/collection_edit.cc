@@ -7,7 +7,6 @@
 
 #include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -391,19 +390,6 @@ std::string expire_collection(const RowView& row, Version version, uint64_t expi
   return expiring;
 }
 
-std::string renew_element(const RowView& element, Version version) {
-  if (element.kind == RowKind::kSketch) {
-    return encode_sketch(
-        {version, element.expires_at_ms, version, version, parse_sketch(element)->bytes});
-  }
-  const bool is_counter = element.kind == RowKind::kCounter;
-  const std::string sum = is_counter ? std::to_string(*counter_value_saturated(element)) : "";
-  std::string row;
-  encode_row({RowKind::kString, version, element.expires_at_ms, is_counter ? sum : element.payload},
-             &row);
-  return row;
-}
-
 std::string renew_collection(const RowView& row, Version version, Version cleared,
                              uint64_t expires_at_ms, uint64_t now_ms, bool has_copies) {
   const CollectionView view = *parse_collection(row);
@@ -420,7 +406,7 @@ std::string renew_collection(const RowView& row, Version version, Version cleare
   for (ElementView element; reader.next(&element);) {
     const RowView old = element.row();
     if (old.kind == RowKind::kTombstone || old.expired(now_ms)) continue;
-    const std::string value = renew_element(old, version);
+    const std::string value = renew_row(old, version);
     builder.add(element.name, value, *decode_row(value));
   }
   std::string renewed;

@@ -70,9 +70,6 @@ std::string edit_head(const RowView& present, CollectionHead head, bool was_empt
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
                               bool has_copies);
 
-/// A checked string or counter, written anew and encoded: a counter begins again from its sum.
-std::string renew_element(const RowView& element, Version version);
-
 /// The same elements, written anew: for a node that would take them for
 /// flushed. Counters begin again from their sums; those that are dead are left out.
 std::string renew_collection(const RowView& row, Version version, Version cleared,

@@ -5,8 +5,6 @@
 #include <limits>
 
 #include "storage/base/coding.h"
-#include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -193,33 +191,15 @@ Status counter_set_expiry(const RowView& row, Version version, std::string* payl
   return {};
 }
 
-Version expiry_version_of(const RowView& row) {
-  if (row.kind == RowKind::kSketch) {
-    const Result<Sketch> sketch = parse_sketch(row);
-    if (sketch.ok()) return std::max(row.version, sketch->expiry_version);
-  }
-  if (row.kind != RowKind::kCounter) return row.version;
+Version counter_expiry_version(const RowView& row) {
   Counter head;
   const Status walked = walk_payload(row, &head, [](const CounterEntry&) {});
   if (!walked.ok() || head.expiry_version == Version{}) return row.version;
   return head.expiry_version;
 }
 
-Result<HlcStamp> newest_stamp_of(const RowView& row) {
-  if (row.kind == RowKind::kLongString) {
-    const Result<LongString> head = parse_long_string(row);
-    return head.ok() ? Result<HlcStamp>(head->changed.stamp) : head.status();
-  }
-  if (row.kind == RowKind::kPiece) {
-    const Result<Piece> piece = parse_piece(row);
-    return piece.ok() ? Result<HlcStamp>(piece->changed.stamp) : piece.status();
-  }
-  if (row.kind == RowKind::kSketch) {
-    const Result<Sketch> sketch = parse_sketch(row);
-    return sketch.ok() ? Result<HlcStamp>(sketch->changed.stamp) : sketch.status();
-  }
+Result<HlcStamp> counter_newest_stamp(const RowView& row) {
   HlcStamp newest = row.version.stamp;
-  if (row.kind != RowKind::kCounter) return newest;
   Counter head;
   const Status walked = walk_payload(
       row, &head, [&](const CounterEntry& entry) { newest = std::max(newest, entry.stamp); });

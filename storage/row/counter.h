@@ -86,12 +86,8 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
 /// expiry itself goes into RowView::expires_at_ms of the resulting row. Errors as parse_counter().
 Status counter_set_expiry(const RowView& row, Version version, std::string* payload);
 
-/// The version at which the expiry of a counter was set; of other rows their version.
-Version expiry_version_of(const RowView& row);
-
-/// The greatest stamp of what was ever written to the row. A counter's version is that of its base,
-/// and may be far older than its expiry and its increments; so may a long string's. kCorruption
-/// when such a payload is ill-formed.
-Result<HlcStamp> newest_stamp_of(const RowView& row);
+/// expiry_version_of() and newest_stamp_of() (storage/row/kinds.h) of a kCounter row.
+Version counter_expiry_version(const RowView& row);
+Result<HlcStamp> counter_newest_stamp(const RowView& row);
 
 }  // namespace syntropy

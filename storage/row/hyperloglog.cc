@@ -6,6 +6,7 @@
 #include <numbers>
 
 #include "storage/base/coding.h"
+#include "storage/row/kinds.h"
 
 namespace syntropy {
 namespace {
@@ -177,5 +178,24 @@ void HyperLogLog::encode_sparse(std::string* out) const {
     out->push_back(static_cast<char>(value == 0 ? more : 0x80 | ((value - 1) << 2) | more));
   }
 }
+
+namespace {
+
+Status check_registers(std::string_view state) {
+  HyperLogLog registers;
+  if (registers.unite(state).ok() && registers.encode() == state) return {};
+  return Status::corruption("a HyperLogLog is damaged");
+}
+
+std::string join_registers(std::string_view a, std::string_view b) {
+  HyperLogLog registers;
+  (void)registers.unite(a);
+  (void)registers.unite(b);
+  return registers.encode();
+}
+
+}  // namespace
+
+const JoinRules kHyperLogLogRules = {"HyperLogLog", check_registers, join_registers};
 
 }  // namespace syntropy

@@ -1,6 +1,7 @@
 #include "storage/row/list_place.h"
 
 #include "storage/base/coding.h"
+#include "storage/row/kinds.h"
 
 namespace syntropy {
 
@@ -24,6 +25,12 @@ std::string place_between(std::string_view left, std::string_view right, Version
   while (parted < left.size() && left.substr(0, parted) == right.substr(0, parted))
     parted += kStepBytes;
   return std::string(left.substr(0, parted)) + place_step(ListEnd::kRight, now, 0);
+}
+
+std::string_view list_event(std::string_view place, bool is_new, bool is_removed) {
+  if (!is_new) return is_removed ? "lrem" : "lset";
+  if (place.size() != kStepBytes) return "linsert";
+  return static_cast<ListEnd>(place.front()) == ListEnd::kLeft ? "lpush" : "rpush";
 }
 
 }  // namespace syntropy

@@ -5,8 +5,8 @@
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -92,7 +92,7 @@ void merge(const RowView& a, const RowView& b, std::string* out) {
     encode_row(a.version > b.version ? a : b, out);
     return;
   }
-  if (merge_sketches(a, b, out) || merge_long_strings(a, b, out)) return;
+  if (merge_joinables(a, b, out) || merge_long_strings(a, b, out)) return;
   const Contender left(a);
   const Contender right(b);
   const int order = compare_classes(left, right);

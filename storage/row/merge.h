@@ -19,7 +19,8 @@
 // which one is a collection and the other isn't, or is of another kind, the greater version wins; at
 // equal ones the greater kind. A collection that wins loses the elements that are as old as the other.
 //
-// The rows of a long string have their rule at equal versions in storage/row/long_string.h.
+// At equal versions, long strings and joinable rows have their own rules: see long_string.h and
+// joinable.h.
 //
 // A tombstone is a row like any other here. So is an expired row: expiry is a matter of reading
 // (RowView::expired) and the same on all replicas, because the row says when.

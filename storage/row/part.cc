@@ -1,9 +1,6 @@
 #include "storage/row/part.h"
 
-#include "storage/row/counter.h"
 #include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
-#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -12,7 +9,8 @@ bool has_its_place(const RowKeyView& key, const RowView& row) {
   const RowKind kind = row.kind;
   if (key.subkey.empty()) return kind != RowKind::kPiece;
   const RowKind head = owner_of(key).kind;
-  if (head == RowKind::kStream && !is_stream_element(name_of(key), row)) return false;
+  const auto is_well_formed = kind_entry(head).is_element;
+  if (is_well_formed != nullptr && !is_well_formed(name_of(key), row)) return false;
   if (is_collection(head)) return is_element_of(head, row);
   return head == RowKind::kLongString && kind == RowKind::kPiece &&
          name_of(key).size() == kPieceNameBytes;
@@ -54,8 +52,7 @@ Status check_row(const RowKeyView& key, const RowView& row) {
     return Status::corruption(key.subkey.empty() ? "found a part instead of a key's first row"
                                                  : "found a row among parts of another kind");
   }
-  if (row.kind == RowKind::kSketch) return check_sketch(row);
-  return is_collection(row.kind) ? check_collection(row) : newest_stamp_of(row).status();
+  return check_layout(row);
 }
 
 }  // namespace syntropy

@@ -21,11 +21,6 @@
 
 namespace syntropy {
 
-/// The kinds of values that may have parts.
-inline constexpr RowKind kKindsWithParts[] = {RowKind::kHash,      RowKind::kSet,
-                                              RowKind::kSortedSet, RowKind::kList,
-                                              RowKind::kStream,    RowKind::kLongString};
-
 /// Whose the parts are. `key` is not owned.
 struct PartOwner {
   uint16_t db = 0;  // physical
@@ -50,13 +45,13 @@ std::string parts_end(uint16_t slot);
 
 /// Whether a first row is a head.
 inline bool has_parts(const RowView& row) {
-  return row.kind == RowKind::kLongString || is_spread(row);
+  return layout_of(row.kind) == Layout::kLongString || is_spread(row);
 }
 
 /// The kind of an encoded row, if it is a head.
 inline std::optional<RowKind> kind_of_parts(std::string_view row) {
   // Strings and counters, which most writes are, needn't be decoded.
-  if (row.size() < 2 || is_element(static_cast<RowKind>(row[1] & 0x7F))) return std::nullopt;
+  if (row.size() < 2 || !may_have_parts(static_cast<RowKind>(row[1] & 0x7F))) return std::nullopt;
   const Result<RowView> head = decode_row(row);
   return head.ok() && has_parts(*head) ? std::optional(head->kind) : std::nullopt;
 }

@@ -55,7 +55,7 @@ Result<RowView> row_detail::bad_format(char format) {
 }
 
 void write_row(ByteWriter* writer, const RowView& row) {
-  assert(row_detail::is_known(row.kind));
+  assert(kind_entry(row.kind).is_known);
   assert(row.kind != RowKind::kTombstone || (row.payload.empty() && row.expires_at_ms == 0));
   const bool has_expiry = row.expires_at_ms != 0;
   writer->write_le<uint8_t>(kRowFormat);

@@ -23,6 +23,7 @@
 #include <string_view>
 
 #include "storage/base/status.h"
+#include "storage/row/kinds.h"
 #include "storage/row/version.h"
 
 namespace syntropy {
@@ -30,21 +31,6 @@ namespace syntropy {
 inline constexpr uint8_t kRowFormat = 1;
 /// Stands in the key of a part where other row keys have their database.
 inline constexpr uint16_t kPartsArea = UINT16_MAX;
-
-/// What a row is. Numbers are part of the disk format.
-enum class RowKind : uint8_t {
-  kTombstone = 0,  // deleted at its version; no payload
-  kString = 1,     // payload: the bytes
-  kCounter = 2,    // payload: storage/row/counter.h
-  kHash = 3,
-  kSet = 4,
-  kSortedSet = 5,
-  kList = 6,
-  kStream = 7,
-  kLongString = 8,  // payload: storage/row/long_string.h
-  kSketch = 9,      // a HyperLogLog; payload: storage/row/sketch.h
-  kPiece = 32,      // of a long string
-};
 
 /// A decoded row; `payload` points into the bytes it was decoded from.
 struct RowView {
@@ -62,9 +48,6 @@ namespace row_detail {
 inline constexpr uint8_t kHasExpiry = 0x80;
 inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an expiry
 
-constexpr bool is_known(RowKind kind) {
-  return kind <= RowKind::kSketch || kind == RowKind::kPiece;
-}
 [[gnu::cold]] Result<RowView> bad_row(const char* what);
 [[gnu::cold]] Result<RowView> bad_format(char format);
 
@@ -79,7 +62,7 @@ constexpr bool is_known(RowKind kind) {
   const auto flags = static_cast<uint8_t>(bytes[1]);
   RowView row;
   row.kind = static_cast<RowKind>(flags & ~kHasExpiry);
-  if (!row_detail::is_known(row.kind)) return bad_row("unknown kind");
+  if (!kind_entry(row.kind).is_known) return bad_row("unknown kind");
   row.version = {load_le<uint64_t>(bytes.data() + 2), load_le<uint64_t>(bytes.data() + 10)};
   row.payload = {bytes.data() + kHeaderBytes, bytes.size() - kHeaderBytes};
   if ((flags & kHasExpiry) != 0) {

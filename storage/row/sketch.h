@@ -1,38 +1,29 @@
-// Sketch: the payload of a kSketch row, a string that PFADD or PFMERGE has written.
-//
-//   payload := changed:version expiry_version:version hyperloglog        canonical (hyperloglog.h)
-//
-// As a counter does, it keeps the version of the write that began the value. Two of one version merge to
-// their union. SET and DEL make a new version, which wins.
-//
-// Thread safety: pure functions and values.
+// The former names of storage/row/joinable.h, for keyspace_overrun.cc and derived_events.cc.
 #pragma once
 
-#include <cstdint>
-#include <string>
-#include <string_view>
-
-#include "storage/base/status.h"
-#include "storage/row/row.h"
+#include "storage/row/joinable.h"
 
 namespace syntropy {
 
 struct Sketch {
-  Version version;             // of the row
-  uint64_t expires_at_ms = 0;  // Unix time; 0: never
-  Version changed;             // the newest change to anything in it
+  Version version;
+  uint64_t expires_at_ms = 0;
+  Version changed;
   Version expiry_version;
-  std::string_view bytes;  // as clients see them; not owned
+  std::string_view bytes;
 };
 
-/// kCorruption when the payload of `row`, a kSketch, is too short.
-Result<Sketch> parse_sketch(const RowView& row);
-/// Looks at the registers as well.
-Status check_sketch(const RowView& row);
-/// The encoded row.
-std::string encode_sketch(const Sketch& sketch);
+inline Result<Sketch> parse_sketch(const RowView& row) {
+  if (row.kind != RowKind::kSketch) return Status::corruption("no HyperLogLog");
+  const Result<Joinable> value = parse_joinable(row);
+  if (!value.ok()) return value.status();
+  return Sketch{row.version, row.expires_at_ms, value->changed, value->expiry_version,
+                value->state};
+}
 
-/// merge() of two rows of one version. False, and nothing is appended, if neither is a sketch.
-bool merge_sketches(const RowView& a, const RowView& b, std::string* out);
+inline std::string encode_sketch(const Sketch& sketch) {
+  return encode_joinable(RowKind::kSketch, {sketch.version, sketch.expires_at_ms, sketch.changed,
+                                            sketch.expiry_version, sketch.bytes});
+}
 
 }  // namespace syntropy

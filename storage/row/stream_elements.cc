@@ -175,4 +175,13 @@ bool is_stream_element(std::string_view name, const RowView& row) {
          texts % 2 == 0;
 }
 
+std::string_view stream_event(std::string_view name, bool is_new, bool is_removed) {
+  if (!is_new && !is_removed) return {};
+  const StreamSection section = StreamName(name).section;
+  if (section == StreamSection::kEntry) return is_removed ? "xdel" : "xadd";
+  if (section == StreamSection::kGroup) return is_removed ? "xgroup-destroy" : "xgroup-create";
+  if (section != StreamSection::kConsumer) return {};
+  return is_removed ? "xgroup-delconsumer" : "xgroup-createconsumer";
+}
+
 }  // namespace syntropy

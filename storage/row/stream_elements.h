@@ -112,7 +112,4 @@ bool for_each_entry_field(std::string_view value, const Visit& visit) {
   return true;
 }
 
-/// Whether the name is well-formed, and the payload fits it.
-bool is_stream_element(std::string_view name, const RowView& row);
-
 }  // namespace syntropy

@@ -18,6 +18,7 @@ syntropy_library(
           stream_reader.cc
           string_reader.cc
           string_value.cc
+          types.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

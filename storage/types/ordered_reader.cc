@@ -42,9 +42,7 @@ void OrderedReader::open(const StoredValue& value) {
   }
 }
 
-size_t OrderedReader::score_bytes() const {
-  return owner_.kind == RowKind::kSortedSet ? kScoreBytes : 0;
-}
+size_t OrderedReader::score_bytes() const { return has_scores(owner_.kind) ? kScoreBytes : 0; }
 
 const std::vector<OrderedReader::Element>& OrderedReader::sorted() const {
   if (!sorted_.empty()) return sorted_;
@@ -55,7 +53,7 @@ const std::vector<OrderedReader::Element>& OrderedReader::sorted() const {
     if (row.kind != RowKind::kTombstone)
       sorted_.push_back({row.payload.substr(0, score_bytes()), element.name, row.payload});
   }
-  if (owner_.kind == RowKind::kSortedSet) std::sort(sorted_.begin(), sorted_.end());
+  if (has_scores(owner_.kind)) std::sort(sorted_.begin(), sorted_.end());
   return sorted_;
 }
 
@@ -95,7 +93,7 @@ void OrderedReader::walk(RankRange ranks, bool backwards, const Visitor& visit) 
 void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values,
                                const Visitor& visit) const {
   const auto visit_entry = [&](std::string_view key, std::string_view value) {
-    if (owner_.kind == RowKind::kSortedSet)
+    if (has_scores(owner_.kind))
       return key.size() >= kScoreBytes &&
              visit(key.substr(kScoreBytes), key.substr(0, kScoreBytes));
     if (!with_values) return visit(key, {});

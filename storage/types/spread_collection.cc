@@ -36,7 +36,7 @@ void SpreadCollection::fail() const {
 
 void SpreadCollection::visit_listed(std::string_view name, const Visitor& visit) const {
   // Of a member there is nothing to know but its name.
-  if (owner_.kind == RowKind::kSet) return visit(name, RowView{RowKind::kString, {}, 0, {}});
+  if (!kind_entry(owner_.kind).has_values) return visit(name, RowView{RowKind::kString, {}, 0, {}});
   const RowPlace at = parts_.find(name);
   const std::optional<RowView> part = parts_.row_at(at);
   if (!part || parts_.life(*part, at.row_key) != Life::kCounted) return fail();
@@ -101,7 +101,7 @@ void SpreadCollection::for_each(const Visitor& visit) const {
     visit(name, row);
   };
   // A snapshot is read without the row cache.
-  if (rows_.is_frozen() && owner_.kind != RowKind::kSet && fills_its_slot()) {
+  if (rows_.is_frozen() && kind_entry(owner_.kind).has_values && fills_its_slot()) {
     walk_slot(counting);
   } else {
     walk_directory(0, UINT64_MAX, counting);

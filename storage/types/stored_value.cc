@@ -1,49 +1,47 @@
 #include "storage/types/stored_value.h"
 
-#include <deque>
+#include <algorithm>
 #include <string>
-#include <vector>
 
-#include "storage/base/limits.h"
 #include "storage/keyspace/large/parts.h"
-#include "storage/types/collection_reader.h"
-#include "storage/types/list.h"
-#include "storage/types/stream.h"
-#include "storage/types/string_reader.h"
+#include "storage/row/joinable.h"
 
 namespace syntropy {
 
-Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key) {
-  if (is_string(value.row)) {
-    tick.put(db, key, RowKind::kString, StringReader(tick, value).all(), value.row.expires_at_ms);
-    return {};
+void write_state(Tick& tick, uint16_t db, std::string_view key, RowKind kind,
+                 std::string_view state) {
+  const std::optional<RowView> row = tick.get(db, key);
+  TickStore& store = tick.store_to_write();
+  RowPlace& at = store.locate(db, key);
+  if (!at.known) return;  // the command will be run again, or fail
+  Joinable value;
+  if (!row) {
+    value.version = store.origin_version(at);
+  } else if (row->kind == kind) {
+    value = *parse_joinable(*row);
+  } else {
+    value.version = has_parts(*row) ? store.next_version(at) : row->version;
+    value.expires_at_ms = row->expires_at_ms;
   }
-  const CollectionReader source(tick, value);
-  if (source.size() > kMostElementsAtOnce) return too_large_collection();
-  if (value.row.kind == RowKind::kStream) {
-    const StreamContent content = StreamReader(tick, value).content();
-    Stream(tick, db, key).replace(content, key_expiry(value.row));
-    return {};
-  }
-  if (value.row.kind == RowKind::kList) {
-    const std::vector<NamedValue> copied = OrderedReader(tick, value).copy({0, source.size()});
-    std::vector<std::string_view> values;
-    values.reserve(copied.size());
-    for (const NamedValue& element : copied) values.push_back(element.value);
-    put_list(tick, db, key, values, key_expiry(value.row));
-    return {};
-  }
-  std::deque<std::string> texts;
-  std::vector<ElementChange> elements;
-  DigitsBuffer digits;
-  source.for_each([&](std::string_view name, const RowView& row) {
-    ElementChange& element = elements.emplace_back();
-    element.name = texts.emplace_back(name);
-    element.value = texts.emplace_back(string_value(row, &digits));
-    element.expires_at_ms = row.expires_at_ms;
-  });
-  tick.put_elements(db, key, value.row.kind, elements, key_expiry(value.row));
-  return {};
+  const HlcStamp floor =
+      std::max({store.write_floor(at), value.version.stamp, value.changed.stamp});
+  value.changed = {store.stamp_above(floor), store.shared().versions.writer()};
+  value.state = state;
+  store.write_encoded(at, encode_joinable(kind, value));
+  tick.set_changes(tick.take_changes() + 1);
+}
+
+KeyUses::Use use_of(Tick& tick, uint16_t db, std::string_view key, const RowView& row) {
+  TickStore& store = tick.store();
+  const uint64_t written_ms = hlc_ms(*newest_stamp_of(row));
+  return store.shared().uses->of(store.locate(db, key).hash, written_ms, tick.now_ms());
+}
+
+void reset_use(Tick& tick, uint16_t db, std::string_view key, std::optional<KeyUses::Use> use) {
+  TickStore& store = tick.store();
+  const uint64_t hash = store.locate(db, key).hash;
+  store.shared().uses->forget(hash);
+  if (use) store.shared().uses->give(hash, tick.now_ms(), *use);
 }
 
 uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples) {

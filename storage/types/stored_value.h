@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/row.h"
 
@@ -31,9 +32,16 @@ inline std::optional<StoredValue> find_value(Tick& tick, uint16_t db, std::strin
   return stored_value(tick, db, key, *row);
 }
 
-/// Writes the value at another key, with its expiry, whatever was there. Takes time and memory in
-/// proportion to its size. kInvalidArgument, and nothing is written: too large (storage/base/limits.h).
-Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key);
+/// Writes the checked state of a joinable kind (storage/row/joinable.h). The key keeps its expiry, and
+/// its version if it can, so the state merges with what other nodes have written meanwhile. If the key
+/// holds that kind, the new state must be the join of itself and the old one.
+void write_state(Tick& tick, uint16_t db, std::string_view key, RowKind kind,
+                 std::string_view state);
+
+/// When and how often the key was used. `row`: what Tick::get() has given for it.
+KeyUses::Use use_of(Tick& tick, uint16_t db, std::string_view key, const RowView& row);
+/// Forgets the key's uses, and records `use` instead if there is one.
+void reset_use(Tick& tick, uint16_t db, std::string_view key, std::optional<KeyUses::Use> use);
 
 /// The bytes of its parts with their row keys, estimated from at least `samples` of them, and exact if
 /// it has no more. 0 if it has none.

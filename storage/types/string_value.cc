@@ -4,13 +4,13 @@
 #include <charconv>
 
 #include "storage/row/counter.h"
-#include "storage/row/sketch.h"
+#include "storage/row/joinable.h"
 
 namespace syntropy {
 
 std::string_view string_value(const RowView& row, DigitsBuffer* buffer) {
   if (row.kind == RowKind::kString) return row.payload;
-  if (row.kind == RowKind::kSketch) return parse_sketch(row)->bytes;
+  if (layout_of(row.kind) == Layout::kJoinable) return parse_joinable(row)->state;
   assert(row.kind == RowKind::kCounter);
   const Result<int64_t> value = counter_value_saturated(row);
   char* begin = buffer->data();

@@ -14,14 +14,11 @@ namespace syntropy {
 using DigitsBuffer = std::array<char, 24>;
 
 /// True for the kinds that clients know as a string.
-inline bool is_string(const RowView& row) {
-  return row.kind == RowKind::kString || row.kind == RowKind::kCounter ||
-         row.kind == RowKind::kLongString || row.kind == RowKind::kSketch;
-}
+inline bool is_string(const RowView& row) { return kind_entry(row.kind).is_string; }
 
-/// The bytes of a string, counter or sketch, which point into the row or into `buffer`. The row is one of
-/// these, and well-formed, as those are that a tick gives out. A key's string may be in pieces: use
-/// StringReader.
+/// The bytes of a string, counter or joinable row, which point into the row or into `buffer`. The
+/// row is one of these, and well-formed, as those are that a tick gives out. A key's string may be in
+/// pieces: use StringReader.
 std::string_view string_value(const RowView& row, DigitsBuffer* buffer);
 
 }  // namespace syntropy

@@ -20,20 +20,20 @@ void check_value(std::string_view value) {
   const std::string payload = encode_dump_string(value);
   SYNTROPY_CHECK(payload.size() <= value.size() + 1 + 9 + 10);
   SYNTROPY_CHECK(verify_dump_payload(payload).ok());
-  const Result<RdbValue> decoded = decode_dump_value(payload, value.size());
+  const Result<ValueContent> decoded = decode_dump_value(payload, value.size());
   SYNTROPY_CHECK(decoded.ok() && decoded->text == value);
 }
 
 void check_payload(std::string_view payload) {
-  const Result<RdbValue> decoded = decode_dump_value(payload, kMaxBytes);
+  const Result<ValueContent> decoded = decode_dump_value(payload, kMaxBytes);
   if (!decoded.ok()) {
     SYNTROPY_CHECK(!decoded.status().message().empty());
     return;
   }
   SYNTROPY_CHECK(decoded->text.size() <= kMaxBytes);
-  if (decoded->type == RdbType::kString) return check_value(decoded->text);
+  if (decoded->type == ValueShape::kString) return check_value(decoded->text);
   const std::string again = encode_dump_value(*decoded);
-  const Result<RdbValue> same = decode_dump_value(again, SIZE_MAX);
+  const Result<ValueContent> same = decode_dump_value(again, SIZE_MAX);
   SYNTROPY_CHECK(same.ok() && encode_dump_value(*same) == again);
 }
 

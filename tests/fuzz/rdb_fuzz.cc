@@ -50,7 +50,7 @@ Read read_in_pieces(std::string_view bytes, size_t piece) {
     SYNTROPY_CHECK(entry.key.size() <= kMaxBytes && entry.value.text.size() <= kMaxBytes);
     SYNTROPY_CHECK(!entry.type.empty());
     std::string value = entry.value.text;
-    for (const RdbElement& element : entry.value.elements) value += element.name + element.value;
+    for (const ValueElement& element : entry.value.elements) value += element.name + element.value;
     read.keys.emplace_back(entry.type + ":" + entry.key, value);
   }
 }

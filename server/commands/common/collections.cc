@@ -74,7 +74,7 @@ void remove_named(Call& call, RowKind kind, EventClass type, std::string_view ev
 }
 
 void reply_random_pairs(Call& call, RowKind kind) {
-  const bool is_hash = kind == RowKind::kHash;
+  const bool is_scored = has_scores(kind);
   if (call.argc() == 2) {
     if (const auto elements = elements_at(call, call.args[1], kind))
       reply_any_name(call, *elements);
@@ -83,7 +83,8 @@ void reply_random_pairs(Call& call, RowKind kind) {
   const std::optional<int64_t> count = random_count(call, 2);
   if (!count) return;
   const bool with_values =
-      call.argc() == 4 && equals_ignoring_case(call.args[3], is_hash ? "withvalues" : "withscores");
+      call.argc() == 4 &&
+      equals_ignoring_case(call.args[3], is_scored ? "withscores" : "withvalues");
   if (call.argc() > 3 && !with_values) return reply_syntax_error(call);
   if (with_values && *count > INT64_MAX / 2) return call.reply.error("ERR value is out of range");
   const auto elements = elements_at(call, call.args[1], kind);
@@ -98,7 +99,7 @@ void reply_random_pairs(Call& call, RowKind kind) {
     if (in_pairs) call.reply.array(2);
     call.reply.bulk(name);
     if (with_values)
-      is_hash ? call.reply.bulk(value) : call.reply.double_value(decode_score(value));
+      is_scored ? call.reply.double_value(decode_score(value)) : call.reply.bulk(value);
   }
 }
 
@@ -116,14 +117,14 @@ void scan_elements(Call& call, RowKind kind) {
     if (!arguments.matches(name)) return true;
     list.bulk(name);
     ++told;
-    if (kind == RowKind::kSet || arguments.without_values) return true;
+    if (!kind_entry(kind).has_values || arguments.without_values) return true;
     DoubleText text;
-    list.bulk(kind == RowKind::kHash ? value : format_double(decode_score(value), &text));
+    list.bulk(has_scores(kind) ? format_double(decode_score(value), &text) : value);
     ++told;
     return true;
   };
   uint64_t next = 0;
-  if (kind == RowKind::kSortedSet && elements->size() <= kMostScannedInOrder) {
+  if (has_scores(kind) && elements->size() <= kMostScannedInOrder) {
     SortedSet(call.tick, call.db(), call.args[1]).walk({0, elements->size()}, false, tell);
   } else {
     DigitsBuffer digits;

@@ -12,7 +12,9 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/protocol/rdb/rdb_string.h"
+#include "server/protocol/rdb/rdb_value.h"
 #include "storage/keyspace/cache/key_uses.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -74,16 +76,17 @@ uint64_t restored_expiry(int64_t ttl_ms, bool absolute, uint64_t now_ms) {
 }
 
 /// The value in a payload; nothing after replying with an error.
-std::optional<RdbValue> decode_payload(Call& call, std::string_view payload) {
+std::optional<ValueContent> decode_payload(Call& call, std::string_view payload) {
   if (!verify_dump_payload(payload).ok()) {
     call.reply.error("ERR DUMP payload version or checksum are wrong");
     return std::nullopt;
   }
   const uint64_t max_bytes = call.server.config.current()->clients.proto_max_bulk_len;
-  Result<RdbValue> value = decode_dump_value(payload, max_bytes);
-  if (value.ok()) return std::move(*value);
-  if (value.status().is(StatusCode::kInvalidArgument)) {
-    call.reply.error("ERR " + std::string(value.status().message()));
+  Result<ValueContent> value = decode_dump_value(payload, max_bytes);
+  const Status checked = value.ok() ? check_content(*value) : value.status();
+  if (checked.ok()) return std::move(*value);
+  if (checked.is(StatusCode::kInvalidArgument)) {
+    call.reply.error("ERR " + std::string(checked.message()));
   } else {
     call.reply.error("ERR Bad data format");
   }
@@ -92,19 +95,15 @@ std::optional<RdbValue> decode_payload(Call& call, std::string_view payload) {
 
 /// As in Redis, the option that the policy has no use for is dropped.
 void restore_use(Call& call, const RestoreOptions& options) {
-  TickStore& store = call.tick.store();
-  const uint64_t hash = store.locate(call.db(), call.args[1]).hash;
-  KeyUses& uses = *store.shared().uses;
-  uses.forget(hash);
   const bool counts = is_lfu(call.server.config.current()->eviction.policy);
-  if (counts && options.frequency)
-    uses.give(hash, call.tick.now_ms(), {.frequency = *options.frequency});
-  if (!counts && options.idle_ms)
-    uses.give(hash, call.tick.now_ms(), {.idle_ms = *options.idle_ms});
+  std::optional<KeyUses::Use> use;
+  if (counts && options.frequency) use = KeyUses::Use{.frequency = *options.frequency};
+  if (!counts && options.idle_ms) use = KeyUses::Use{.idle_ms = *options.idle_ms};
+  reset_use(call.tick, call.db(), call.args[1], use);
 }
 
 /// Without `expires_at_ms` the key keeps its expiry.
-void restore_piece(Call& call, const RdbValue& piece, uint64_t expires_at_ms) {
+void restore_piece(Call& call, const ValueContent& piece, uint64_t expires_at_ms) {
   const std::string_view key = call.args[1];
   const Status added = append_value(call.tick, call.db(), key, piece);
   if (!added.ok()) return call.reply.error("ERR " + std::string(added.message()));
@@ -123,13 +122,14 @@ void restore_command(Call& call) {
   const std::optional<int64_t> ttl = int64_argument(call, 2);
   if (!ttl) return;
   if (*ttl < 0) return call.reply.error("ERR Invalid TTL value, must be >= 0");
-  const std::optional<RdbValue> value = decode_payload(call, call.args[3]);
+  const std::optional<ValueContent> value = decode_payload(call, call.args[3]);
   if (!value) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
   if (options.append) return restore_piece(call, *value, expires_at_ms);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
   notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
-  write_value(call.tick, call.db(), key, *value, expires_at_ms);
+  const Status written = import_value(call.tick, call.db(), key, *value, expires_at_ms);
+  if (!written.ok()) return call.reply.error("ERR " + std::string(written.message()));
   restore_use(call, options);
   call.reply.ok();
 }

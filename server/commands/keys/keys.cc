@@ -11,6 +11,7 @@
 #include "server/execution/context.h"
 #include "server/services/clients/key_watch.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {

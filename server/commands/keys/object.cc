@@ -11,13 +11,10 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "storage/keyspace/cache/key_uses.h"
-#include "storage/types/collection_reader.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
-
-// Redis stores up to this length in one allocation with the object, and calls that embstr.
-constexpr size_t kMaxEmbeddedString = 44;
 
 /// The row of the key that OBJECT asks about; nothing after replying with null.
 std::optional<RowView> object_row(Call& call) {
@@ -27,65 +24,16 @@ std::optional<RowView> object_row(Call& call) {
   return row;
 }
 
-// As redis-server 7.0 has them without options.
-constexpr size_t kMostInListpack = 512;
-constexpr size_t kLongestInListpack = 64;
-constexpr size_t kMostInIntset = 512;
-
-std::string_view hash_encoding(const CollectionReader& fields) {
-  if (fields.size() > kMostInListpack) return "hashtable";
-  bool is_packed = true;
-  bool expires = false;
-  DigitsBuffer digits;
-  fields.for_each([&](std::string_view name, const RowView& value) {
-    expires = expires || value.expires_at_ms != 0;
-    is_packed = is_packed && name.size() <= kLongestInListpack &&
-                string_value(value, &digits).size() <= kLongestInListpack;
-  });
-  if (!is_packed) return "hashtable";
-  return expires ? "listpackex" : "listpack";  // of Redis 7.4
-}
-
-std::string_view set_encoding(const CollectionReader& members) {
-  if (members.size() > kMostInIntset) return "hashtable";
-  bool is_intset = true;
-  members.for_each([&](std::string_view name, const RowView&) {
-    is_intset = is_intset && parse_int64(name).has_value();
-  });
-  return is_intset ? "intset" : "hashtable";
-}
-
-std::string_view sorted_set_encoding(const CollectionReader& members) {
-  constexpr size_t kMostPackedMembers = 128;
-  return members.size() <= kMostPackedMembers && hash_encoding(members) == "listpack" ? "listpack"
-                                                                                      : "skiplist";
-}
-
-std::string_view encoding_name(Tick& tick, const StoredValue& value) {
-  const RowView& row = value.row;
-  if (row.kind == RowKind::kLongString || row.kind == RowKind::kSketch) return "raw";
-  if (row.kind == RowKind::kList) return "quicklist";
-  if (row.kind == RowKind::kStream) return "stream";
-  if (row.kind == RowKind::kSortedSet) return sorted_set_encoding(CollectionReader(tick, value));
-  if (row.kind == RowKind::kCounter) return "int";
-  if (row.kind == RowKind::kHash) return hash_encoding(CollectionReader(tick, value));
-  if (row.kind == RowKind::kSet) return set_encoding(CollectionReader(tick, value));
-  if (parse_int64(row.payload)) return "int";
-  return row.payload.size() <= kMaxEmbeddedString ? "embstr" : "raw";
-}
-
 /// What Redis would say of the same value freshly set. Values are all stored alike.
 void encoding_command(Call& call) {
   const auto row = object_row(call);
   if (!row) return;
-  call.reply.bulk(encoding_name(call.tick, stored_value(call.tick, call.db(), call.args[2], *row)));
+  const StoredValue value = stored_value(call.tick, call.db(), call.args[2], *row);
+  call.reply.bulk(type_of(row->kind).encoding(call.tick, value));
 }
 
-KeyUses::Use use_of(Call& call, const RowView& row) {
-  TickStore& store = call.tick.store();
-  const uint64_t written_ms = hlc_ms(*newest_stamp_of(row));
-  return store.shared().uses->of(store.locate(call.db(), call.args[2]).hash, written_ms,
-                                 call.tick.now_ms());
+KeyUses::Use use_of_key(Call& call, const RowView& row) {
+  return use_of(call.tick, call.db(), call.args[2], row);
 }
 
 constexpr std::string_view kPolicyNote =
@@ -100,7 +48,7 @@ void freq_command(Call& call) {
         "ERR An LFU maxmemory policy is not selected, access frequency not tracked." +
         std::string(kPolicyNote));
   }
-  call.reply.integer(use_of(call, *row).frequency);
+  call.reply.integer(use_of_key(call, *row).frequency);
 }
 
 void idletime_command(Call& call) {
@@ -110,7 +58,7 @@ void idletime_command(Call& call) {
     return call.reply.error("ERR An LFU maxmemory policy is selected, idle time not tracked." +
                             std::string(kPolicyNote));
   }
-  call.reply.integer(static_cast<int64_t>(use_of(call, *row).idle_ms / 1000));
+  call.reply.integer(static_cast<int64_t>(use_of_key(call, *row).idle_ms / 1000));
 }
 
 /// Always 1: no two keys share a value.
@@ -189,36 +137,12 @@ void debug_object(Call& call) {
   if (!value) return call.reply.error(kNoSuchKey);
   constexpr size_t kDumpFrameBytes = 11;  // type, version, checksum
   constexpr uint64_t kLruClockPeriod = 1 << 24;
-  const uint64_t idle_s = use_of(call, value->row).idle_ms / 1000;
-  const std::string_view encoding = encoding_name(call.tick, *value);
+  const uint64_t idle_s = use_of_key(call, value->row).idle_ms / 1000;
+  const std::string_view encoding = type_of(value->row.kind).encoding(call.tick, *value);
   call.reply.simple_string(fmt::format(
       "Value at:0x0 refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
       encoding, dump_payload(call.tick, *value).size() - kDumpFrameBytes,
       (call.now_ms / 1000 - idle_s) % kLruClockPeriod, idle_s));
-}
-
-std::string_view type_name(RowKind kind) {
-  switch (kind) {
-    case RowKind::kString:
-    case RowKind::kCounter:
-    case RowKind::kLongString:
-    case RowKind::kSketch:
-      return "string";
-    case RowKind::kHash:
-      return "hash";
-    case RowKind::kSet:
-      return "set";
-    case RowKind::kSortedSet:
-      return "zset";
-    case RowKind::kList:
-      return "list";
-    case RowKind::kStream:
-      return "stream";
-    case RowKind::kTombstone:
-    case RowKind::kPiece:
-      break;
-  }
-  return "none";
 }
 
 }  // namespace syntropy

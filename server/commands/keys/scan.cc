@@ -10,10 +10,10 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/counting.h"
 #include "server/commands/common/scan_arguments.h"
-#include "server/commands/keys/object.h"
 #include "server/config/glob.h"
 #include "storage/base/random.h"
 #include "storage/base/slot.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {

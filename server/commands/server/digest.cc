@@ -10,10 +10,8 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/diagnosis.h"
 #include "server/execution/context.h"
-#include "storage/types/collection_reader.h"
-#include "storage/types/sorted_set.h"
-#include "storage/types/stream_reader.h"
-#include "storage/types/string_reader.h"
+#include "storage/row/stream_elements.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -57,41 +55,57 @@ class Digest {
   Bytes bytes_{};
 };
 
-void add_value(Tick& tick, const StoredValue& value, Digest* digest) {
-  const RowView& row = value.row;
-  DigitsBuffer digits;
-  if (is_string(row)) {
-    digest->mix(std::string_view("\0\0\0\0", 4));  // the type
-    return digest->mix(StringReader(tick, value).all());
+// The number that Redis has for the type.
+char type_number(ValueShape shape) {
+  switch (shape) {
+    case ValueShape::kList:
+      return 1;
+    case ValueShape::kSet:
+      return 2;
+    case ValueShape::kSortedSet:
+      return 3;
+    case ValueShape::kHash:
+      return 4;
+    case ValueShape::kStream:
+      return 6;
+    case ValueShape::kString:
+      break;
   }
-  if (row.kind == RowKind::kList) {
-    digest->mix(std::string_view("\0\0\0\1", 4));
-    const OrderedReader list(tick, value);
-    return list.walk(list.all(), false, [&](std::string_view, std::string_view element) {
-      digest->mix(element);
-      return true;
-    });
-  }
-  if (row.kind == RowKind::kStream) {
-    digest->mix(std::string_view("\0\0\0\6", 4));
-    StreamReader(tick, value)
-        .walk({}, UINT64_MAX, false, [&](TaggedId entry, std::string_view fields) {
-          digest->mix(std::to_string(entry.id.ms) + '.' + std::to_string(entry.id.sequence));
-          for_each_entry_field(fields, [&](std::string_view text) { digest->mix(text); });
-        });
-    return;
-  }
-  const bool is_hash = row.kind == RowKind::kHash;
-  const bool is_set = row.kind == RowKind::kSet;
-  digest->mix(std::string_view(is_hash ? "\0\0\0\4" : is_set ? "\0\0\0\2" : "\0\0\0\3", 4));
-  CollectionReader(tick, value).for_each([&](std::string_view name, const RowView& element) {
-    if (is_set) return digest->add(name);
+  return 0;
+}
+
+void add_element(ValueShape shape, const ExportedElement& element, Digest* digest) {
+  const auto add_pair = [&](std::string_view value) {
     Digest pair;
-    DoubleText score;
-    pair.mix(name);
-    pair.mix(is_hash ? string_value(element, &digits)
-                     : format_double(decode_score(element.payload), &score));
+    pair.mix(element.name);
+    pair.mix(value);
     digest->add(pair.raw());
+  };
+  DoubleText score;
+  switch (shape) {
+    case ValueShape::kString:
+      return digest->mix(element.value);
+    case ValueShape::kList:
+      return digest->mix(element.name);
+    case ValueShape::kSet:
+      return digest->add(element.name);
+    case ValueShape::kSortedSet:
+      return add_pair(format_double(element.score, &score));
+    case ValueShape::kHash:
+      return add_pair(element.value);
+    case ValueShape::kStream:
+      digest->mix(std::to_string(element.id.ms) + '.' + std::to_string(element.id.sequence));
+      for_each_entry_field(element.value, [&](std::string_view text) { digest->mix(text); });
+  }
+}
+
+void add_value(Tick& tick, const StoredValue& value, Digest* digest) {
+  const ValueType type = type_of(value.row.kind);
+  digest->mix(std::string{0, 0, 0, type_number(type.shape)});
+  if (type.is_own) digest->mix(type.name);
+  export_unsorted(tick, value, [&](const ExportedElement& element) {
+    add_element(type.shape, element, digest);
+    return true;
   });
 }
 

@@ -9,9 +9,8 @@
 #include "storage/base/clock.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/score.h"
 #include "storage/types/stream_reader.h"
-#include "storage/types/string_reader.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
@@ -28,14 +27,22 @@ class KeyDumper {
 
   void put(uint16_t database, const StoredValue& value) {
     database_ = database;
-    if (is_string(value.row)) {
-      dump_.put(database, value.key, StringReader(tick_, value).all(), expiry_of(value));
-    } else if (value.row.kind == RowKind::kStream) {
-      put_stream(value);
-    } else if (is_ordered(value.row.kind)) {
-      put_ordered(value);
-    } else {
-      put_unordered(value);
+    const ValueType type = type_of(value.row.kind);
+    switch (type.shape) {
+      case ValueShape::kString:
+        type.export_elements(tick_, value, [&](const ExportedElement& string) {
+          dump_.put(database, value.key, string.value, expiry_of(value));
+          return true;
+        });
+        break;
+      case ValueShape::kStream:
+        put_stream(type, value);
+        break;
+      case ValueShape::kHash:
+      case ValueShape::kSet:
+      case ValueShape::kList:
+      case ValueShape::kSortedSet:
+        put_elements(type, value);
     }
     hand_on();
   }
@@ -53,15 +60,27 @@ class KeyDumper {
     return status_.ok();
   }
 
-  // `walk` calls its argument with each element. Their number was written before them.
-  template <class Walk>
-  void put_elements(const StoredValue& value, const RdbElementWriter& writer, uint64_t count,
-                    const Walk& walk) {
+  // The number of the elements, and their first expiry, stand before them.
+  void put_elements(const ValueType& type, const StoredValue& value) {
+    uint64_t count = 0;
+    uint64_t first_expiry_ms = 0;
+    if (is_ordered(value.row.kind)) {
+      count = OrderedReader(tick_, value).size();
+    } else {
+      type.export_elements(tick_, value, [&](const ExportedElement& element) {
+        ++count;
+        const uint64_t expiry = element.expires_at_ms;
+        if (expiry != 0 && (first_expiry_ms == 0 || expiry < first_expiry_ms))
+          first_expiry_ms = expiry;
+        return true;
+      });
+    }
     if (count == 0) return;
+    const RdbElementWriter writer(type.shape, first_expiry_ms, dialect_);
     std::string* const out = dump_.begin(database_, expiry_of(value), writer.rdb_type(), value.key);
     writer.begin(out, count);
-    walk([&](const RdbElement& element) {
-      if (status_.ok()) writer.add(out, element);
+    type.export_elements(tick_, value, [&](const ExportedElement& element) {
+      writer.add(out, element.copy());
       --count;
       return hand_on();
     });
@@ -69,55 +88,25 @@ class KeyDumper {
       status_ = Status::corruption("a collection miscounts its elements: run 'syntropy verify'");
   }
 
-  void put_ordered(const StoredValue& value) {
-    const bool is_list = value.row.kind == RowKind::kList;
-    const OrderedReader elements(tick_, value);
-    const RdbElementWriter writer(is_list ? RdbType::kList : RdbType::kSortedSet, 0, dialect_);
-    put_elements(value, writer, elements.size(), [&](const auto& add) {
-      elements.walk(elements.all(), false, [&](std::string_view name, std::string_view element) {
-        return add(
-            {std::string(is_list ? element : name), {}, 0, is_list ? 0 : decode_score(element)});
-      });
-    });
-  }
-
-  void put_unordered(const StoredValue& value) {
-    const CollectionReader elements(tick_, value);
-    uint64_t count = 0;
-    uint64_t first_expiry_ms = 0;
-    elements.for_each([&](std::string_view, const RowView& element) {
-      ++count;
-      const uint64_t expiry = element.expires_at_ms;
-      if (expiry != 0 && (first_expiry_ms == 0 || expiry < first_expiry_ms))
-        first_expiry_ms = expiry;
-    });
-    const RdbType type = value.row.kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
-    put_elements(value, {type, first_expiry_ms, dialect_}, count, [&](const auto& add) {
-      DigitsBuffer digits;
-      elements.for_each([&](std::string_view name, const RowView& element) {
-        add({std::string(name), std::string(string_value(element, &digits)),
-             element.expires_at_ms});
-      });
-    });
-  }
-
   // Returns the number of nodes. `out` as in RdbStreamNodes.
-  uint64_t put_nodes(const StreamReader& stream, std::string* out) {
+  uint64_t put_nodes(const ValueType& type, const StoredValue& value, std::string* out) {
     RdbStreamNodes nodes(out);
-    stream.walk({}, UINT64_MAX, false, [&](TaggedId entry, std::string_view fields) {
-      if (!hand_on()) return;
+    type.export_elements(tick_, value, [&](const ExportedElement& entry) {
+      if (!hand_on()) return false;
       StreamContent::Entry copy{entry.id, {}};
-      for_each_entry_field(fields, [&](std::string_view text) { copy.fields.emplace_back(text); });
+      for_each_entry_field(entry.value,
+                           [&](std::string_view text) { copy.fields.emplace_back(text); });
       nodes.add(std::move(copy));
+      return true;
     });
     return nodes.finish();
   }
 
-  void put_stream(const StoredValue& value) {
-    const StreamReader stream(tick_, value);
+  void put_stream(const ValueType& type, const StoredValue& value) {
     std::string* const out = dump_.begin(database_, expiry_of(value), kRdbStream, value.key);
-    append_rdb_length(out, put_nodes(stream, nullptr));
-    put_nodes(stream, out);
+    append_rdb_length(out, put_nodes(type, value, nullptr));
+    put_nodes(type, value, out);
+    const StreamReader stream(tick_, value);
     const StreamCounts counts = stream.counts();
     append_rdb_stream_tail(out, stream.counts_and_groups(), counts.length, counts.first_id);
   }
@@ -176,7 +165,7 @@ Result<StoreDump::ExpiringFields> StoreDump::expiring_fields(
   bool is_wanted = true;
   const Status read = for_each_key(tick, [&](const StoredValue& value) {
     const uint64_t before = bytes;
-    if (value.row.kind == RowKind::kHash) {
+    if (kind_entry(value.row.kind).elements_expire) {
       CollectionReader(tick, value).for_each([&](std::string_view name, const RowView& field) {
         if (field.expires_at_ms != 0) bytes += kCommandBytes + value.key.size() + name.size();
         is_wanted = is_wanted && goes_on();

@@ -513,9 +513,9 @@ void RdbReader::yield_kept(bool is_last) {
   if (is_rdb_stream(type_) && !is_last) {
     Result<StreamContent> nodes = read_rdb_stream_nodes(body, max_bytes);
     read = nodes.status();
-    if (read.ok()) entry_.value = {RdbType::kStream, {}, {}, *std::move(nodes)};
+    if (read.ok()) entry_.value = {ValueShape::kStream, {}, {}, *std::move(nodes)};
   } else {
-    Result<RdbValue> value = read_rdb_value(type_, body, max_bytes, valkey_);
+    Result<ValueContent> value = read_rdb_value(type_, body, max_bytes, valkey_);
     read = value.status();
     if (read.ok()) entry_.value = *std::move(value);
   }

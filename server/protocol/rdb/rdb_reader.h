@@ -50,7 +50,7 @@ class RdbReader {
   struct Entry {
     uint32_t database = 0;
     std::string key;                       // empty for functions and what modules keep
-    RdbValue value;                        // of kValue
+    ValueContent value;                    // of kValue
     std::optional<int64_t> expires_at_ms;  // Unix time
     std::string type;                      // "string", "list", "functions"
     std::string module;                    // kOther: the name of the module's type, if it has one

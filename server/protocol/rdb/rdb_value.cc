@@ -37,6 +37,7 @@ enum Type : uint8_t {
   kExpiringListpackEarly = 23,
   kExpiringHash = 24,
   kExpiringListpack = 25,
+  kOwnType = 200,
 };
 
 constexpr uint64_t kValkeyNever = UINT64_MAX;
@@ -47,7 +48,7 @@ Status ill_formed(const char* what) {
   return Status::corruption(std::string("RDB value: ") + what);
 }
 
-Status read_score(std::string_view digits, RdbElement* member) {
+Status read_score(std::string_view digits, ValueElement* member) {
   const auto [end, error] = std::from_chars(digits.begin(), digits.end(), member->score);
   const bool is_number = error == std::errc() && end == digits.end() && !std::isnan(member->score);
   return is_number ? Status() : ill_formed("a score is not a number");
@@ -59,7 +60,7 @@ class ValueReader {
   ValueReader(std::string_view body, size_t max_bytes, size_t max_kept)
       : rest_(body), left_(max_bytes), max_kept_(max_kept) {}
 
-  Result<RdbValue> read(uint8_t type, bool valkey) {
+  Result<ValueContent> read(uint8_t type, bool valkey) {
     Status read = content(type, valkey);
     if (read.ok() && !rest_.empty()) read = ill_formed("bytes are left over");
     if (read.ok()) read = check_duplicates();
@@ -70,41 +71,41 @@ class ValueReader {
 
  private:
   Status content(uint8_t type, bool valkey) {
-    const auto nothing = [](RdbElement*) { return Status(); };
+    const auto nothing = [](ValueElement*) { return Status(); };
     switch (type) {
       case kString:
         return text(&value_.text);
       case kList:
-        return names(RdbType::kList, nothing);
+        return names(ValueShape::kList, nothing);
       case kListZiplist:
-        return packed(RdbType::kList, PackedForm::kZiplist, 1);
+        return packed(ValueShape::kList, PackedForm::kZiplist, 1);
       case kListZiplists:
       case kListListpacks:
         return quicklist(type);
       case kSet:
-        return names(RdbType::kSet, nothing);
+        return names(ValueShape::kSet, nothing);
       case kSetIntset:
-        return packed(RdbType::kSet, PackedForm::kIntset, 1);
+        return packed(ValueShape::kSet, PackedForm::kIntset, 1);
       case kSetListpack:
-        return packed(RdbType::kSet, PackedForm::kListpack, 1);
+        return packed(ValueShape::kSet, PackedForm::kListpack, 1);
       case kSortedSet:
-        return names(RdbType::kSortedSet,
-                     [this](RdbElement* member) { return binary_score(member); });
+        return names(ValueShape::kSortedSet,
+                     [this](ValueElement* member) { return binary_score(member); });
       case kSortedSetText:
-        return names(RdbType::kSortedSet,
-                     [this](RdbElement* member) { return text_score(member); });
+        return names(ValueShape::kSortedSet,
+                     [this](ValueElement* member) { return text_score(member); });
       case kSortedSetZiplist:
-        return packed(RdbType::kSortedSet, PackedForm::kZiplist, 2);
+        return packed(ValueShape::kSortedSet, PackedForm::kZiplist, 2);
       case kSortedSetListpack:
-        return packed(RdbType::kSortedSet, PackedForm::kListpack, 2);
+        return packed(ValueShape::kSortedSet, PackedForm::kListpack, 2);
       case kHash:
         return hash(nothing, nothing);
       case kHashZipmap:
-        return packed(RdbType::kHash, PackedForm::kZipmap, 2);
+        return packed(ValueShape::kHash, PackedForm::kZipmap, 2);
       case kHashZiplist:
-        return packed(RdbType::kHash, PackedForm::kZiplist, 2);
+        return packed(ValueShape::kHash, PackedForm::kZiplist, 2);
       case kHashListpack:
-        return packed(RdbType::kHash, PackedForm::kListpack, 2);
+        return packed(ValueShape::kHash, PackedForm::kListpack, 2);
       default:
         return expiring_hash(type, valkey);
     }
@@ -118,7 +119,7 @@ class ValueReader {
     return {};
   }
 
-  Status add(RdbElement** element) {
+  Status add(ValueElement** element) {
     if (++count_ > kMostElementsAtOnce) return too_large_collection();
     *element = &dropped_;
     if (!has_kept_all()) return count_ - 1 == max_kept_ ? check_duplicates() : Status();
@@ -145,14 +146,14 @@ class ValueReader {
     return {};
   }
 
-  Status binary_score(RdbElement* member) {
+  Status binary_score(ValueElement* member) {
     if (rest_.size() < sizeof(double)) return ill_formed("a score is truncated");
     member->score = std::bit_cast<double>(load_le<uint64_t>(rest_.data()));
     rest_.remove_prefix(sizeof(double));
     return std::isnan(member->score) ? ill_formed("a score is not a number") : Status();
   }
 
-  Status text_score(RdbElement* member) {
+  Status text_score(ValueElement* member) {
     constexpr uint8_t kNan = 253;
     constexpr std::string_view kSpecial[] = {"nan", "inf", "-inf"};
     ByteReader reader(rest_);
@@ -166,11 +167,11 @@ class ValueReader {
 
   /// `after` reads what stands behind a name.
   template <class After>
-  Status names(RdbType type, const After& after) {
+  Status names(ValueShape type, const After& after) {
     value_.type = type;
     uint64_t members = 0;
     Status read = count(&members);
-    for (RdbElement* element = nullptr; read.ok() && members-- > 0;) {
+    for (ValueElement* element = nullptr; read.ok() && members-- > 0;) {
       read = add(&element);
       if (read.ok()) read = text(&element->name);
       if (read.ok()) read = after(element);
@@ -183,13 +184,13 @@ class ValueReader {
     constexpr uint64_t kPacked = 2;
     const PackedForm of_packed =
         type == kListZiplists ? PackedForm::kZiplist : PackedForm::kListpack;
-    value_.type = RdbType::kList;
+    value_.type = ValueShape::kList;
     uint64_t nodes = 0;
     Status read = count(&nodes);
     while (read.ok() && nodes-- > 0) {
       const uint64_t form = type == kListZiplists ? kPacked : take_rdb_length(&rest_).value_or(0);
       if (form != kPlain && form != kPacked) return ill_formed("a list node has an unknown format");
-      read = packed(RdbType::kList, form == kPlain ? PackedForm::kPlain : of_packed, 1);
+      read = packed(ValueShape::kList, form == kPlain ? PackedForm::kPlain : of_packed, 1);
     }
     return read;
   }
@@ -197,10 +198,10 @@ class ValueReader {
   /// `before` and `after` read what stands around a field and its value.
   template <class Before, class After>
   Status hash(const Before& before, const After& after) {
-    value_.type = RdbType::kHash;
+    value_.type = ValueShape::kHash;
     uint64_t fields = 0;
     Status read = count(&fields);
-    for (RdbElement* element = nullptr; read.ok() && fields-- > 0;) {
+    for (ValueElement* element = nullptr; read.ok() && fields-- > 0;) {
       read = add(&element);
       if (read.ok()) read = before(element);
       if (read.ok()) read = text(&element->name);
@@ -211,9 +212,9 @@ class ValueReader {
   }
 
   Status expiring_hash(uint8_t type, bool valkey) {
-    const auto nothing = [](RdbElement*) { return Status(); };
+    const auto nothing = [](ValueElement*) { return Status(); };
     if (valkey) {
-      return hash(nothing, [this](RdbElement* element) {
+      return hash(nothing, [this](ValueElement* element) {
         const Status read = time(&element->expires_at_ms);
         if (element->expires_at_ms == kValkeyNever) element->expires_at_ms = 0;
         return read;
@@ -225,9 +226,9 @@ class ValueReader {
       if (!read.ok()) return read;
     }
     if (type == kExpiringListpack || type == kExpiringListpackEarly) {
-      return packed(RdbType::kHash, PackedForm::kListpack, 3);
+      return packed(ValueShape::kHash, PackedForm::kListpack, 3);
     }
-    const auto expiry = [&](RdbElement* element) {
+    const auto expiry = [&](ValueElement* element) {
       const std::optional<uint64_t> delta = take_rdb_length(&rest_);
       if (!delta) return ill_formed("a field's expiry time is missing");
       if (*delta != 0) element->expires_at_ms = first_ms + *delta - 1;
@@ -237,14 +238,14 @@ class ValueReader {
   }
 
   /// `width` texts for each element.
-  Status packed(RdbType type, PackedForm form, size_t width) {
+  Status packed(ValueShape type, PackedForm form, size_t width) {
     value_.type = type;
     std::string bytes;
     Status read = text(&bytes);
     if (!read.ok()) return read;
     PackedReader texts(form, bytes);
     while (std::optional<std::string> name = texts.next()) {
-      RdbElement* element = nullptr;
+      ValueElement* element = nullptr;
       read = add(&element);
       if (read.ok() && width > 1) read = behind_name(texts, width, element);
       if (!read.ok()) return texts.status().ok() ? read : texts.status();
@@ -253,11 +254,11 @@ class ValueReader {
     return texts.status();
   }
 
-  Status behind_name(PackedReader& texts, size_t width, RdbElement* element) const {
+  Status behind_name(PackedReader& texts, size_t width, ValueElement* element) const {
     std::optional<std::string> value = texts.next();
     const std::optional<std::string> digits = width < 3 ? "0" : texts.next();
     if (!value || !digits) return ill_formed("an element is truncated");
-    if (value_.type == RdbType::kSortedSet) return read_score(*value, element);
+    if (value_.type == ValueShape::kSortedSet) return read_score(*value, element);
     element->value = *std::move(value);
     const char* const end = digits->data() + digits->size();
     const auto parsed = std::from_chars(digits->data(), end, element->expires_at_ms);
@@ -266,10 +267,10 @@ class ValueReader {
   }
 
   Status check_duplicates() const {
-    if (value_.type == RdbType::kList) return {};
+    if (value_.type == ValueShape::kList) return {};
     std::vector<std::string_view> names;
     names.reserve(value_.elements.size());
-    for (const RdbElement& element : value_.elements) names.push_back(element.name);
+    for (const ValueElement& element : value_.elements) names.push_back(element.name);
     std::sort(names.begin(), names.end());
     const bool are_unique = std::adjacent_find(names.begin(), names.end()) == names.end();
     return are_unique ? Status() : ill_formed("an element occurs twice");
@@ -279,41 +280,53 @@ class ValueReader {
   size_t left_;  // of max_bytes
   const size_t max_kept_;
   size_t count_ = 0;
-  RdbElement dropped_;  // takes what isn't kept
-  RdbValue value_;
+  ValueElement dropped_;  // takes what isn't kept
+  ValueContent value_;
 };
 
-uint64_t first_expiry(const RdbValue& value) {
+uint64_t first_expiry(const ValueContent& value) {
   uint64_t first_ms = 0;
-  for (const RdbElement& element : value.elements) {
+  for (const ValueElement& element : value.elements) {
     if (element.expires_at_ms == 0) continue;
     first_ms = first_ms == 0 ? element.expires_at_ms : std::min(first_ms, element.expires_at_ms);
   }
   return first_ms;
 }
 
-uint8_t type_to_write(RdbType type, bool has_expiry, RdbDialect dialect) {
+uint8_t type_to_write(ValueShape type, bool has_expiry, RdbDialect dialect) {
   switch (type) {
-    case RdbType::kString:
+    case ValueShape::kString:
       return kString;
-    case RdbType::kStream:
+    case ValueShape::kStream:
       return kRdbStream;
-    case RdbType::kSet:
+    case ValueShape::kSet:
       return kSet;
-    case RdbType::kList:
+    case ValueShape::kList:
       return kList;
-    case RdbType::kSortedSet:
+    case ValueShape::kSortedSet:
       return kSortedSet;
-    case RdbType::kHash:
+    case ValueShape::kHash:
       break;
   }
   if (!has_expiry || dialect == RdbDialect::kRedis70) return kHash;
   return dialect == RdbDialect::kValkey9 ? kValkeyExpiringHash : kExpiringHash;
 }
 
+// Takes the name of a type that Redis lacks off the content. Empty: the content has none.
+std::string take_own_type(DumpContent* content) {
+  constexpr size_t kMaxNameBytes = 64;
+  if (content->type != kOwnType) return {};
+  std::string_view rest = content->body;
+  Result<std::string> name = take_rdb_string(&rest, kMaxNameBytes);
+  if (!name.ok() || name->empty() || rest.empty()) return {};
+  content->type = static_cast<uint8_t>(rest.front());
+  content->body = rest.substr(1);
+  return *std::move(name);
+}
+
 }  // namespace
 
-RdbElementWriter::RdbElementWriter(RdbType type, uint64_t first_expiry_ms, RdbDialect dialect)
+RdbElementWriter::RdbElementWriter(ValueShape type, uint64_t first_expiry_ms, RdbDialect dialect)
     : first_expiry_ms_(first_expiry_ms),
       rdb_type_(type_to_write(type, first_expiry_ms != 0, dialect)) {}
 
@@ -322,7 +335,7 @@ void RdbElementWriter::begin(std::string* out, uint64_t count) const {
   append_rdb_length(out, count);
 }
 
-void RdbElementWriter::add(std::string* out, const RdbElement& element) const {
+void RdbElementWriter::add(std::string* out, const ValueElement& element) const {
   const uint64_t expiry = element.expires_at_ms;
   if (rdb_type_ == kExpiringHash)
     append_rdb_length(out, expiry == 0 ? 0 : expiry - first_expiry_ms_ + 1);
@@ -333,19 +346,21 @@ void RdbElementWriter::add(std::string* out, const RdbElement& element) const {
   if (rdb_type_ == kValkeyExpiringHash) put_fixed64_le(out, expiry == 0 ? kValkeyNever : expiry);
 }
 
-uint8_t rdb_type_of(const RdbValue& value) {
-  return type_to_write(value.type, first_expiry(value) != 0, RdbDialect::kRedis74);
-}
-
-std::string encode_dump_value(const RdbValue& value) {
-  if (value.type == RdbType::kString) return encode_dump_string(value.text);
+std::string encode_dump_value(const ValueContent& value) {
   const RdbElementWriter writer(value.type, first_expiry(value), RdbDialect::kRedis74);
-  std::string payload(1, static_cast<char>(writer.rdb_type()));
-  if (value.type == RdbType::kStream) {
+  std::string payload;
+  if (!value.own_type.empty()) {
+    payload.push_back(static_cast<char>(kOwnType));
+    append_rdb_string(&payload, value.own_type);
+  }
+  payload.push_back(static_cast<char>(writer.rdb_type()));
+  if (value.type == ValueShape::kString) {
+    append_rdb_string(&payload, value.text);
+  } else if (value.type == ValueShape::kStream) {
     append_rdb_stream(&payload, value.stream);
   } else {
     writer.begin(&payload, value.elements.size());
-    for (const RdbElement& element : value.elements) writer.add(&payload, element);
+    for (const ValueElement& element : value.elements) writer.add(&payload, element);
   }
   const bool fields_expire = writer.rdb_type() == kExpiringHash;
   return seal_dump_payload(std::move(payload),
@@ -375,30 +390,32 @@ bool is_known_rdb_type(uint8_t type, bool valkey) {
   return !valkey && type >= kExpiringListpackEarly && type <= kExpiringListpack;
 }
 
-Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
-                                bool valkey) {
+Result<ValueContent> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
+                                    bool valkey) {
   if (!is_known_rdb_type(type, valkey)) {
     return Status::invalid_argument("the payload holds a value of the type '" +
                                     rdb_type_name(type) + "', which is not supported");
   }
   if (!is_rdb_stream(type)) {
     ValueReader trial(body, max_bytes, kUncheckedElements);
-    Result<RdbValue> value = trial.read(type, valkey);
+    Result<ValueContent> value = trial.read(type, valkey);
     if (!value.ok() || trial.has_kept_all()) return value;
     return ValueReader(body, max_bytes, SIZE_MAX).read(type, valkey);
   }
   Result<StreamContent> stream = read_rdb_stream(type, body, max_bytes);
   if (!stream.ok()) return stream.status();
-  return RdbValue{RdbType::kStream, {}, {}, *std::move(stream)};
+  return ValueContent{ValueShape::kStream, {}, {}, *std::move(stream)};
 }
 
-Result<RdbValue> decode_dump_value(std::string_view payload, size_t max_bytes) {
-  const Result<DumpContent> content = open_dump_payload(payload);
+Result<ValueContent> decode_dump_value(std::string_view payload, size_t max_bytes) {
+  Result<DumpContent> content = open_dump_payload(payload);
   if (!content.ok()) return content.status();
-  Result<RdbValue> value = read_rdb_value(content->type, content->body, max_bytes, content->valkey);
-  if (value.ok() && value->is_empty()) {
-    return ill_formed("there are no elements");
-  }
+  std::string own_type = take_own_type(&*content);
+  Result<ValueContent> value =
+      read_rdb_value(content->type, content->body, max_bytes, content->valkey);
+  if (!value.ok()) return value;
+  if (value->is_empty()) return ill_formed("there are no elements");
+  value->own_type = std::move(own_type);
   return value;
 }
 

@@ -17,6 +17,8 @@
 //   set     type 3          length *(string n:u8 digits*n)               n 254, 255: +inf, -inf
 //           12, 17          one string: ziplist, listpack
 //   stream  15, 19, 21, 26, 27   server/protocol/rdb/rdb_stream.h
+//   own     type 200        string:name type value        a type that Redis lacks, in the shape of one of
+//                                                         the above; only in the payload of DUMP
 //
 // Written are 0, 1, 2, 4, 5 and 19, the forms that the most versions read. A hash with a field that
 // expires is written as its RdbDialect says.
@@ -31,33 +33,13 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "storage/base/status.h"
-#include "storage/base/stream_content.h"
+#include "storage/base/value_content.h"
 
 namespace syntropy {
 
-enum class RdbType : uint8_t { kString, kHash, kSet, kList, kSortedSet, kStream };
-
-struct RdbElement {
-  std::string name;            // a field, a member, or the element of a list
-  std::string value;           // of a hash's field
-  uint64_t expires_at_ms = 0;  // the same; 0: never
-  double score = 0;            // not NaN
-};
-
-struct RdbValue {
-  RdbType type = RdbType::kString;
-  std::string text;                  // of a string
-  std::vector<RdbElement> elements;  // of a hash, set, list or sorted set
-  StreamContent stream = {};
-
-  /// Whether no key can hold it.
-  bool is_empty() const {
-    return type != RdbType::kString && type != RdbType::kStream && elements.empty();
-  }
-};
+using RdbType = ValueShape;  // its former name, for rdb_import.cc
 
 /// Who can read what is written. They differ in how they take fields that expire.
 enum class RdbDialect : uint8_t {
@@ -70,22 +52,20 @@ enum class RdbDialect : uint8_t {
 class RdbElementWriter {
  public:
   /// `first_expiry_ms`: of the field that expires first; 0: none does.
-  RdbElementWriter(RdbType type, uint64_t first_expiry_ms, RdbDialect dialect);
+  RdbElementWriter(ValueShape type, uint64_t first_expiry_ms, RdbDialect dialect);
 
   uint8_t rdb_type() const { return rdb_type_; }
   /// Appends what comes between the type and the elements, of which exactly `count` must follow.
   void begin(std::string* out, uint64_t count) const;
-  void add(std::string* out, const RdbElement& element) const;
+  void add(std::string* out, const ValueElement& element) const;
 
  private:
   const uint64_t first_expiry_ms_;
   const uint8_t rdb_type_;
 };
 
-/// Which of the types above it is written as, in the dialect kRedis74.
-uint8_t rdb_type_of(const RdbValue& value);
 /// The payload that DUMP answers. Its version is the lowest that has the type.
-std::string encode_dump_value(const RdbValue& value);
+std::string encode_dump_value(const ValueContent& value);
 
 /// Whether values of that type are read here. Valkey means something else by some.
 bool is_known_rdb_type(uint8_t type, bool valkey);
@@ -95,9 +75,9 @@ bool is_known_rdb_type(uint8_t type, bool valkey);
 ///                     too large to be written (storage/base/limits.h)
 ///   kCorruption       ill-formed, with bytes left over, an element named twice, or above `max_bytes`
 ///                     in all
-Result<RdbValue> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
-                                bool valkey = false);
+Result<ValueContent> read_rdb_value(uint8_t type, std::string_view body, size_t max_bytes,
+                                    bool valkey = false);
 /// The same of a payload that verify_dump_payload() accepted. There, no elements are kCorruption.
-Result<RdbValue> decode_dump_value(std::string_view payload, size_t max_bytes);
+Result<ValueContent> decode_dump_value(std::string_view payload, size_t max_bytes);
 
 }  // namespace syntropy

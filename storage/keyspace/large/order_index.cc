@@ -23,7 +23,7 @@ std::string_view separator(std::string_view left, std::string_view right) {
 }  // namespace
 
 OrderEntry::OrderEntry(RowKind kind, std::string_view name, const RowView& row) {
-  if (kind == RowKind::kSortedSet) {
+  if (has_scores(kind)) {
     key = row.payload;
   } else if (row.payload.size() < OrderNode::kMostValueBytes) {
     value.assign(1 + row.payload.size(), '=');

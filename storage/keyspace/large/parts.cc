@@ -174,7 +174,7 @@ void Parts::list(std::string_view name, const RowView& part) {
 }
 
 bool Parts::unlist(std::string_view name, const RowView& part) {
-  if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, part).key);
+  if (has_scores(owner_.kind)) order_.remove(OrderEntry(owner_.kind, name, part).key);
   if (!is_sequence(owner_.kind)) return directory_.remove(name);
   if (gathers_) {
     gather(OrderEntry(name), /*removes=*/true);
@@ -223,7 +223,7 @@ bool Parts::is_restamped(std::string_view place) const {
 void Parts::reorder(std::string_view name, const RowView& before, const RowView& after) {
   if (!is_ordered(owner_.kind) || before.payload == after.payload) return;
   apply_gathered();
-  if (owner_.kind == RowKind::kSortedSet) order_.remove(OrderEntry(owner_.kind, name, before).key);
+  if (has_scores(owner_.kind)) order_.remove(OrderEntry(owner_.kind, name, before).key);
   const OrderEntry entry(owner_.kind, name, after);
   order_.put(entry.key, entry.value);
 }
@@ -305,7 +305,7 @@ bool Parts::restamp_some(HlcStamp floor, Version version) {
     for (const std::string& name : names_from(&summary_.restamped_to)) {
       RowPlace at = find(name);
       const std::optional<RowView> part = row_at(at);
-      if (part && part->version.stamp <= floor) write(at, name, renew_element(*part, version));
+      if (part && part->version.stamp <= floor) write(at, name, renew_row(*part, version));
     }
   }
   if (summary_.restamped_to < PartDirectory::kEnd) return false;

@@ -199,7 +199,7 @@ TEST_F(UpstreamStoreTest, NothingExpiresBeforeTheOtherSaysSo) {
 TEST_F(UpstreamStoreTest, HashesAndSetsComeAsTheyAre) {
   RdbReader::Entry hash = entry(0, "h", {});
   hash.type = "hash";
-  hash.value.type = RdbType::kHash;
+  hash.value.type = ValueShape::kHash;
   hash.value.elements = {{"a", "1", 0}, {"b", "2", 0}};
   EXPECT_TRUE(store_->begin_copy().ok());
   EXPECT_TRUE(store_->put(hash).ok());
@@ -280,7 +280,7 @@ TEST_F(UpstreamStoreTest, OfWhatWasTooLargeInTheDumpNoPartAppears) {
   leave_out();
   EXPECT_TRUE(store_->begin_copy().ok());
   RdbReader::Entry large = entry(0, "h", {});
-  large.value = {RdbType::kHash, {}, {{"a", "1"}}};
+  large.value = {ValueShape::kHash, {}, {{"a", "1"}}};
   large.is_last = false;
   EXPECT_TRUE(store_->put(large).ok());
   large.type = "hash of more than 1048576 bytes";

@@ -62,7 +62,7 @@ std::vector<std::string> read(std::string_view file, size_t piece = 3, uint64_t 
     const RdbReader::Entry& entry = reader.entry();
     std::string line = std::to_string(entry.database) + " " + entry.type + " " + entry.key;
     if (*event == Event::kValue) line += "=" + entry.value.text;
-    for (const RdbElement& element : entry.value.elements) {
+    for (const ValueElement& element : entry.value.elements) {
       line += " " + element.name + ":" + element.value;
       if (element.expires_at_ms != 0) line += "@" + std::to_string(element.expires_at_ms);
     }
@@ -189,7 +189,7 @@ TEST(RdbReader, YieldsACollectionAboveItsLimitInPieces) {
     ASSERT_EQ(*reader.next(), Event::kValue);
     EXPECT_EQ(reader.entry().is_first, count == 0);
     EXPECT_LT(reader.entry().value.elements.size(), 20u);
-    for (const RdbElement& element : reader.entry().value.elements)
+    for (const ValueElement& element : reader.entry().value.elements)
       ASSERT_EQ(element.name, "element " + std::to_string(count++));
     EXPECT_EQ(reader.entry().is_last, count == 1000);
   }

@@ -84,9 +84,9 @@ std::string with_footer(std::string body, uint16_t version = kRdbVersion) {
 }
 
 Result<std::string> decode_string(const std::string& payload, size_t max_bytes) {
-  Result<RdbValue> value = decode_dump_value(payload, max_bytes);
+  Result<ValueContent> value = decode_dump_value(payload, max_bytes);
   if (!value.ok()) return value.status();
-  EXPECT_EQ(value->type, RdbType::kString);
+  EXPECT_EQ(value->type, ValueShape::kString);
   return std::move(value->text);
 }
 

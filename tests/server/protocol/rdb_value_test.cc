@@ -32,12 +32,12 @@ std::string from_hex(std::string_view hex) {
 }
 
 /// "hash a=1 b=2@1000", "set a b"
-std::string shown(const Result<RdbValue>& value) {
+std::string shown(const Result<ValueContent>& value) {
   if (!value.ok()) return std::string(value.status().message());
-  std::string text = value->type == RdbType::kHash ? "hash" : "set";
-  for (const RdbElement& element : value->elements) {
+  std::string text = value->type == ValueShape::kHash ? "hash" : "set";
+  for (const ValueElement& element : value->elements) {
     text += " " + element.name;
-    if (value->type == RdbType::kHash) text += "=" + element.value;
+    if (value->type == ValueShape::kHash) text += "=" + element.value;
     if (element.expires_at_ms != 0) text += "@" + std::to_string(element.expires_at_ms);
   }
   return text;
@@ -105,15 +105,29 @@ TEST(RdbValue, ReadsEveryEncoding) {
 }
 
 TEST(RdbValue, WhatIsWrittenIsRead) {
-  RdbValue hash{RdbType::kHash, {}, {{"a", "1", 0}, {"b", std::string(100, 'x'), 0}}};
-  EXPECT_EQ(rdb_type_of(hash), 4);
+  ValueContent hash{ValueShape::kHash, {}, {{"a", "1", 0}, {"b", std::string(100, 'x'), 0}}};
+  EXPECT_EQ(encode_dump_value(hash).front(), 4);
   EXPECT_EQ(shown(decode_dump_value(encode_dump_value(hash), kNoLimit)), shown(hash));
   hash.elements[0].expires_at_ms = 1'700'000'000'000;
   hash.elements.push_back({"c", "", 1'700'000'000'500});
-  EXPECT_EQ(rdb_type_of(hash), 24);
+  EXPECT_EQ(encode_dump_value(hash).front(), 24);
   EXPECT_EQ(shown(decode_dump_value(encode_dump_value(hash), kNoLimit)), shown(hash));
-  const RdbValue set{RdbType::kSet, {}, {{"a", {}, 0}, {"-5", {}, 0}}};
+  const ValueContent set{ValueShape::kSet, {}, {{"a", {}, 0}, {"-5", {}, 0}}};
   EXPECT_EQ(shown(decode_dump_value(encode_dump_value(set), kNoLimit)), "set a -5");
+}
+
+TEST(RdbValue, ATypeThatRedisLacksTravelsWithItsName) {
+  for (const ValueContent& value : {ValueContent{ValueShape::kHash, {}, {{"a", "1"}}, {}, "mine"},
+                                    ValueContent{ValueShape::kString, "state", {}, {}, "mine"}}) {
+    const Result<ValueContent> read = decode_dump_value(encode_dump_value(value), kNoLimit);
+    ASSERT_TRUE(read.ok());
+    EXPECT_EQ(shown(read), shown(value));
+    EXPECT_EQ(read->own_type, "mine");
+  }
+  for (const char* const content : {"\xc8", "\xc8\4mi", "\xc8\4mine", "\xc8\1x\xc8\1x\2\1\1x"}) {
+    const Status refusal = decode_dump_value(seal_dump_payload(content), kNoLimit).status();
+    EXPECT_THAT(std::string(refusal.message()), HasSubstr("unknown type 200"));
+  }
 }
 
 TEST(RdbValue, RefusesWhatNoServerWrites) {
@@ -133,7 +147,7 @@ TEST(RdbValue, RefusesWhatNoServerWrites) {
 }
 
 TEST(RdbValue, APayloadSaysTheVersionThatItsTypeNeeds) {
-  RdbValue hash{RdbType::kHash, {}, {{"a", "1", 0}}};
+  ValueContent hash{ValueShape::kHash, {}, {{"a", "1", 0}}};
   const auto version = [&] { return *(encode_dump_value(hash).rbegin() + 9); };
   EXPECT_EQ(version(), 10);
   hash.elements[0].expires_at_ms = 1;
@@ -148,7 +162,7 @@ TEST(RdbValue, AStreamWhoseStoredLengthIsOffHasItsEntries) {
     nodes.finish();
     for (const uint64_t number : std::vector<uint64_t>{stored, 1, 1, 0})
       append_rdb_length(&body, number);
-    const Result<RdbValue> value = read_rdb_value(15, body, kNoLimit);
+    const Result<ValueContent> value = read_rdb_value(15, body, kNoLimit);
     ASSERT_TRUE(value.ok()) << value.status().message();
     EXPECT_EQ(value->stream.entries.size(), 1u);
     EXPECT_GE(value->stream.entries_added, 1u);

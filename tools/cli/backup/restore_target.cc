@@ -5,65 +5,29 @@
 #include <algorithm>
 
 #include "server/protocol/resp/quoting.h"
-#include "storage/row/score.h"
-#include "storage/types/ordered_reader.h"
-#include "storage/types/stream_reader.h"
-#include "storage/types/string_reader.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace {
 
 constexpr size_t kCommandBytes = size_t{1} << 20;
-constexpr size_t kEntryCostBytes = 128;  // added for each key or element, which bounds their number
+constexpr size_t kKeyCostBytes = 128;  // added for each key, which bounds their number
 constexpr size_t kMostToldFailures = 10;
 
-// Calls `take` with the elements so far whenever there are many, and returns the rest.
-RdbValue read_in_steps(Tick& tick, const StoredValue& stored,
-                       const std::function<void(const RdbValue&)>& take) {
-  const RowKind kind = stored.row.kind;
-  if (is_string(stored.row))
-    return {RdbType::kString, std::string(StringReader(tick, stored).all()), {}};
-  if (kind == RowKind::kStream)
-    return {RdbType::kStream, {}, {}, StreamReader(tick, stored).content()};
-  RdbValue step;
-  size_t bytes = 0;
-  const auto add = [&](RdbElement element) {
-    if (bytes >= kCommandBytes) {
-      take(step);
-      step.elements.clear();
-      bytes = 0;
-    }
-    bytes += element.name.size() + element.value.size() + kEntryCostBytes;
-    step.elements.push_back(std::move(element));
-  };
-  if (is_ordered(kind)) {
-    const bool is_list = kind == RowKind::kList;
-    step.type = is_list ? RdbType::kList : RdbType::kSortedSet;
-    const OrderedReader elements(tick, stored);
-    elements.walk(elements.all(), false, [&](std::string_view name, std::string_view value) {
-      add({std::string(is_list ? value : name), {}, 0, is_list ? 0 : decode_score(value)});
-      return true;
-    });
-  } else {
-    step.type = kind == RowKind::kHash ? RdbType::kHash : RdbType::kSet;
-    DigitsBuffer digits;
-    CollectionReader(tick, stored).for_each([&](std::string_view name, const RowView& element) {
-      add({std::string(name), std::string(string_value(element, &digits)), element.expires_at_ms});
-    });
-  }
-  return step;
-}
-
-std::vector<RespCommand> commands_to_add(const std::string& key, const RdbValue& step) {
-  static const std::map<RdbType, std::string> kNames = {{RdbType::kHash, "HSET"},
-                                                        {RdbType::kSet, "SADD"},
-                                                        {RdbType::kList, "RPUSH"},
-                                                        {RdbType::kSortedSet, "ZADD"}};
+std::vector<RespCommand> commands_to_add(const std::string& key, const ValueContent& step) {
+  // Only Syntropy has such a type, and it takes pieces.
+  if (!step.own_type.empty())
+    return {RespCommand{"RESTORE", key, "0", encode_dump_value(step), "APPEND"}};
+  static const std::map<ValueShape, std::string> kNames = {{ValueShape::kHash, "HSET"},
+                                                           {ValueShape::kSet, "SADD"},
+                                                           {ValueShape::kList, "RPUSH"},
+                                                           {ValueShape::kSortedSet, "ZADD"}};
   std::vector<RespCommand> commands = {RespCommand{kNames.at(step.type), key}};
-  for (const RdbElement& element : step.elements) {
-    if (step.type == RdbType::kSortedSet) commands[0].push_back(fmt::format("{}", element.score));
+  for (const ValueElement& element : step.elements) {
+    if (step.type == ValueShape::kSortedSet)
+      commands[0].push_back(fmt::format("{}", element.score));
     commands[0].push_back(element.name);
-    if (step.type == RdbType::kHash) commands[0].push_back(element.value);
+    if (step.type == ValueShape::kHash) commands[0].push_back(element.value);
     if (element.expires_at_ms != 0)
       commands.push_back(
           {"HPEXPIREAT", key, std::to_string(element.expires_at_ms), "FIELDS", "1", element.name});
@@ -71,8 +35,8 @@ std::vector<RespCommand> commands_to_add(const std::string& key, const RdbValue&
   return commands;
 }
 
-RespCommand restore_command(const std::string& key, const RdbValue& value, uint64_t expires_at_ms,
-                            bool replaces) {
+RespCommand restore_command(const std::string& key, const ValueContent& value,
+                            uint64_t expires_at_ms, bool replaces) {
   RespCommand command = {"RESTORE", key, std::to_string(expires_at_ms)};
   command.push_back(encode_dump_value(value));
   command.emplace_back("ABSTTL");
@@ -150,7 +114,7 @@ Result<RespReply> RestoreTarget::ask(uint16_t db, const RespCommand& command) {
 
 // False: the key is kept, or the node has refused it.
 Result<bool> RestoreTarget::begin_steps(uint16_t db, const std::string& key,
-                                        const RdbValue& first) {
+                                        const ValueContent& first) {
   const Result<RespReply> unfinished = ask(db, {"EXISTS", marker_of(key)});
   const Result<RespReply> exists = unfinished.ok() ? ask(db, {"EXISTS", key}) : unfinished;
   if (!exists.ok()) return exists.status();
@@ -182,7 +146,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
   const uint64_t expires_at_ms = key_expiry(value.row);
   size_t steps = 0;
   Result<bool> taken = true;
-  const RdbValue rest = read_in_steps(tick, value, [&](const RdbValue& step) {
+  const ValueContent rest = export_value(tick, value, kCommandBytes, [&](const ValueContent& step) {
     if (!taken.ok() || !*taken) return;
     taken = steps++ == 0 ? begin_steps(db, key, step) : send_step(db, commands_to_add(key, step));
   });
@@ -200,7 +164,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
   } else if (!rest.is_empty()) {
     const RespCommand& command = batches_[db].emplace_back(
         restore_command(key, rest, expires_at_ms, existing_ == Existing::kReplace));
-    batched_bytes_ += key.size() + command[3].size() + kEntryCostBytes;
+    batched_bytes_ += key.size() + command[3].size() + kKeyCostBytes;
   }
   return batched_bytes_ >= kCommandBytes ? flush() : Status();
 }

@@ -51,7 +51,7 @@ class RestoreTarget {
  private:
   Result<RespRouter*> router(uint16_t db);
   Result<RespReply> ask(uint16_t db, const RespCommand& command);
-  Result<bool> begin_steps(uint16_t db, const std::string& key, const RdbValue& first);
+  Result<bool> begin_steps(uint16_t db, const std::string& key, const ValueContent& first);
   Result<bool> send_step(uint16_t db, const std::vector<RespCommand>& commands);
   bool was_taken(const std::string& key, const RespReply& reply);
   void note_failure(const std::string& name, std::string_view why);

@@ -1,0 +1,75 @@
+// RowPurger: what a tick removes for good, once it is proved that no node needs it any more.
+//
+// Every replica of a range has held a dead row, at one position of the log, before the writer purges
+// it. So only a node that was away since then can bring back the row that was deleted. The stamps
+// stop such a node:
+//
+//   1. Rows go by the newest stamp in them, not by their version, which in a counter that was
+//      incremented is that of its base. What was written after the proof is above the watermark
+//      and stays.
+//   2. The writer doesn't purge what is alive: between the proof and the purge a dead counter can
+//      have come to life by a merge that brought nothing newer. Followers do as the log says.
+//   3. What is written from then on, counters that begin anew included, is above the watermark
+//      (TickStore::purge_floor()). So whatever comes back with another node loses against it.
+//   4. A row or element of which nothing is above the watermark, and which this node lacks, was purged
+//      here, and is no news (RowMerger::merge_unless_purged()). The other way round, a writer that has
+//      come back with an older disk learns from a follower with a greater watermark what was purged
+//      meanwhile, and removes it, alive or not. It keeps what it wrote itself since: with its disk it
+//      may have lost how far its clock was ahead.
+//
+// What a writer purges goes to its log. Errors are those of RowMerger::merge_row().
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "storage/base/status.h"
+#include "storage/keyspace/tick.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+
+class RowPurger {
+ public:
+  /// The tick has begun to write, and must outlive this.
+  explicit RowPurger(Tick& tick) : RowPurger(tick.store_to_write()) {}
+  explicit RowPurger(TickStore& store) : store_(store) {}
+
+  /// What becomes of a live row. kRemoveForeign: it goes unless this node has written to it (rule 4).
+  enum class LiveRow { kKeep, kRemoveForeign, kRemove };
+
+  /// Removes the row for good, as if it had never been: no tombstone stays. False when there is
+  /// none, or something of it is newer than `stamp` (newest_stamp_of()), or, in a tick that changes
+  /// no log, it is alive as of now_ms(), unless `alive` says that it goes. Counts and expiry index follow.
+  /// What is written in its place is stamped above `stamp`.
+  Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep);
+  /// The same for a first row, alive or not, and all parts of its key: the value has gone to another node.
+  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp);
+  /// Writes what is alive there anew, with a version above `floor`: as it is, but that a counter
+  /// begins again from its sum. Parts go with their head, some at a time. False: more are left, for
+  /// the next tick.
+  Result<bool> restamp_row(std::string_view row_key, HlcStamp floor);
+  /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
+  /// that is written here is stamped above it.
+  void raise_purge_watermark(HlcStamp stamp);
+
+ private:
+  bool is_ours(const RowView& row) const;
+  std::optional<RowView> head_of(const PartOwner& owner);
+  bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
+  bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,
+                  LiveRow alive);
+  void note_spreading_settled(const PartOwner& owner, const RowView& row);
+  bool has_stored_parts(const RowKeyView& key);
+  bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
+
+  TickStore& store_;
+  SharedState& shared_ = store_.shared();
+  TickRows& rows_ = store_.rows();
+  TickDatabases& databases_ = store_.databases();
+  TickExpiry& expiry_ = store_.expiry();
+};
+
+}  // namespace syntropy
