@@ -18,7 +18,7 @@ ValueContent numbered_content(ValueShape shape, size_t count) {
   ValueContent content;
   content.type = shape;
   for (size_t i = 0; i < count; ++i) {
-    const double score = shape == ValueShape::kSortedSet ? -static_cast<double>(i) : 0;
+    const double score = shape == ValueShape::kSortedSet ? 0.5 - static_cast<double>(i) : 0;
     content.elements.push_back(
         {"name" + std::to_string(i), shape == ValueShape::kHash ? "value" : "", 0, score});
   }
