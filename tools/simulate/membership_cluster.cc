@@ -38,7 +38,8 @@ MemberRecordPtr make_record(const NodeId& id, const RoleFact& role, const SlotsF
 
 }  // namespace
 
-MembershipCluster::MembershipCluster(const ClusterSpec& spec) : spec_(spec), random_(spec.seed) {
+MembershipCluster::MembershipCluster(const ClusterSpec& spec)
+    : random_(spec.seed), network_(wheel_, random_, spec.network) {
   const size_t primaries = std::max<size_t>(spec.nodes / 2, 1);
   MemberList view;
   SlotMap map;
@@ -139,14 +140,9 @@ void MembershipCluster::drain(size_t index) {
 void MembershipCluster::send(size_t from, MembershipSend& send) {
   ++traffic_.messages;
   traffic_.bytes += wire_size(send.message) + kFrameOverhead;
-  if (spec_.network.loss > 0 &&
-      static_cast<double>(random_.next() >> 11) * 0x1p-53 < spec_.network.loss) {
-    return;
-  }
-  const uint32_t spread = spec_.network.max_delay_ms - spec_.network.min_delay_ms;
-  const TimeMs delay = spec_.network.min_delay_ms + random_.below(spread + 1);
+  const size_t to = index_of(send.to);
   Event event;
-  event.to = static_cast<uint32_t>(index_of(send.to));
+  event.to = static_cast<uint32_t>(to);
   event.from = static_cast<uint32_t>(from);
   const auto* detector = std::get_if<DetectorMessage>(&send.message);
   if (const Ping* ping = detector == nullptr ? nullptr : std::get_if<Ping>(detector)) {
@@ -163,7 +159,7 @@ void MembershipCluster::send(size_t from, MembershipSend& send) {
     event.kind = Event::kMessage;
     event.message = hold(send.message);
   }
-  wheel_.add(now() + delay, std::move(event));
+  network_.send(from, to, std::move(event));
 }
 
 std::unique_ptr<Message> MembershipCluster::hold(Message& message) {

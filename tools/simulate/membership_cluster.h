@@ -13,15 +13,10 @@
 #include <vector>
 
 #include "membership/membership.h"
+#include "tools/simulate/lossy_network.h"
 #include "tools/simulate/time_wheel.h"
 
 namespace syntropy {
-
-struct NetworkModel {
-  double loss = 0;  // of each message, independently; 0 .. 1
-  uint32_t min_delay_ms = 1;
-  uint32_t max_delay_ms = 50;  // evenly distributed
-};
 
 struct ClusterSpec {
   size_t nodes = 100;  // at least 2
@@ -31,7 +26,7 @@ struct ClusterSpec {
 };
 
 /// What all nodes together have sent, frames included.
-struct Traffic {
+struct BusTraffic {
   uint64_t messages = 0;
   uint64_t bytes = 0;
 };
@@ -58,7 +53,7 @@ class MembershipCluster {
   /// Makes the node tell another host name, which is an ordinary change of an entry; returns the
   /// version of its record after it.
   EntryVersion change_entry(size_t node);
-  const Traffic& traffic() const { return traffic_; }
+  const BusTraffic& traffic() const { return traffic_; }
   /// Whether all living nodes have the same hash.
   bool agreed() const;
 
@@ -87,14 +82,14 @@ class MembershipCluster {
   void send(size_t from, MembershipSend& send);
   std::unique_ptr<Message> hold(Message& message);
 
-  ClusterSpec spec_;
   SeededRandom random_;
   TimeWheel<Event> wheel_;
+  LossyNetwork<Event> network_;
   std::vector<Node> nodes_;
   std::vector<NodeId> ids_;
   std::vector<uint32_t> places_;  // index of a node + 1, open-addressed by its id; 0: free
   Observer observer_;
-  Traffic traffic_;
+  BusTraffic traffic_;
   MembershipReady ready_;
   std::vector<std::unique_ptr<Message>> spare_;  // to be used again
   uint64_t changes_ = 0;

@@ -1,4 +1,4 @@
-// TimeWheel: what happens when, in virtual time. A priority queue for events that lie mostly within
+// TimeWheel: the virtual clock of a simulation. A priority queue for events that lie mostly within
 // the next seconds: one bucket per millisecond, so that adding and taking cost the same however
 // many events there are. Events of one millisecond come out in the order in which they went in,
 // which makes a simulation a function of its seed.
@@ -27,9 +27,9 @@ namespace syntropy {
 template <class Event>
 class TimeWheel {
  public:
-  TimeWheel() : buckets_(kBuckets) {}
+  explicit TimeWheel(uint64_t start_ms = 0) : buckets_(kBuckets), now_(start_ms) {}
 
-  /// The time of the event taken last; 0 at the start.
+  /// The time of the event taken last; `start_ms` at the start.
   uint64_t now_ms() const { return now_; }
   bool empty() const { return near_ == 0 && far_.empty(); }
   size_t size() const { return near_ + far_.size(); }
@@ -107,7 +107,7 @@ class TimeWheel {
   std::vector<Bucket> buckets_;
   std::vector<Place> places_;
   std::multimap<uint64_t, Event> far_;
-  uint64_t now_ = 0;
+  uint64_t now_;
   size_t near_ = 0;  // events in buckets
   uint32_t free_ = kNone;
 };

@@ -3,4 +3,5 @@ syntropy_test(
   SOURCES chart_test.cc
           scale_study_test.cc
           time_wheel_test.cc
+          lossy_network_test.cc
   LINK syntropy_simulate)
