@@ -1,6 +1,6 @@
 syntropy_library(
   syntropy_membership
-  SOURCES addresses.cc
+  SOURCES joining.cc
           detector/ballot_rumour.cc
           election/candidate.cc
           gossip/delta.cc
@@ -24,13 +24,11 @@ syntropy_library(
           base/member_list.cc
           membership.cc
           membership_commands.cc
-          membership_pump.cc
           membership_state.cc
-          membership_view.cc
           message.cc
           base/node_id.cc
           detector/observers.cc
-          origins.cc
+          member_addresses.cc
           slots/ownership.cc
           slots/ownership_commands.cc
           gossip/recent_changes.cc

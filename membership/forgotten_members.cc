@@ -1,102 +1,96 @@
-// Who is forgotten, by Membership's own operator (Membership::forget) or by what others tell.
-#include <algorithm>
+#include "membership/forgotten_members.h"
 
-#include "membership/membership.h"
+#include <algorithm>
+#include <cassert>
 
 namespace syntropy {
 
-uint64_t Membership::forgotten_stamp(const NodeId& node) const {
-  uint64_t stamp = 0;
-  for (const NodeStamp& own : forgotten_) {  // told or not yet
-    if (own.node == node) stamp = own.stamp;
+std::vector<NodeStamp> forgotten_by(const MemberRecord& member) {
+  auto fact = decode_fact<ForgottenFact>(member.value(EntryKey::kForgotten));
+  return fact.ok() ? std::move(fact->forgotten) : std::vector<NodeStamp>();
+}
+
+void ForgottenMembers::start(TimeMs now, TimeMs node_timeout_ms) {
+  const MemberList members = gossip_.members();  // a copy, because keep_out() removes members
+  for (const MemberRecordPtr& member : members) {
+    note_lister(*member);
+    for (const NodeStamp& listed : forgotten_by(*member)) keep_out(listed, now, node_timeout_ms);
   }
-  for (const NodeId& teller : tellers_) {
-    const MemberRecordPtr* member = members().find(teller);
-    if (member == nullptr) continue;
-    const auto fact = decode_fact<ForgottenFact>((*member)->value(EntryKey::kForgotten));
-    if (!fact.ok()) continue;
-    for (const NodeStamp& forgotten : fact->forgotten) {
-      if (forgotten.node == node) stamp = std::max(stamp, forgotten.stamp);
-    }
+}
+
+void ForgottenMembers::on_change(const MemberChange& change) {
+  if (!change.keys.contains(EntryKey::kForgotten)) return;
+  listers_.erase(change.id());
+  if (change.after != nullptr) note_lister(*change.after);
+  if (change.id() != gossip_.self()) lists_changed_ = true;
+}
+
+void ForgottenMembers::note_lister(const MemberRecord& member) {
+  // An empty list takes one byte.
+  if (member.value(EntryKey::kForgotten).size() > 1) listers_.insert(member.id);
+}
+
+void ForgottenMembers::lift_unlisted() {
+  if (!std::exchange(lists_changed_, false)) return;
+  gossip_.lift_forgotten([this](const NodeId& node) { return stamp_of(node) == 0; });
+}
+
+void ForgottenMembers::tick(TimeMs now) {
+  std::erase_if(spared_until_, [&](const auto& spared) {
+    if (now < spared.second) return false;
+    remove_if_listed(spared.first);
+    return true;
+  });
+}
+
+TimeMs ForgottenMembers::next_deadline() const {
+  TimeMs next = UINT64_MAX;
+  for (const auto& [node, until] : spared_until_) next = std::min(next, until);
+  return next;
+}
+
+void ForgottenMembers::add_own(const NodeStamp& forgotten) {
+  std::vector<NodeStamp>& list = own_.forgotten;
+  const auto known = std::ranges::find(list, forgotten.node, &NodeStamp::node);
+  if (known != list.end()) {
+    known->stamp = std::max(known->stamp, forgotten.stamp);
+    return;
+  }
+  if (list.size() == kMaxForgotten)
+    list.erase(std::ranges::min_element(list, {}, &NodeStamp::stamp));
+  list.insert(std::ranges::upper_bound(list, forgotten), forgotten);
+  assert(list.size() <= kMaxForgotten);
+}
+
+uint64_t ForgottenMembers::stamp_of(const NodeId& node) const {
+  uint64_t stamp = 0;
+  const auto search = [&](const std::vector<NodeStamp>& list) {
+    const auto listed = std::ranges::find(list, node, &NodeStamp::node);
+    if (listed != list.end()) stamp = std::max(stamp, listed->stamp);
+  };
+  search(own_.forgotten);  // it may not be published yet
+  for (const NodeId& lister : listers_) {
+    if (const MemberRecordPtr* member = gossip_.members().find(lister))
+      search(forgotten_by(**member));
   }
   return stamp;
 }
 
-void Membership::note_forgotten(const NodeStamp& stamp) {
-  const auto known = std::find_if(forgotten_.begin(), forgotten_.end(),
-                                  [&](const NodeStamp& other) { return other.node == stamp.node; });
-  if (known != forgotten_.end()) {
-    known->stamp = std::max(known->stamp, stamp.stamp);
-    return;
-  }
-  if (forgotten_.size() >= kMaxForgotten) {
-    forgotten_.erase(
-        std::min_element(forgotten_.begin(), forgotten_.end(),
-                         [](const NodeStamp& a, const NodeStamp& b) { return a.stamp < b.stamp; }));
-  }
-  forgotten_.push_back(stamp);
-  std::sort(forgotten_.begin(), forgotten_.end());
-}
-
-// Few are forgotten, by few: it is asked of every node that fails or loses a slot, and mustn't cost
-// a look at all members.
-void Membership::note_teller(const MemberRecord& member) {
-  if (member.value(EntryKey::kForgotten).size() > 1) tellers_.insert(member.id);
-}
-
-void Membership::on_forgotten(const MemberRecord& teller, TimeMs now) {
-  const auto fact = decode_fact<ForgottenFact>(teller.value(EntryKey::kForgotten));
-  if (!fact.ok()) return;
-  for (const NodeStamp& stamp : fact->forgotten) {
-    if (stamp.node != self_) {
-      keep_out(stamp, now);
-    } else if (joined_ <= stamp.stamp) {
-      ready_.forgotten = true;
-      if (slots().owns_slots(self_)) join_anew(stamp.stamp, now);
-    }
-  }
-}
-
-void Membership::keep_out(const NodeStamp& forgotten, TimeMs now) {
-  if (!needed(forgotten.node)) {
-    gossip_.forget(forgotten.node, forgotten.stamp);
+void ForgottenMembers::keep_out(const NodeStamp& forgotten, TimeMs now, TimeMs node_timeout_ms) {
+  if (forgotten.node == gossip_.self()) return;
+  if (needed_(forgotten.node)) {
+    spared_until_.try_emplace(forgotten.node, now + 2 * node_timeout_ms);
   } else {
-    spared_.try_emplace(forgotten.node, now + 2 * options_.detector.node_timeout);
+    gossip_.forget(forgotten.node, forgotten.stamp);
   }
 }
 
-// What members are remembered to have said before this node began, or this node itself. Else one
-// that hasn't heard of it, or lost its disk, would bring back whom all have forgotten.
-void Membership::keep_out_forgotten(const MemberRecord& teller, TimeMs now) {
-  const auto fact = decode_fact<ForgottenFact>(teller.value(EntryKey::kForgotten));
-  if (!fact.ok()) return;
-  for (const NodeStamp& stamp : fact->forgotten) {
-    if (stamp.node != self_) keep_out(stamp, now);
-  }
+void ForgottenMembers::reconsider(const NodeId& node) {
+  if (node != gossip_.self() && !needed_(node)) remove_if_listed(node);
 }
 
-// It has what others need: perhaps it was elected while somebody was told to forget it.
-bool Membership::needed(const NodeId& node) const {
-  return slots().owns_slots(node) && !detector_.is_failed(node);
-}
-
-// Once it isn't needed any more.
-void Membership::forget_late(const NodeId& node) {
-  if (node != self_ && !needed(node)) forget_as_told(node);
-}
-
-void Membership::forget_as_told(const NodeId& node) {
-  if (const uint64_t stamp = forgotten_stamp(node); stamp != 0) gossip_.forget(node, stamp);
-}
-
-// An owner that is there hears by then that it is forgotten, and joins anew. Who was away itself
-// while the others forgot a dead one can't be told by their votes that it is dead.
-void Membership::end_sparing(TimeMs now) {
-  std::erase_if(spared_, [&](const auto& spared) {
-    if (now < spared.second) return false;
-    forget_as_told(spared.first);
-    return true;
-  });
+void ForgottenMembers::remove_if_listed(const NodeId& node) {
+  if (const uint64_t stamp = stamp_of(node); stamp != 0) gossip_.forget(node, stamp);
 }
 
 }  // namespace syntropy

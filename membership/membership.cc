@@ -1,22 +1,17 @@
+// What happens to a Membership: its start, messages and time. Commands and questions are in
+// membership_commands.cc.
 #include "membership/membership.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "membership/base/announced_formats.h"
+
 namespace syntropy {
 namespace {
 
-// Where nobody answers (GossipMode::kPush), a node that starts again speaks after so many messages.
-constexpr int kEnoughPushes = 20;
-// How long a node with an empty disk waits for the memory of a majority, once anybody has spoken to
-// it as to one that he knows; and how long it waits for somebody who does.
-constexpr TimeMs kMemoryTimeouts = 4;
-constexpr TimeMs kMostPatienceMs = 1000;
-// How far above the store's clock the bound is that this node tells.
-constexpr uint64_t kClockAheadMs = 10'000;
-// How many have to answer a node whose disk knows the others, before it speaks: one alone may not have
-// heard yet what it did last, or have forgotten it himself, and its own word puts an end to theirs.
-constexpr size_t kWitnesses = 3;
+// How many versions are reserved at once: with an entry every second, a write to the disk an hour.
+constexpr EntryVersion kVersionBlock = 4096;
 
 MemberList stored_members(const MembershipState& state) {
   MemberList members;
@@ -34,14 +29,11 @@ SlotMap stored_map(const MembershipState& state) {
   return map;
 }
 
-bool is_answer(const GossipMessage& message) {
-  return std::holds_alternative<GossipAck>(message) || std::holds_alternative<GossipAgree>(message);
-}
-
-// An answer that says all that its sender knows and we didn't.
-bool tells_all(const GossipMessage& message) {
-  const auto* ack = std::get_if<GossipAck>(&message);
-  return ack != nullptr ? ack->deep && !ack->more : std::holds_alternative<GossipAgree>(message);
+Joining::Disk what_disk_knows(const MembershipState& state) {
+  if (!state.others.empty()) return Joining::Disk::kOtherMembers;
+  const bool told = state.own != nullptr && !state.own->entries.empty();
+  return told || !state.ownership.slots.empty() ? Joining::Disk::kOnlyThisNode
+                                                : Joining::Disk::kEmpty;
 }
 
 ElectionOptions election_options(const MembershipOptions& options) {
@@ -78,16 +70,14 @@ void MembershipReady::clear() {
 Membership::Membership(const MembershipOptions& options, const MembershipState& state,
                        Random& random, TimeMs now)
     : Membership(options, state, stored_members(state), stored_map(state), random, now) {
-  introduced_ = false;
-  lost_clock_ = state.lost_clock;
+  const Joining::Disk disk = what_disk_knows(state);
+  joining_.listen(disk);
   gossip_.listen(now);
-  look_for_other_store(now);
+  // A salvaged store may be from before this node met the others. A replica compares its rows with
+  // those of its primary anyway.
+  if (!role_.primary && lost_data_.detect_other_store(*gossip_.own())) lose_data(now);
   // A life that was told of before goes on, and nobody knows more of it than the disk.
-  const bool told = state.own != nullptr && !state.own->entries.empty();
-  const bool known = told || !state.ownership.slots.empty();
-  blank_ = !known && state.others.empty();
-  if (!state.others.empty()) witnesses_.await(self_, patience_until());
-  if (known && state.others.empty() && !lost_data_) introduce(now);
+  if (disk == Joining::Disk::kOnlyThisNode && !lost_data_.active()) introduce(now);
   pump(now);
 }
 
@@ -95,25 +85,22 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
                        const MemberList& view, SlotMap map, Random& random, TimeMs now)
     : options_(options),
       self_(state.id),
-      store_(state.store),
-      told_store_(state.store),
       random_(random),
       gossip_(options.gossip, state.id, random, now),
       detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
       election_(ownership_, *this, random, election_options(options)),
-      version_bound_(state.version_bound),
-      began_(now),
-      introduced_(true) {
+      joining_(state.id, options.detector.node_timeout, now),
+      lost_data_(state.store, state.lost_clock),
+      forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
+      version_bound_(state.version_bound) {
   ownership_.allow_replica_migration(options.allow_replica_migration);
   gossip_.set_avoided([this](const NodeId& id) { return detector_.is_failed(id); });
   gossip_.start_with(view);
   roster_ = gossip_.members();
-  for (const MemberRecordPtr& member : members()) note_teller(*member);
   detector_.start(now);
   recall();
-  const MemberList told = members();
-  for (const MemberRecordPtr& member : told) keep_out_forgotten(*member, now);
+  forgotten_.start(now, node_timeout_ms());
 }
 
 Membership::~Membership() = default;
@@ -133,32 +120,27 @@ void Membership::recall() {
       told.ok()) {
     incarnation_ = told->incarnation;
   }
-  if (const auto told = decode_fact<AddressFact>(own.value(EntryKey::kAddress)); told.ok()) {
-    if (!given_address_) address_ = *told;
-    if (given_address_ && given_address_->host.empty()) address_.host = told->host;
-  }
-  if (const auto told = decode_fact<ForgottenFact>(own.value(EntryKey::kForgotten)); told.ok()) {
-    // Beside those that it was told to forget before it heard what the others remember.
-    for (const NodeStamp& stamp : told->forgotten) note_forgotten(stamp);
-  }
+  addresses_.recall(own);
+  // Beside those that it was told to forget before it heard what the others remember.
+  for (const NodeStamp& stamp : forgotten_by(own)) forgotten_.add_own(stamp);
   joined_ = std::max(joined_, join_stamp(own));
 }
 
 // Tells all that a member tells. From then on the record has every key. Before, it is what others
 // tell of it: what an older disk says of itself would be taken for news.
 void Membership::introduce(TimeMs now) {
-  if (introduced_) return;
-  introduced_ = true;
+  if (!joining_.listening()) return;
+  joining_.stop_listening();
   gossip_.speak(version_bound_, now);
   ++incarnation_;
-  tell(EntryKey::kStore, encode(StoreFact{told_store_}), now);
-  tell(EntryKey::kAddress, encode(address_), now);
+  tell(EntryKey::kStore, encode(StoreFact{lost_data_.published_store()}), now);
+  tell(EntryKey::kAddress, encode(addresses_.own()), now);
   tell_incarnation(now);
   tell_role(now);
   tell(EntryKey::kSoftware, encode(SoftwareFact{options_.software}), now);
   tell_slots(now);
   tell(EntryKey::kSuspects, encode(SuspectsFact{}), now);
-  tell(EntryKey::kForgotten, encode(ForgottenFact{forgotten_}), now);
+  tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
   tell_replication(now);
   tell_clock(now);
@@ -166,7 +148,7 @@ void Membership::introduce(TimeMs now) {
 }
 
 void Membership::tell(EntryKey key, std::string_view value, TimeMs now) {
-  if (introduced_) gossip_.set_own(key, value, now);
+  if (!joining_.listening()) gossip_.set_own(key, value, now);
 }
 
 void Membership::tell_role(TimeMs now) { tell(EntryKey::kRole, encode(role_), now); }
@@ -179,20 +161,15 @@ void Membership::tell_incarnation(TimeMs now) {
 
 void Membership::tell_replication(TimeMs now) {
   // What a primary has is the shard's data, though its log may yet have to begin.
-  const bool complete = (!role_.primary || replication_.complete) && !lost_data_;
+  const bool complete = (!role_.primary || replication_.complete) && !lost_data_.active();
   tell(EntryKey::kReplication,
        encode(ReplicationFact{replication_.lineage, replication_.offset, complete}), now);
 }
 
 void Membership::tell_clock(TimeMs now) {
-  if (!introduced_ || replication_.clock == 0) return;
-  const auto told = decode_fact<ClockFact>(gossip_.own()->value(EntryKey::kClock));
-  const auto after = [this](uint64_t ms) {
-    const HlcStamp stamp = hlc_stamp(hlc_ms(replication_.clock) + ms, 0);
-    return std::max(std::min(stamp, kLastStamp), lost_clock_);
-  };
-  if (told.ok() && told->bound >= after(kClockAheadMs / 2)) return;
-  tell(EntryKey::kClock, encode(ClockFact{after(kClockAheadMs)}), now);
+  if (joining_.listening() || replication_.clock == 0) return;
+  const auto bound = lost_data_.next_clock_bound(*gossip_.own(), replication_.clock);
+  if (bound) tell(EntryKey::kClock, encode(*bound), now);
 }
 
 void Membership::become_primary(TimeMs now) {
@@ -231,12 +208,9 @@ bool Membership::takes_from(const NodeId& from, TimeMs now) {
   if (detector_.watches(from)) return true;
   if (from == self_) return false;
   if (members().find(from) != nullptr) return true;
-  const bool lost = !introduced_ && (blank_ || members().size() == 1);
-  if (!lost || forgotten_stamp(from) != 0 || !gossip_.add_contact(from, now)) return false;
-  if (!stranger_at_) {
-    stranger_at_ = now;
-    witnesses_.await(self_, now + patience());
-  }
+  if (!joining_.accepts_unknown(members().size()) || has_forgotten(from)) return false;
+  if (!gossip_.add_contact(from, now)) return false;
+  joining_.on_unknown_sender(now);
   return true;
 }
 
@@ -252,63 +226,59 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     const auto* push = std::get_if<GossipPush>(gossip);
     if (push != nullptr && !push->your_host.empty()) learn_host(push->your_host, now);
     gossip_.step(from, *gossip, now);
-    if (tells_all(*gossip)) {
-      behind_ = false;
-      told_all_ = true;
-      witnesses_.heard(from);
-    }
+    if (joining_.on_gossip(from, *gossip)) behind_ = false;
     // Whoever answers has told what it remembers of this node beyond its disk.
-    if (!introduced_) {
+    if (joining_.listening()) {
       pump(now);
-      if (heard_enough(from, *gossip, now)) introduce(now);
+      if (joining_.heard_enough(from, *gossip, members().size(), slots(), options_.gossip.mode,
+                                now)) {
+        introduce(now);
+      }
     }
   } else if (const auto* detector = std::get_if<DetectorMessage>(&message)) {
     detector_.step(from, *detector, now);
-  } else if (introduced_) {
+  } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
-    if (may_vote(now) || !std::holds_alternative<VoteRequest>(election)) {
+    if (lost_data_.may_vote(now) || !std::holds_alternative<VoteRequest>(election)) {
       election_.step(from, election, now);
     }
   }
   pump(now);
 }
 
-TimeMs Membership::patience() const {
-  return std::min(options_.detector.node_timeout, kMostPatienceMs);
+// What a peer says of it: taken where nothing is known, else for the owner to look into.
+void Membership::learn_host(const std::string& host, TimeMs now) {
+  if (host == addresses_.own().host) return;
+  if (addresses_.own().host.empty()) return set_host(host, now);
+  ready_.seen_host = host;
 }
 
-bool Membership::heard_enough(const NodeId& from, const GossipMessage& message, TimeMs now) {
-  if (is_answer(message)) {
-    answered_.insert(from);
-    if (!stranger_at_) {
-      if (met_at_) return now >= *met_at_ + patience();
-      return answered_.size() >= std::min(kWitnesses, members().size() - 1) ||
-             now >= patience_until();
-    }
-    // With its disk it lost what it had told: one who answers may be behind himself, or have lost
-    // his as well.
-    if (!told_all_) return false;
-    const std::vector<NodeId> owners = slots().owners();
-    if (owners.empty()) return now >= *stranger_at_ + patience();
-    const auto answered = std::count_if(owners.begin(), owners.end(), [this](const NodeId& owner) {
-      return owner == self_ || answered_.contains(owner);
-    });
-    return static_cast<size_t>(answered) > owners.size() / 2 ||
-           now >= *stranger_at_ + kMemoryTimeouts * options_.detector.node_timeout;
-  }
-  return options_.gossip.mode == GossipMode::kPush && ++pushes_heard_ >= kEnoughPushes;
+void Membership::note_origin(const NodeId& from, std::string_view host, TimeMs now) {
+  const MemberRecordPtr* member = members().find(from);
+  if (member == nullptr || !addresses_.needs_notice(**member, host, now)) return;
+  GossipPush push;
+  push.your_host = host;
+  ready_.sends.push_back({from, GossipMessage(std::move(push))});
+}
+
+// An entry of this node's record that this process didn't write.
+void Membership::note_elsewhere(std::string_view value) {
+  const auto told = decode_fact<AddressFact>(value);
+  if (!told.ok() || told->host.empty()) return;
+  if (told->host == addresses_.own().host && told->bus_port == addresses_.own().bus_port) return;
+  ready_.elsewhere = *told;
 }
 
 // Others wait for their leases, so this isn't left to the random choice of the rounds.
 void Membership::ask_witness(TimeMs now) {
-  const std::vector<NodeId> missing = witnesses_.missing(slots());
+  const std::vector<NodeId> missing = joining_.witnesses().missing(slots());
   if (missing.empty()) return;
   gossip_.look_deep();
   gossip_.exchange_with(missing[random_.below(missing.size())], now);
 }
 
 void Membership::tick(TimeMs now) {
-  witnesses_.tick(now);
+  joining_.tick(now);
   if (gossip_.next_deadline() <= now) {
     ask_witness(now);
     gossip_.tick(now);
@@ -317,8 +287,7 @@ void Membership::tick(TimeMs now) {
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
   send_meets(now);
-  end_sparing(now);
-  patience_ended_ = patience_ended_ || now >= patience_until();
+  forgotten_.tick(now);
   check_lost_data(now);
   pump(now);
 }
@@ -326,14 +295,10 @@ void Membership::tick(TimeMs now) {
 TimeMs Membership::next_deadline() const {
   TimeMs next =
       std::min({gossip_.next_deadline(), detector_.next_deadline(), ownership_.next_deadline(),
-                witnesses_.next_deadline(), introduced_ ? election_.next_deadline() : UINT64_MAX});
+                joining_.next_deadline(), forgotten_.next_deadline(), lost_data_.next_deadline(),
+                joining_.listening() ? UINT64_MAX : election_.next_deadline()});
   for (const PendingMeet& meet : pending_meets_) next = std::min(next, meet.next_at);
-  for (const auto& [node, until] : spared_) next = std::min(next, until);
-  if (lost_data_) next = std::min(next, lost_data_check_);
-  if (!introduced_ && !patience_ended_) next = std::min(next, patience_until());
-  if (doubted_since_ && !doubted_) {
-    next = std::min(next, *doubted_since_ + options_.detector.node_timeout);
-  }
+  if (doubted_since_ && !doubted_) next = std::min(next, *doubted_since_ + node_timeout_ms());
   return next;
 }
 
@@ -353,15 +318,365 @@ void Membership::unreachable(const NodeId& node, TimeMs now) {
   pump(now);
 }
 
+void Membership::displaced(const NodeId& node, TimeMs now) {
+  if (members().find(node) == nullptr) return;
+  addresses_.displace(node);
+  unreachable(node, now);
+}
+
+void Membership::yield_to_twin() {
+  twin_ = true;
+  ready_.routing_changed = true;
+}
+
 void Membership::set_options(const MembershipOptions& options, TimeMs now) {
   options_ = options;
   detector_.set_node_timeout(options.detector.node_timeout, now);
+  joining_.set_node_timeout(options.detector.node_timeout);
   election_.set_options(election_options(options));
   ownership_.allow_replica_migration(options.allow_replica_migration);
   role_.no_failover = options.election.replica_no_failover;
   tell_role(now);
   election_due_ = true;
   pump(now);
+}
+
+// --- lost data -----------------------------------------------------------------------------------
+
+// An entry of this node's record that its disk doesn't know. Whatever is told is stored first, but
+// for offsets; of these nobody knows one that this node didn't have.
+void Membership::look_for_past(const Entry& entry, TimeMs now) {
+  if (entry.key == EntryKey::kAddress) note_elsewhere(*entry.value);
+  if (entry.key == EntryKey::kSlots) {
+    const auto told = decode_fact<SlotsFact>(*entry.value);
+    if (!told.ok() || *told == ownership_.claim()) return;
+    ownership_.restore_claim(*told);
+    if (ownership_.claim() != *told || told->slots.empty()) return;
+    if (role_.primary) become_primary(now);  // older news of its past had it follow who replaced it
+    lose_data(now);
+  }
+  if (entry.key == EntryKey::kReplication && !role_.primary) {
+    const auto told = decode_fact<ReplicationFact>(*entry.value);
+    const bool more =
+        told.ok() && told->lineage == replication_.lineage && told->offset > replication_.offset;
+    if (more) lose_data(now);
+    // The disk may be from before that lineage began.
+    if (told.ok() && told->lineage != replication_.lineage) {
+      raise_lost_clock(clock_bound_of_shard(members(), self_, role_.shard), now);
+    }
+  }
+  if (entry.key == EntryKey::kClock) {
+    const auto told = decode_fact<ClockFact>(*entry.value);
+    if (told.ok()) raise_lost_clock(told->bound, now);
+  }
+}
+
+void Membership::lose_data(TimeMs now) {
+  if (lost_data_.active()) return;
+  lost_data_.begin(now, node_timeout_ms(), election_.longest_ask());
+  ready_.routing_changed = true;
+  tell_replication(now);
+}
+
+void Membership::check_lost_data(TimeMs now) {
+  if (now < lost_data_.next_deadline()) return;
+  const bool alone = members().size() == 1;
+  const bool learning = joining_.listening() && !alone;
+  const std::vector<ReplicaView> replicas = replicas_of(self_);
+  if (!lost_data_.should_end(learning, replicas, replication_, now, node_timeout_ms())) return;
+  end_loss(now);
+  if (alone) introduce(now);
+  ready_.routing_changed = true;
+  tell_replication(now);
+}
+
+// The others tell it only once: they forget it when they hear what this node tells now. So it is
+// stored and told again, for the next restart and for the next loss of a disk.
+void Membership::raise_lost_clock(HlcStamp stamp, TimeMs now) {
+  if (!lost_data_.raise_clock(stamp)) return;
+  ready_.store = true;
+  tell_clock(now);
+}
+
+// What there is to be had is here, or will have come before this node is said to be complete.
+void Membership::end_loss(TimeMs now) {
+  if (!lost_data_.active()) return;
+  const bool store_changed = lost_data_.end();
+  raise_lost_clock(clock_bound_of_shard(members(), self_, role_.shard), now);
+  if (!store_changed) return;
+  tell(EntryKey::kStore, encode(StoreFact{lost_data_.store()}), now);
+  ready_.store = true;
+}
+
+// --- what the cores have to say to each other, until none has anything more ----------------------
+
+void Membership::pump(TimeMs now) {
+  notice_doubt(now);
+  bool again = true;
+  while (again) {
+    again = pump_gossip(now);
+    again = pump_detector(now) || again;
+    again = pump_given(now) || again;
+    again = pump_ownership(now) || again;
+    again = pump_shard(now) || again;
+    again = pump_election(now) || again;
+  }
+  notice_lapse(now);
+  reserve_versions();
+}
+
+// Others hear this node, and withhold their leases.
+void Membership::notice_doubt(TimeMs now) {
+  const bool owner =
+      !joining_.listening() && !lost_data_.active() && !role_.primary && slots().owns_slots(self_);
+  const bool lacks_leases = owner && !detector_.is_certain(now) && detector_.with_majority() &&
+                            !detector_.is_failed(self_);
+  if (!lacks_leases) {
+    doubted_since_.reset();
+  } else if (!doubted_since_) {
+    doubted_since_ = now;
+  }
+  const bool doubted = doubted_since_.has_value() && now >= *doubted_since_ + node_timeout_ms();
+  if (std::exchange(doubted_, doubted) != doubted) election_due_ = true;
+}
+
+// Others may have taken this node's slots while it was cut off.
+void Membership::notice_lapse(TimeMs now) {
+  if (!detector_.is_certain(now)) {
+    if (std::exchange(behind_, true)) return;
+    ready_.routing_changed = true;
+    gossip_.look_deep();
+  } else if (behind_ && slots().owns_slots(self_) && slots().owner_count() == 1) {
+    // An operator gave it all slots (TAKEOVER): nobody else has a say, or may be left to tell it.
+    behind_ = false;
+    ready_.routing_changed = true;
+  }
+}
+
+void Membership::reserve_versions() {
+  const EntryVersion told = gossip_.own()->max_version;
+  if (told <= version_bound_) return;
+  version_bound_ = told + kVersionBlock;
+  ready_.store = true;
+}
+
+bool Membership::pump_gossip(TimeMs now) {
+  if (!gossip_.has_ready()) return false;
+  gossip_.take_ready(gossip_ready_);
+  for (GossipSend& send : gossip_ready_.sends) {
+    ready_.sends.push_back({send.to, std::move(send.message)});
+  }
+  for (const MemberChange& change : gossip_ready_.changes) on_change(change, now);
+  // The same members by now, unless one of the changes has brought others, of which the detector is
+  // to hear first. (Equal lists share their memory.)
+  if (!gossip_.has_ready()) roster_ = gossip_.members();
+  forgotten_.lift_unlisted();
+  if (!gossip_ready_.extra_differs.empty()) {
+    if (const std::optional<BallotNews> failures = detector_.failures()) {
+      for (const NodeId& peer : gossip_ready_.extra_differs) {
+        ready_.sends.push_back({peer, DetectorMessage(*failures)});
+      }
+    }
+  }
+  if (gossip_ready_.restamped) ready_.store = true;
+  for (const Entry& entry : gossip_ready_.echoed) look_for_past(entry, now);
+  return true;
+}
+
+void Membership::on_change(const MemberChange& change, TimeMs now) {
+  const NodeId id = change.id();
+  forgotten_.on_change(change);
+  if (change.after == nullptr) {
+    roster_.erase(id);
+    addresses_.forget(id);
+    detector_.member_removed(id, now);
+    ownership_.remove(id);
+    ready_.removed.push_back(id);
+    shards_changed_ = true;
+    ready_.store = ready_.routing_changed = election_due_ = true;
+    return;
+  }
+  roster_.put(change.after);
+  constexpr KeySet kPlace = {EntryKey::kAddress, EntryKey::kIncarnation};
+  if (change.keys.intersects(kPlace)) addresses_.forget(id);
+  if (change.before == nullptr) {
+    if (forgotten_.stamp_of(id) == 0) {
+      detector_.member_added(id, now);
+    } else {
+      detector_.member_returned(id, now);
+    }
+    ready_.store = ready_.routing_changed = true;
+  }
+  if (change.keys.contains(EntryKey::kIncarnation)) detector_.incarnation_changed(id, now);
+  if (id == self_) return on_own_change(change, now);
+  if (change.keys.contains(EntryKey::kRole)) shards_changed_ = true;
+  if (change.keys.contains(EntryKey::kSuspects)) on_suspects(*change.after, now);
+  if (change.keys.contains(EntryKey::kSlots)) {
+    const auto fact = decode_fact<SlotsFact>(change.after->value(EntryKey::kSlots));
+    if (fact.ok()) ownership_.set_claim(id, *fact, now + options_.linger_ms);
+  }
+  if (change.keys.contains(EntryKey::kForgotten)) on_forgotten(*change.after, now);
+  constexpr KeySet kStored = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kSlots,
+                              EntryKey::kForgotten, EntryKey::kJoined};
+  constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication};
+  if (change.keys.intersects(kStored)) ready_.store = true;
+  if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
+  constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};
+  if (change.keys.intersects(kFormats) && change.before != nullptr &&
+      formats_read_by(*change.before) != formats_read_by(*change.after)) {
+    ready_.store = ready_.routing_changed = true;
+  }
+}
+
+// Its own word, or what the others remember of it.
+void Membership::on_own_change(const MemberChange& change, TimeMs now) {
+  if (!joining_.listening()) return;
+  if (change.keys.contains(EntryKey::kAddress)) {
+    note_elsewhere(change.after->value(EntryKey::kAddress));
+  }
+  const NodeId before = role_.primary;
+  recall();
+  if (role_.primary != before) {
+    ready_.follow = role_.primary;
+    ready_.store = ready_.routing_changed = election_due_ = true;
+  }
+  for (const Entry& entry : change.after->entries) {
+    if (change.keys.contains(entry.key)) look_for_past(entry, now);
+  }
+  if (!change.keys.contains(EntryKey::kForgotten)) return;
+  for (const NodeStamp& stamp : forgotten_by(*change.after)) {
+    forgotten_.keep_out(stamp, now, node_timeout_ms());
+  }
+}
+
+void Membership::on_forgotten(const MemberRecord& lister, TimeMs now) {
+  for (const NodeStamp& stamp : forgotten_by(lister)) {
+    forgotten_.keep_out(stamp, now, node_timeout_ms());
+    if (stamp.node != self_ || joined_ > stamp.stamp) continue;
+    ready_.forgotten = true;
+    if (slots().owns_slots(self_)) join_anew(stamp.stamp, now);
+  }
+}
+
+void Membership::on_suspects(const MemberRecord& observer, TimeMs now) {
+  const auto fact = decode_fact<SuspectsFact>(observer.value(EntryKey::kSuspects));
+  if (!fact.ok()) return;
+  std::vector<Suspect> suspects;
+  for (const NodeStamp& stamp : fact->suspects) suspects.push_back({stamp.node, stamp.stamp});
+  detector_.suspects_changed(observer.id, suspects, now);
+}
+
+bool Membership::pump_detector(TimeMs now) {
+  if (!detector_.has_ready()) return false;
+  detector_.take_ready(detector_ready_);
+  if (detector_ready_.raise_incarnation) {
+    incarnation_ = *detector_ready_.raise_incarnation;
+    tell_incarnation(now);
+    ready_.store = true;
+  }
+  if (detector_ready_.suspects) {
+    SuspectsFact fact;
+    for (const Suspect& suspect : *detector_ready_.suspects) {
+      if (fact.suspects.size() < kMaxSuspects) {
+        fact.suspects.push_back({suspect.subject, suspect.incarnation});
+      }
+    }
+    tell(EntryKey::kSuspects, encode(fact), now);
+  }
+  for (const Suspect& suspect : detector_ready_.failed) {
+    ready_.failed.push_back(suspect.subject);
+    forgotten_.reconsider(suspect.subject);
+  }
+  for (const NodeId& node : detector_ready_.refuted) {
+    ready_.refuted.push_back(node);
+    gossip_.exchange_with(node, now);
+  }
+  if (!detector_ready_.failed.empty() || !detector_ready_.refuted.empty()) {
+    ready_.routing_changed = election_due_ = true;
+  }
+  for (FailureDetector::Outgoing& out : detector_ready_.send) {
+    ready_.sends.push_back({out.to, std::move(out.message)});
+  }
+  gossip_.set_extra_hash(detector_.failed_hash());
+  return true;
+}
+
+// Slots stay when no node is left of the shard that they were given to. Not while this node may have
+// been replaced: its new epoch would take all of its slots back from who writes to them.
+bool Membership::pump_given(TimeMs now) {
+  if (role_.primary || epochs().given.empty()) shards_changed_ = false;
+  if (!shards_changed_ || joining_.listening() || health(now) == ClusterHealth::kCutOff) {
+    return false;
+  }
+  shards_changed_ = false;
+  for (const MemberRecordPtr& member : members()) {
+    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
+    if (!role.ok() || role->shard == epochs().given_to) return false;
+  }
+  ownership_.take_back();
+  return true;
+}
+
+bool Membership::pump_ownership(TimeMs now) {
+  OwnershipReady ownership = ownership_.take_ready();
+  if (ownership.persist) ready_.store = true;
+  if (ownership.publish) tell_slots(now);
+  if (!ownership.moves.empty()) {
+    ready_.moves.insert(ready_.moves.end(), ownership.moves.begin(), ownership.moves.end());
+    std::vector<NodeId> voters;
+    for (const SlotMove& move : ownership.moves) {
+      for (const NodeId& node : {move.from, move.to}) {
+        if (node && (voters.empty() || voters.back() != node)) voters.push_back(node);
+      }
+    }
+    detector_.electorate_changed(voters, now);
+    election_due_ = true;
+    for (const SlotMove& move : ownership.moves) {
+      if (move.from) forgotten_.reconsider(move.from);
+    }
+  }
+  if (ownership.view_changed) ready_.routing_changed = true;
+  const NodeId& follow = ownership.follow;
+  if (follow && follow != self_ && follow != role_.primary) become_replica(follow, now);
+  return ownership.publish || !ownership.moves.empty() || static_cast<bool>(follow);
+}
+
+// Whoever missed the moment in which its slots, or those of its primary, went to a replica.
+bool Membership::pump_shard(TimeMs now) {
+  if (!election_due_ || joining_.listening() || !ownership_.state().slots.empty()) return false;
+  if (role_.primary && slots().owns_slots(role_.primary)) return false;
+  NodeId owner;
+  for (const NodeId& other : slots().owners()) {
+    const std::optional<MemberView> view = member(other);
+    if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
+  }
+  // Or its primary went to another shard.
+  if (!owner && role_.primary) owner = primary_of(role_.primary);
+  if (!owner || owner == self_ || owner == role_.primary) return false;
+  become_replica(owner, now);
+  return true;
+}
+
+bool Membership::pump_election(TimeMs now) {
+  if (!joining_.listening() && std::exchange(election_due_, false)) election_.tick(now);
+  ElectionReady election = election_.take_ready();
+  for (auto& [to, message] : election.send) ready_.sends.push_back({to, std::move(message)});
+  for (const ElectionEvent& event : election.events) {
+    if (event.kind == ElectionEvent::kWon) {
+      become_primary(now);
+      ready_.promoted_over = event.primary;
+    }
+    if (event.kind == ElectionEvent::kKept) {
+      ready_.kept_epoch = event.epoch;
+      doubted_ = false;  // until the others have had the time to hear of it
+      doubted_since_.reset();
+    }
+    if (event.kind == ElectionEvent::kManualFailed) ready_.manual_failed = true;
+  }
+  if (election.pause_writes_until != 0) ready_.pause_writes_until = election.pause_writes_until;
+  if (election.resume_writes) ready_.resume_writes = true;
+  // A vote that tick() gave has to be stored before it leaves: pump_ownership() knows of that.
+  return !election.events.empty() || !election.send.empty();
 }
 
 }  // namespace syntropy

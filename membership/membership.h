@@ -12,16 +12,11 @@
 //                                   |  Ownership        epochs, claims, slot map
 //                                   |  Election         votes, manual failover
 //
-// Lost data. A node that finds, in what the others remember of it, that its disk is empty or older
-// than what it had told, or whose store isn't the one that it had told of, is *hollow*: it tells
-// that its copy isn't complete, serves nothing, and nobody copies from it; its replicas replace it
-// as if it were FAIL. Where none has more than it, or none is elected within ten node timeouts, it
-// goes on with what it has. To be told of such a past, a node that began with an empty disk takes
-// messages of strangers that address it by its id, and says nothing of itself until most owners of
-// slots have answered, or, if it was met, for a second in which no stranger did so; if it knows that
-// it has lost data, until nobody has spoken to it for two node timeouts. One whose disk knows the
-// others waits for the answers of three of them, or for a second: the disk may be an old one, and
-// until then it serves nothing either. Its leases wait as well (membership/detector/witnesses.h).
+// Four smaller parts keep the rest of its state:
+//   Joining           how long it listens after a start, before it tells anything
+//   LostData          what it does if its disk is empty or older than what it had told
+//   ForgottenMembers  which nodes CLUSTER FORGET has removed
+//   MemberAddresses   its own address, and the members that aren't at theirs
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -31,22 +26,21 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "membership/detector/failure_detector.h"
 #include "membership/detector/roster.h"
-#include "membership/detector/witnesses.h"
 #include "membership/election/election.h"
+#include "membership/forgotten_members.h"
 #include "membership/gossip/gossip.h"
+#include "membership/joining.h"
+#include "membership/lost_data.h"
+#include "membership/member_addresses.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
-#include "membership/origins.h"
 #include "membership/slots/ownership.h"
 
 namespace syntropy {
@@ -232,7 +226,7 @@ class Membership final : private Roster, private ElectionView {
   Liveness liveness(const NodeId& id) const { return detector_.liveness(id); }
   const SlotMap& slots() const { return ownership_.map(); }
   const OwnershipState& epochs() const { return ownership_.state(); }
-  const AddressFact& address() const { return address_; }
+  const AddressFact& address() const { return addresses_.own(); }
   /// Whom this node replicates; no node: it is a primary.
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
@@ -244,19 +238,17 @@ class Membership final : private Roster, private ElectionView {
   void yield_to_twin();
   bool yields_to_twin() const { return twin_; }
   /// Whether the cluster was told to forget it, as far as this view goes.
-  bool has_forgotten(const NodeId& id) const { return forgotten_stamp(id) != 0; }
+  bool has_forgotten(const NodeId& id) const { return forgotten_.stamp_of(id) != 0; }
   /// Its disk is empty or old, or a part of it was lost.
-  bool has_lost_data() const { return lost_data_; }
+  bool has_lost_data() const { return lost_data_.active(); }
   /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
   /// writes must be above. 0: nobody has told it more than its disk knew. Outlives a restart.
-  HlcStamp lost_clock() const { return lost_clock_; }
+  HlcStamp lost_clock() const { return lost_data_.clock(); }
   /// The primary of the shard; no node: none is known.
   NodeId primary_of_shard(const NodeId& shard) const;
   size_t failure_reports(const NodeId& id) const { return detector_.failure_reports(id); }
   /// Equal in views that agree on all members, their entries and who is FAIL.
   uint64_t hash() const;
-  const GossipStats& gossip_stats() const { return gossip_.stats(); }
-  double loss() const { return detector_.loss(); }
 
  private:
   // Roster
@@ -275,40 +267,27 @@ class Membership final : private Roster, private ElectionView {
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
 
+  TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);
   void tell_slots(TimeMs now);
   void tell_incarnation(TimeMs now);
   void tell_replication(TimeMs now);
   void tell_clock(TimeMs now);
-  void tell_forgotten(const NodeId& node, uint64_t stamp, TimeMs now);
   void become_primary(TimeMs now);
   void become_replica(const NodeId& primary, TimeMs now);
   bool hollow(const MemberRecord& record) const;
   bool covered() const;
   void recall();
   void look_for_past(const Entry& entry, TimeMs now);
-  void look_for_other_store(TimeMs now);
   void lose_data(TimeMs now);
-  void end_loss(TimeMs now);
-  bool may_vote(TimeMs now) const;
-  bool heard_enough(const NodeId& from, const GossipMessage& message, TimeMs now);
-  void ask_witness(TimeMs now);
   void check_lost_data(TimeMs now);
-  HlcStamp told_clock() const;
   void raise_lost_clock(HlcStamp stamp, TimeMs now);
-  bool has_better_replica() const;
+  void end_loss(TimeMs now);
+  void ask_witness(TimeMs now);
   void introduce(TimeMs now);
-  TimeMs patience() const;
-  TimeMs patience_until() const { return began_ + patience(); }
   void send_meets(TimeMs now);
-  uint64_t forgotten_stamp(const NodeId& node) const;
-  void note_forgotten(const NodeStamp& stamp);
-  void note_teller(const MemberRecord& member);
   bool needed(const NodeId& node) const;
-  void forget_late(const NodeId& node);
-  void forget_as_told(const NodeId& node);
-  void end_sparing(TimeMs now);
   void join_anew(uint64_t forgotten, TimeMs now);
   void reserve_versions();
 
@@ -324,62 +303,40 @@ class Membership final : private Roster, private ElectionView {
   void on_change(const MemberChange& change, TimeMs now);
   void on_own_change(const MemberChange& change, TimeMs now);
   void on_suspects(const MemberRecord& observer, TimeMs now);
-  void keep_out(const NodeStamp& forgotten, TimeMs now);
-  void keep_out_forgotten(const MemberRecord& teller, TimeMs now);
-  void on_forgotten(const MemberRecord& teller, TimeMs now);
+  void on_forgotten(const MemberRecord& lister, TimeMs now);
   void on_meet(const NodeId& from, const Meet& meet, std::string_view from_host, TimeMs now);
   void learn_host(const std::string& host, TimeMs now);
   void note_origin(const NodeId& from, std::string_view host, TimeMs now);
-  void note_elsewhere(std::string_view address);
+  void note_elsewhere(std::string_view value);
   Meet introduction(uint64_t token, bool reply_wanted) const;
   bool takes_from(const NodeId& from, TimeMs now);
 
   MembershipOptions options_;
   const NodeId self_;
-  const uint64_t store_;
-  uint64_t told_store_;  // the former one, as long as this one isn't worth as much
   Random& random_;
   Gossip gossip_;
   MemberList roster_;  // follows gossip_.members() member by member, for the detector
   FailureDetector detector_;
   Ownership ownership_;
   Election election_;
+  Joining joining_;
+  LostData lost_data_;
+  ForgottenMembers forgotten_;
+  MemberAddresses addresses_;
 
   RoleFact role_;
-  AddressFact address_;
-  std::optional<AddressFact> given_address_;  // by set_address() and set_host(), in this life
-  Origins origins_;
+  bool role_changed_ = false;  // in this life
   uint64_t incarnation_ = 0;
   OwnReplication replication_;
   uint64_t joined_ = 0;  // Unix ms of the last introduction
   uint64_t wall_ms_ = 0;
   EntryVersion version_bound_ = 0;
-  std::vector<NodeStamp> forgotten_;  // by this node, ascending by node
-  std::set<NodeId> tellers_;          // who tells that it was told to forget somebody
-  std::map<NodeId, TimeMs> spared_;   // needed, but forgotten by others; until when
   std::vector<PendingMeet> pending_meets_;
-  const TimeMs began_;
-  bool patience_ended_ = false;
-  bool blank_ = false;                 // began with an empty disk: new, or one that lost it
-  bool introduced_ = false;            // speaks: has told all of its entries
-  bool told_all_ = false;              // somebody has told all that it knows
-  bool role_changed_ = false;          // in this life
-  int pushes_heard_ = 0;               // while it listened
-  std::optional<TimeMs> met_at_;       // when it was met first, with an empty disk
-  std::optional<TimeMs> stranger_at_;  // when nodes that it doesn't know spoke to it as to a member
-  std::set<NodeId> answered_;
-  Witnesses witnesses_;
-  bool forgotten_changed_ = false;
   bool twin_ = false;
   bool behind_ = false;   // was cut off, and hasn't been told since what happened meanwhile
   bool doubted_ = false;  // ElectionView::doubted
   std::optional<TimeMs> doubted_since_;
-  bool lost_data_ = false;
-  HlcStamp lost_clock_ = 0;
-  TimeMs lost_since_ = 0;
-  TimeMs lost_data_check_ = 0;
-  TimeMs abstain_until_ = 0;
-  bool election_due_ = false;  // something that ElectionView tells has changed
+  bool election_due_ = false;   // something that ElectionView tells has changed
   bool shards_changed_ = true;  // a node has gone, or to another shard, since slots were given
   MembershipReady ready_;
   GossipReady gossip_ready_;

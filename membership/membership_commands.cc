@@ -1,4 +1,5 @@
-// What operators ask of a node, and what it tells of itself.
+// What is asked of a Membership: the commands of operators, what the node tells of itself, and the
+// questions of its owner and its cores.
 #include <algorithm>
 #include <utility>
 
@@ -13,6 +14,12 @@ constexpr TimeMs kHintMs = 10'000;   // how long an operator's word goes before 
 
 Status unknown_node(const NodeId& node) { return Status::not_found("unknown node " + node.hex()); }
 
+template <class Fact>
+Fact told(const MemberRecord& record, EntryKey key) {
+  Result<Fact> fact = decode_fact<Fact>(record.value(key));
+  return fact.ok() ? *std::move(fact) : Fact();
+}
+
 }  // namespace
 
 // --- introductions -------------------------------------------------------------------------------
@@ -24,7 +31,7 @@ Status Membership::meet(std::string host, uint16_t bus_port, TimeMs now, uint16_
   }
   uint64_t token = 0;
   while (token == 0) token = random_.next();
-  const TimeMs patience = std::max(kMinMeetMs, options_.detector.node_timeout);
+  const TimeMs patience = std::max(kMinMeetMs, node_timeout_ms());
   pending_meets_.push_back({std::move(host), port, bus_port, token, now, now + patience});
   send_meets(now);
   pump(now);
@@ -59,7 +66,7 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
   if (rejoins) join_anew(meet.forgotten, now);
   MemberRecord stranger;
   stranger.entries = meet.self.entries;
-  const uint64_t forgotten = forgotten_stamp(from);
+  const uint64_t forgotten = forgotten_.stamp_of(from);
   Meet answer = introduction(meet.token, false);
   answer.your_host = from_host;
   // It may have joined since, and have lost its disk after that.
@@ -72,7 +79,7 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
     return;
   }
   if (!gossip_.add_contact(from, now)) return;
-  if (blank_ && !introduced_ && !met_at_) met_at_ = now;
+  joining_.on_meet(now);
   if (!meet.self.entries.empty()) gossip_.step(from, GossipPush{0, 0, {meet.self}}, now);
   if (meet.reply_wanted || rejoins) ready_.sends.push_back({from, std::move(answer)});
 }
@@ -84,6 +91,11 @@ void Membership::join_anew(uint64_t forgotten, TimeMs now) {
   ready_.store = true;
 }
 
+// It has what others need: perhaps it was elected while somebody was told to forget it.
+bool Membership::needed(const NodeId& node) const {
+  return slots().owns_slots(node) && !detector_.is_failed(node);
+}
+
 Status Membership::forget(const NodeId& node, TimeMs now) {
   if (node == self_) return Status::invalid_argument("a node can't forget itself");
   if (node == role_.primary) return Status::invalid_argument("a replica can't forget its primary");
@@ -91,8 +103,8 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
   if (record == nullptr) return unknown_node(node);
   if (needed(node)) return Status::invalid_argument("the node owns slots: move them first");
   const uint64_t stamp = std::max(wall_ms_, join_stamp(**record));
-  note_forgotten({node, stamp});
-  tell(EntryKey::kForgotten, encode(ForgottenFact{forgotten_}), now);
+  forgotten_.add_own({node, stamp});
+  tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
   gossip_.forget(node, stamp);
   ready_.store = true;
   pump(now);
@@ -100,6 +112,18 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
 }
 
 // --- what this node tells ------------------------------------------------------------------------
+
+void Membership::set_address(const AddressFact& address, TimeMs now) {
+  addresses_.set_own(address);
+  tell(EntryKey::kAddress, encode(addresses_.own()), now);
+  pump(now);
+}
+
+void Membership::set_host(const std::string& host, TimeMs now) {
+  AddressFact address = addresses_.own();
+  address.host = host;
+  set_address(address, now);
+}
 
 void Membership::set_load(const LoadFact& load, TimeMs now) {
   tell(EntryKey::kLoad, encode(load), now);
@@ -183,7 +207,7 @@ Status Membership::give_slots(const SlotRanges& slots, const NodeId& shard, Time
 
 Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch,
                               TimeMs now) {
-  if (role_.primary || lost_data_ || health(now) == ClusterHealth::kCutOff) {
+  if (role_.primary || lost_data_.active() || health(now) == ClusterHealth::kCutOff) {
     return Status::unavailable("this node can't serve now");
   }
   const SlotRanges others = slots.difference(epochs().slots);
@@ -268,7 +292,7 @@ void Membership::writes_paused(const LineageId& lineage, uint64_t offset, TimeMs
 
 MembershipState Membership::after_reset(bool hard) const {
   MembershipState state;
-  state.store = store_;
+  state.store = lost_data_.store();
   if (hard) {
     state.id = NodeId::random(random_);
     return state;
@@ -289,6 +313,120 @@ MembershipState Membership::after_reset(bool hard) const {
   }
   state.own = std::move(own);
   return state;
+}
+
+// --- questions -----------------------------------------------------------------------------------
+
+MembershipState Membership::state() const {
+  MembershipState state;
+  state.id = self_;
+  state.store = lost_data_.store();
+  state.version_bound = version_bound_;
+  state.lost_clock = lost_data_.clock();
+  state.ownership = ownership_.state();
+  state.own = gossip_.own();
+  for (const MemberRecordPtr& member : members()) {
+    if (member->id != self_) state.others.push_back(member);
+  }
+  return state;
+}
+
+std::optional<MemberView> Membership::member(const NodeId& id) const {
+  const MemberRecordPtr* found = members().find(id);
+  if (found == nullptr) return std::nullopt;
+  const MemberRecord& record = **found;
+  MemberView view;
+  view.id = id;
+  // What this node is holds before it is told.
+  const bool own = id == self_;
+  view.address = own ? addresses_.own() : told<AddressFact>(record, EntryKey::kAddress);
+  view.role = own ? role_ : told<RoleFact>(record, EntryKey::kRole);
+  view.claim = told<SlotsFact>(record, EntryKey::kSlots);
+  view.replication = told<ReplicationFact>(record, EntryKey::kReplication);
+  view.load = told<LoadFact>(record, EntryKey::kLoad);
+  view.software = told<SoftwareFact>(record, EntryKey::kSoftware);
+  view.liveness = liveness(id);
+  view.contact = !own && record.entries.empty();
+  view.displaced = addresses_.is_displaced(id);
+  return view;
+}
+
+// As clients are told.
+bool Membership::covered() const {
+  const auto failed = [this](const NodeId& owner) { return detector_.is_failed(owner); };
+  if (!slots().has_hints()) {
+    const std::vector<NodeId> owners = slots().owners();
+    return slots().complete() && std::none_of(owners.begin(), owners.end(), failed);
+  }
+  uint32_t slots_seen = 0;
+  for (const SlotRun& run : slots().view()) {
+    if (failed(run.owner)) return false;
+    slots_seen += run.range.count();
+  }
+  return slots_seen == kSlotCount;
+}
+
+// Alone and without a vote cast by others: nobody can have replaced this node.
+ClusterHealth Membership::health(TimeMs now) const {
+  const bool held_back = twin_ || lost_data_.active() || behind_ || !joining_.may_serve(now);
+  if (held_back || !detector_.may_serve(now)) return ClusterHealth::kCutOff;
+  if (!options_.require_full_coverage) return ClusterHealth::kOk;
+  return covered() ? ClusterHealth::kOk : ClusterHealth::kUncovered;
+}
+
+uint64_t Membership::hash() const { return gossip_.hash() + detector_.failed_hash(); }
+
+uint64_t Membership::incarnation(size_t rank) const {
+  return told<IncarnationFact>(*roster_.at(rank), EntryKey::kIncarnation).incarnation;
+}
+
+bool Membership::votes(size_t rank) const { return slots().owns_slots(roster_.at(rank)->id); }
+
+bool Membership::lease_withheld(const NodeId& id) const {
+  if (slots().is_superseded(id) || election_.is_open(id)) return true;
+  if (!joining_.witnesses().allow_lease(id, slots())) return true;
+  // It serves nothing, and may go on at any moment, when a vote to replace it is on its way.
+  const MemberRecordPtr* member = members().find(id);
+  return member != nullptr && hollow(**member);
+}
+
+NodeId Membership::primary_of(const NodeId& node) const {
+  if (node == self_) return role_.primary;
+  const MemberRecordPtr* found = members().find(node);
+  return found == nullptr ? NodeId() : told<RoleFact>(**found, EntryKey::kRole).primary;
+}
+
+// A primary that tells that its copy isn't complete has lost its data.
+bool Membership::hollow(const MemberRecord& record) const {
+  if (!slots().owns_slots(record.id)) return false;
+  const auto replication = decode_fact<ReplicationFact>(record.value(EntryKey::kReplication));
+  return replication.ok() && !replication->complete &&
+         told<RoleFact>(record, EntryKey::kRole).is_primary();
+}
+
+bool Membership::failed(const NodeId& node) const {
+  if (detector_.is_failed(node)) return true;
+  const MemberRecordPtr* found = members().find(node);
+  return found == nullptr || hollow(**found);
+}
+
+std::vector<ReplicaView> Membership::replicas_of(const NodeId& primary) const {
+  std::vector<ReplicaView> replicas;
+  for (const MemberRecordPtr& member : members()) {
+    if (member->id == self_) continue;
+    const RoleFact role = told<RoleFact>(*member, EntryKey::kRole);
+    if (role.primary != primary) continue;
+    const auto replication = told<ReplicationFact>(*member, EntryKey::kReplication);
+    replicas.push_back({member->id, replication.lineage, replication.offset, replication.complete,
+                        role.no_failover, detector_.is_failed(member->id)});
+  }
+  return replicas;
+}
+
+LineageId Membership::lineage_of(const NodeId& primary) const {
+  const MemberRecordPtr* found = members().find(primary);
+  if (found == nullptr) return LineageId();
+  return told<ReplicationFact>(**found, EntryKey::kReplication).lineage;
 }
 
 }  // namespace syntropy

@@ -33,7 +33,7 @@ void put_member(std::string* out, const MemberRecord& record) {
   }
 }
 
-bool read_id(ByteReader* reader, NodeId* id) {
+bool read_member_id(ByteReader* reader, NodeId* id) {
   std::string_view bytes;
   if (!reader->read_bytes(NodeId::kBytes, &bytes)) return false;
   *id = *NodeId::from_bytes(bytes);
@@ -59,7 +59,7 @@ bool read_entry(ByteReader* reader, MemberRecord* record) {
 bool read_member(ByteReader* reader, MemberRecordPtr* member) {
   auto record = std::make_shared<MemberRecord>();
   uint64_t count = 0;
-  if (!read_id(reader, &record->id)) return false;
+  if (!read_member_id(reader, &record->id)) return false;
   if (!reader->read_varint64(&count) || count > kMaxEntries) return false;
   for (uint64_t i = 0; i < count; ++i) {
     if (!read_entry(reader, record.get())) return false;
@@ -92,7 +92,7 @@ Result<MembershipState> decode_membership_state(std::string_view bytes) {
     return Status::corruption("the stored state of the cluster's membership has format " +
                               std::to_string(format) + ", which this version doesn't know");
   }
-  if (!read_id(&reader, &state.id) || !reader.read_fixed64_le(&state.store) ||
+  if (!read_member_id(&reader, &state.id) || !reader.read_fixed64_le(&state.store) ||
       !reader.read_varint64(&state.version_bound) || state.version_bound > kMaxEntryVersion ||
       !read_sized(&reader, &ownership)) {
     return ill_formed();

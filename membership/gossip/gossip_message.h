@@ -103,7 +103,7 @@ struct GossipPush {
   std::vector<MemberDelta> deltas;
   bool deep = false;  // part of a repair: news to the receiver, but hardly to others
   /// From where the receiver speaks to the sender, when that isn't the host that it tells
-  /// (membership/origins.h). Else empty.
+  /// (membership/member_addresses.h). Else empty.
   std::string your_host{};
 };
 

@@ -30,7 +30,7 @@ syntropy_test(
           membership_test.cc
           base/node_id_test.cc
           detector/observers_test.cc
-          origins_test.cc
+          member_addresses_test.cc
           slots/ownership_test.cc
           gossip/recent_changes_test.cc
           slots/slot_map_test.cc
@@ -38,4 +38,6 @@ syntropy_test(
           takeover_test.cc
           detector/voter_set_test.cc
           election/voter_test.cc
+          forgotten_members_test.cc
+          joining_test.cc
   LINK syntropy_membership)

@@ -1,11 +1,59 @@
-// What a node does that has lost what it had told, or a part of it (membership/lost_data.cc).
+// What a node does that has lost what it had told, or a part of it (membership/lost_data.h).
+#include "membership/lost_data.h"
+
 #include <gtest/gtest.h>
 
+#include "tests/membership/gossip/gossip_support.h"
+#include "tests/membership/slots/slots_support.h"
 #include "tests/membership/three_primaries.h"
 
 namespace syntropy {
 namespace {
 
+TEST(LostData, WaitsOnlyForAReplicaThatHasMoreAndCanBeElected) {
+  const OwnReplication own = {testing::lineage(1), 100};
+  const auto waits_for = [&own](const ReplicaView& replica) {
+    LostData lost(1, 0);
+    lost.begin(0, 1000, 0);
+    return !lost.should_end(false, {replica}, own, lost.next_deadline(), 1000);
+  };
+  const NodeId id = id_of(1);
+  EXPECT_TRUE(waits_for({id, own.lineage, 101, true}));
+  EXPECT_TRUE(waits_for({id, testing::lineage(2), 5, true}));
+  EXPECT_FALSE(waits_for({id, own.lineage, 100, true}));
+  EXPECT_FALSE(waits_for({id, own.lineage, 101, /*complete=*/false}));
+  EXPECT_FALSE(waits_for({id, own.lineage, 101, true, /*no_failover=*/true}));
+  EXPECT_FALSE(waits_for({id, own.lineage, 101, true, false, /*failed=*/true}));
+}
+
+TEST(LostData, WaitsTenNodeTimeoutsForAnElectionAndWithoutLimitForItsPast) {
+  const std::vector<ReplicaView> replicas = {{id_of(1), testing::lineage(1), 101, true}};
+  LostData lost(1, 0);
+  EXPECT_EQ(lost.next_deadline(), UINT64_MAX);
+  lost.begin(500, 1000, 300);
+  EXPECT_FALSE(lost.may_vote(799));
+  EXPECT_TRUE(lost.may_vote(800));
+  EXPECT_EQ(lost.next_deadline(), 2500u);
+  EXPECT_FALSE(lost.should_end(false, replicas, {}, 10'499, 1000));
+  EXPECT_EQ(lost.next_deadline(), 11'499u);
+  EXPECT_TRUE(lost.should_end(false, replicas, {}, 10'500, 1000));
+  EXPECT_FALSE(lost.should_end(/*learning=*/true, {}, {}, 99'000, 1000));
+}
+
+TEST(LostData, TheFormerStoreIsPublishedUntilTheLossEnds) {
+  const MemberRecordPtr own =
+      record_of(id_of(1), {entry_of(EntryKey::kStore, 1, encode(StoreFact{7}))});
+  EXPECT_FALSE(LostData(7, 0).detect_other_store(*own));
+  LostData lost(8, 0);
+  ASSERT_TRUE(lost.detect_other_store(*own));
+  lost.begin(0, 1000, 0);
+  EXPECT_EQ(lost.published_store(), 7u);
+  EXPECT_TRUE(lost.end());
+  EXPECT_EQ(lost.published_store(), 8u);
+  EXPECT_FALSE(lost.active());
+}
+
+// Whole Memberships.
 class LostDataTest : public testing::ThreePrimaries {};
 
 // It may have voted for another in the same epoch, and not know it.
