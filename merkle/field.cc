@@ -53,8 +53,6 @@ const bool accelerated = has_instruction();
 
 }  // namespace
 
-bool is_accelerated() { return accelerated; }
-
 uint64_t multiply_portably(uint64_t a, uint64_t b) {
   // The multiples of `a` by all polynomials of degree below 4, then four bits of `b` at a time.
   std::array<uint64_t, 16> low{};

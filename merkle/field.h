@@ -37,8 +37,7 @@ std::optional<uint64_t> artin_schreier(uint64_t c);
 /// a, a^3, a^5, ...: the first out.size() odd powers.
 void odd_powers(uint64_t a, std::span<uint64_t> out);
 
-/// The ways to multiply, for tests: what multiply() uses, and the one that needs no instruction.
-bool is_accelerated();
+/// What multiply() does where the processor has no instruction for it. Tests compare the two.
 uint64_t multiply_portably(uint64_t a, uint64_t b);
 
 }  // namespace syntropy::field

@@ -179,9 +179,6 @@ class Ownership {
   Status set_config_epoch(uint64_t epoch, bool knows_others);
   /// The new config epoch; nothing when it is the highest of all already ("STILL").
   std::optional<uint64_t> bump_epoch();
-  /// Soft: claims and migrations go. Hard: the epochs as well (the caller makes a new id, and a new
-  /// Ownership with it).
-  void reset(bool hard);
 
  private:
   /// A slot that an operator has moved here lately.

@@ -145,12 +145,4 @@ std::optional<uint64_t> Ownership::bump_epoch() {
   return state_.config_epoch;
 }
 
-void Ownership::reset(bool hard) {
-  state_.slots.clear();
-  state_.migrating.clear();
-  state_.importing.clear();
-  if (hard) state_ = {};
-  claim_changed();
-}
-
 }  // namespace syntropy

@@ -114,8 +114,6 @@ class SlotMap {
 
   /// Equal claims (so equal owners). Cheap for copies of one map.
   bool same_claims(const SlotMap& other) const;
-  /// Lets go of its own table for the one of `other`, which must hold the same claims.
-  void share(const SlotMap& other) { table_ = other.table_; }
 
  private:
   struct Table {

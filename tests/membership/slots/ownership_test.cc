@@ -581,18 +581,5 @@ TEST(OwnershipCommands, BumpEpochOnlyWhereItIsNotTheHighestAlready) {
   EXPECT_EQ(own.config_epoch(), 7u);
 }
 
-TEST(OwnershipCommands, ResetForgetsTheEpochsOnlyWhenHard) {
-  for (const bool hard : {false, true}) {
-    Ownership own(node(1), claiming(5, {{0, 9}}));
-    own.vote(6, node(2), node(3));
-    ASSERT_TRUE(own.set_migrating(3, node(2)).ok());
-    own.reset(hard);
-    EXPECT_TRUE(own.state().slots.empty() && own.state().migrating.empty());
-    EXPECT_EQ(own.current_epoch(), hard ? 0u : 6u);
-    EXPECT_EQ(own.state().last_vote_epoch, hard ? 0u : 6u);
-    EXPECT_EQ(own.map().covered(), 0u);
-  }
-}
-
 }  // namespace
 }  // namespace syntropy

@@ -232,8 +232,6 @@ TEST(SlotMap, CopiesShareOneTableUntilOneChanges) {
   a.set_claim(node(2), 2, {{0, 9}});
   EXPECT_NE(a.runs().data(), b.runs().data());
   ASSERT_TRUE(a.same_claims(b));
-  a.share(b);
-  EXPECT_EQ(a.runs().data(), b.runs().data());
 }
 
 TEST(SlotMapHint, HoldsInThisViewUntilTheClaimChangesHands) {
