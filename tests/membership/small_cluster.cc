@@ -16,7 +16,8 @@ MembershipOptions options() {
 
 }  // namespace
 
-SmallCluster::SmallCluster(size_t nodes, uint64_t seed) : random_(seed), nodes_(nodes) {
+SmallCluster::SmallCluster(size_t nodes, uint64_t seed)
+    : random_(seed), network_(wheel_, random_, {.max_delay_ms = 5}), nodes_(nodes) {
   const LineageId lineage = LineageId::random(random_);
   for (size_t i = 0; i < nodes; ++i) {
     Node& node = nodes_[i];
@@ -99,8 +100,7 @@ void SmallCluster::settle(size_t i) {
 }
 
 void SmallCluster::send(size_t from, size_t to, Message message) {
-  if (to >= nodes_.size() || cuts_.contains({std::min(from, to), std::max(from, to)})) return;
-  wheel_.add(now() + 1 + random_.below(5), {to, from, false, 0, std::move(message)});
+  if (to < nodes_.size()) network_.send(from, to, {to, from, false, 0, std::move(message)});
 }
 
 std::optional<size_t> SmallCluster::index_of(const NodeId& id) const {
@@ -152,7 +152,10 @@ void SmallCluster::set_clock(size_t i, HlcStamp clock) {
   settle(i);
 }
 
-void SmallCluster::cut(size_t a, size_t b) { cuts_.insert({std::min(a, b), std::max(a, b)}); }
+void SmallCluster::cut(size_t a, size_t b) {
+  network_.cut(a, b);
+  network_.cut(b, a);
+}
 
 bool SmallCluster::agreed() {
   std::optional<uint64_t> hash;

@@ -6,12 +6,12 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "membership/membership.h"
+#include "tools/simulate/lossy_network.h"
 #include "tools/simulate/time_wheel.h"
 
 namespace syntropy {
@@ -42,7 +42,7 @@ class SmallCluster {
   void set_clock(size_t i, HlcStamp clock);
   /// From now on no message passes between the two, in either direction.
   void cut(size_t a, size_t b);
-  void heal() { cuts_.clear(); }
+  void heal() { network_.heal(); }
 
   bool agreed();
   /// Every living node sees `owner` as the owner of `slot`.
@@ -76,8 +76,8 @@ class SmallCluster {
 
   SeededRandom random_;
   TimeWheel<Event> wheel_;
+  LossyNetwork<Event> network_;
   std::vector<Node> nodes_;
-  std::set<std::pair<size_t, size_t>> cuts_;
   MembershipReady ready_;
 };
 

@@ -7,7 +7,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kTurn = 4096;  // milliseconds
+constexpr TimeMs kStartMs = 1'000'000;
 constexpr size_t kFrameOverhead = 16;
 constexpr size_t kUrgentFanout = 4;
 constexpr TimeMs kUrgentDelayMs = 20;
@@ -67,7 +67,10 @@ struct DetectorSimulation::Node {
 };
 
 DetectorSimulation::DetectorSimulation(const SimOptions& options)
-    : options_(options), random_(options.seed), wheel_(kTurn) {
+    : options_(options),
+      random_(options.seed),
+      clock_(kStartMs),
+      network_(clock_, random_, {options.loss, options.min_delay, options.max_delay}) {
   for (size_t i = 0; i < options.nodes; ++i) ids_.push_back(NodeId::random(random_));
   // Primaries are the first by index; ids are random, so they are everywhere on the ring.
   std::sort(ids_.begin(), ids_.end());
@@ -77,14 +80,13 @@ DetectorSimulation::DetectorSimulation(const SimOptions& options)
     votes_.push_back(i < options.primaries);
     nodes_.push_back(std::make_unique<Node>(*this, options.seed * 1'000'003 + i));
   }
-  drained_ = now_;
   for (size_t i = 0; i < options.nodes; ++i) start(i);
 }
 
 DetectorSimulation::~DetectorSimulation() = default;
 
 void DetectorSimulation::note(uint64_t what) {
-  trace_ = (trace_ ^ what ^ now_) * 0x9E3779B97F4A7C15;
+  trace_ = (trace_ ^ what ^ now()) * 0x9E3779B97F4A7C15;
   trace_ ^= trace_ >> 29;
 }
 
@@ -100,8 +102,8 @@ void DetectorSimulation::start(size_t node) {
   config.node_timeout = options_.node_timeout;
   n.detector = std::make_unique<FailureDetector>(config, ids_[node], n.view, n.random);
   n.tick_at = BallotBox::kNever;
-  n.detector->start(now_);
-  schedule(now_ + random_.below(options_.gossip_interval), Alarm{Timer::kGossip, node, n.life});
+  n.detector->start(now());
+  clock_.add(now() + random_.below(options_.gossip_interval), Alarm{Timer::kGossip, node, n.life});
   after_step(node);
 }
 
@@ -129,7 +131,7 @@ void DetectorSimulation::restart(size_t node, bool old_disk) {
 }
 
 void DetectorSimulation::pause(size_t node, TimeMs time) {
-  nodes_[node]->paused_until = now_ + time;
+  nodes_[node]->paused_until = now() + time;
 }
 
 void DetectorSimulation::set_known(size_t view, size_t member, bool known) {
@@ -138,9 +140,9 @@ void DetectorSimulation::set_known(size_t view, size_t member, bool known) {
   n.view.set_known(member, known);
   if (n.detector == nullptr) return;
   if (known) {
-    n.detector->member_added(ids_[member], now_);
+    n.detector->member_added(ids_[member], now());
   } else {
-    n.detector->member_removed(ids_[member], now_);
+    n.detector->member_removed(ids_[member], now());
   }
   after_step(view);
 }
@@ -149,7 +151,7 @@ void DetectorSimulation::set_votes(size_t member, bool votes) {
   votes_[member] = votes;
   for (size_t i = 0; i < nodes_.size(); ++i) {
     if (!up(i)) continue;
-    detector(i).electorate_changed({&ids_[member], 1}, now_);
+    detector(i).electorate_changed({&ids_[member], 1}, now());
     after_step(i);
   }
 }
@@ -169,37 +171,17 @@ void DetectorSimulation::forget_history() {
   ballot_bytes_ = 0;
 }
 
-void DetectorSimulation::schedule(TimeMs at, Event event) {
-  at = std::max(at, now_);
-  if (at < drained_ + kTurn) {
-    wheel_[at % kTurn].push_back(std::move(event));
-  } else {
-    later_.emplace(at, std::move(event));
-  }
-}
-
 void DetectorSimulation::run_until(TimeMs time) {
-  for (; drained_ <= time; ++drained_) {
-    now_ = drained_;
-    while (!later_.empty() && later_.begin()->first < drained_ + kTurn) {
-      auto first = later_.extract(later_.begin());
-      wheel_[first.key() % kTurn].push_back(std::move(first.mapped()));
-    }
-    std::vector<Event>& due = wheel_[drained_ % kTurn];
-    for (size_t i = 0; i < due.size(); ++i) {
-      const Event event = std::move(due[i]);  // handling one may add more to the same moment
-      std::visit([this](const auto& e) { handle(e); }, event);
-    }
-    due.clear();
+  while (const std::optional<Event> event = clock_.take(time)) {
+    std::visit([this](const auto& e) { handle(e); }, *event);
   }
-  now_ = time;
 }
 
 void DetectorSimulation::handle(const Deliver& event) {
   Node& to = *nodes_[event.to];
   if (to.detector == nullptr || to.life != event.life) return;
-  if (now_ < to.paused_until) {
-    if (to.waiting.empty()) schedule(to.paused_until, Alarm{Timer::kTick, event.to, to.life});
+  if (now() < to.paused_until) {
+    if (to.waiting.empty()) clock_.add(to.paused_until, Alarm{Timer::kTick, event.to, to.life});
     to.waiting.emplace_back(event);
     return;
   }
@@ -221,7 +203,7 @@ void DetectorSimulation::deliver(const Deliver& event) {
   Node& to = *nodes_[event.to];
   note(event.from << 20 | event.to);
   if (const auto* message = std::get_if<DetectorMessage>(&event.message)) {
-    to.detector->step(ids_[event.from], *message, now_);
+    to.detector->step(ids_[event.from], *message, now());
   } else {
     hear_rumour(event.to, event.from, *std::get<std::shared_ptr<const Rumour>>(event.message));
   }
@@ -231,22 +213,22 @@ void DetectorSimulation::deliver(const Deliver& event) {
 void DetectorSimulation::handle(const Alarm& alarm) {
   Node& n = *nodes_[alarm.node];
   if (n.detector == nullptr || n.life != alarm.life) return;
-  if (now_ < n.paused_until) {
-    schedule(n.paused_until, alarm);
+  if (now() < n.paused_until) {
+    clock_.add(n.paused_until, alarm);
     return;
   }
   catch_up(n);
   switch (alarm.timer) {
     case Timer::kTick:
-      if (now_ < n.tick_at) return;
+      if (now() < n.tick_at) return;
       n.tick_at = BallotBox::kNever;
-      n.detector->tick(now_);
+      n.detector->tick(now());
       after_step(alarm.node);
       break;
     case Timer::kGossip: {
       const size_t peer = random_.below(nodes_.size());
       if (peer != alarm.node) transmit(alarm.node, peer, all_known(alarm.node, true));
-      schedule(now_ + options_.gossip_interval, alarm);
+      clock_.add(now() + options_.gossip_interval, alarm);
       break;
     }
     case Timer::kUrgent: {
@@ -270,10 +252,10 @@ void DetectorSimulation::after_step(size_t node) {
   if (n.detector->has_ready()) take_ready(node);
   const TimeMs due = n.detector->next_deadline();
   if (due >= n.tick_at || due == BallotBox::kNever) return;
-  TimeMs at = std::max(due, now_);
+  TimeMs at = std::max(due, now());
   if (options_.tick_late_by > 0) at += random_.below(options_.tick_late_by + 1);
   n.tick_at = due;
-  schedule(at, Alarm{Timer::kTick, node, n.life});
+  clock_.add(at, Alarm{Timer::kTick, node, n.life});
 }
 
 void DetectorSimulation::take_ready(size_t node) {
@@ -283,13 +265,13 @@ void DetectorSimulation::take_ready(size_t node) {
   n.detector->take_ready(ready);
   for (const Suspect& failed : ready.failed) {
     const size_t subject = index_of(failed.subject);
-    failures_.push_back({now_, node, subject});
+    failures_.push_back({now(), node, subject});
     note(subject + 7);
     if (catching_up_ || subject == node || !up(subject)) continue;
-    if (detector(subject).may_serve(now_)) ++unsafe_;
+    if (detector(subject).may_serve(now())) ++unsafe_;
   }
   for (const NodeId& refuted : ready.refuted) {
-    refutations_.push_back({now_, node, index_of(refuted)});
+    refutations_.push_back({now(), node, index_of(refuted)});
   }
   if (ready.suspects.has_value()) published_[node].suspects = *ready.suspects;
   if (ready.raise_incarnation.has_value()) {
@@ -306,27 +288,21 @@ void DetectorSimulation::take_ready(size_t node) {
   }
   const bool raised = ready.raise_incarnation.has_value();
   std::swap(ready, ready_);
-  if (raised) n.detector->incarnation_changed(ids_[node], now_);
+  if (raised) n.detector->incarnation_changed(ids_[node], now());
   if (n.detector->has_ready()) take_ready(node);
 }
 
 void DetectorSimulation::transmit(
     size_t from, size_t to, std::variant<DetectorMessage, std::shared_ptr<const Rumour>> message) {
-  if (cut_ && cut_(from, to)) return;
+  if (network_.is_cut(from, to)) return;
   Node& target = *nodes_[to];
   if (target.detector == nullptr) {
     if (target.host_answers && random_.one_in(1 + kReconnectMs / options_.max_delay)) {
-      detector(from).unreachable(ids_[to], now_);
+      detector(from).unreachable(ids_[to], now());
     }
     return;
   }
-  if (options_.loss > 0 &&
-      random_.below(1'000'000) < static_cast<uint64_t>(options_.loss * 1'000'000)) {
-    return;
-  }
-  const TimeMs delay =
-      options_.min_delay + random_.below(options_.max_delay - options_.min_delay + 1);
-  schedule(now_ + delay, Deliver{from, to, target.life, std::move(message)});
+  network_.send(from, to, Deliver{from, to, target.life, std::move(message)});
 }
 
 void DetectorSimulation::publish(size_t node) {
@@ -364,15 +340,15 @@ void DetectorSimulation::apply(size_t node, size_t owner,
   n.urgent.push_back(owner);
   if (!n.urgent_timer) {
     n.urgent_timer = true;
-    schedule(now_ + (owner == node ? 0 : kUrgentDelayMs), Alarm{Timer::kUrgent, node, n.life});
+    clock_.add(now() + (owner == node ? 0 : kUrgentDelayMs), Alarm{Timer::kUrgent, node, n.life});
   }
   if (owner == node) return;
   uint64_t& incarnation = n.view.incarnations[owner];
   if (entry->incarnation > incarnation) {
     incarnation = entry->incarnation;
-    n.detector->incarnation_changed(ids_[owner], now_);
+    n.detector->incarnation_changed(ids_[owner], now());
   }
-  n.detector->suspects_changed(ids_[owner], entry->suspects, now_);
+  n.detector->suspects_changed(ids_[owner], entry->suspects, now());
 }
 
 }  // namespace syntropy

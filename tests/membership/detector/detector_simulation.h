@@ -20,6 +20,8 @@
 
 #include "membership/detector/failure_detector.h"
 #include "storage/base/random.h"
+#include "tools/simulate/lossy_network.h"
+#include "tools/simulate/time_wheel.h"
 
 namespace syntropy {
 
@@ -46,10 +48,10 @@ class DetectorSimulation {
   explicit DetectorSimulation(const SimOptions& options);
   ~DetectorSimulation();
 
-  TimeMs now() const { return now_; }
+  TimeMs now() const { return clock_.now_ms(); }
   size_t size() const { return nodes_.size(); }
   void run_until(TimeMs time);
-  void run_for(TimeMs time) { run_until(now_ + time); }
+  void run_for(TimeMs time) { run_until(now() + time); }
 
   /// The process is gone; others get `refused` told at once if `host_answers`.
   void kill(size_t node, bool host_answers = false);
@@ -57,10 +59,12 @@ class DetectorSimulation {
   void restart(size_t node, bool old_disk = false);
   /// SIGSTOP: messages wait, nothing runs.
   void pause(size_t node, TimeMs time);
-  /// True: messages from the first to the second are lost.
-  void set_cut(std::function<bool(size_t from, size_t to)> cut) { cut_ = std::move(cut); }
-  void heal() { cut_ = nullptr; }
-  void set_loss(double loss) { options_.loss = loss; }
+  /// True: messages from the first to the second are lost. Ends the cut before.
+  void set_cut(std::function<bool(size_t from, size_t to)> cut) {
+    network_.heal();
+    network_.cut(std::move(cut));
+  }
+  void heal() { network_.heal(); }
   /// The node's view has (or hasn't) this member.
   void set_known(size_t view, size_t member, bool known);
   void set_votes(size_t member, bool votes);
@@ -69,7 +73,7 @@ class DetectorSimulation {
   FailureDetector& detector(size_t node);
   const NodeId& id(size_t node) const { return ids_[node]; }
   Liveness liveness(size_t view, size_t node) { return detector(view).liveness(ids_[node]); }
-  bool may_serve(size_t node) { return up(node) && detector(node).may_serve(now_); }
+  bool may_serve(size_t node) { return up(node) && detector(node).may_serve(now()); }
   uint64_t incarnation(size_t node) const { return published_[node].incarnation; }
   const std::vector<Suspect>& suspects(size_t node) const { return published_[node].suspects; }
   /// Every running view says this of `node`, itself apart.
@@ -115,7 +119,6 @@ class DetectorSimulation {
   class View;
   struct Node;
 
-  void schedule(TimeMs at, Event event);
   void handle(const Deliver& deliver);
   void handle(const Alarm& alarm);
   void deliver(const Deliver& deliver);
@@ -134,16 +137,13 @@ class DetectorSimulation {
 
   SimOptions options_;
   SeededRandom random_;
-  TimeMs now_ = 1'000'000;
-  TimeMs drained_ = 0;
-  std::vector<std::vector<Event>> wheel_;  // by milliseconds, one turn ahead
-  std::multimap<TimeMs, Event> later_;     // beyond the turn
-  std::vector<NodeId> ids_;                // ascending
+  TimeWheel<Event> clock_;
+  LossyNetwork<Event> network_;
+  std::vector<NodeId> ids_;  // ascending
   std::unordered_map<NodeId, size_t> index_;
   std::vector<bool> votes_;
   std::vector<Published> published_;
   std::vector<std::unique_ptr<Node>> nodes_;
-  std::function<bool(size_t, size_t)> cut_;
   FailureDetector::Ready ready_;
   std::vector<Decision> failures_;
   std::vector<Decision> refutations_;

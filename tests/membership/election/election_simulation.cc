@@ -1,6 +1,7 @@
 #include "tests/membership/election/election_simulation.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "tests/membership/slots/slots_support.h"
 
@@ -53,7 +54,7 @@ struct ElectionSimulation::SimNode final : ElectionView {
   std::map<NodeId, TimeMs> unreachable_since;
   TimeMs first_failed_at = UINT64_MAX;  // when somebody first held this node for FAIL
   TimeMs disk_busy_until = 0;
-  const TimeMs* now = nullptr;
+  const TimeWheel<Event>* clock = nullptr;
   bool ignores_rank = false;
 
   NodeId primary_of(const NodeId& node) const override {
@@ -73,7 +74,7 @@ struct ElectionSimulation::SimNode final : ElectionView {
     return replicas;
   }
   OwnReplication own_replication() const override {
-    return {lineage, offset, true, *now - heard_primary_at};
+    return {lineage, offset, true, clock->now_ms() - heard_primary_at};
   }
   LineageId lineage_of(const NodeId& node) const override {
     const auto at = records.find(node);
@@ -82,9 +83,12 @@ struct ElectionSimulation::SimNode final : ElectionView {
 };
 
 ElectionSimulation::ElectionSimulation(uint64_t seed, const SimulationOptions& options)
-    : options_(options), random_(seed) {
+    : options_(options),
+      random_(seed),
+      network_(clock_, random_,
+               {options.loss_permille / 1000.0, options.min_delay, options.max_delay,
+                options.duplicate_permille / 1000.0}) {
   const size_t count = options.primaries * (1 + options.replicas);
-  cut_.assign(count, std::vector<bool>(count, false));
   // Ids in a random order, so that no rule can lean on the numbers.
   std::vector<uint32_t> numbers(count);
   for (uint32_t i = 0; i < count; ++i) numbers[i] = i;
@@ -93,7 +97,7 @@ ElectionSimulation::ElectionSimulation(uint64_t seed, const SimulationOptions& o
     auto made = std::make_unique<SimNode>();
     made->index = i;
     made->id = node(numbers[i]);
-    made->now = &now_;
+    made->clock = &clock_;
     made->ignores_rank = options.mutant == Mutant::kIgnoresRank;
     nodes_.push_back(std::move(made));
   }
@@ -119,8 +123,8 @@ ElectionSimulation::ElectionSimulation(uint64_t seed, const SimulationOptions& o
       receive_record(*a, b->own);
     }
   }
-  at(kTickMs, [this] { world_tick(); });
-  if (options.faults) at(kFaultMs, [this] { fault(); });
+  clock_.add(kTickMs, [this] { world_tick(); });
+  if (options.faults) clock_.add(kFaultMs, [this] { fault(); });
 }
 
 ElectionSimulation::~ElectionSimulation() = default;
@@ -136,26 +140,18 @@ size_t ElectionSimulation::index_of(const NodeId& id) const {
   return SIZE_MAX;
 }
 
-void ElectionSimulation::at(TimeMs time, std::function<void()> run) {
-  queue_.push({std::max(time, now_), ++events_, std::move(run)});
-}
-
 void ElectionSimulation::run_until(TimeMs time) {
-  while (!queue_.empty() && queue_.top().at <= time && violation_.empty()) {
-    Event event = queue_.top();
-    queue_.pop();
-    now_ = event.at;
-    event.run();
+  while (const std::optional<Event> event = clock_.take(time)) {
+    if (violation_.empty()) (*event)();
   }
-  now_ = std::max(now_, time);
 }
 
 void ElectionSimulation::violate(const std::string& what) {
-  if (violation_.empty()) violation_ = "at " + std::to_string(now_) + " ms: " + what;
+  if (violation_.empty()) violation_ = "at " + std::to_string(now()) + " ms: " + what;
 }
 
 bool ElectionSimulation::reaches(size_t from, size_t to) const {
-  return nodes_[from]->up && nodes_[to]->up && !cut_[from][to];
+  return nodes_[from]->up && nodes_[to]->up && !network_.is_cut(from, to);
 }
 
 void ElectionSimulation::start(SimNode& node) {
@@ -167,8 +163,8 @@ void ElectionSimulation::start(SimNode& node) {
   node.primary = node.stored_primary = node.disk_primary;
   node.paused = false;
   node.manual = false;
-  node.heard_primary_at = now_;
-  node.disk_busy_until = now_;
+  node.heard_primary_at = now();
+  node.disk_busy_until = now();
   node.random = std::make_unique<SeededRandom>(random_.next());
   node.election.reset();
   node.ownership = std::make_unique<Ownership>(node.id, node.disk);
@@ -189,10 +185,8 @@ void ElectionSimulation::restart(size_t index) {
   if (!nodes_[index]->up) start(*nodes_[index]);
 }
 
-void ElectionSimulation::cut(size_t from, size_t to, bool cut) { cut_[from][to] = cut; }
-
 void ElectionSimulation::heal() {
-  for (auto& row : cut_) row.assign(row.size(), false);
+  network_.heal();
   for (auto& node : nodes_) restart(node->index);
 }
 
@@ -205,7 +199,7 @@ TimeMs ElectionSimulation::failed_at(size_t index) const { return nodes_[index]-
 
 Status ElectionSimulation::fail_over(size_t index, FailoverMode mode) {
   SimNode& node = *nodes_[index];
-  const Status status = node.election->start_manual(mode, now_);
+  const Status status = node.election->start_manual(mode, now());
   if (status.ok()) {
     node.manual = mode == FailoverMode::kDefault;
     node.manual_life = nodes_[index_of(node.primary)]->life;
@@ -222,14 +216,14 @@ void ElectionSimulation::pump(SimNode& node) {
     const bool again = ownership.view_changed || ownership.follow || !election.events.empty();
     obey(node, std::move(ownership), std::move(election));
     if (!again) break;
-    node.election->tick(now_);
+    node.election->tick(now());
   }
   const TimeMs next = std::min(node.election->next_deadline(), node.ownership->next_deadline());
   if (next == UINT64_MAX) return;
-  at(std::max(next, now_ + 1), [this, &node, life = node.life] {
+  clock_.add(std::max(next, now() + 1), [this, &node, life = node.life] {
     if (node.life != life) return;
-    node.ownership->tick(now_);
-    node.election->tick(now_);
+    node.ownership->tick(now());
+    node.election->tick(now());
     pump(node);
   });
 }
@@ -240,7 +234,7 @@ void ElectionSimulation::obey(SimNode& node, OwnershipReady ownership, ElectionR
     become_replica(node, ownership.follow);
   }
   if (election.pause_writes_until != 0) {
-    at(now_ + random_.below(4), [this, &node, life = node.life] {
+    clock_.add(now() + random_.below(4), [this, &node, life = node.life] {
       if (node.life != life) return;
       node.paused = options_.mutant != Mutant::kWritesOn;
       node.election->writes_paused(node.lineage, node.offset);
@@ -249,7 +243,7 @@ void ElectionSimulation::obey(SimNode& node, OwnershipReady ownership, ElectionR
   }
   if (election.resume_writes) node.paused = false;
 
-  const TimeMs ready_at = std::max(now_, node.disk_busy_until);
+  const TimeMs ready_at = std::max(now(), node.disk_busy_until);
   TimeMs sent_at = ready_at;
   if (ownership.persist || node.stored_primary != node.primary) {
     node.stored_primary = node.primary;
@@ -258,10 +252,10 @@ void ElectionSimulation::obey(SimNode& node, OwnershipReady ownership, ElectionR
     if (options_.faults && random_.one_in(40)) sent_at += 200;
     store(node, sent_at);
   }
-  if (options_.mutant == Mutant::kSendsBeforeStore) sent_at = now_;
+  if (options_.mutant == Mutant::kSendsBeforeStore) sent_at = now();
   SlotsFact claim = node.ownership->claim();
   if (options_.mutant == Mutant::kKeepsLostSlots && claim.slots.empty()) claim = node.own->claim;
-  at(sent_at, [this, &node, life = node.life, claim, sends = std::move(election.send)] {
+  clock_.add(sent_at, [this, &node, life = node.life, claim, sends = std::move(election.send)] {
     if (node.life != life) return;
     const NodeId primary = node.ownership->state().slots.empty() ? node.primary : NodeId();
     if (node.own->claim != claim || node.own->primary != primary) {
@@ -282,7 +276,7 @@ void ElectionSimulation::store(SimNode& node, TimeMs done_at) {
     state.voted_for = node.disk.voted_for;
     state.current_epoch = node.disk.current_epoch;
   }
-  at(done_at, [this, &node, life = node.life, state, primary = node.primary] {
+  clock_.add(done_at, [this, &node, life = node.life, state, primary = node.primary] {
     if (node.life != life) return;
     const Result<OwnershipState> stored = decode_ownership_state(encode(state));
     if (!stored.ok() || !(*stored == state)) violate("a state doesn't come back from its bytes");
@@ -305,7 +299,7 @@ void ElectionSimulation::on_event(SimNode& node, const ElectionEvent& event) {
     violate("epoch " + std::to_string(event.epoch) + " won by " + std::to_string(node.index) +
             " and by " + std::to_string(index_of(winner->second)));
   }
-  wins_.push_back({now_, node.index, event.epoch, over, node.offset});
+  wins_.push_back({now(), node.index, event.epoch, over, node.offset});
   if (node.manual) check_manual_win(node, *nodes_[over]);
   node.manual = false;
   node.primary = NodeId();
@@ -326,7 +320,7 @@ void ElectionSimulation::check_manual_win(const SimNode& winner, const SimNode& 
 void ElectionSimulation::become_replica(SimNode& node, const NodeId& primary) {
   node.primary = primary;
   node.paused = false;
-  node.heard_primary_at = now_;
+  node.heard_primary_at = now();
   node.ownership->set_primary(primary);
 }
 
@@ -345,33 +339,28 @@ void ElectionSimulation::transmit(SimNode& from, const NodeId& to, const Electio
               std::to_string(vote->epoch));
     }
     // The worst moment for a voter to lose its memory.
-    if (options_.faults && now_ < options_.faults_until && random_.one_in(30)) {
-      at(now_, [this, &from] { crash(from.index); });
-      at(now_ + random_.below(20), [this, &from] { restart(from.index); });
+    if (options_.faults && now() < options_.faults_until && random_.one_in(30)) {
+      clock_.add(now(), [this, &from] { crash(from.index); });
+      clock_.add(now() + random_.below(20), [this, &from] { restart(from.index); });
     }
   }
   const size_t target = index_of(to);
   if (target == SIZE_MAX) return;
-  for (int copies = random_.below(1000) < options_.duplicate_permille ? 2 : 1; copies > 0;
-       --copies) {
-    if (random_.below(1000) < options_.loss_permille) continue;
-    const TimeMs delay =
-        options_.min_delay + random_.below(options_.max_delay - options_.min_delay + 1);
-    at(now_ + delay, [this, source = from.index, target, sent] { deliver(source, target, sent); });
-    if (vote != nullptr && options_.mutant == Mutant::kCountsTwice) {
-      const size_t other = (from.index + 1) % options_.primaries;
-      at(now_ + delay, [this, other, target, sent] {
-        if (!nodes_[target]->up) return;
-        nodes_[target]->election->step(nodes_[other]->id, sent, now_);
-        pump(*nodes_[target]);
-      });
-    }
-  }
+  network_.send(from.index, target,
+                [this, source = from.index, target, sent] { deliver(source, target, sent); });
+  if (vote == nullptr || options_.mutant != Mutant::kCountsTwice) return;
+  // The false vote is the candidate's own mistake, so no cut stops it.
+  const size_t other = (from.index + 1) % options_.primaries;
+  clock_.add(now() + options_.max_delay, [this, other, target, sent] {
+    if (!nodes_[target]->up) return;
+    nodes_[target]->election->step(nodes_[other]->id, sent, now());
+    pump(*nodes_[target]);
+  });
 }
 
 void ElectionSimulation::deliver(size_t from, size_t to, const ElectionMessage& message) {
-  if (!nodes_[to]->up || cut_[from][to]) return;
-  nodes_[to]->election->step(nodes_[from]->id, message, now_);
+  if (!nodes_[to]->up || network_.is_cut(from, to)) return;
+  nodes_[to]->election->step(nodes_[from]->id, message, now());
   pump(*nodes_[to]);
 }
 
@@ -382,15 +371,13 @@ void ElectionSimulation::write_record(SimNode& node, const SlotsFact& claim,
 }
 
 void ElectionSimulation::push(SimNode& from, size_t to, std::vector<RecordPtr> news) {
-  if (to == from.index || random_.below(1000) < options_.loss_permille) return;
-  const TimeMs delay =
-      options_.min_delay + random_.below(options_.max_delay - options_.min_delay + 1);
-  at(now_ + delay, [this, source = from.index, to, news = std::move(news)] {
-    if (!nodes_[to]->up || cut_[source][to]) return;
+  if (to == from.index) return;
+  network_.send(from.index, to, [this, source = from.index, to, news = std::move(news)] {
+    if (!nodes_[to]->up || network_.is_cut(source, to)) return;
     bool changed = false;
     for (const RecordPtr& record : news) changed |= receive_record(*nodes_[to], record);
     if (!changed) return;
-    nodes_[to]->election->tick(now_);
+    nodes_[to]->election->tick(now());
     pump(*nodes_[to]);
   });
 }
@@ -407,7 +394,7 @@ bool ElectionSimulation::receive_record(SimNode& node, const RecordPtr& record) 
   RecordPtr& known = node.records[record->id];
   if (known != nullptr && record->version <= known->version) return false;
   known = record;
-  node.ownership->set_claim(record->id, record->claim, now_ + kLingerMs);
+  node.ownership->set_claim(record->id, record->claim, now() + kLingerMs);
   // A replica of a replica follows the primary of both.
   if (node.primary == record->id && record->primary && record->primary != node.id) {
     become_replica(node, record->primary);
@@ -424,10 +411,10 @@ void ElectionSimulation::world_tick() {
       write_record(*node, node->own->claim, node->own->primary);
       gossip(*node);
     }
-    node->election->tick(now_);
+    node->election->tick(now());
     pump(*node);
   }
-  at(now_ + kTickMs, [this] { world_tick(); });
+  clock_.add(now() + kTickMs, [this] { world_tick(); });
 }
 
 void ElectionSimulation::replicate(SimNode& node) {
@@ -437,7 +424,7 @@ void ElectionSimulation::replicate(SimNode& node) {
   }
   const size_t primary = index_of(node.primary);
   if (!reaches(primary, node.index) || nodes_[primary]->primary) return;
-  node.heard_primary_at = now_;
+  node.heard_primary_at = now();
   // Behind now and then.
   if (!options_.faults || random_.one_in(3)) return;
   node.lineage = nodes_[primary]->lineage;
@@ -452,50 +439,49 @@ void ElectionSimulation::watch(SimNode& node) {
     const bool alive = reaches(other->index, node.index) && reaches(node.index, other->index);
     if (alive) {
       node.unreachable_since.erase(other->id);
-      if (!options_.faults || now_ >= options_.faults_until || !random_.one_in(3)) {
+      if (!options_.faults || now() >= options_.faults_until || !random_.one_in(3)) {
         node.fail.erase(other->id);
       }
       if (map.owns_slots(other->id)) ++reachable;
     } else {
-      node.unreachable_since.emplace(other->id, now_ + random_.below(3 * kTickMs));
+      node.unreachable_since.emplace(other->id, now() + random_.below(3 * kTickMs));
     }
   }
   for (const auto& [id, since] : node.unreachable_since) {
-    if (now_ < since + kNodeTimeout || 2 * reachable <= map.owner_count()) continue;
+    if (now() < since + kNodeTimeout || 2 * reachable <= map.owner_count()) continue;
     if (node.fail.insert(id).second) {
       SimNode& gone = *nodes_[index_of(id)];
-      gone.first_failed_at = std::min(gone.first_failed_at, now_);
+      gone.first_failed_at = std::min(gone.first_failed_at, now());
     }
   }
 }
 
 void ElectionSimulation::fault() {
-  if (now_ >= options_.faults_until) return;
+  if (now() >= options_.faults_until) return;
   const size_t a = random_.below(nodes_.size());
   const size_t b = random_.below(nodes_.size());
   switch (random_.below(8)) {
     case 0:
       crash(a);
-      at(now_ + random_.below(3000), [this, a] { restart(a); });
+      clock_.add(now() + random_.below(3000), [this, a] { restart(a); });
       break;
     case 1:  // both at once
       crash(a);
       crash(b);
-      at(now_ + random_.below(3000), [this, a, b] { restart(a), restart(b); });
+      clock_.add(now() + random_.below(3000), [this, a, b] { restart(a), restart(b); });
       break;
     case 2:
-      cut_[a][b] = true;
+      network_.cut(a, b);
       break;
     case 3: {  // two halves
       std::vector<bool> side;
       for (size_t i = 0; i < nodes_.size(); ++i) side.push_back(random_.one_in(3));
-      for (size_t i = 0; i < nodes_.size(); ++i) {
-        for (size_t j = 0; j < nodes_.size(); ++j) cut_[i][j] = side[i] != side[j];
-      }
+      network_.heal();
+      network_.cut([side](size_t from, size_t to) { return side[from] != side[to]; });
       break;
     }
     case 4:
-      for (auto& row : cut_) row.assign(row.size(), false);
+      network_.heal();
       break;
     case 5:  // false FAIL in many views
       for (auto& node : nodes_) {
@@ -507,7 +493,7 @@ void ElectionSimulation::fault() {
         (void)fail_over(a, random_.one_in(3) ? FailoverMode::kForce : FailoverMode::kDefault).ok();
       }
   }
-  at(now_ + 1 + random_.below(2 * kFaultMs), [this] { fault(); });
+  clock_.add(now() + 1 + random_.below(2 * kFaultMs), [this] { fault(); });
 }
 
 std::string ElectionSimulation::check_settled() const {

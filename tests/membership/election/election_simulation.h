@@ -14,13 +14,14 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <queue>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "membership/election/election.h"
 #include "storage/base/random.h"
+#include "tools/simulate/lossy_network.h"
+#include "tools/simulate/time_wheel.h"
 
 namespace syntropy::testing {
 
@@ -69,11 +70,11 @@ class ElectionSimulation {
   size_t size() const { return nodes_.size(); }
   size_t replica(size_t primary, size_t which) const;
   void run_until(TimeMs time);
-  TimeMs now() const { return now_; }
+  TimeMs now() const { return clock_.now_ms(); }
 
   void crash(size_t node);
   void restart(size_t node);
-  void cut(size_t from, size_t to, bool cut);
+  void cut(size_t from, size_t to) { network_.cut(from, to); }
   void heal();
   void set_offset(size_t node, uint64_t offset);
   Status fail_over(size_t node, FailoverMode mode);
@@ -91,16 +92,8 @@ class ElectionSimulation {
   struct Record;
   using RecordPtr = std::shared_ptr<const Record>;
   struct SimNode;
-  struct Event {
-    TimeMs at;
-    uint64_t order;
-    std::function<void()> run;
-    bool operator<(const Event& other) const {
-      return at != other.at ? at > other.at : order > other.order;
-    }
-  };
+  using Event = std::function<void()>;
 
-  void at(TimeMs time, std::function<void()> run);
   void violate(const std::string& what);
   bool reaches(size_t from, size_t to) const;
   void start(SimNode& node);
@@ -124,12 +117,10 @@ class ElectionSimulation {
 
   SimulationOptions options_;
   SeededRandom random_;
-  TimeMs now_ = 0;
-  uint64_t events_ = 0;
+  TimeWheel<Event> clock_;
+  LossyNetwork<Event> network_;
   uint64_t versions_ = 0;
-  std::priority_queue<Event> queue_;
   std::vector<std::unique_ptr<SimNode>> nodes_;
-  std::vector<std::vector<bool>> cut_;  // [from][to]
   std::map<std::pair<NodeId, uint64_t>, NodeId> votes_;
   std::map<uint64_t, NodeId> winners_;
   std::vector<SimulatedWin> wins_;

@@ -141,8 +141,8 @@ TEST(ElectionSimulation, MinorityElectsNobody) {
     for (const size_t a : side) {
       for (size_t b = 0; b < simulation.size(); ++b) {
         if (std::count(side.begin(), side.end(), b) > 0) continue;
-        simulation.cut(a, b, true);
-        simulation.cut(b, a, true);
+        simulation.cut(a, b);
+        simulation.cut(b, a);
       }
     }
     simulation.run_until(10'000);

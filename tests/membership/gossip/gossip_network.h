@@ -6,22 +6,22 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <queue>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "membership/gossip/gossip.h"
 #include "storage/base/random.h"
+#include "tools/simulate/lossy_network.h"
+#include "tools/simulate/time_wheel.h"
 
 namespace syntropy {
 
 struct GossipNetworkOptions {
   size_t nodes = 100;
   uint64_t seed = 1;
-  uint32_t loss_percent = 0;
-  TimeMs min_delay_ms = 1;
-  TimeMs max_delay_ms = 50;
+  NetworkModel network;
   /// All nodes know all from the start; if not, each knows itself alone.
   bool agreed = true;
   GossipOptions gossip;
@@ -30,7 +30,7 @@ struct GossipNetworkOptions {
 class GossipNetwork {
  public:
   explicit GossipNetwork(const GossipNetworkOptions& options)
-      : options_(options), random_(options.seed) {
+      : options_(options), random_(options.seed), network_(clock_, random_, options.network) {
     for (size_t i = 0; i < options.nodes; ++i) ids_.push_back(NodeId::random(random_));
     MemberList view;
     for (size_t i = 0; i < options.nodes; ++i) {
@@ -50,7 +50,6 @@ class GossipNetwork {
       }
     }
     on_change = [](size_t, const MemberChange&) {};
-    can_reach = [](size_t, size_t) { return true; };
     scheduled_.assign(options.nodes, ~TimeMs{0});
     for (size_t i = 0; i < options.nodes; ++i) collect(i);
   }
@@ -59,11 +58,14 @@ class GossipNetwork {
   Gossip& node(size_t i) { return *nodes_[i]; }
   const NodeId& id(size_t i) const { return ids_[i]; }
   size_t index(const NodeId& id) const { return index_.at(id); }
-  TimeMs now() const { return now_; }
+  TimeMs now() const { return clock_.now_ms(); }
+  /// Messages are lost on the links for which `links` is true, until heal().
+  void cut(std::function<bool(size_t from, size_t to)> links) { network_.cut(std::move(links)); }
+  void heal() { network_.heal(); }
 
   /// A node's restart. `view` is what it has on disk.
   void replace(size_t i, const MemberList& view) {
-    nodes_[i] = std::make_unique<Gossip>(options_.gossip, ids_[i], random_, now_);
+    nodes_[i] = std::make_unique<Gossip>(options_.gossip, ids_[i], random_, now());
     nodes_[i]->start_with(view);
     collect(i);
   }
@@ -78,12 +80,8 @@ class GossipNetwork {
       sent_bytes += bytes;
       ++messages;
       largest = std::max(largest, bytes);
-      if (random_.below(100) < options_.loss_percent || !can_reach(i, to)) continue;
-      received_bytes += bytes;
-      const TimeMs delay =
-          options_.min_delay_ms + random_.below(options_.max_delay_ms - options_.min_delay_ms + 1);
-      queue_.push({now_ + delay, ++sequence_, to, i,
-                   std::make_shared<GossipMessage>(std::move(send.message))});
+      auto message = std::make_shared<GossipMessage>(std::move(send.message));
+      if (network_.send(i, to, {to, i, std::move(message)})) received_bytes += bytes;
     }
     schedule(i);
   }
@@ -91,26 +89,19 @@ class GossipNetwork {
   /// Runs events up to `until`, or until `done()`. Returns whether it was done.
   bool run_until(
       TimeMs until, const std::function<bool()>& done = [] { return false; }) {
-    while (!queue_.empty() && queue_.top().time <= until) {
-      const Event event = queue_.top();
-      queue_.pop();
-      now_ = event.time;
+    while (const std::optional<Event> taken = clock_.take(until)) {
+      const Event& event = *taken;
       Gossip& node = *nodes_[event.node];
       if (event.message != nullptr) {
-        node.step(ids_[event.from], *event.message, now_);
+        node.step(ids_[event.from], *event.message, now());
       } else {
-        if (event.time != scheduled_[event.node]) continue;  // another deadline came in between
+        if (now() != scheduled_[event.node]) continue;  // another deadline came in between
         scheduled_[event.node] = ~TimeMs{0};
-        if (paused.count(event.node) != 0) {
-          schedule(event.node);
-          continue;
-        }
-        node.tick(now_);
+        node.tick(now());
       }
       collect(event.node);
       if (done()) return true;
     }
-    now_ = until;
     return done();
   }
 
@@ -122,8 +113,6 @@ class GossipNetwork {
   }
 
   std::function<void(size_t node, const MemberChange&)> on_change;
-  std::function<bool(size_t from, size_t to)> can_reach;
-  std::map<size_t, bool> paused;
   uint64_t sent_bytes = 0;
   uint64_t received_bytes = 0;
   uint64_t messages = 0;
@@ -133,14 +122,9 @@ class GossipNetwork {
 
  private:
   struct Event {
-    TimeMs time;
-    uint64_t sequence;
     size_t node;
     size_t from;
     std::shared_ptr<const GossipMessage> message;  // null: a tick
-    bool operator<(const Event& other) const {     // the queue's top is the greatest
-      return std::pair(time, sequence) > std::pair(other.time, other.sequence);
-    }
   };
 
   static std::shared_ptr<const std::string> address_of(size_t i) {
@@ -149,10 +133,10 @@ class GossipNetwork {
   }
 
   void schedule(size_t i) {
-    const TimeMs at = std::max(nodes_[i]->next_deadline(), now_ + (paused.count(i) != 0 ? 50 : 0));
+    const TimeMs at = std::max(nodes_[i]->next_deadline(), now());
     if (at >= scheduled_[i]) return;
     scheduled_[i] = at;
-    queue_.push({at, ++sequence_, i, i, nullptr});
+    clock_.add(at, {i, i, nullptr});
   }
 
   GossipNetworkOptions options_;
@@ -161,10 +145,9 @@ class GossipNetwork {
   std::map<NodeId, size_t> index_;
   std::vector<std::unique_ptr<Gossip>> nodes_;
   std::vector<TimeMs> scheduled_;
-  std::priority_queue<Event> queue_;
+  TimeWheel<Event> clock_;
+  LossyNetwork<Event> network_;
   GossipReady ready_;
-  uint64_t sequence_ = 0;
-  TimeMs now_ = 0;
 };
 
 }  // namespace syntropy

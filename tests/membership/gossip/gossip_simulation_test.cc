@@ -14,7 +14,7 @@ GossipNetworkOptions network(size_t nodes, uint32_t loss_percent,
                              GossipMode mode = GossipMode::kPushPull) {
   GossipNetworkOptions options;
   options.nodes = nodes;
-  options.loss_percent = loss_percent;
+  options.network.loss = loss_percent / 100.0;
   options.gossip.mode = mode;
   return options;
 }
@@ -175,7 +175,7 @@ TEST_P(Partitioned, HalvesThatChangedMuchAgreeAgainAfterHealing) {
   const auto [mode, loss] = GetParam();
   GossipNetwork net(network(120, loss, mode));
   net.run_until(1000);
-  net.can_reach = [](size_t a, size_t b) { return (a < 60) == (b < 60); };
+  net.cut([](size_t a, size_t b) { return (a < 60) != (b < 60); });
   for (size_t i = 0; i < net.size(); ++i) {
     net.node(i).set_own(EntryKey::kRole, "role " + std::to_string(i), net.now());
     net.node(i).set_own(EntryKey::kSlots, std::string(100, 's'), net.now());
@@ -184,7 +184,7 @@ TEST_P(Partitioned, HalvesThatChangedMuchAgreeAgainAfterHealing) {
   net.run_until(40'000);
   EXPECT_FALSE(net.all_equal());
   for (size_t i = 1; i < 60; ++i) EXPECT_EQ(net.node(i).hash(), net.node(0).hash());
-  net.can_reach = [](size_t, size_t) { return true; };
+  net.heal();
   const TimeMs healed = net.now();
   const TimeMs bound = mode == GossipMode::kPushPull ? 12'000 : 60'000;
   EXPECT_TRUE(net.run_until(healed + bound, [&] { return net.all_equal(); }));
@@ -200,9 +200,7 @@ INSTANTIATE_TEST_SUITE_P(
 TEST(GossipSimulation, AOneWayCutDoesNotKeepViewsApart) {
   GossipNetwork net(network(40, 0));
   // Nothing that half the nodes send to node 3 arrives, and nothing that node 5 sends to them.
-  net.can_reach = [](size_t a, size_t b) {
-    return !(b == 3 && a % 2 == 0) && !(a == 5 && b % 2 == 0);
-  };
+  net.cut([](size_t a, size_t b) { return (b == 3 && a % 2 == 0) || (a == 5 && b % 2 == 0); });
   net.run_until(500);
   for (size_t i = 0; i < net.size(); ++i) {
     net.node(i).set_own(EntryKey::kSoftware, "v" + std::to_string(i), net.now());
