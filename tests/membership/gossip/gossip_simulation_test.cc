@@ -14,7 +14,7 @@ GossipNetworkOptions network(size_t nodes, uint32_t loss_percent,
                              GossipMode mode = GossipMode::kPushPull) {
   GossipNetworkOptions options;
   options.nodes = nodes;
-  options.network.loss = loss_percent / 100.0;
+  options.loss_percent = loss_percent;
   options.gossip.mode = mode;
   return options;
 }
