@@ -11,7 +11,7 @@
 //
 // With *precise* reconciliation the peer is described by the version of each of its entries; then
 // entries can go in any order (newest or oldest first), at the price of a larger digest. It is here
-// for comparison (tests/membership/gossip/delta_test.cc, docs): gossip uses Scuttlebutt. A state that was
+// for comparison (`syntropy simulate --precise`): gossip uses Scuttlebutt. A state that was
 // fed precisely has holes below its max_version and must not be used for Scuttlebutt afterwards.
 //
 // Source: van Renesse, Dumitriu, Gough, Thomas, LADIS 2008, section 3 (orders: 3.2).

@@ -61,7 +61,7 @@ struct GossipOptions {
                         EntryKey::kSuspects, EntryKey::kForgotten, EntryKey::kJoined};
   /// Own entries of these keys are coalesced by flow control; others never wait.
   KeySet limited_keys = {EntryKey::kReplication, EntryKey::kLoad};
-  DeltaOrder order = DeltaOrder::kDepth;  // views are less stale (tests/membership/gossip/delta_test.cc)
+  DeltaOrder order = DeltaOrder::kDepth;  // views are less stale (`syntropy simulate --precise`)
   size_t max_delta_bytes = 32 << 10;
   size_t max_digest_bytes = 16 << 10;   // of the full digests of a deep exchange
   size_t small_digest_bytes = 1 << 10;  // a full digest up to this size goes before sums are asked
@@ -175,7 +175,6 @@ class Gossip {
   const MemberRecordPtr& own() const { return state_.own(); }
   /// Equal in two views that hold the same members at the same versions.
   uint64_t hash() const { return state_.hash(); }
-  const GossipState& state() const { return state_; }
   const GossipStats& stats() const { return stats_; }
   const FlowControl& flow() const { return flow_; }
 

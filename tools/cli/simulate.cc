@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tools/cli/commands.h"
+#include "tools/simulate/reconciliation_study.h"
 #include "tools/simulate/scale_study.h"
 
 namespace syntropy {
@@ -26,6 +27,7 @@ struct SimulateOptions {
   size_t deaths = 30;
   double watch = 0;
   bool push_pull_only = false;
+  bool precise = false;
   std::string svg;
 };
 
@@ -44,6 +46,10 @@ ScaleSpec spec_of(const SimulateOptions& options) {
 }
 
 int simulate(const SimulateOptions& options) {
+  if (options.precise) {
+    std::fputs(staleness_table(options.seed).c_str(), stdout);
+    return kExitOk;
+  }
   std::fputs(scale_table_head().c_str(), stdout);
   const std::vector<ScaleResult> results =
       run_scale_study(spec_of(options), [](const ScaleResult& result) {
@@ -91,7 +97,18 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
   command->add_flag("--push-pull-only", options->push_pull_only,
                     "Skip the push-only and pull-only modes");
   command->add_option("--svg", options->svg, "Write a chart to this file");
-  command->callback([options, exit_code] { *exit_code = simulate(*options); });
+  command->add_flag("--precise", options->precise,
+                    "Instead, compare how stale views get with Scuttlebutt and with precise "
+                    "reconciliation; takes only --seed");
+  command->callback([command, options, exit_code] {
+    for (const CLI::Option* given : command->parse_order()) {
+      const std::string name = given->get_name();
+      if (options->precise && name != "--precise" && name != "--seed") {
+        throw CLI::ExcludesError("--precise", name);
+      }
+    }
+    *exit_code = simulate(*options);
+  });
 }
 
 }  // namespace syntropy

@@ -33,6 +33,20 @@ def tree(directory):
     return found
 
 
+class Simulate(E2ETest):
+    def test_precise_compares_four_methods_under_two_budgets(self):
+        code, text, _ = run("simulate", "--precise")
+        self.assertEqual(code, 0)
+        names = [line.split(",")[0] for line in text.splitlines()[1:]]
+        self.assertEqual(names, ["Scuttlebutt", "Scuttlebutt", "precise", "precise"] * 2)
+        self.assertNotEqual(run("simulate", "--precise", "--seed", 2)[1], text)
+
+    def test_precise_refuses_options_that_it_would_ignore(self):
+        code, _, error = run("simulate", "--precise", "--nodes", 10)
+        self.assertGreater(code, 100)
+        self.assertIn("--precise excludes --nodes", error)
+
+
 class Help(E2ETest):
     def test_version(self):
         self.assertRegex(run("--version")[1], r"^syntropy \d+\.\d+\.\d+")

@@ -4,4 +4,5 @@ syntropy_test(
           scale_study_test.cc
           time_wheel_test.cc
           lossy_network_test.cc
+          reconciliation_study_test.cc
   LINK syntropy_simulate)
