@@ -143,10 +143,6 @@ Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_vie
   if (type == kUsersType) return on_users(from.id, payload);
   Result<Message> message = decode_message(type, payload);
   if (!message.ok()) return message.status();
-  if (options_.fault == ClusterFault::kDropGossip &&
-      std::holds_alternative<GossipMessage>(*message) && membership_->members().size() > 2) {
-    return Status();
-  }
   refresh(now());
   membership_->step(from.id, *message, from.address.host, now());
   obey_membership();
@@ -299,7 +295,7 @@ Status ClusterNode::commit_membership() {
       "the change can't be stored: it takes effect only if the disk recovers before a restart");
 }
 
-void ClusterNode::obey(MembershipReady& ready, TimeMs at) {
+void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {
     const Status stored = store();
@@ -332,8 +328,7 @@ void ClusterNode::obey(MembershipReady& ready, TimeMs at) {
   }
 }
 
-void ClusterNode::send(MembershipReady& ready) {
-  if (options_.fault == ClusterFault::kVoteForAll) vote_for_all(ready);
+void ClusterNode::send(const MembershipReady& ready) {
   for (const MembershipSend& send : ready.sends) {
     transport_.send(locate(send.to), static_cast<uint8_t>(message_type(send.message)),
                     encode_message(send.message));
@@ -341,14 +336,6 @@ void ClusterNode::send(MembershipReady& ready) {
   for (const MeetSend& meet : ready.meets) {
     transport_.send({NodeId(), {meet.host, meet.bus_port}},
                     static_cast<uint8_t>(MessageType::kMeet), encode_message(meet.message));
-  }
-}
-
-void ClusterNode::vote_for_all(MembershipReady& ready) {
-  for (MembershipSend& send : ready.sends) {
-    auto* election = std::get_if<ElectionMessage>(&send.message);
-    const auto* refusal = election == nullptr ? nullptr : std::get_if<VoteRefusal>(election);
-    if (refusal != nullptr) send.message = ElectionMessage(Vote{refusal->epoch});
   }
 }
 
@@ -362,7 +349,6 @@ Peer ClusterNode::locate(const NodeId& node) const {
 }
 
 Status ClusterNode::store() {
-  if (options_.fault == ClusterFault::kForgetState && started_) return Status();
   return states_.save(membership_->state(), joining_);
 }
 
@@ -481,7 +467,6 @@ void ClusterNode::publish_lease(TimeMs at) {
   health_log_.note(*membership_, health, gate().routing().get(), at,
                    options_.membership.detector.node_timeout);
   if (health == ClusterHealth::kCutOff || former_place_) until = 0;
-  if (options_.fault == ClusterFault::kServeForever) until = UINT64_MAX;
   if (until == 0 || until == UINT64_MAX) return gate().set_serve_until(until);
   // The gate is asked with the clock's time, whose zero may be another one than the transport's. When
   // the process is stopped between these two, the lease becomes shorter.

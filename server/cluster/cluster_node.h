@@ -50,16 +50,6 @@
 
 namespace syntropy {
 
-/// What a test breaks on purpose, to see that it is found (tests/simulation).
-enum class ClusterFault : uint8_t {
-  kNone,
-  kForgetState,   // sends without having stored
-  kServeForever,  // doesn't mind its lease
-  kVoteForAll,    // says yes to whomever it would refuse
-  kDropGossip,    // hears nothing of what others tell of third nodes
-  kHoldAtOnce,    // doesn't wait for what is under way before it gives slots away
-};
-
 struct ClusterNodeOptions {
   MembershipOptions membership;
   ReplicationDriver::Options replication;
@@ -81,7 +71,6 @@ struct ClusterNodeOptions {
   std::function<void(const Membership&, const Routing&)> rerouted;
   /// Asked once in a while.
   std::function<LoadFact()> load;
-  ClusterFault fault = ClusterFault::kNone;
 };
 
 class ClusterNode final : public Cluster, private TransportHandler {
@@ -153,9 +142,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
   Peer locate(const NodeId& node) const;
   void refresh(TimeMs at);
-  void obey(MembershipReady& ready, TimeMs at);
-  void send(MembershipReady& ready);
-  static void vote_for_all(MembershipReady& ready);
+  void obey(const MembershipReady& ready, TimeMs at);
+  void send(const MembershipReady& ready);
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
   void look_where_it_was(const AddressFact& before);

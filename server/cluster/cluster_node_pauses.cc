@@ -40,10 +40,6 @@ void ClusterNode::hold_slots(const SlotRanges& slots, std::function<void(const S
   held_by_ = ++generation_;
   routing_due_ = true;
   publish();
-  if (options_.fault == ClusterFault::kHoldAtOnce) {
-    fenced(generation_);
-    return std::exchange(told_held_, {})(Status());
-  }
   fence_held_at_ = now() + kLookMs;
   fence_held_by_ = now() + kPauseGraceMs;
   rearm();

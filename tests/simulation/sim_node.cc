@@ -41,17 +41,14 @@ ClusterNodeOptions SimNode::cluster_options() {
   session.check_interval_ms = settings_.node_timeout;
   session.backoff_min_ms = 50;
   session.backoff_max_ms = 500;
-  session.fault = settings_.replication_fault;
   const Purger::Options purger{settings_.node_timeout, 100, 10};
-  options.replication = {session, session, purger, settings_.driver_fault};
+  options.replication = {session, session, purger};
   options.address.port = kPort;
   options.address.bus_port = kBusPort;
   options.pause_clients = [this](TimeMs span) { clients_wait_until_ = network_.now() + span; };
   options.resume_clients = [this] { clients_wait_until_ = 0; };
-  options.fault = settings_.cluster_fault;
   SlotExportOptions& moves = options.mover.exports;
   moves.stream = session.stream;
-  moves.unproved = settings_.give_unproved;
   moves.few_rows = 3;
   moves.short_ms = 1;
   moves.pause_ms = 200;
@@ -63,7 +60,6 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.mover.strays_ms = settings_.node_timeout / 4;
   options.mover.rows_per_step = 10;
   options.mover.log_length = 5;
-  options.mover.fault = settings_.mover_fault;
   return options;
 }
 
@@ -88,7 +84,6 @@ void SimNode::start() {
   keyspace_ = std::move(*keyspace);
   RowTreesOptions trees;
   trees.background = false;
-  trees.forget_what_was = settings_.trees_forget;
   Result<std::unique_ptr<RowTrees>> opened = RowTrees::open(*keyspace_, trees);
   if (!opened.ok()) return watch_.violation(name() + " can't open its trees");
   trees_ = std::move(*opened);

@@ -28,15 +28,9 @@ struct SimSettings {
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
   PartLimits part_limits;
-  ClusterFault cluster_fault = ClusterFault::kNone;
-  ReplicationDriver::Fault driver_fault = ReplicationDriver::Fault::kNone;
-  ReplicationFault replication_fault = ReplicationFault::kNone;
-  SlotMover::Fault mover_fault = SlotMover::Fault::kNone;
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead
-  bool give_unproved = false;  // slots, without the rows in them
   bool no_linger = false;      // slots that were given up have no owner at once
-  bool trees_forget = false;   // what a row was before it was replaced
   MessageTrouble messages;
 };
 

@@ -59,15 +59,9 @@ Simulation::Simulation(const SimulationOptions& options)
   settings_.backlog_bytes = random_.one_in(2) ? 32 * 1024 : 4 * 1024;
   // In two runs of three, collections are spread: at once, or when they have some elements.
   if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
-  settings_.cluster_fault = options.cluster_fault;
-  settings_.driver_fault = options.driver_fault;
-  settings_.replication_fault = options.replication_fault;
-  settings_.mover_fault = options.mover_fault;
   settings_.syncs_lie = options.world_fault == WorldFault::kSyncsLie;
   settings_.purge = options.world_fault == WorldFault::kPurge;
-  settings_.give_unproved = options.world_fault == WorldFault::kGiveUnproved;
   settings_.no_linger = options.world_fault == WorldFault::kNoLinger;
-  settings_.trees_forget = options.world_fault == WorldFault::kTreesForget;
   watch_.violation = [this](std::string what) { fail(std::move(what)); };
   watch_.goes_on = [this](SimNode& node) { ask_at_once(node); };
   watch_.sent = [this](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
@@ -303,7 +297,7 @@ void Simulation::begin_trouble() {
   choose_troubles();
   client();
   client_of_expiring_keys();
-  if (options_.streams) client_of_streams();
+  client_of_streams();
   if (flushes_) flush_some();
   trouble();
 }

@@ -30,15 +30,14 @@
 
 namespace syntropy::testing {
 
-/// What a test breaks on purpose, beside the faults that the node itself has.
+/// What a test breaks on purpose in the nodes' surroundings. Faults of the nodes' own code are
+/// planted: tests/planted/simulated.txt.
 enum class WorldFault : uint8_t {
   kNone,
   kSyncsLie,      // a sync says that it is done, and forgets everything at the loss of power
   kPurge,         // tombstones go at once, whoever may still have what they delete
-  kGiveUnproved,  // slots are given away without the rows in them
   kNoLinger,      // whose slot it was is forgotten before whose it is now is heard
   kAllHeard,      // a primary believes at once that nobody has rows that it lacks
-  kTreesForget,   // trees keep what a row was before it was replaced
 };
 
 struct SimulationOptions {
@@ -50,12 +49,7 @@ struct SimulationOptions {
   bool disks = false;          // writes and syncs fail; else in every fifth run
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
-  ClusterFault cluster_fault = ClusterFault::kNone;
-  ReplicationDriver::Fault driver_fault = ReplicationDriver::Fault::kNone;
-  ReplicationFault replication_fault = ReplicationFault::kNone;
-  SlotMover::Fault mover_fault = SlotMover::Fault::kNone;
   WorldFault world_fault = WorldFault::kNone;
-  bool streams = true;  // clients use them too
 };
 
 struct SimulationFigures {

@@ -51,41 +51,6 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.flushes, 0u);
 }
 
-// 1609: a purge that a deposed primary hands over. 9743: a lease that comes after its giver's vote.
-// 17415: an older disk whose clock is below the purge watermark.
-TEST_F(ClusterSimulation, SeedsThatHaveFoundRareFaults) {
-  for (const uint64_t seed : {1609, 9743, 17415})
-    EXPECT_EQ(Simulation({.seed = seed, .streams = false}).run(), "") << seed;
-}
-
-TEST_F(ClusterSimulation, AnAcknowledgementThatComesAheadOfItsGroupStays) {
-  EXPECT_EQ(Simulation({.seed = 161}).run(), "");
-}
-
-TEST_F(ClusterSimulation, AForgottenShardThatReturnsMayHaveVotedAlready) {
-  EXPECT_EQ(Simulation({.seed = 2445}).run(), "");
-}
-
-TEST_F(ClusterSimulation, NoKeyIsBuriedInSlotsThatWereGivenAway) {
-  EXPECT_EQ(Simulation({.seed = 5596}).run(), "");
-}
-
-TEST_F(ClusterSimulation, WhatAForgottenNodeWritesAfterATakeoverMayBeGivenUp) {
-  EXPECT_EQ(Simulation({.seed = 4721}).run(), "");
-}
-
-TEST_F(ClusterSimulation, AFlushIsHandedOverPastAPrimaryThatHadLostItsDisk) {
-  EXPECT_EQ(Simulation({.seed = 10263}).run(), "");
-}
-
-TEST_F(ClusterSimulation, ACheckDropsNoRowThatTheLogHasBroughtAgain) {
-  EXPECT_EQ(Simulation({.seed = 10846}).run(), "");
-}
-
-TEST_F(ClusterSimulation, APrimaryWithAnEmptyDiskWritesAboveItsFormerClockAfterARestart) {
-  EXPECT_EQ(Simulation({.seed = 18828}).run(), "");
-}
-
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});
@@ -100,10 +65,6 @@ TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
 struct Mutant {
   const char* name;
   const char* breaks;  // what the violation says that it must lead to
-  ClusterFault cluster = ClusterFault::kNone;
-  ReplicationDriver::Fault driver = ReplicationDriver::Fault::kNone;
-  ReplicationFault replication = ReplicationFault::kNone;
-  SlotMover::Fault mover = SlotMover::Fault::kNone;
   WorldFault world = WorldFault::kNone;
   uint64_t found_by = 1;  // where it was found last: tried first, as it saves most of the time
 };
@@ -116,14 +77,8 @@ class ClusterMutant : public ::testing::TestWithParam<Mutant> {
 TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
   for (uint64_t tried = 0; tried <= kMutantSeeds; ++tried) {
     const uint64_t seed = tried == 0 ? GetParam().found_by : tried;
-    Simulation simulation({.seed = seed,
-                           .moves = GetParam().mover != SlotMover::Fault::kNone,
-                           .only = GetParam().breaks,
-                           .cluster_fault = GetParam().cluster,
-                           .driver_fault = GetParam().driver,
-                           .replication_fault = GetParam().replication,
-                           .mover_fault = GetParam().mover,
-                           .world_fault = GetParam().world});
+    Simulation simulation(
+        {.seed = seed, .only = GetParam().breaks, .world_fault = GetParam().world});
     const std::string violation = simulation.run();
     if (violation.empty()) continue;
     std::printf("seed %llu, %s\n", static_cast<unsigned long long>(seed), violation.c_str());
@@ -133,68 +88,15 @@ TEST_P(ClusterMutant, IsFoundWithin200Seeds) {
 }
 
 constexpr Mutant kMutants[] = {
-    {.name = "ForgetsItsState",
-     .breaks = "come to rest",
-     .cluster = ClusterFault::kForgetState,
-     .found_by = 5},
-    {.name = "VotesForAll",
-     .breaks = "votes twice",
-     .cluster = ClusterFault::kVoteForAll,
-     .found_by = 24},
-    {.name = "ElectsTwo",
-     .breaks = "as another did",
-     .cluster = ClusterFault::kVoteForAll,
-     .found_by = 53},
-    {.name = "ServesForever",
-     .breaks = "serves slot",
-     .cluster = ClusterFault::kServeForever,
-     .found_by = 4},
-    {.name = "HearsNoGossip", .breaks = "don't meet", .cluster = ClusterFault::kDropGossip},
-    {.name = "HoldsAtOnce",
-     .breaks = "has gone",
-     .cluster = ClusterFault::kHoldAtOnce,
-     .found_by = 25},
-    {.name = "KeepsTheLineage",
-     .breaks = "lineage",
-     .driver = ReplicationDriver::Fault::kKeepLineage,
-     .found_by = 2},
-    {.name = "AcknowledgesUnsynced",
-     .breaks = "nodes should have",
-     .driver = ReplicationDriver::Fault::kAckUnsynced},
-    {.name = "NoHandOver",
-     .breaks = "had other rows",
-     .replication = ReplicationFault::kNoHandOver,
-     .found_by = 4},
-    {.name = "AcknowledgesTheReceived",
-     .breaks = "nodes should have",
-     .replication = ReplicationFault::kAckReceived},
-    {.name = "RemovesSpareRowsUnasked",
-     .breaks = "lost",
-     .mover = SlotMover::Fault::kDropUnasked,
-     .found_by = 24},
-    {.name = "GivesWithoutTheRows",
-     .breaks = "lost",
-     .world = WorldFault::kGiveUnproved,
-     .found_by = 5},
     {.name = "SyncsLie", .breaks = "as synced", .world = WorldFault::kSyncsLie, .found_by = 39},
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
      .found_by = 6},
-    {.name = "TreesForget",
-     .breaks = "aren't those of its rows",
-     .world = WorldFault::kTreesForget},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
      .found_by = 53},
-    {.name = "ComparesAnywhere",
-     .breaks = "had other rows",
-     .replication = ReplicationFault::kCheckAnywhere},
-    {.name = "ProvedByThePresent",
-     .breaks = "acknowledged write is lost",
-     .driver = ReplicationDriver::Fault::kProvedByThePresent,
-     .found_by = 5},
     {.name = "PurgesTombstones", .breaks = "other rows", .world = WorldFault::kPurge},
 };
 

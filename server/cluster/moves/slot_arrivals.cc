@@ -188,10 +188,6 @@ void SlotMover::sweep(TimeMs now) {
   const Membership& membership = this->membership();
   const SlotRanges spare = membership.epochs().spare.difference(arriving());
   if (spare.empty() || membership.health(now) == ClusterHealth::kCutOff) return;
-  if (options_.fault == Fault::kDropUnasked) {
-    removal_.slots = spare;
-    return remove_step();
-  }
   for (const SlotRange& range : spare.ranges()) {
     const NodeId owner = membership.slots().owner(range.first);
     if (!owner || owner == membership.self()) continue;

@@ -140,9 +140,8 @@ void SlotExport::restamped(const Status& done, TimeMs now) {
   if (stage_ != Stage::kRestamping) return;
   if (!done.ok()) return break_off(std::string(done.message()), now);
   restamp_.reset();
-  stage_ = options_.unproved ? Stage::kGiving : Stage::kCopying;
-  if (options_.unproved) give_due_ = true;
-  if (!options_.unproved) begin_round(now);
+  stage_ = Stage::kCopying;
+  begin_round(now);
 }
 
 void SlotExport::paused(const Status& done, TimeMs now) {

@@ -38,8 +38,6 @@ struct SlotExportOptions {
   TimeMs retry_ms = 500;        // of what wasn't answered
   TimeMs silence_ms = 10'000;   // ends a connection
   TimeMs patience_ms = 60'000;  // without a target that accepts: the move has failed
-  bool unproved =
-      false;  // what a test breaks on purpose: gives what was accepted, without its rows
 };
 
 class SlotExport {

@@ -57,18 +57,12 @@ inline constexpr uint8_t kSlotStream = 2;
 
 class SlotMover final : public SlotMoves {
  public:
-  /// What a test breaks on purpose, to see that it is found (tests/simulation).
-  enum class Fault : uint8_t {
-    kNone,
-    kDropUnasked,  // removes spare rows without having offered them to their owner
-  };
   struct Options {
     SlotExportOptions exports;
     TimeMs sweep_ms = 1000;        // between hand-overs of spare rows
     TimeMs strays_ms = 10'000;     // between looks for rows of slots that are another node's
     uint64_t rows_per_step = 128;  // removed, or written anew, in one commit: clients wait
     size_t log_length = 1000;      // moves remembered
-    Fault fault = Fault::kNone;
   };
   struct Events {
     std::function<Membership&()> membership;

@@ -47,7 +47,6 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   } else if (message.purged > rows_.purged_for_sure()) {
     purged_ = LogApplier::Purged::kTold;
   }
-  if (options_.fault == ReplicationFault::kNoHandOver) plan_.hand_over = {};
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
   state_ = State::kTakingOver;
   control_due_ = now;

@@ -33,15 +33,6 @@
 
 namespace syntropy {
 
-/// What a test breaks on purpose, to see that it is found.
-enum class ReplicationFault : uint8_t {
-  kNone,
-  kNoHandOver,     // a primary believes that nobody has rows that it lacks
-  kAckReceived,    // a replica says that it has applied what it has received
-  kForgetOwed,     // a replica doesn't say what it owes
-  kCheckAnywhere,  // a replica compares its rows wherever its log is
-};
-
 struct ReplicationSessionOptions {
   StreamOptions stream;
   size_t store_bytes = size_t{512} << 10;  // merged in one commit at most, but a whole record
@@ -51,7 +42,6 @@ struct ReplicationSessionOptions {
   TimeMs check_interval_ms = 0;            // anti-entropy-interval; 0: no checks
   TimeMs backoff_min_ms = 100;             // of a replica that tries again, doubling...
   TimeMs backoff_max_ms = 5000;            // ...up to here, each drawn from the upper half
-  ReplicationFault fault = ReplicationFault::kNone;
 };
 
 class PrimarySession {

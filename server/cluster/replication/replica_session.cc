@@ -274,8 +274,7 @@ std::optional<StoreOp> ReplicaSession::next_comparison_op() {
   if (!comparison_ || !comparison_->has_work()) return std::nullopt;
   LogPoint source;
   if (log_in_) source = {begin_->history.back().id, log_in_->taken()};
-  const bool check = comparison_->purpose() == ComparisonAsker::Purpose::kCheck &&
-                     options_.fault != ReplicationFault::kCheckAnywhere;
+  const bool check = comparison_->purpose() == ComparisonAsker::Purpose::kCheck;
   if (check && !comparison_->begun() && source.offset != comparison_->offset()) return std::nullopt;
   StoreOp op;
   op.kind = StoreOp::Kind::kCompare;
@@ -287,9 +286,7 @@ std::optional<StoreOp> ReplicaSession::next_comparison_op() {
 void ReplicaSession::ask(TimeMs now, Ready* ready) {
   // A step on the store that an earlier session asked for may still move the log.
   if (now < ask_at_ || op_) return;
-  LogPosition position = log_.position();
-  if (options_.fault == ReplicationFault::kForgetOwed) position.owed.reset();
-  ready->send.push_back(Follow{session_, std::move(position), rows_.purged_for_sure()});
+  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure()});
   ask_at_ = now + options_.stream.retry_ms;
 }
 
@@ -314,9 +311,6 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
   if (ack.following) {
     ack.applied = log_.offset();
     ack.acknowledged = std::min(acknowledged_, ack.applied);
-    if (options_.fault == ReplicationFault::kAckReceived) {
-      ack.applied = ack.acknowledged = log_in_->received();
-    }
   }
   if (sent_ack_ && same(*sent_ack_, ack) && now < ack_at_) return;
   ready->send.push_back(ack);

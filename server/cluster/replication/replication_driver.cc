@@ -95,10 +95,7 @@ void ReplicationDriver::leave_role() {
 void ReplicationDriver::change_role() {
   role_serial_ = ++serial_;
   role_retry_at_ = Transport::kNoAlarm;
-  LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
-  if (leads_ && options_.fault == Fault::kKeepLineage && log().position().lineage()) {
-    lineage = log().position().lineage();
-  }
+  const LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
   work_.change([this, serial = role_serial_, lineage, keep = keep_, empty = empty_first_,
                 lost_clock = lost_clock_] {
     // Nobody writes while rows are discarded.
@@ -359,16 +356,13 @@ void ReplicationDriver::prove_deaths(TimeMs now) {
   for (const auto& [stream, replica] : replicas_) {
     const bool pending = replica.session->state() != PrimarySession::State::kClosed &&
                          replica.session->proof().at == 0;
-    if (pending && options_.fault != Fault::kProvedByThePresent) return purger_.put_off(now);
+    if (pending) return purger_.put_off(now);
   }
   for (const NodeId& node : *others) {
     const auto at = std::find_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
       return replica.second.node == node && replica.second.session->proof().at != 0;
     });
-    if (at == replicas_.end()) {
-      if (options_.fault == Fault::kProvedByThePresent) continue;
-      return purger_.put_off(now);
-    }
+    if (at == replicas_.end()) return purger_.put_off(now);
     const HlcStamp clock = at->second.session->proof().clock;
     proved = proved ? std::min(*proved, clock) : clock;
   }
@@ -443,7 +437,6 @@ void ReplicationDriver::apply(StoreOp op) {
     transport_.post([this, serial, applied] { stored(serial, applied); });
     if (!applied.status.ok()) return;
     if (!op.moves_log()) return work_.when_durable([](const Status&) {});
-    if (options_.fault == Fault::kAckUnsynced) log_is_durable(serial, op.session, offset);
     work_.when_durable([this, serial, offset, session = op.session](const Status& durable) {
       if (durable.ok()) log_is_durable(serial, session, offset);
     });

@@ -48,18 +48,10 @@ inline constexpr uint8_t kReplicationStream = 1;
 
 class ReplicationDriver {
  public:
-  /// What a test breaks on purpose, to see that it is found (tests/simulation).
-  enum class Fault : uint8_t {
-    kNone,
-    kKeepLineage,         // who becomes primary goes on in the lineage of the one before
-    kAckUnsynced,         // acknowledges what isn't durable
-    kProvedByThePresent,  // purges without a proof of who is away
-  };
   struct Options {
     ReplicationSessionOptions primary;  // this node's sessions as one
     ReplicationSessionOptions replica;
     Purger::Options purger;
-    Fault fault = Fault::kNone;
   };
   struct Events {
     /// Where that node is.

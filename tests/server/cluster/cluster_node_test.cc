@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 
 #include "rpc/codec.h"
@@ -16,10 +18,10 @@ using testing::SimNode;
 
 class ClusterNodeTest : public testing::ClusterScene {
  protected:
-  /// Node 3, which replicates one of three owners, asks them for its place though it is alive.
-  void ask_for_votes() {
-    ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
-    node(3).cluster().obey_membership();
+  /// A replica of one of three owners asks them for its primary's place, though that is alive.
+  void ask_for_votes(size_t index = 3) {
+    ASSERT_TRUE(node(index).membership().fail_over(FailoverMode::kForce, node(index).now()).ok());
+    node(index).cluster().obey_membership();
   }
   /// The epoch of the vote, if the message is one.
   static std::optional<uint64_t> vote_in(uint8_t type, std::string_view payload) {
@@ -55,6 +57,22 @@ TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
   ask_for_votes();
   EXPECT_TRUE(run_until([&] { return leads(node(3)); }, 1000));
   EXPECT_GE(votes, 2);
+}
+
+TEST_F(ClusterNodeTest, VoterGivesOneVotePerEpoch) {
+  form(3, 7);  // 3 and 6 replicate 0
+  std::map<std::pair<size_t, uint64_t>, NodeId> votes;  // by voter and epoch
+  sent_ = [&](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
+    const std::optional<uint64_t> epoch = vote_in(type, payload);
+    if (!epoch) return;
+    EXPECT_EQ(votes.try_emplace({from.index(), *epoch}, to).first->second, to) << from.name();
+  };
+  ask_for_votes(3);
+  ask_for_votes(6);
+  EXPECT_TRUE(run_until([&] { return leads(node(3)) || leads(node(6)); }, 10'000));
+  run(100);
+  EXPECT_GE(votes.size(), 2u);
+  EXPECT_NE(leads(node(3)), leads(node(6)));
 }
 
 // After an OK the operator tells the former owner to give the slot up.

@@ -113,6 +113,19 @@ TEST_F(ReplicationDriverTest, WhoWaitsIsToldNoWhenTheRoleEnds) {
   EXPECT_EQ(later, false) << "a replica promises nothing, not even what needs nobody";
 }
 
+// The old primary may have written on, so one offset would stand for two records.
+TEST_F(ReplicationDriverTest, PromotedReplicaBeginsALineageOfItsOwn) {
+  lead();
+  join(replica_);
+  ASSERT_TRUE(primary_.store().put("k", "v").ok());
+  ASSERT_TRUE(primary_.held_by(1, 200));
+  replica_.lead();
+  run(10);
+  ASSERT_TRUE(replica_.store().put("k", "w").ok());
+  EXPECT_NE(replica_.store().log().position().lineage(),
+            primary_.store().log().position().lineage());
+}
+
 TEST_F(ReplicationDriverTest, NodeThatIsForgottenCountsNoMore) {
   lead();
   join(replica_);

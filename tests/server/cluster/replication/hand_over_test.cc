@@ -61,6 +61,22 @@ TEST_P(HandOverTest, IsOwedUntilTheLogHasIt) {
   EXPECT_FALSE(replica_.log().position().owed);
 }
 
+// Its next primary may lack the rows that it has handed over.
+TEST_P(HandOverTest, WhatIsOwedIsToldInTheNextSession) {
+  come_back();
+  while (!follows()) {
+    ASSERT_LT(now_++, 5000u);
+    turn_replica();
+    turn_primary();
+  }
+  const std::optional<LogPoint> owed = replica_.log().position().owed;
+  ASSERT_TRUE(owed);
+  new_replica();
+  const ReplicaSession::Ready ready = replica_session_->take_ready(now_);
+  ASSERT_EQ(ready.send.size(), 1u);
+  EXPECT_EQ(std::get<Follow>(ready.send.front()).position.owed, owed);
+}
+
 // Offsets of one are none of the other.
 TEST_P(HandOverTest, NothingOfItsOwnLogCountsAsAcknowledged) {
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(primary_.put("more", std::string(150, 'x')).ok());

@@ -36,7 +36,6 @@ ShardSimulation::ShardSimulation(const Options& options)
   session_options_.backoff_min_ms = 20;
   session_options_.backoff_max_ms = 300;
   session_options_.check_interval_ms = 400;
-  session_options_.fault = options.session_fault;
   const size_t count = 3 + random_.below(2);
   cut_.assign(count, std::vector<bool>(count, false));
   for (size_t i = 0; i < count; ++i) {

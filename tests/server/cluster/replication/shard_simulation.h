@@ -29,7 +29,7 @@
 
 namespace syntropy::testing {
 
-/// What is broken on purpose, beside the session's own ReplicationFault.
+/// What is broken on purpose in the simulation's own nodes.
 enum class ShardFault {
   kNone,
   kSameLineageAfterRestart,
@@ -45,7 +45,6 @@ class ShardSimulation {
   struct Options {
     uint64_t seed = 1;
     ShardFault fault = ShardFault::kNone;
-    ReplicationFault session_fault = ReplicationFault::kNone;
   };
   struct Figures {
     uint64_t writes = 0;

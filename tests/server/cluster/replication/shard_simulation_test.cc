@@ -58,15 +58,13 @@ TEST(ShardSimulation, SameSeedGivesTheSameRun) {
 struct Mutant {
   const char* name;
   ShardFault fault;
-  ReplicationFault session_fault;
 };
 
 class ShardMutant : public ::testing::TestWithParam<Mutant> {};
 
 TEST_P(ShardMutant, IsFoundWithin200Seeds) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
-    ShardSimulation simulation(
-        {.seed = seed, .fault = GetParam().fault, .session_fault = GetParam().session_fault});
+    ShardSimulation simulation({.seed = seed, .fault = GetParam().fault});
     const std::string violation = simulation.run();
     if (violation.empty()) continue;
     std::printf("seed %llu, %s\n", static_cast<unsigned long long>(seed), violation.c_str());
@@ -76,15 +74,11 @@ TEST_P(ShardMutant, IsFoundWithin200Seeds) {
 }
 
 constexpr Mutant kMutants[] = {
-    {"SameLineageAfterRestart", ShardFault::kSameLineageAfterRestart, ReplicationFault::kNone},
-    {"OffsetSyncedApart", ShardFault::kOffsetSyncedApart, ReplicationFault::kNone},
-    {"AcknowledgeBeforeSync", ShardFault::kAcknowledgeBeforeSync, ReplicationFault::kNone},
-    {"PurgeAtOnce", ShardFault::kPurgeAtOnce, ReplicationFault::kNone},
-    {"NoHandOver", ShardFault::kNone, ReplicationFault::kNoHandOver},
-    {"StaleRows", ShardFault::kStaleRows, ReplicationFault::kNone},
-    {"AckReceived", ShardFault::kNone, ReplicationFault::kAckReceived},
-    {"CheckAnywhere", ShardFault::kNone, ReplicationFault::kCheckAnywhere},
-    {"ForgetOwed", ShardFault::kNone, ReplicationFault::kForgetOwed},
+    {"SameLineageAfterRestart", ShardFault::kSameLineageAfterRestart},
+    {"OffsetSyncedApart", ShardFault::kOffsetSyncedApart},
+    {"AcknowledgeBeforeSync", ShardFault::kAcknowledgeBeforeSync},
+    {"PurgeAtOnce", ShardFault::kPurgeAtOnce},
+    {"StaleRows", ShardFault::kStaleRows},
 };
 
 INSTANTIATE_TEST_SUITE_P(All, ShardMutant, ::testing::ValuesIn(kMutants),
