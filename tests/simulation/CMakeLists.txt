@@ -4,18 +4,20 @@ syntropy_library(
   SOURCES clients.cc
           clock_trouble.cc
           expiring_keys.cc
-          deletions.cc
           disk_trouble.cc
           faulty_transport.cc
           ledger.cc
           network_trouble.cc
           observer.cc
+          operator.cc
+          process_trouble.cc
+          request_path.cc
           sim_node.cc
           simulation.cc
-          slot_trouble.cc
           stream_clients.cc
-          trouble.cc
+          troubles.cc
           virtual_work.cc
+          world.cc
   LINK memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
 syntropy_lump(simulation 5)
 

@@ -1,20 +1,22 @@
-// The clients of the simulation: they write where they find a node that would serve them, the old
-// primary as gladly as the new one.
+#include "tests/simulation/clients.h"
+
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/row/local_records.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
-#include "tests/simulation/simulation.h"
 
 namespace syntropy::testing {
 namespace {
 
 constexpr uint64_t kKeys = 40;     // of each kind
 constexpr uint64_t kCounters = 9;  // that are only ever incremented
-constexpr TimeMs kAcksTimeoutMs = 800;
+constexpr TimeMs kFlushMs = 4000;  // between two flushes, at most
+constexpr int kRequestsAtOnce = 40;
 constexpr TimeMs kTurnMs = 5;
 constexpr TimeMs kLongTurnMs = 400;
 constexpr const char* kKinds[] = {"k", "m", "n"};
@@ -55,9 +57,7 @@ std::string change_list(Tick& tick, const std::string& key, std::string_view val
   return place;
 }
 
-}  // namespace
-
-const std::vector<std::string>& Simulation::keys_of_clients() {
+const std::vector<std::string>& keys_of_clients() {
   static const std::vector<std::string> kAll = [] {
     std::vector<std::string> keys;
     for (size_t kind = 0; kind < std::size(kKinds); ++kind) {
@@ -73,7 +73,24 @@ const std::vector<std::string>& Simulation::keys_of_clients() {
   return kAll;
 }
 
-const std::set<uint16_t>& Simulation::slots_of_clients() {
+}  // namespace
+
+Clients::Clients(World& world)
+    : world_(world),
+      expiring_keys_(world.network(), world.random(),
+                     [&world](std::string what) { world.fail(std::move(what)); }),
+      streams_(world.options().seed) {
+  world.on_resume([this](SimNode& node) { ask_at_once(node); });
+}
+
+void Clients::begin(bool flushes) {
+  client();
+  client_of_expiring_keys();
+  client_of_streams();
+  if (flushes) flush_some();
+}
+
+const std::set<uint16_t>& Clients::slots() {
   static const std::set<uint16_t> kSlots = [] {
     std::set<uint16_t> slots;
     for (const std::string& key : keys_of_clients()) slots.insert(slot_of(key));
@@ -83,120 +100,131 @@ const std::set<uint16_t>& Simulation::slots_of_clients() {
   return kSlots;
 }
 
-void Simulation::client() {
-  if (!troubled_ || over()) return;
-  in(1 + random_.below(20), [this] { client(); });
-  const uint64_t kind = random_.below(4);
+void Clients::client() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(20), [this] { client(); });
+  const uint64_t kind = world_.random().below(4);
   const std::string key =
-      kind == 3 ? element_key(random_.below(kCollectionKeys), random_.below(kElements))
-                : kKinds[kind] + std::to_string(random_.below(keys_of(kind)));
+      kind == 3
+          ? element_key(world_.random().below(kCollectionKeys), world_.random().below(kElements))
+          : kKinds[kind] + std::to_string(world_.random().below(keys_of(kind)));
   // In some runs most shards have no writes.
-  if (options_.seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
-  SimNode* server = choose_server(slot_of(key));
-  if (server == nullptr) {
-    ++figures_.refused;
+  if (world_.options().seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
+  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  if (!request) {
+    ++world_.figures().refused;
     return;
   }
   // A request is executed some time after it was judged; when that is long, not without a lease.
-  const uint64_t generation = server->generation();
-  if (random_.one_in(2)) return execute(*server, generation, key);
-  const TimeMs longest = random_.one_in(4) ? kLongTurnMs : kTurnMs;
-  in(1 + random_.below(longest), [this, server, generation, key, began = server->began()] {
-    if (server->running() && server->began() == began && server->may_serve()) {
-      execute(*server, generation, key);
-    }
+  if (world_.random().one_in(2)) return execute(*request, key);
+  const TimeMs longest = world_.random().one_in(4) ? kLongTurnMs : kTurnMs;
+  world_.in(1 + world_.random().below(longest), [this, request, key] {
+    if (may_still_execute(*request)) execute(*request, key);
   });
 }
 
-void Simulation::client_of_streams() {
-  if (!troubled_ || over()) return;
-  in(1 + random_.below(80), [this] { client_of_streams(); });
-  const std::string key = StreamClients::kKeys[random_.below(std::size(StreamClients::kKeys))];
-  SimNode* const server = choose_server(slot_of(key));
-  if (server != nullptr && streams_.request(*server, key))
-    observer_.served(*server, slot_of(key), forced_);
+void Clients::client_of_expiring_keys() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(40), [this] { client_of_expiring_keys(); });
+  const std::string key = expiring_keys_.choose_key();
+  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  if (!request || !expiring_keys_.request(*request, key)) return;
+  world_.observer().served(*request->node, slot_of(key), world_.past().forced);
 }
 
-// All that believe the slot to be theirs are asked.
-SimNode* Simulation::choose_server(uint16_t slot) {
-  std::vector<SimNode*> servers;
-  for (auto& node : nodes_) {
-    if (node->serves(slot)) servers.push_back(node.get());
+void Clients::client_of_streams() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(80), [this] { client_of_streams(); });
+  const std::string key =
+      StreamClients::kKeys[world_.random().below(std::size(StreamClients::kKeys))];
+  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  if (!request || !streams_.request(*request, key)) return;
+  world_.observer().served(*request->node, slot_of(key), world_.past().forced);
+}
+
+// What clients have sent while a node stood still lies in its sockets, and comes before anything that
+// the others have to tell it.
+void Clients::ask_at_once(SimNode& node) {
+  for (int i = 0; i < kRequestsAtOnce && !world_.over(); ++i) {
+    const std::string& key = keys_of_clients()[world_.random().below(keys_of_clients().size())];
+    if (const auto request = admit_at(node, slot_of(key))) return execute(*request, key);
   }
-  return servers.empty() ? nullptr : servers[random_.below(servers.size())];
 }
 
 // A write of that key, executed by that node now.
-Write Simulation::write_at(SimNode& node, const std::string& key) const {
+Write Clients::write_at(SimNode& node, const std::string& key) {
   Write write;
   write.key = key;
   write.node = node.index();
   write.began = node.began();
   write.clock_set = node.clock().set_at();
-  write.slow = slow_.count(node.index()) != 0;
+  write.slow = world_.past().slow.count(node.index()) != 0;
   write.history = node.log().position().history;
-  if (const auto at = skewed_at_.find(node.log().position().lineage()); at != skewed_at_.end())
+  if (const auto at = world_.past().skewed_at.find(node.log().position().lineage());
+      at != world_.past().skewed_at.end())
     write.skewed_at = at->second;
-  write.at = network_.now();
+  write.at = world_.now();
   write.as_outsider =
-      took_over_ && forgotten_.contains(node.index()) &&
-      std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+      world_.past().took_over && world_.past().forgotten.contains(node.index()) &&
+      std::ranges::any_of(world_.nodes(), [&](const auto& other) {
         return other->up() && other->membership().members().find(node.id()) == nullptr;
       });
   return write;
 }
 
-void Simulation::execute(SimNode& node, uint64_t generation, const std::string& key) {
+void Clients::execute(const Admitted& request, const std::string& key) {
+  SimNode& node = *request.node;
   Write write = write_at(node, key);
   bool wrote = true;
-  const Status done = node.write(generation, [&](Tick& tick) {
+  const Status done = execute_admitted(request, [&](Tick& tick) {
     const bool counter = key.front() == 'n';
     if (key.front() == '{') {
       change_element(tick, key, &write);
       wrote = tick.pending_bytes() != 0;
-    } else if (counter || (key.front() == 'm' && random_.one_in(2))) {
+    } else if (counter || (key.front() == 'm' && world_.random().one_in(2))) {
       write.kind = Write::Kind::kIncrement;
       // What is taken away makes the sum of a writer smaller than it was.
       constexpr int64_t kDeltas[] = {1, 1, 1, 7, -1, -20};
-      wrote = tick.increment(0, key, kDeltas[random_.below(std::size(kDeltas))]).ok();
-    } else if (random_.one_in(3)) {
+      wrote = tick.increment(0, key, kDeltas[world_.random().below(std::size(kDeltas))]).ok();
+    } else if (world_.random().one_in(3)) {
       write.kind = Write::Kind::kErase;
       delete_key(tick, key);
       wrote = tick.pending_bytes() != 0;
     } else if (key.front() == 'm') {
-      tick.put(0, key, RowKind::kString, std::to_string(random_.below(1000)), 0);
+      tick.put(0, key, RowKind::kString, std::to_string(world_.random().below(1000)), 0);
     } else {
-      tick.put(0, key, RowKind::kString, std::string(1 + random_.below(150), 'v'), 0);
+      tick.put(0, key, RowKind::kString, std::string(1 + world_.random().below(150), 'v'), 0);
     }
   });
   if (done.ok() && !wrote && write.kind == Write::Kind::kErase) found_nothing(node, write);
   if (!done.ok() || !wrote) return;
-  observer_.served(node, slot_of(key), forced_);
-  observer_.look(node, took_over_);
+  world_.observer().served(node, slot_of(key), world_.past().forced);
+  world_.observer().look(node, world_.past().took_over);
   Ledger::Number number = 0;
-  const std::string trouble = ledger_.add(std::move(write), node.writer(), node.engine(), &number);
-  if (!trouble.empty()) return fail(trouble);
-  ++figures_.writes;
-  const uint64_t guarantee = random_.below(4);
-  node.work().when_durable([this, &node, number, guarantee](const Status& durable) {
-    if (!durable.ok()) return;
+  const std::string trouble =
+      world_.ledger().add(std::move(write), node.writer(), node.engine(), &number);
+  if (!trouble.empty()) return world_.fail(trouble);
+  ++world_.figures().writes;
+  const uint64_t guarantee = world_.random().below(4);
+  when_durable(node, [this, &node, number, guarantee] {
     if (guarantee > 1) return acknowledge(number);
     await_copies(node, number, guarantee == 0 ? WriteAcks::kMajority : WriteAcks::kAll);
   });
 }
 
 // Writes or removes an element. The first field of a hash is only ever incremented.
-void Simulation::change_element(Tick& tick, const std::string& key, Write* write) {
+void Clients::change_element(Tick& tick, const std::string& key, Write* write) {
   const size_t border = key.find(kElementBorder);
   const std::string name = key.substr(border + 1);
   const RowKind kind = kCollections[key[border - 2] - '0'];
   if (kind == RowKind::kList) {
     const std::string list = key.substr(0, border);
-    write->key = list + kElementBorder +
-                 change_list(tick, list, std::to_string(random_.next()), random_, write);
+    write->key =
+        list + kElementBorder +
+        change_list(tick, list, std::to_string(world_.random().next()), world_.random(), write);
     return;
   }
-  const uint64_t number = 1 + random_.below(60);
+  const uint64_t number = 1 + world_.random().below(60);
   const std::string value =
       kind == RowKind::kHash ? std::string(number, 'v') : encode_score(static_cast<double>(number));
   ElementChange change;
@@ -207,55 +235,110 @@ void Simulation::change_element(Tick& tick, const std::string& key, Write* write
   if (kind == RowKind::kHash && name == "a") {
     write->kind = Write::Kind::kIncrement;
     change.what = ElementChange::What::kCount;
-    change.delta = random_.one_in(3) ? -5 : 2;
-  } else if (random_.one_in(3)) {
+    change.delta = world_.random().one_in(3) ? -5 : 2;
+  } else if (world_.random().one_in(3)) {
     write->kind = Write::Kind::kErase;
     change.what = ElementChange::What::kRemove;
   }
   tick.change_elements(0, key.substr(0, border), kind, {&change, 1});
 }
 
-void Simulation::acknowledge(Ledger::Number number) {
-  ledger_.acknowledge(number, network_.now());
-  ++figures_.acknowledged;
+void Clients::acknowledge(Ledger::Number number) {
+  world_.ledger().acknowledge(number, world_.now());
+  ++world_.figures().acknowledged;
 }
 
-// It may have been away for a moment in which somebody counted.
-bool Simulation::was_forgotten(const NodeId& id) {
-  const SimNode* const node = find(id);
-  return node != nullptr && forgotten_.contains(node->index());
-}
-
-size_t Simulation::copies_needed(SimNode& node, WriteAcks acks) {
+size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
   size_t replicas = 0;
   for (const MemberRecordPtr& member : node.membership().members()) {
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (role.ok() && role->primary == node.id() && !was_forgotten(member->id)) ++replicas;
+    if (role.ok() && role->primary == node.id() && !world_.was_forgotten(member->id)) ++replicas;
   }
   return 1 + replicas_needed(acks, replicas);
 }
 
-void Simulation::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks) {
+void Clients::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks) {
   const size_t asked = copies_needed(node, acks);
-  node.cluster().await(
-      acks, kAcksTimeoutMs, [this, &node, number, acks, asked](const Status& held) {
-        if (!held.ok()) return;
-        // A replica may have been forgotten meanwhile.
-        const size_t needed = std::min(asked, copies_needed(node, acks));
-        acknowledge(number);
-        ++figures_.guaranteed;
-        const bool durable = settings_.sync == SyncPolicy::kAlways;
-        size_t have = 0;
-        for (auto& other : nodes_) {
-          // What it had may have been taken from it since.
-          const bool had = lost_at_[other->index()] >= ledger_.write(number).at;
-          have += had || ledger_.has(other->engine(), number, durable) ? 1 : 0;
-        }
-        if (have >= needed) return;
-        fail(std::to_string(needed) + " nodes should have a write of node " +
-             std::to_string(ledger_.write(number).node) + ", and " + std::to_string(have) +
-             " have" + ledger_.state_of(ledger_.write(number).row_key, node.engine()));
-      });
+  when_copied(node, acks, [this, &node, number, acks, asked] {
+    // A replica may have been forgotten meanwhile.
+    const size_t needed = std::min(asked, copies_needed(node, acks));
+    acknowledge(number);
+    ++world_.figures().guaranteed;
+    const bool durable = world_.settings().sync == SyncPolicy::kAlways;
+    size_t have = 0;
+    for (auto& other : world_.nodes()) {
+      // What it had may have been taken from it since.
+      const bool had = world_.past().lost_at[other->index()] >= world_.ledger().write(number).at;
+      have += had || world_.ledger().has(other->engine(), number, durable) ? 1 : 0;
+    }
+    if (have >= needed) return;
+    world_.fail(std::to_string(needed) + " nodes should have a write of node " +
+                std::to_string(world_.ledger().write(number).node) + ", and " +
+                std::to_string(have) + " have" +
+                world_.ledger().state_of(world_.ledger().write(number).row_key, node.engine()));
+  });
+}
+
+// --- deletions: of keys that are there or not, and of all keys -----------------------------------
+
+// DEL, and what has the same effect: a key that is written, or told, to have expired long ago.
+void Clients::delete_key(Tick& tick, const std::string& key) {
+  switch (world_.deletions_random().below(4)) {
+    case 0:
+      return tick.put(0, key, RowKind::kString, "late", /*expires_at_ms=*/1);
+    case 1:
+      (void)tick.set_expiry(0, key, /*expires_at_ms=*/1);
+      return;
+    default:
+      (void)tick.erase(0, key);
+  }
+}
+
+// The client is answered that there was no such key, and the node has written nothing.
+void Clients::found_nothing(SimNode& node, const Write& write) {
+  if (!admit_at(node, slot_of(write.key))) return;  // a read that came too late
+  ++world_.figures().absent;
+  acknowledge_when_durable(node, {world_.ledger().add_rowless(write, Version())});
+}
+
+void Clients::acknowledge_when_durable(SimNode& node, std::vector<Ledger::Number> numbers) {
+  when_durable(node, [this, numbers = std::move(numbers)] {
+    for (const Ledger::Number number : numbers) world_.ledger().acknowledge(number, world_.now());
+  });
+}
+
+void Clients::flush_some() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.deletions_random().below(kFlushMs), [this] { flush_some(); });
+  SimNode& node = *world_.nodes()[world_.deletions_random().below(world_.nodes().size())];
+  if (node.running() && !node.membership().primary()) flush(node);
+}
+
+// FLUSHDB: of the keys that the node owns, as far as clients are served there.
+void Clients::flush(SimNode& node) {
+  std::vector<std::string> keys;
+  std::optional<Admitted> request;
+  for (const std::string& key : keys_of_clients()) {
+    if (const std::optional<Admitted> admitted = admit_at(node, slot_of(key))) {
+      request = admitted;
+      keys.push_back(key);
+    }
+  }
+  if (!request) return;
+  const Status done = execute_admitted(*request, [](Tick& tick) { tick.flush_db(0); });
+  std::string record;
+  if (!done.ok() || !node.engine().get(flush_record_key(0), ReadTier::kDisk, &record).ok()) return;
+  const Result<uint64_t> stamp = decode_u64(record);
+  if (!stamp.ok()) return world_.fail("a flush stamp is ill-formed");
+  world_.trace(node.name() + " is flushed");
+  ++world_.figures().flushes;
+  std::vector<Ledger::Number> numbers;
+  for (const std::string& key : keys) {
+    Write write = write_at(node, key);
+    write.kind = Write::Kind::kErase;
+    numbers.push_back(world_.ledger().add_rowless(std::move(write), Version{*stamp, UINT64_MAX}));
+  }
+  acknowledge_when_durable(node, std::move(numbers));
 }
 
 }  // namespace syntropy::testing

@@ -37,21 +37,23 @@ void ExpiringKeys::add_slots(std::set<uint16_t>* slots) {
   for (uint64_t i = 0; i < kExpiringKeys; ++i) slots->insert(slot_of(key_of(i)));
 }
 
-bool ExpiringKeys::request(SimNode& node, uint64_t generation, const std::string& key) {
+bool ExpiringKeys::request(const Admitted& admitted, const std::string& key) {
+  SimNode& node = *admitted.node;
   const uint64_t what = random_.below(8);
-  if (what < 3) return set(node, generation, key);
+  if (what < 3) return set(admitted, key);
   if (what == 3) {
-    count(node, generation);
+    count(admitted);
   } else {
     look(node, key);
   }
   return false;
 }
 
-bool ExpiringKeys::set(SimNode& node, uint64_t generation, const std::string& key) {
+bool ExpiringKeys::set(const Admitted& admitted, const std::string& key) {
+  SimNode& node = *admitted.node;
   const uint64_t expires_at_ms =
       node.clock().wall_ms() + kTimesToLiveMs[random_.below(kTimesToLiveMs.size())];
-  const Status done = node.write(generation, [&](Tick& tick) {
+  const Status done = execute_admitted(admitted, [&](Tick& tick) {
     tick.put(0, key, RowKind::kString, "with a time to live", expires_at_ms);
   });
   if (!done.ok()) return false;
@@ -100,9 +102,10 @@ void ExpiringKeys::look(SimNode& node, const std::string& key) {
 }
 
 /// DBSIZE: what has expired is taken out of the counts first.
-void ExpiringKeys::count(SimNode& node, uint64_t generation) {
+void ExpiringKeys::count(const Admitted& admitted) {
+  SimNode& node = *admitted.node;
   uint64_t now_ms = 0;
-  const Status done = node.write(generation, [&](Tick& tick) {
+  const Status done = execute_admitted(admitted, [&](Tick& tick) {
     now_ms = tick.now_ms();
     while (tick.drain_expired(kDrainStep) != 0) {
     }

@@ -22,7 +22,7 @@
 #include "storage/base/random.h"
 #include "storage/log/lineage.h"
 #include "storage/row/version.h"
-#include "tests/simulation/sim_node.h"
+#include "tests/simulation/request_path.h"
 
 namespace syntropy::testing {
 
@@ -37,9 +37,8 @@ class ExpiringKeys {
   std::string choose_key() const;
   /// Those of all its keys.
   static void add_slots(std::set<uint16_t>* slots);
-  /// A client's request about `key` to a node that serves it, by the authority of `generation`. True
-  /// when it wrote something.
-  bool request(SimNode& node, uint64_t generation, const std::string& key);
+  /// A client's request about `key`. True when it wrote something.
+  bool request(const Admitted& admitted, const std::string& key);
   /// When all is quiet, and the clocks are right.
   void compare(SimNode& replica, SimNode& primary);
 
@@ -51,9 +50,9 @@ class ExpiringKeys {
     std::map<size_t, LineageId> drained;  // by node: as primary of that lineage
   };
 
-  bool set(SimNode& node, uint64_t generation, const std::string& key);
+  bool set(const Admitted& admitted, const std::string& key);
   void look(SimNode& node, const std::string& key);
-  void count(SimNode& node, uint64_t generation);
+  void count(const Admitted& admitted);
   Row* known_row(SimNode& node, const std::string& key);
 
   const MemoryNetwork& network_;

@@ -1,45 +1,67 @@
-// What goes wrong between the nodes of a simulation.
-#include "tests/simulation/simulation.h"
+#include "tests/simulation/network_trouble.h"
+
+#include <string>
+#include <vector>
 
 namespace syntropy::testing {
 
-void Simulation::cut(const SimNode& from, const SimNode& to) {
-  network_.cut(from.host(), to.host());
+void NetworkTrouble::cut(const SimNode& from, const SimNode& to) {
+  world_.network().cut(from.host(), to.host());
 }
 
-void Simulation::cut_both(const SimNode& a, const SimNode& b) {
+void NetworkTrouble::cut_both(const SimNode& a, const SimNode& b) {
   cut(a, b);
   cut(b, a);
 }
 
-void Simulation::partition() {
-  std::vector<bool> side;
-  std::string left;
-  for (size_t i = 0; i < nodes_.size(); ++i) {
-    side.push_back(random_.one_in(3));
-    if (side.back()) left += " " + std::to_string(i);
-  }
-  trace("partition:" + left);
-  for (size_t a = 0; a < nodes_.size(); ++a) {
-    for (size_t b = 0; b < a; ++b) {
-      if (side[a] != side[b]) cut_both(*nodes_[a], *nodes_[b]);
-    }
-  }
+void NetworkTrouble::heal(const SimNode& from, const SimNode& to) {
+  if (dark_.contains(from.index()) || dark_.contains(to.index())) return;
+  world_.network().heal(from.host(), to.host());
 }
 
-void Simulation::isolate() {
-  SimNode& node = any_node();
-  trace(node.name() + " is cut off");
-  for (auto& other : nodes_) {
+void NetworkTrouble::go_dark(const SimNode& node) {
+  dark_.insert(node.index());
+  for (auto& other : world_.nodes()) {
     if (other.get() != &node) cut_both(node, *other);
   }
 }
 
-void Simulation::one_way() {
-  SimNode& node = any_node();
-  const bool deaf = random_.one_in(2);
-  trace(node.name() + (deaf ? " hears nobody" : " is heard by nobody"));
-  for (auto& other : nodes_) {
+void NetworkTrouble::reconnect(const SimNode& node) {
+  if (dark_.erase(node.index()) == 0) return;
+  for (auto& other : world_.nodes()) {
+    world_.network().heal(node.host(), other->host());
+    world_.network().heal(other->host(), node.host());
+  }
+}
+
+void NetworkTrouble::partition() {
+  std::vector<bool> side;
+  std::string left;
+  for (size_t i = 0; i < world_.nodes().size(); ++i) {
+    side.push_back(world_.random().one_in(3));
+    if (side.back()) left += " " + std::to_string(i);
+  }
+  world_.trace("partition:" + left);
+  for (size_t a = 0; a < world_.nodes().size(); ++a) {
+    for (size_t b = 0; b < a; ++b) {
+      if (side[a] != side[b]) cut_both(world_.node(a), world_.node(b));
+    }
+  }
+}
+
+void NetworkTrouble::isolate() {
+  SimNode& node = world_.any_node();
+  world_.trace(node.name() + " is cut off");
+  for (auto& other : world_.nodes()) {
+    if (other.get() != &node) cut_both(node, *other);
+  }
+}
+
+void NetworkTrouble::one_way() {
+  SimNode& node = world_.any_node();
+  const bool deaf = world_.random().one_in(2);
+  world_.trace(node.name() + (deaf ? " hears nobody" : " is heard by nobody"));
+  for (auto& other : world_.nodes()) {
     if (other.get() == &node) continue;
     if (deaf) {
       cut(*other, node);
@@ -50,49 +72,46 @@ void Simulation::one_way() {
 }
 
 // Two halves, and one node that sees both.
-void Simulation::bridge() {
-  const size_t middle = random_.below(nodes_.size());
-  trace("two halves, joined by node " + std::to_string(middle));
-  for (size_t a = 0; a < nodes_.size(); ++a) {
+void NetworkTrouble::bridge() {
+  const size_t middle = world_.random().below(world_.nodes().size());
+  world_.trace("two halves, joined by node " + std::to_string(middle));
+  for (size_t a = 0; a < world_.nodes().size(); ++a) {
     for (size_t b = 0; b < a; ++b) {
-      if (a != middle && b != middle && a % 2 != b % 2) cut_both(*nodes_[a], *nodes_[b]);
+      if (a != middle && b != middle && a % 2 != b % 2) cut_both(world_.node(a), world_.node(b));
     }
   }
 }
 
-void Simulation::heal_network() {
-  trace("the network is whole");
-  for (auto& a : nodes_) {
-    for (auto& b : nodes_) {
-      if (!dark_.contains(a->index()) && !dark_.contains(b->index())) {
-        network_.heal(a->host(), b->host());
-      }
-    }
+void NetworkTrouble::heal_network() {
+  world_.trace("the network is whole");
+  for (auto& a : world_.nodes()) {
+    for (auto& b : world_.nodes()) heal(*a, *b);
   }
 }
 
-void Simulation::slow_links() {
-  if (random_.one_in(3)) return network_.clear_links();
-  SimNode& node = any_node();
-  const uint64_t ms = 1 + random_.below(60);
-  const uint64_t jitter_ms = random_.below(150);
-  trace(node.name() + " has slow links");
-  slow_.insert(node.index());
-  for (auto& other : nodes_) {
-    network_.set_link(node.host(), other->host(), ms, jitter_ms);
-    if (random_.one_in(2)) network_.set_link(other->host(), node.host(), ms, jitter_ms);
+void NetworkTrouble::slow_links() {
+  if (world_.random().one_in(3)) return world_.network().clear_links();
+  SimNode& node = world_.any_node();
+  const uint64_t ms = 1 + world_.random().below(60);
+  const uint64_t jitter_ms = world_.random().below(150);
+  world_.trace(node.name() + " has slow links");
+  world_.past().slow.insert(node.index());
+  for (auto& other : world_.nodes()) {
+    world_.network().set_link(node.host(), other->host(), ms, jitter_ms);
+    if (world_.random().one_in(2))
+      world_.network().set_link(other->host(), node.host(), ms, jitter_ms);
   }
 }
 
-void Simulation::message_trouble() {
-  MessageTrouble& messages = settings_.messages;
+void NetworkTrouble::message_trouble() {
+  MessageTrouble& messages = world_.settings().messages;
   messages = {};
-  if (random_.one_in(4)) return;
-  messages.lost_per_mille = random_.one_in(2) ? random_.below(300) : 0;
-  messages.doubled_per_mille = random_.below(100);
-  messages.late_per_mille = random_.below(300);
-  messages.late_ms = 1 + random_.below(100);
-  trace("of 1000 messages " + std::to_string(messages.lost_per_mille) + " are lost");
+  if (world_.random().one_in(4)) return;
+  messages.lost_per_mille = world_.random().one_in(2) ? world_.random().below(300) : 0;
+  messages.doubled_per_mille = world_.random().below(100);
+  messages.late_per_mille = world_.random().below(300);
+  messages.late_ms = 1 + world_.random().below(100);
+  world_.trace("of 1000 messages " + std::to_string(messages.lost_per_mille) + " are lost");
 }
 
 }  // namespace syntropy::testing

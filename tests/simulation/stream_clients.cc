@@ -2,13 +2,14 @@
 
 namespace syntropy::testing {
 
-bool StreamClients::request(SimNode& node, const std::string& key) {
+bool StreamClients::request(const Admitted& admitted, const std::string& key) {
+  SimNode& node = *admitted.node;
   const std::string name = random_.one_in(3) ? "slow" : "quick";
   Group& group = streams_[key].groups[name];
   std::vector<TaggedId> added;
   std::vector<TaggedId> acknowledged;
   bool wrote = false;
-  const Status done = node.write(node.generation(), [&](Tick& tick) {
+  const Status done = execute_admitted(admitted, [&](Tick& tick) {
     Stream stream(tick, 0, key);
     if (!stream.group(name)) {
       ++group.creations;
@@ -32,8 +33,7 @@ bool StreamClients::request(SimNode& node, const std::string& key) {
     wrote = tick.pending_bytes() != 0;
   });
   if (!done.ok() || !wrote) return false;
-  node.work().when_durable([this, &group, key, added, acknowledged](const Status& durable) {
-    if (!durable.ok()) return;
+  when_durable(node, [this, &group, key, added, acknowledged] {
     streams_[key].added.insert(added.begin(), added.end());
     group.acknowledged.insert(acknowledged.begin(), acknowledged.end());
   });

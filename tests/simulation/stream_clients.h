@@ -13,7 +13,7 @@
 
 #include "storage/base/random.h"
 #include "storage/types/stream.h"
-#include "tests/simulation/sim_node.h"
+#include "tests/simulation/request_path.h"
 
 namespace syntropy::testing {
 
@@ -23,8 +23,8 @@ class StreamClients {
 
   explicit StreamClients(uint64_t seed) : random_(seed) {}
 
-  /// A request to a node that serves the key. True when it wrote something.
-  bool request(SimNode& node, const std::string& key);
+  /// A request about the key. True when it wrote something.
+  bool request(const Admitted& admitted, const std::string& key);
   /// The first violation in words. Commits nothing.
   std::string check(SimNode& owner, const std::string& key, bool may_have_lost);
 

@@ -1,0 +1,55 @@
+// Clients: they write, increment, delete and flush wherever a node admits them, at the old primary
+// as gladly as at the new one (request_path.h). They note in the ledger what they were told.
+//
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/simulation/expiring_keys.h"
+#include "tests/simulation/request_path.h"
+#include "tests/simulation/stream_clients.h"
+#include "tests/simulation/world.h"
+
+namespace syntropy::testing {
+
+class Clients {
+ public:
+  explicit Clients(World& world);
+
+  /// The slots of all keys that clients use, but for the streams.
+  static const std::set<uint16_t>& slots();
+
+  /// They send requests from now on, as long as the world is troubled.
+  void begin(bool flushes);
+
+  ExpiringKeys& expiring_keys() { return expiring_keys_; }
+  StreamClients& streams() { return streams_; }
+
+ private:
+  void client();
+  void client_of_expiring_keys();
+  void client_of_streams();
+  void ask_at_once(SimNode& node);
+  Write write_at(SimNode& node, const std::string& key);
+  void execute(const Admitted& request, const std::string& key);
+  void change_element(Tick& tick, const std::string& key, Write* write);
+  void acknowledge(Ledger::Number number);
+  size_t copies_needed(SimNode& node, WriteAcks acks);
+  void await_copies(SimNode& node, Ledger::Number number, WriteAcks acks);
+
+  void delete_key(Tick& tick, const std::string& key);
+  void found_nothing(SimNode& node, const Write& write);
+  void acknowledge_when_durable(SimNode& node, std::vector<Ledger::Number> numbers);
+  void flush_some();
+  void flush(SimNode& node);
+
+  World& world_;
+  ExpiringKeys expiring_keys_;
+  StreamClients streams_;
+};
+
+}  // namespace syntropy::testing

@@ -1,0 +1,125 @@
+#include "tests/simulation/process_trouble.h"
+
+#include <algorithm>
+
+namespace syntropy::testing {
+
+void ProcessTrouble::start_again(SimNode& node) {
+  if (node.up() || world_.over()) return;
+  // Who comes back finds one of the others where it was, and is found by all from there; unless it has
+  // lost its disk, and hasn't heard of them again.
+  const auto stored = StateStore(node.engine()).load();
+  const bool knows = stored.ok() && *stored && !(*stored)->membership.others.empty();
+  const bool found = std::ranges::count_if(world_.nodes(), [](const auto& other) {
+                       return other->running() && other->with_majority();
+                     }) > 1;
+  if (knows && world_.troubled() && found && world_.random().one_in(6)) node.change_address();
+  world_.trace(node.name() + " starts at " + node.host());
+  links_.reconnect(node);
+  world_.observer().restarted(node);
+  node.engine().mend();
+  node.start();
+}
+
+void ProcessTrouble::kill() {
+  SimNode& node = world_.any_node();
+  if (!node.up()) return;
+  world_.trace("kill " + node.name());
+  node.kill();
+  world_.in(50 + world_.random().below(4 * world_.settings().node_timeout),
+            [this, &node] { start_again(node); });
+}
+
+// Nobody hears from it, not even that its connections are gone.
+void ProcessTrouble::power_off(SimNode& node) {
+  world_.past().lost_at[node.index()] = world_.now();
+  links_.go_dark(node);
+  if (node.up()) node.lose_power();
+}
+
+void ProcessTrouble::lose_power() {
+  SimNode& node = world_.any_node();
+  if (node.up()) lose_power_of({&node}, 4 * world_.settings().node_timeout);
+}
+
+void ProcessTrouble::lose_all_power() {
+  if (!world_.random().one_in(2)) return;
+  std::vector<SimNode*> all;
+  for (auto& node : world_.nodes()) all.push_back(node.get());
+  lose_power_of(all, 2 * world_.settings().node_timeout);
+}
+
+// Of a primary and its replicas, if it is still one.
+void ProcessTrouble::lose_power_of_shard(SimNode& primary) {
+  if (!world_.troubled() || !primary.up() || primary.membership().primary()) return;
+  std::vector<SimNode*> shard{&primary};
+  for (auto& node : world_.nodes()) {
+    if (node->up() && node->membership().primary() == primary.id()) shard.push_back(node.get());
+  }
+  lose_power_of(shard, 2 * world_.settings().node_timeout);
+}
+
+// At one moment.
+void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs most_ms) {
+  std::vector<std::vector<Ledger::Number>> held;
+  for (SimNode* const node : nodes) {
+    world_.trace("power cut of " + node->name());
+    held.push_back(world_.held_by(*node));
+  }
+  for (SimNode* const node : nodes) power_off(*node);
+  size_t lost = 0;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    SimNode& node = *nodes[i];
+    world_.past().may_have_lost |= world_.settings().sync != SyncPolicy::kAlways;
+    lost += world_.ledger().lose_since(held[i], node.engine(), world_.other_stores(node));
+    world_.ledger().disk_changed(node.index(), node.engine());
+    world_.in(50 + world_.random().below(most_ms), [this, &node] { start_again(node); });
+  }
+  world_.figures().lost_with_disks += lost;
+  if (lost != 0 && world_.settings().sync == SyncPolicy::kAlways) {
+    world_.fail("a power cut lost what was acknowledged as synced");
+  }
+}
+
+void ProcessTrouble::stop_process() {
+  SimNode& node = world_.any_node();
+  if (!node.running()) return;
+  world_.trace(node.name() + " is stopped");
+  node.stop();
+  world_.in(50 + world_.random().below(4 * world_.settings().node_timeout), [this, &node] {
+    if (!node.up()) return;
+    world_.trace(node.name() + " goes on");
+    node.resume();
+  });
+}
+
+// A primary that clients can reach, and no other node can: what it still writes it alone has. It is
+// replaced, and comes back.
+void ProcessTrouble::die_unheard() {
+  std::vector<SimNode*> primaries;
+  for (auto& node : world_.nodes()) {
+    if (node->running() && !node->membership().primary()) primaries.push_back(node.get());
+  }
+  if (primaries.empty()) return;
+  SimNode& node = *primaries[world_.deletions_random().below(primaries.size())];
+  world_.trace(node.name() + " is heard by nobody, and will die");
+  for (auto& other : world_.nodes()) {
+    if (other.get() != &node) links_.cut(node, *other);
+  }
+  const TimeMs timeout = world_.settings().node_timeout;
+  world_.in(20 + world_.deletions_random().below(timeout), [this, &node] {
+    if (world_.over() || !world_.troubled() || !node.up()) return;
+    if (world_.deletions_random().one_in(2)) {
+      world_.trace("kill " + node.name());
+      node.kill();
+    }
+  });
+  world_.in(2 * timeout + world_.deletions_random().below(4 * timeout), [this, &node] {
+    if (world_.over() || !world_.troubled()) return;
+    world_.trace(node.name() + " is heard again");
+    for (auto& other : world_.nodes()) links_.heal(node, *other);
+    start_again(node);
+  });
+}
+
+}  // namespace syntropy::testing

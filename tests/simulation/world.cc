@@ -1,0 +1,207 @@
+#include "tests/simulation/world.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "storage/base/slot.h"
+#include "storage/row/collection.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr TimeMs kStartMs = 10'000;
+
+}  // namespace
+
+World::World(const SimulationOptions& options)
+    : options_(options),
+      random_(options.seed),
+      deletions_random_(~options.seed),
+      network_(random_.next()),
+      observer_([this](std::string what) { fail(std::move(what)); },
+                [this](uint16_t slot) { return claimed_out_of_reach(slot); }) {
+  network_.run_until(kStartMs);
+  network_.set_latency_ms(1);
+  settings_.node_timeout = 500 + 250 * random_.below(5);
+  settings_.sync = random_.one_in(2) ? SyncPolicy::kAlways : SyncPolicy::kEverySecond;
+  settings_.backlog_bytes = random_.one_in(2) ? 32 * 1024 : 4 * 1024;
+  // In two runs of three, collections are spread: at once, or when they have some elements.
+  if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
+  settings_.syncs_lie = options.world_fault == WorldFault::kSyncsLie;
+  settings_.purge = options.world_fault == WorldFault::kPurge;
+  settings_.no_linger = options.world_fault == WorldFault::kNoLinger;
+  watch_.violation = [this](std::string what) { fail(std::move(what)); };
+  watch_.sent = [this](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
+    const uint64_t state[] = {figures_.trace_hash, network_.now(), from.index(), type};
+    figures_.trace_hash =
+        XXH3_64bits_withSeed(payload.data(), payload.size(), XXH3_64bits(state, sizeof(state)));
+    observer_.sent(from, to, type, payload);
+  };
+  if (random_.one_in(4)) primaries_ = 4;
+  const size_t count = primaries_ * (random_.one_in(3) ? 3 : 2);
+  for (size_t i = 0; i < count; ++i) {
+    nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, random_.next(), watch_));
+  }
+  past_.lost_at.resize(count);
+}
+
+World::~World() {
+  for (auto& node : nodes_) node->kill();
+}
+
+void World::fail(std::string what) {
+  if (over() || what.find(options_.only) == std::string::npos) return;
+  violation_ = "at " + std::to_string(network_.now()) + " ms: " + std::move(what);
+  trace(violation_);
+  if (options_.trace) trace_nodes();
+}
+
+std::string World::describe(SimNode& node, bool all) {
+  if (!node.up()) return node.name() + " is down";
+  const Membership& membership = node.membership();
+  const OwnershipState& own = membership.epochs();
+  SimNode* primary = membership.primary() ? find(membership.primary()) : nullptr;
+  constexpr const char* kLinks[] = {"idle", "connecting", "syncing", "connected"};
+  const ReplicationStatus replication = node.cluster().replication();
+  const LogPosition position = node.log().position();
+  std::string text =
+      node.name() + " " + node.id().hex().substr(0, 8) +
+      (primary != nullptr ? " replica of " + primary->name() + " " +
+                                kLinks[static_cast<size_t>(replication.primary.state)]
+                          : " primary") +
+      ", claims '" + own.slots.text() + "' in " + std::to_string(own.config_epoch) + ", owns " +
+      std::to_string(membership.slots().count_of(node.id())) + ", health " +
+      std::to_string(static_cast<int>(membership.health(node.now()))) + ", lineage " +
+      position.lineage().hex().substr(0, 8) + (position.owed ? " owes" : "") +
+      (node.cluster().settled() ? "" : ", unsettled") + ", sees ";
+  for (const auto& other : nodes_) {
+    constexpr const char* kMarks[] = {"+", "?", "-"};
+    text += kMarks[static_cast<size_t>(membership.liveness(other->id()))];
+  }
+  if (!options_.trace_key.empty()) text += ", has " + describe_row(node);
+  if (!all) return text;
+  const auto told = membership.member(node.id());
+  return text + ", knows " + std::to_string(membership.members().size()) + ", told '" +
+         told->claim.slots.text() + "' in " + std::to_string(told->claim.epoch) + ", current " +
+         std::to_string(own.current_epoch) + ", log " + std::to_string(position.offset) + ", " +
+         std::to_string(replication.replicas.size()) + " replicas";
+}
+
+std::string World::describe_row(SimNode& node) const {
+  std::string row_key, value;
+  encode_row_key(0, options_.trace_key, {}, &row_key);
+  if (!node.engine().get(row_key, ReadTier::kDisk, &value).ok()) {
+    // Whether it was purged the watermark says.
+    const bool purges = node.engine().get(purged_record_key(), ReadTier::kDisk, &value).ok();
+    const Result<uint64_t> stamp = decode_u64(purges ? value : std::string());
+    return "no row" + (stamp.ok() ? ", purged up to " + std::to_string(*stamp) : std::string());
+  }
+  const Result<RowView> row = decode_row(value);
+  if (!row.ok()) return "rot";
+  std::string text = (row->kind == RowKind::kTombstone ? "a tombstone of " : "a row of ") +
+                     std::to_string(row->version.stamp);
+  if (!is_collection(row->kind)) return text;
+  ElementReader reader(parse_collection(*row)->elements);
+  for (ElementView element; reader.next(&element);) {
+    const bool is_dead = element.row().kind == RowKind::kTombstone;
+    text += (is_dead ? " -" : " +") + std::string(element.name);
+  }
+  return text;
+}
+
+void World::trace_change(SimNode& node) {
+  const std::string now = describe(node, false);
+  if (std::exchange(traced_[node.index()], now) != now) trace("    " + now);
+}
+
+void World::trace_nodes() {
+  for (auto& node : nodes_) trace(describe(*node, true));
+}
+
+void World::trace(const std::string& what) const {
+  if (!options_.trace) return;
+  std::printf("%8llu %s\n", static_cast<unsigned long long>(network_.now()), what.c_str());
+}
+
+void World::run_for(TimeMs ms) {
+  (void)network_.run_until([this] { return over(); }, network_.now() + ms);
+}
+
+bool World::run_until(const std::function<bool()>& done, TimeMs most) {
+  const TimeMs limit = network_.now() + most;
+  while (!over() && network_.now() < limit) {
+    if (done()) return true;
+    run_for(100);
+  }
+  return !over() && done();
+}
+
+// Of members: what only others have is given up.
+std::vector<Engine*> World::other_stores(const SimNode& but) {
+  std::vector<Engine*> stores;
+  for (auto& node : nodes_) {
+    if (node.get() != &but && !is_forgotten(*node)) stores.push_back(&node->engine());
+  }
+  return stores;
+}
+
+SimNode* World::find(const NodeId& id) {
+  for (auto& node : nodes_) {
+    if (node->id() == id) return node.get();
+  }
+  return nullptr;
+}
+
+// It was given to a node that was cut off at that moment, and replaced by one that doesn't know; or
+// its owner is forgotten.
+bool World::claimed_out_of_reach(uint16_t slot) const {
+  return std::any_of(nodes_.begin(), nodes_.end(), [this, slot](const auto& node) {
+    if (node->up()) {
+      const bool outside = !node->with_majority() || is_forgotten(*node);
+      return outside && node->cluster().membership().epochs().slots.contains(slot);
+    }
+    const auto stored = StateStore(node->engine()).load();
+    return stored.ok() && *stored && (*stored)->membership.ownership.slots.contains(slot);
+  });
+}
+
+// By a node that is up, and hasn't heard of it again.
+bool World::is_forgotten(const SimNode& node) const {
+  if (!past_.forgotten.contains(node.index())) return false;
+  return std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
+    return other->up() && other->cluster().membership().members().find(node.id()) == nullptr;
+  });
+}
+
+// It may have been away for a moment in which somebody counted.
+bool World::was_forgotten(const NodeId& id) {
+  const SimNode* const node = find(id);
+  return node != nullptr && past_.forgotten.contains(node->index());
+}
+
+void World::note_purges(SimNode& node) {
+  if (!node.running()) return;
+  ledger_.find_again(node.engine());
+  const NodeId primary = node.membership().primary();
+  SimNode* owner = primary ? find(primary) : &node;
+  if (owner == nullptr || !owner->running() || owner->membership().primary()) return;
+  // Who comes from another shard may have purged there.
+  const LogPosition position = node.log().position();
+  if (position.lineage() != owner->log().position().lineage() || position.owed) return;
+  const SlotRanges& slots = owner->membership().epochs().slots;
+  ledger_.note_purges(node.index(), node.engine(),
+                      [&](const std::string& key) { return slots.contains(slot_of(key)); });
+}
+
+// What the store has of the required writes, before something happens to it.
+std::vector<Ledger::Number> World::held_by(SimNode& node) {
+  note_purges(node);  // what it has purged since the last look it will have no more
+  return ledger_.held(node.engine());
+}
+
+}  // namespace syntropy::testing

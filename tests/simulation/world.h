@@ -1,0 +1,158 @@
+// World: what the clients, the troubles and the checks of one simulation (simulation.h) share: the
+// nodes, their network, the random numbers, the ledger, the observer, and what has happened so far.
+//
+// The order of the random draws decides what a seed does.
+//
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/base/random.h"
+#include "tests/simulation/ledger.h"
+#include "tests/simulation/observer.h"
+#include "tests/simulation/sim_node.h"
+#include "tests/support/memory_network.h"
+
+namespace syntropy::testing {
+
+/// What a test breaks on purpose in the nodes' surroundings. Faults of the nodes' own code are
+/// planted: tests/planted/simulated.txt.
+enum class WorldFault : uint8_t {
+  kNone,
+  kSyncsLie,  // a sync says that it is done, and forgets everything at the loss of power
+  kPurge,     // tombstones go at once, whoever may still have what they delete
+  kNoLinger,  // whose slot it was is forgotten before whose it is now is heard
+  kAllHeard,  // a primary believes at once that nobody has rows that it lacks
+};
+
+struct SimulationOptions {
+  uint64_t seed = 1;
+  TimeMs trouble_ms = 15'000;
+  bool trace = false;          // prints what happens
+  std::string trace_key = {};  // and what the nodes have of this key
+  bool moves = false;          // slots move all the time; else in every fifth run
+  bool disks = false;          // writes and syncs fail; else in every fifth run
+  /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
+  std::string only{};
+  WorldFault world_fault = WorldFault::kNone;
+};
+
+struct SimulationFigures {
+  uint64_t writes = 0;
+  uint64_t acknowledged = 0;
+  uint64_t guaranteed = 0;  // by several nodes
+  uint64_t refused = 0;     // nobody served the slot
+  uint64_t lost_with_disks = 0;
+  uint64_t purged = 0;  // deletions of which nothing is left
+  uint64_t absent = 0;  // deletions of keys that weren't there
+  uint64_t flushes = 0;
+  uint64_t compared = 0;  // looks at a replica that had just been found equal to its primary
+  uint64_t promotions = 0;
+  uint64_t moves = 0;       // of slots, that were begun
+  uint64_t moved = 0;       // and came to their end
+  uint64_t events = 0;      // of trouble
+  TimeMs rest_ms = 0;       // from the end of trouble until the cluster was one
+  uint64_t trace_hash = 0;  // of everything sent
+};
+
+/// What has happened in a run that the checks must allow for. Nodes are named by their index.
+struct Past {
+  bool may_have_lost = false;   // acknowledged writes: with a disk, the power or a member
+  bool forced = false;          // a failover without the primary's consent was asked for
+  bool took_over = false;       // a failover without an election was asked for
+  std::set<size_t> forgotten;   // nodes that were forgotten at some time
+  std::set<size_t> slow;        // nodes whose links are, or were, slow
+  std::vector<TimeMs> lost_at;  // by node: when its disk last lost something; 0: never
+  std::map<LineageId, uint64_t> skewed_at;  // Write::skewed_at
+};
+
+class World {
+ public:
+  /// Draws the settings and the number of nodes. The nodes are not started.
+  explicit World(const SimulationOptions& options);
+  ~World();
+
+  const SimulationOptions& options() const { return options_; }
+  SimSettings& settings() { return settings_; }
+  SeededRandom& random() { return random_; }
+  /// Apart from random(), so that the rest of a run doesn't depend on the deletions.
+  SeededRandom& deletions_random() { return deletions_random_; }
+  MemoryNetwork& network() { return network_; }
+  Ledger& ledger() { return ledger_; }
+  Observer& observer() { return observer_; }
+  Past& past() { return past_; }
+  SimulationFigures& figures() { return figures_; }
+  const SimulationFigures& figures() const { return figures_; }
+
+  // --- time --------------------------------------------------------------------------------------
+
+  TimeMs now() const { return network_.now(); }
+  void in(TimeMs ms, std::function<void()> job) { network_.at(now() + ms, std::move(job)); }
+  /// Ends early at a violation.
+  void run_for(TimeMs ms);
+  /// Asks `done` every 100 ms. False after `most` ms, or at a violation.
+  bool run_until(const std::function<bool()>& done, TimeMs most);
+  /// True during the part of the run in which clients write and things go wrong.
+  bool troubled() const { return troubled_; }
+  void set_troubled(bool troubled) { troubled_ = troubled; }
+
+  // --- nodes -------------------------------------------------------------------------------------
+
+  const std::vector<std::unique_ptr<SimNode>>& nodes() const { return nodes_; }
+  SimNode& node(size_t index) { return *nodes_[index]; }
+  SimNode& any_node() { return *nodes_[random_.below(nodes_.size())]; }
+  /// Null if no node has this id.
+  SimNode* find(const NodeId& id);
+  /// The first so many nodes begin as primaries.
+  size_t primaries() const { return primaries_; }
+  /// SimNode::Watch::goes_on.
+  void on_resume(std::function<void(SimNode&)> resumed) { watch_.goes_on = std::move(resumed); }
+  bool is_forgotten(const SimNode& node) const;
+  bool was_forgotten(const NodeId& id);
+  std::vector<Engine*> other_stores(const SimNode& but);
+  /// Tells the ledger of deletions that the node has purged.
+  void note_purges(SimNode& node);
+  std::vector<Ledger::Number> held_by(SimNode& node);
+
+  // --- violations and the trace ------------------------------------------------------------------
+
+  /// The first violation ends the run.
+  void fail(std::string what);
+  bool over() const { return !violation_.empty(); }
+  const std::string& violation() const { return violation_; }
+  void trace(const std::string& what) const;
+  /// Traces the node's state if it differs from what was traced last.
+  void trace_change(SimNode& node);
+
+ private:
+  std::string describe(SimNode& node, bool all);
+  std::string describe_row(SimNode& node) const;
+  void trace_nodes();
+  bool claimed_out_of_reach(uint16_t slot) const;
+
+  const SimulationOptions options_;
+  SeededRandom random_;
+  SeededRandom deletions_random_;
+  MemoryNetwork network_;
+  SimSettings settings_;
+  SimNode::Watch watch_;
+  Observer observer_;
+  std::vector<std::unique_ptr<SimNode>> nodes_;
+  size_t primaries_ = 3;
+  Ledger ledger_;
+  Past past_;
+  bool troubled_ = false;
+  std::map<size_t, std::string> traced_;  // by node
+  std::string violation_;
+  SimulationFigures figures_;
+};
+
+}  // namespace syntropy::testing
