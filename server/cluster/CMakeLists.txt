@@ -8,10 +8,7 @@ syntropy_library(
 syntropy_library(
   syntropy_cluster
   SOURCES cluster_node.cc
- cluster_node_relay.cc
-          cluster_node_address.cc
-          cluster_node_pauses.cc
-          cluster_node_unheard.cc
+          duplicate_node_check.cc
           health_log.cc
           make_routing.cc
           oldest_reader.cc
@@ -23,6 +20,7 @@ syntropy_library(
           moves/slot_arrivals.cc
           moves/slot_mover.cc
           state_store.cc
+          write_fence.cc
   LINK syntropy_membership
        syntropy_moves
        syntropy_routing

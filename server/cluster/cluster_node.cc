@@ -17,6 +17,7 @@ namespace {
 constexpr TimeMs kLoadPeriodMs = 5000;
 constexpr TimeMs kStoreRetryMs = 200;
 constexpr TimeMs kStrangerLogMs = 1000;
+constexpr TimeMs kSecureMs = 500;  // for replicas to have what came with a move
 
 Status no_guarantee(std::string_view why) {
   return Status::unavailable(
@@ -108,7 +109,7 @@ Status ClusterNode::start() {
   if (!begun.ok()) return begun;
   transport_.post([this, before] {
     started_ = true;
-    look_where_it_was(before);
+    duplicates_.start(membership_->self(), before);
     on_alarm(transport_.now());
   });
   return Status();
@@ -154,11 +155,23 @@ void ClusterNode::on_unreachable(const Peer& peer, Unreachable kind, const Statu
     if (const auto line = meet_log_.note(peer.address, why, now())) spdlog::warn("{}", *line);
     return;
   }
-  if (peer.id == membership_->self()) return found(peer.address, kind == Unreachable::kItself);
+  if (peer.id == membership_->self()) {
+    duplicates_.on_answer(*membership_, peer.address, kind == Unreachable::kItself);
+    return obey_membership();
+  }
   spdlog::debug("node {} at {}: {}", peer.id.hex(), to_text(peer.address), why.message());
   // Its host is there, and its process isn't.
   if (kind == Unreachable::kRefused) membership_->unreachable(peer.id, now());
   if (kind == Unreachable::kOtherNode) membership_->displaced(peer.id, now());
+  obey_membership();
+}
+
+void ClusterNode::on_twin(const PeerAddress& address, bool later) {
+  if (!duplicates_.on_duplicate(*membership_, address, later)) return;
+  membership_->yield_to_twin();
+  mover_.leave_role();
+  replication_.stop();
+  transport_.set_self(membership_->self());  // ends all connections
   obey_membership();
 }
 
@@ -232,9 +245,12 @@ void ClusterNode::on_alarm(TimeMs now) {
     load_due_ = now + kLoadPeriodMs;
     membership_->set_load(options_.load(), now);
   }
-  if (former_place_ && now >= former_until_) former_place_.reset();
+  duplicates_.tick(now);
   if (now >= pause_log_at_) stop_log();
-  if (now >= fence_held_at_) fence_held();
+  if (fence_.take_due(now)) {
+    const uint64_t generation = fence_.generation();
+    replication_.hold(generation, [this, generation] { fence_.hold_fenced(generation); });
+  }
   if (membership_->next_deadline() <= now) membership_->tick(now);
   if (replication_.next_deadline() <= now) replication_.tick(now);
   if (mover_.next_deadline() <= now) mover_.tick(now);
@@ -243,10 +259,10 @@ void ClusterNode::on_alarm(TimeMs now) {
 
 void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
-  at = std::min({at, pause_log_at_, fence_held_at_, mover_.next_deadline()});
+  at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
+                 duplicates_.next_deadline()});
   if (options_.load) at = std::min(at, load_due_);
   if (unstored_) at = std::min(at, store_retry_at_);
-  if (former_place_) at = std::min(at, former_until_);
   transport_.set_alarm(at);
 }
 
@@ -278,7 +294,7 @@ void ClusterNode::obey_membership() {
   if (membership_->has_lost_data() && !membership_->primary()) lead_due_ = true;
   // A primary that comes back takes up its log when the others have let it serve: by then they have
   // told it if they remember more of it than its disk does, and it has told where that stands.
-  if (lead_due_ && !former_place_ && membership_->health(at) != ClusterHealth::kCutOff) {
+  if (lead_due_ && !duplicates_.pending() && membership_->health(at) != ClusterHealth::kCutOff) {
     lead_due_ = false;
     replication_.lead(membership_->lost_clock());
   }
@@ -307,7 +323,7 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
     }
   }
   if (!unstored_ && !membership_->yields_to_twin()) send(ready);
-  obey_addresses(ready, at);
+  duplicates_.on_ready(*membership_, ready, at);
   log_events(ready);
   if (ready.routing_changed || !ready.moves.empty()) routing_due_ = true;
   if (!ready.moves.empty()) {
@@ -348,9 +364,7 @@ Peer ClusterNode::locate(const NodeId& node) const {
   return peer;
 }
 
-Status ClusterNode::store() {
-  return states_.save(membership_->state(), joining_);
-}
+Status ClusterNode::store() { return states_.save(membership_->state(), joining_); }
 
 // --- roles ---------------------------------------------------------------------------------------
 
@@ -378,7 +392,7 @@ void ClusterNode::change_role(const NodeId& primary) {
   lead_due_ = false;
   if (primary) {
     // What was judged before is executed no more, though a failing disk may keep the log open.
-    deposed_ = true;
+    fence_.depose();
     publish();  // before the log stops: clients go to the new primary instead of failing here
     replication_.follow(primary, joining_);
   } else {
@@ -437,22 +451,15 @@ void ClusterNode::publish() {
   if (!routing_due_ || (!membership_->primary() && !replication_.leading())) return;
   routing_due_ = false;
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
-  const SlotRanges& given = membership_->epochs().given;
-  // Of those that were held nothing is under way.
-  const bool newly_given = !given.empty() && given != told_given_ && !held_.contains(given);
-  told_given_ = given;
-  const bool fences = newly_given || std::exchange(deposed_, false);
-  if (fences) ++generation_;
-  const std::shared_ptr<const Routing> routing =
-      make_routing(*membership_, options_.membership.require_full_coverage, held_, generation_);
-  std::erase_if(outdated_, [](const auto& older) { return older.expired(); });
-  outdated_.push_back(gate().routing());
+  const bool fences = fence_.next_routing(gate().routing(), membership_->epochs().given);
+  const std::shared_ptr<const Routing> routing = make_routing(
+      *membership_, options_.membership.require_full_coverage, fence_.held(), fence_.generation());
   gate().publish(routing);
   if (fences) {
-    work_.change([this, generation = generation_] {
+    work_.change([this, generation = fence_.generation()] {
       LogApplier(keyspace_).fence(generation);
       post([this, generation] {
-        fenced(generation);
+        fence_.fenced(generation);
         mover_.tick(now());
         obey_membership();
       });
@@ -466,7 +473,7 @@ void ClusterNode::publish_lease(TimeMs at) {
   const ClusterHealth health = membership_->health(at);
   health_log_.note(*membership_, health, gate().routing().get(), at,
                    options_.membership.detector.node_timeout);
-  if (health == ClusterHealth::kCutOff || former_place_) until = 0;
+  if (health == ClusterHealth::kCutOff || duplicates_.pending()) until = 0;
   if (until == 0 || until == UINT64_MAX) return gate().set_serve_until(until);
   // The gate is asked with the clock's time, whose zero may be another one than the transport's. When
   // the process is stopped between these two, the lease becomes shorter.
@@ -501,6 +508,26 @@ std::optional<std::vector<NodeId>> ClusterNode::others_of_shard() const {
     if (same || role->primary == membership_->self()) others.push_back(member->id);
   }
   return others;
+}
+
+// A primary goes on, and others may have rows by now that it hasn't: a replica that had its place for
+// a while, the former owner of a slot, a node that is new in the shard.
+void ClusterNode::expect_unheard(const MembershipReady& ready) {
+  if (membership_->primary()) return known_others_.clear();
+  const NodeId& self = membership_->self();
+  bool expected = ready.kept_epoch != 0 ||
+                  std::any_of(ready.moves.begin(), ready.moves.end(),
+                              [&](const SlotMove& move) { return move.to == self && move.from; });
+  if (ready.routing_changed) {
+    if (std::optional<std::vector<NodeId>> others = others_of_shard()) {
+      for (const NodeId& node : *others) {
+        const auto known = std::find(known_others_.begin(), known_others_.end(), node);
+        expected = expected || (known == known_others_.end() && !replication_.proved(node));
+      }
+      known_others_ = std::move(*others);
+    }
+  }
+  if (expected) replication_.expect_unheard();
 }
 
 void ClusterNode::await(WriteAcks acks, uint64_t timeout_ms,
@@ -567,6 +594,125 @@ Status ClusterNode::reset(bool hard) {
   mover_.leave_role();
   if (was_replica || yielded) replication_.lead(0, was_replica);
   obey_membership();
+  return Status();
+}
+
+// --- writes that wait: all for a manual failover, or those to slots that move --------------------
+
+void ClusterNode::pause_writes(TimeMs until, TimeMs at) {
+  paused_ = true;
+  mover_.interrupted();
+  release_slots();
+  if (options_.pause_clients && until > at) options_.pause_clients(until - at);
+  pause_log_at_ = at + WriteFence::kGraceMs;
+}
+
+void ClusterNode::stop_log() {
+  pause_log_at_ = Transport::kNoAlarm;
+  replication_.pause_writes([this](const LogPoint& point) {
+    if (!paused_) return;
+    membership_->writes_paused(point.lineage, point.offset, now());
+    obey_membership();
+  });
+}
+
+// Writes to them wait, and all else goes on.
+void ClusterNode::hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held) {
+  if (paused_) return held(Status::unavailable("writes are paused for a failover"));
+  fence_.hold(slots, std::move(held), now());
+  routing_due_ = true;
+  publish();
+  rearm();
+}
+
+void ClusterNode::release_slots() {
+  if (!fence_.release()) return;
+  routing_due_ = true;
+  publish();  // first: the keyspace must know of given slots before it writes again
+  replication_.release();
+}
+
+void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
+  const Status away = Status::unavailable(
+      "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
+  const std::optional<std::vector<NodeId>> others = others_of_shard();
+  if (!others || !replication_.followed_by(*others)) return done(away);
+  if (most_ms == 0) return done(Status());
+  replication_.wait(log().offset(), others->size(), now() + most_ms,
+                    [done, away](bool met, uint64_t) { done(met ? Status() : away); });
+}
+
+// True when what was given is stored, told to those who serve clients, and all that they have
+// judged by what was before is over.
+bool ClusterNode::persist_for_move() {
+  obey_membership();
+  return !unstored_ && fence_.is_fenced();
+}
+
+void ClusterNode::secure(std::function<void(const Status&)> done) {
+  work_.change([this, done = std::move(done)] {
+    const Status synced = keyspace_.engine().sync();
+    post([this, synced, done] {
+      if (!synced.ok()) return done(synced);
+      await_shard(kSecureMs, done);
+      obey_membership();
+    });
+  });
+}
+
+void ClusterNode::resume_writes() {
+  if (!paused_.exchange(false)) return;
+  pause_log_at_ = Transport::kNoAlarm;
+  replication_.resume_writes([this] {
+    if (!paused_ && options_.resume_clients) options_.resume_clients();
+  });
+}
+
+// --- messages that it carries for others: Pub/Sub, and changes of users --------------------------
+
+bool ClusterNode::publish(std::string channel, std::string message, bool to_shard) {
+  std::string payload = encode_publication({std::move(channel), std::move(message), to_shard});
+  if (payload.size() > transport_.message_limit()) return false;
+  post([this, payload = std::move(payload), to_shard] {
+    if (membership_->yields_to_twin()) return;
+    for (const MemberRecordPtr& member : membership_->members()) {
+      if (member->id == membership_->self()) continue;
+      if (to_shard) {
+        const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
+        if (!role.ok() || role->shard != membership_->shard()) continue;
+      }
+      transport_.send(locate(member->id), kPublicationType, payload);
+    }
+  });
+  return true;
+}
+
+Status ClusterNode::on_publication(const NodeId& from, std::string_view payload) {
+  const Result<Publication> publication = decode_publication(payload);
+  if (!publication.ok()) return publication.status();
+  if (options_.published && membership_->members().find(from) != nullptr) {
+    options_.published(*publication);
+  }
+  return Status();
+}
+
+void ClusterNode::tell_users(std::string message, std::optional<uint64_t> turn) {
+  post([this, message = std::move(message), turn] {
+    if (membership_->yields_to_twin()) return;
+    std::vector<NodeId> others;
+    for (const MemberRecordPtr& member : membership_->members()) {
+      if (member->id != membership_->self()) others.push_back(member->id);
+    }
+    if (turn && !others.empty()) others = {others[*turn % others.size()]};
+    for (const NodeId& other : others) transport_.send(locate(other), kUsersType, message);
+  });
+}
+
+Status ClusterNode::on_users(const NodeId& from, std::string_view payload) {
+  if (!options_.hear_users || membership_->members().find(from) == nullptr) return Status();
+  Result<std::vector<std::string>> answers = options_.hear_users(payload);
+  if (!answers.ok()) return answers.status();
+  for (std::string& answer : *answers) transport_.send(locate(from), kUsersType, std::move(answer));
   return Status();
 }
 

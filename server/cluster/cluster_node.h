@@ -8,12 +8,9 @@
 //        +------------------------- obey() -----------> lead(), follow()
 //                                        |
 //                                        +--> ClusterGate: Routing, serve_until
+//                                        +--> WriteFence: no write by an outdated Routing
+//                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
-//
-// One process a node. A copied folder makes two processes with one id, and each would serve what the
-// other hasn't got. So a node dials the address at which it was before its start, and any at which
-// others hear of it. If another process of this node answers, the one that was started later yields: it
-// neither serves nor speaks until it is started again or reset.
 //
 // Invariants
 //   1. Nothing leaves before what membership had to remember is durable. While that can't be
@@ -38,12 +35,13 @@
 #include "rpc/transport.h"
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/cluster.h"
+#include "server/cluster/duplicate_node_check.h"
 #include "server/cluster/health_log.h"
 #include "server/cluster/moves/slot_mover.h"
-#include "server/cluster/own_address.h"
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/state_store.h"
+#include "server/cluster/write_fence.h"
 #include "storage/base/clock.h"
 #include "storage/base/random.h"
 #include "storage/keyspace/keyspace.h"
@@ -146,17 +144,11 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void send(const MembershipReady& ready);
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
-  void look_where_it_was(const AddressFact& before);
-  void look_for_itself(const std::string& host, uint16_t port);
-  void found(const PeerAddress& address, bool itself);
-  void obey_addresses(const MembershipReady& ready, TimeMs at);
   void on_settled();
   void pause_writes(TimeMs until, TimeMs at);
   void stop_log();
   void hold_slots(const SlotRanges& slots, std::function<void(const Status&)> held);
-  void fence_held();
   void release_slots();
-  void fenced(uint64_t generation);
   void await_shard(TimeMs most_ms, std::function<void(const Status&)> done);
   bool persist_for_move();
   void secure(std::function<void(const Status&)> done);
@@ -180,6 +172,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   std::unique_ptr<Membership> membership_;
   ReplicationDriver replication_;
   SlotMover mover_;
+  WriteFence fence_;
+  DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 
   StateStore::Keep joining_;          // until the log has changed its role
   NodeId shard_;                      // when the role changed last
@@ -194,26 +188,10 @@ class ClusterNode final : public Cluster, private TransportHandler {
   std::atomic<bool> paused_{false};
   HealthLog health_log_;
   ClockWatch clock_watch_;
-  SlotRanges held_;                               // Routing::held
-  std::function<void(const Status&)> told_held_;  // to be told when nothing is written there
-  uint64_t held_by_ = 0;                          // the generation that says so
-  TimeMs fence_held_at_ = Transport::kNoAlarm;
-  TimeMs fence_held_by_ = 0;  // then, even if requests are still judged by what was before
-  std::vector<std::weak_ptr<const Routing>> outdated_;  // those before, while somebody has them
-  SlotRanges told_given_;                               // to those who serve clients
-  uint64_t generation_ = 0;                             // Routing::generation
-  uint64_t fenced_ = 0;                                 // nothing older is executed
-  bool deposed_ = false;  // and that is to be fenced off with the next routing
   TimeMs pause_log_at_ = Transport::kNoAlarm;
   TimeMs load_due_ = 0;
   std::optional<TimeMs> stranger_logged_at_;
   MeetLog meet_log_;
-
-  OwnAddress own_address_;
-  std::optional<PeerAddress> former_place_;  // it isn't known yet whether a copy runs there
-  TimeMs former_until_ = 0;                  // no longer than that
-  TimeMs elsewhere_next_at_ = 0;             // no look before at where others hear of this node
-  std::optional<TimeMs> twin_logged_at_;
 };
 
 }  // namespace syntropy

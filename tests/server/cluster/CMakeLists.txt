@@ -11,6 +11,7 @@ syntropy_test(
     own_address_test.cc
     replication_codec_test.cc
     state_store_test.cc
+    write_fence_test.cc
   LINK memory_engine syntropy_cluster)
 
 # Scenes of one node among a few others, in virtual time.

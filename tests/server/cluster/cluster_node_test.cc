@@ -213,6 +213,20 @@ TEST_F(ClusterNodeTest, CopyOfANodeNeitherServesNorSpeaks) {
   EXPECT_TRUE(node(0).serves(0));
 }
 
+// No third node can tell it that its id is heard elsewhere.
+TEST_F(ClusterNodeTest, CopyOfANodeYieldsThoughItReachesOnlyTheOriginal) {
+  form(3, 3);
+  nodes_.push_back(std::make_unique<SimNode>(3, network_, settings_, 4, watch_));
+  SimNode& copy = node(3);
+  cut_off(3);
+  network_.heal(copy.host(), node(0).host());
+  network_.heal(node(0).host(), copy.host());
+  copy.replace_disk(node(0).copy_disk());
+  copy.start();
+  EXPECT_TRUE(run_until([&] { return copy.membership().yields_to_twin(); }, 1000));
+  EXPECT_FALSE(node(0).membership().yields_to_twin());
+}
+
 TEST_F(ClusterNodeTest, PrimaryThatStartsAgainServesOnceTheOthersHaveAnswered) {
   form(3, 3);
   node(0).kill();
