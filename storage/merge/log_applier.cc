@@ -1,5 +1,6 @@
 #include "storage/merge/log_applier.h"
 
+#include <cassert>
 #include <utility>
 
 #include "storage/base/last_stamp.h"
@@ -46,22 +47,18 @@ Status apply_item(Tick& tick, const LogItem& item) {
   return {};
 }
 
-Status take_over_item(Tick& tick, const LogItem& item, LogApplier::Purged purged) {
-  using Purged = LogApplier::Purged;
-  if (purges(item)) {
-    if (purged == Purged::kTaken || purged == Purged::kReturned) return {};
-    if (item.kind == LogItem::Kind::kPurgeWatermark && purged == Purged::kMoved) return {};
-    if (item.kind == LogItem::Kind::kPurge && purged != Purged::kDropped) {
-      return RowMerger(tick)
-          .purge_row(item.row_key, item.stamp, RowMerger::LiveRow::kRemoveForeign)
-          .status();
-    }
-  } else if (item.kind == LogItem::Kind::kRow &&
-             (purged == Purged::kDropped || purged == Purged::kReturned)) {
-    return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
+Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender) {
+  const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
+  if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
+    return RowMerger(tick)
+        .purge_row(item.row_key, item.stamp, RowMerger::LiveRow::kRemoveForeign)
+        .status();
   }
-  if (item.kind == LogItem::Kind::kRow && purged == Purged::kMoved) {
-    return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
+  if (purges(item) && !sender.same_shard) return {};
+  if (item.kind != LogItem::Kind::kRow) return apply_item(tick, item);
+  if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
+  if (sender.slot_owner == RowSender::SlotOwner::kThisShard && !sender.purged_further) {
+    return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
   }
   return apply_item(tick, item);
 }
@@ -105,12 +102,13 @@ Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   });
 }
 
-Result<LogPoint> LogApplier::take_over(std::string_view records, Purged purged) {
+Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender& sender) {
+  assert(sender.same_shard || !sender.purged_further);
   const Status role = log().check_writer();
   if (!role.ok()) return role;
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
     return for_each_item(records,
-                         [&](const LogItem& item) { return take_over_item(tick, item, purged); });
+                         [&](const LogItem& item) { return take_over_item(tick, item, sender); });
   });
   if (!merged.ok()) return merged;
   const LogPosition position = log().position();

@@ -22,6 +22,7 @@
 // Thread safety: any thread, one call at a time per keyspace for those of a follower.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -35,6 +36,32 @@
 
 namespace syntropy {
 
+/// The node whose records a primary takes over. Each side may have purged rows that the other still
+/// has, and these facts decide whose purges count. The default is a replica that was away.
+struct RowSender {
+  enum class SlotOwner : uint8_t {
+    /// This shard. A row that was purged here is dropped, unless the sender has purged further.
+    kThisShard,
+    /// The sender, which is moving the slots here. It decides what has expired and what has gone:
+    /// a row that it has purged is removed here, dead or alive, unless this writer wrote it.
+    kSender,
+    /// Not known: the sender has left another shard to join this one. Every row is taken, and its
+    /// flushes don't count.
+    kUnknown,
+  };
+
+  /// Its purges were proved of this shard's replicas. So its watermark holds here, and a row that
+  /// it has purged is purged here if that row is dead.
+  bool same_shard = true;
+  /// Who owns the slots of the rows.
+  SlotOwner slot_owner = SlotOwner::kThisShard;
+  /// It is of this shard, and has the greater watermark. Every row is taken, and a row that it has
+  /// purged is removed here, dead or alive, unless this writer wrote it.
+  bool purged_further = false;
+
+  bool operator==(const RowSender&) const = default;
+};
+
 class LogApplier {
  public:
   /// The keyspace must be replicated, and outlive this.
@@ -45,25 +72,10 @@ class LogApplier {
   Status begin_lineage(const LineageId& id, HlcStamp lost_clock = 0);
   /// Merges the rows of whole records in ticks of this writer, which log what they change. Returns
   /// a point of the log that has them all. kUnavailable when this node isn't the writer.
-  /// What to do with rows that were purged, and with what the records say was.
-  enum class Purged {
-    /// Rows that were purged here (RowMerger::merge_unless_purged()) are dropped: who hands them over was away
-    /// for
-    /// longer than the purge watermark. What was purged there is purged here if it is dead.
-    kDropped,
-    /// He has the greater watermark: his rows are taken, and what he has purged goes, dead or
-    /// alive, unless this writer wrote it.
-    kTold,
-    /// He comes from another shard: purges there were proved of other replicas and say nothing
-    /// here, nor do those here of his rows.
-    kTaken,
-    /// The same, and he owns the slots of the rows: what he has purged of them goes, as with kTold.
-    kMoved,
-    /// He comes from another shard, and the rows from slots that are this one's: those that were
-    /// purged here are dropped; what he has purged says nothing.
-    kReturned,
+  Result<LogPoint> take_over(std::string_view records, const RowSender& sender = {});
+  struct Purged {
+    static constexpr RowSender kTaken{false, RowSender::SlotOwner::kUnknown};
   };
-  Result<LogPoint> take_over(std::string_view records, Purged purged = Purged::kDropped);
   /// Raises the purge watermark and removes those of `rows` that RowMerger::purge_row() lets go, in one
   /// record of the log. `watermark` has to be proved: every replica holds what died at or before
   /// it, and its clock has followed it. Not above the newest stamp of any row that all of them hold

@@ -36,9 +36,9 @@ Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
     const bool next = !answerer_ || (ask->round > answerer_->round() && !answerer_->working());
     if (next) {
       // Of its own slots this node knows what has gone for good.
-      const auto purged =
-          offer_.hand_over ? LogApplier::Purged::kReturned : LogApplier::Purged::kMoved;
-      answerer_.emplace(ask->round, rows_.answers(purged),
+      using SlotOwner = RowSender::SlotOwner;
+      const SlotOwner owner = offer_.hand_over ? SlotOwner::kThisShard : SlotOwner::kSender;
+      answerer_.emplace(ask->round, rows_.answers({.same_shard = false, .slot_owner = owner}),
                         /*told_flushes=*/true, rate_, stream_);
     }
     if (answerer_->round() == ask->round) return answerer_->accept(ask->piece);

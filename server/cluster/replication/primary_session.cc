@@ -43,9 +43,9 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   lineage_ = position.history.back().id;
   plan_ = plan_to_follow(position, message.position);
   if (!is_of_shard(position, message.position)) {
-    purged_ = LogApplier::Purged::kTaken;
+    sender_ = {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
   } else if (message.purged > rows_.purged_for_sure()) {
-    purged_ = LogApplier::Purged::kTold;
+    sender_.purged_further = true;
   }
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
   state_ = State::kTakingOver;
@@ -54,7 +54,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     outdated_ = message.purged < rows_.purged_for_sure();
     handed_over_.emplace(0);
   } else {
-    answerer_.emplace(kHandOverRound, rows_.answers(purged_), /*told_flushes=*/true,
+    answerer_.emplace(kHandOverRound, rows_.answers(sender_), /*told_flushes=*/true,
                       options_.compare_rate, options_.stream);
   }
 }
@@ -89,7 +89,7 @@ void PrimarySession::begin() {
   if (reader_ && !compared && log_.covers(*plan_.common)) return begin_to_stream();
   reader_.reset();
   state_ = State::kCopying;
-  answerer_.emplace(kCopyRound, rows_.answers(LogApplier::Purged::kDropped), /*told_flushes=*/false,
+  answerer_.emplace(kCopyRound, rows_.answers(RowSender()), /*told_flushes=*/false,
                     options_.compare_rate, options_.stream);
 }
 
@@ -120,7 +120,7 @@ void PrimarySession::on(const Ask& message, TimeMs now) {
   if (state_ == State::kTakingOver && handed_over_ && message.round == kHandOverRound) {
     // Its backlog has lost what its log has beyond the common point.
     handed_over_.reset();
-    answerer_.emplace(kHandOverRound, rows_.answers(purged_), /*told_flushes=*/true,
+    answerer_.emplace(kHandOverRound, rows_.answers(sender_), /*told_flushes=*/true,
                       options_.compare_rate, options_.stream);
   }
   if (!answerer_ || answerer_->round() != message.round) return;
@@ -172,7 +172,7 @@ void PrimarySession::begin_check(TimeMs now) {
   if (answerer_ && !answerer_->end()) return;
   check_at_ = UINT64_MAX;
   check_ended_ = false;
-  answerer_.emplace(++last_round_, rows_.answers(LogApplier::Purged::kDropped),
+  answerer_.emplace(++last_round_, rows_.answers(RowSender()),
                     /*told_flushes=*/false, options_.compare_rate, options_.stream);
 }
 
@@ -221,7 +221,7 @@ PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
   if (state_ == State::kTakingOver && handed_over_ && !taking_over_) {
     if (handed_over_->has_records()) {
       ready.take_over = handed_over_->take(options_.store_bytes);
-      ready.purged = purged_;
+      ready.sender = sender_;
       taking_over_ = true;
     } else if (handed_over_->done()) {
       begin();

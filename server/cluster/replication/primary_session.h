@@ -60,7 +60,7 @@ class PrimarySession {
     /// The rows of the replica are taken over by that: it changes the store.
     bool answer_changes = false;
     /// With what take_over is merged.
-    LogApplier::Purged purged = LogApplier::Purged::kDropped;
+    RowSender sender = {};
     /// The session is over: send what is in `send`, then end the connection.
     bool close = false;
   };
@@ -130,7 +130,7 @@ class PrimarySession {
   ReplicationSessionId session_ = 0;
   LineageId lineage_;  // that this node writes while the session lasts
   FollowPlan plan_;
-  LogApplier::Purged purged_ = LogApplier::Purged::kDropped;  // rows that it hands over
+  RowSender sender_;       // of the rows that the replica hands over
   bool outdated_ = false;  // what it hands over may have been purged here meanwhile
   TimeMs last_heard_;
   TimeMs last_sent_ = 0;

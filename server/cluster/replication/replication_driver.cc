@@ -319,7 +319,7 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
   while (replica.pipe.flush(now, &output_bytes_) && replica.close_at == Transport::kNoAlarm) {
     PrimarySession::Ready ready = replica.session->take_ready(now);
     for (const PrimaryMessage& message : ready.send) replica.pipe.push(message);
-    if (ready.take_over) take_over(replica, std::move(*ready.take_over), ready.purged);
+    if (ready.take_over) take_over(replica, std::move(*ready.take_over), ready.sender);
     if (ready.answer) answer(replica, std::move(*ready.answer), ready.answer_changes);
     if (ready.close) {
       replica.close_at = now + kLingerMs;
@@ -370,10 +370,10 @@ void ReplicationDriver::prove_deaths(TimeMs now) {
 }
 
 void ReplicationDriver::take_over(const Downstream& replica, std::string records,
-                                  LogApplier::Purged purged) {
+                                  const RowSender& sender) {
   work_.change([this, stream = replica.pipe.id(), serial = replica.serial,
-                records = std::move(records), purged] {
-    const Result<LogPoint> taken = applier_.take_over(records, purged);
+                records = std::move(records), sender] {
+    const Result<LogPoint> taken = applier_.take_over(records, sender);
     transport_.post([this, stream, serial, taken] {
       const auto at = replicas_.find(stream);
       if (at == replicas_.end() || at->second.serial != serial) return;

@@ -210,7 +210,7 @@ class ReplicationDriver {
   void pump(TimeMs now);
   void pump(Downstream& replica, TimeMs now);
   void pump_upstream(TimeMs now);
-  void take_over(const Downstream& replica, std::string records, LogApplier::Purged purged);
+  void take_over(const Downstream& replica, std::string records, const RowSender& sender);
   void answer(const Downstream& replica, ComparisonAnswerer::Work work, bool changes);
   void apply(StoreOp op);
   void stored(uint64_t serial, const StoreOpResult& result);

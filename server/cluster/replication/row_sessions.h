@@ -101,8 +101,8 @@ class RowQuestions {
 class RowSessions {
  public:
   virtual ~RowSessions() = default;
-  /// `purged`: what to do with rows of the other side that were purged here.
-  virtual std::shared_ptr<RowAnswers> answers(LogApplier::Purged purged) = 0;
+  /// `sender` describes the other side, whose rows are taken over.
+  virtual std::shared_ptr<RowAnswers> answers(const RowSender& sender) = 0;
   virtual std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) = 0;
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.

@@ -50,12 +50,11 @@ void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
 
 class TreeSessions::Answers final : public RowAnswers {
  public:
-  Answers(TreeSessions& sessions, LogApplier::Purged purged)
-      : sessions_(sessions), purged_(purged) {}
+  Answers(TreeSessions& sessions, const RowSender& sender) : sessions_(sessions), sender_(sender) {}
 
   Status freeze(std::string_view flushes) override {
     // A flush of another shard was none of the rows here.
-    if (!flushes.empty() && purged_ != LogApplier::Purged::kTaken) {
+    if (!flushes.empty() && sender_.slot_owner != RowSender::SlotOwner::kUnknown) {
       const Status taken = sessions_.applier_.take_over(flushes).status();
       if (!taken.ok()) return taken;
     }
@@ -88,7 +87,7 @@ class TreeSessions::Answers final : public RowAnswers {
   }
   uint64_t rows_read() const override { return rows_->rows_read(); }
   Status purge(std::string_view purges) override {
-    return sessions_.applier_.take_over(purges, purged_).status();
+    return sessions_.applier_.take_over(purges, sender_).status();
   }
 
  private:
@@ -103,19 +102,19 @@ class TreeSessions::Answers final : public RowAnswers {
     if (builder.empty()) return {};
     Result<std::string> record = builder.take();
     if (!record.ok()) return record.status();
-    return sessions_.applier_.take_over(*record, purged_).status();
+    return sessions_.applier_.take_over(*record, sender_).status();
   }
 
   TreeSessions& sessions_;
-  const LogApplier::Purged purged_;
+  const RowSender sender_;
   LogPosition position_;
   StoreMarks marks_;
   std::optional<FrozenTreeRows> rows_;
   std::optional<Responder> responder_;
 };
 
-std::shared_ptr<RowAnswers> TreeSessions::answers(LogApplier::Purged purged) {
-  return std::make_shared<Answers>(*this, purged);
+std::shared_ptr<RowAnswers> TreeSessions::answers(const RowSender& sender) {
+  return std::make_shared<Answers>(*this, sender);
 }
 
 // --- the side that asks --------------------------------------------------------------------------

@@ -30,7 +30,7 @@ class TreeSessions final : public RowSessions {
   void set_foreign(SlotRanges slots);
   SlotRanges foreign() const;
 
-  std::shared_ptr<RowAnswers> answers(LogApplier::Purged purged) override;
+  std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override;
   HlcStamp purged_for_sure() const override;
   /// RowTrees::occupied_slots(), of the rows that sessions see. Any thread.

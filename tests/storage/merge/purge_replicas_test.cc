@@ -8,6 +8,9 @@
 namespace syntropy {
 namespace {
 
+// A node that has left another shard.
+constexpr RowSender kNewcomer{.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
+
 using testing::encoded;
 using testing::row_key_of;
 using testing::stamp_of;
@@ -226,26 +229,27 @@ TEST_F(PurgeReplicas, RestampedRowsAreAsTheyWereAndAboveTheFloor) {
 // A row of another shard is taken however old it is, and goes when its owner says so; rows of this
 // shard's own slots that come back are dropped if they were purged here.
 TEST_F(PurgeReplicas, WhatComesFromAnotherShardIsJudgedByWhoseTheSlotsAre) {
-  using Purged = LogApplier::Purged;
+  const RowSender former_owner{.same_shard = false};
+  const RowSender owner{.same_shard = false, .slot_owner = RowSender::SlotOwner::kSender};
   writer_.put("k", "v");
   const std::string old = *writer_.row("k");
   writer_.erase("k");
   const HlcStamp death = stamp_of(*writer_.row("k"));
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), Purged::kReturned).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), former_owner).ok());
   EXPECT_FALSE(writer_.row("k"));
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), Purged::kMoved).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), owner).ok());
   EXPECT_EQ(writer_.get("k"), "v");
   LogRecordBuilder told;
   told.add_purge_watermark(death + 100);
   told.add_purge(death + 100, row_key_of("k"));
   const std::string purges = *told.take();
-  ASSERT_TRUE(writer_.applier().take_over(purges, Purged::kReturned).ok());
+  ASSERT_TRUE(writer_.applier().take_over(purges, former_owner).ok());
   EXPECT_EQ(writer_.get("k"), "v") << "what another shard has purged says nothing here";
   EXPECT_EQ(writer_.keyspace().purged_up_to(), death);
   writer_.open();  // as another writer
   writer_.lead('b');
-  ASSERT_TRUE(writer_.applier().take_over(purges, Purged::kMoved).ok());
+  ASSERT_TRUE(writer_.applier().take_over(purges, owner).ok());
   EXPECT_FALSE(writer_.row("k")) << "it owns the slots";
   EXPECT_EQ(writer_.keyspace().purged_up_to(), death) << "but not these";
 }
@@ -287,7 +291,7 @@ TEST_F(PurgeReplicas, WhatAnotherHasPurgedGoesUnlessItWasWrittenHere) {
   for (const std::string key : {"theirs", "counted", "ours"}) {
     purges.add_purge(writer_.newest(), row_key_of(key));
   }
-  ASSERT_TRUE(writer_.applier().take_over(*purges.take(), LogApplier::Purged::kTold).ok());
+  ASSERT_TRUE(writer_.applier().take_over(*purges.take(), {.purged_further = true}).ok());
   EXPECT_FALSE(writer_.row("theirs"));
   EXPECT_EQ(writer_.get("ours"), "v");
   EXPECT_TRUE(writer_.get("counted")) << "an increment is ours";
@@ -299,7 +303,7 @@ TEST_F(PurgeReplicas, TakesOverWhateverComesFromAnotherShard) {
   writer_.erase("k");
   const HlcStamp death = stamp_of(*writer_.row("k"));
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
-  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), LogApplier::Purged::kTaken).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record_of("k", old), kNewcomer).ok());
   EXPECT_EQ(writer_.get("k"), "v");
 }
 
@@ -337,7 +341,7 @@ TEST_F(PurgeReplicas, TakesOverThePurgesOfItsShardAlone) {
   builder.add_purge_watermark(death);
   builder.add_purge(death, row_key_of("k"));
   const std::string record = *builder.take();
-  ASSERT_TRUE(writer_.applier().take_over(record, LogApplier::Purged::kTaken).ok());
+  ASSERT_TRUE(writer_.applier().take_over(record, kNewcomer).ok());
   EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u);
   EXPECT_TRUE(writer_.row("k"));
   ASSERT_TRUE(writer_.applier().take_over(record).ok());

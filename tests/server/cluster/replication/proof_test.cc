@@ -35,8 +35,7 @@ class ProofTest : public testing::SessionTest {
     const LogPoint source{id('a'), 1};
     const std::shared_ptr<RowQuestions> questions =
         replica_.sessions->questions(flow, SlotRanges::all());
-    const std::shared_ptr<RowAnswers> answers =
-        primary_.sessions->answers(LogApplier::Purged::kDropped);
+    const std::shared_ptr<RowAnswers> answers = primary_.sessions->answers(RowSender());
     EXPECT_TRUE(answers->freeze({}).ok());
     int steps = 0;
     if (before) before(steps);
@@ -128,7 +127,8 @@ TEST_F(ProofTest, ACopyDropsNoRowThatTheLogHasBroughtAgain) {
   moved_back.add_row(row_key("k7"), row);
   meanwhile_ = [&] {
     if (moved_back.empty()) return;
-    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), LogApplier::Purged::kMoved).ok());
+    const RowSender owner{.same_shard = false, .slot_owner = RowSender::SlotOwner::kSender};
+    EXPECT_TRUE(primary_.applier->take_over(*moved_back.take(), owner).ok());
   };
   copied_ = 0;
   for (int i = 0; i < 300 && replica_session_->state() != ReplicaSession::State::kFollowing; ++i)

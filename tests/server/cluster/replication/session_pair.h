@@ -140,7 +140,7 @@ class SessionTest : public ::testing::Test {
       }
     }
     if (ready.take_over) {
-      primary_session_->taken_over(primary().applier->take_over(*ready.take_over, ready.purged));
+      primary_session_->taken_over(primary().applier->take_over(*ready.take_over, ready.sender));
     }
     if (ready.answer) {
       const Result<std::string> reply = answer_work(*ready.answer);
@@ -177,7 +177,7 @@ class SessionTest : public ::testing::Test {
   Store* older_ = nullptr;  // in the primary's place
   std::unique_ptr<PrimarySession> primary_session_;
   std::unique_ptr<ReplicaSession> replica_session_;
-  int lose_ = 0;  // so many messages
+  int lose_ = 0;                                      // so many messages
   std::function<bool(const PrimaryMessage&)> loses_;  // these as well
   /// Called when the primary's rows were frozen, or read, and its session hasn't heard of it yet.
   std::function<void()> meanwhile_;

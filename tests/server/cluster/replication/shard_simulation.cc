@@ -80,8 +80,8 @@ class ShardSimulation::StaleSessions::Answers final : public RowAnswers {
   std::shared_ptr<RowAnswers> stale_;
 };
 
-std::shared_ptr<RowAnswers> ShardSimulation::StaleSessions::answers(LogApplier::Purged purged) {
-  return std::make_shared<Answers>(*this, fresh_.answers(purged));
+std::shared_ptr<RowAnswers> ShardSimulation::StaleSessions::answers(const RowSender& sender) {
+  return std::make_shared<Answers>(*this, fresh_.answers(sender));
 }
 
 // --- the world -----------------------------------------------------------------------------------
@@ -355,10 +355,10 @@ void ShardSimulation::pump_follower(Node& node, size_t follower, PrimarySide& si
   if (!ready.take_over) return;
   on_node(node, random_.below(8),
           [this, &node, follower, connection = side.connection, rows = std::move(*ready.take_over),
-           purged = ready.purged] {
+           sender = ready.sender] {
             const auto at = node.followers.find(follower);
             if (at == node.followers.end() || at->second.connection != connection) return;
-            at->second.session->taken_over(node.applier->take_over(rows, purged));
+            at->second.session->taken_over(node.applier->take_over(rows, sender));
             committed(node);
           });
 }

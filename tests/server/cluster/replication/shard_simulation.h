@@ -69,7 +69,7 @@ class ShardSimulation {
   class StaleSessions final : public RowSessions {
    public:
     explicit StaleSessions(RowSessions& fresh) : fresh_(fresh) {}
-    std::shared_ptr<RowAnswers> answers(LogApplier::Purged purged) override;
+    std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
     std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override {
       return fresh_.questions(flow, slots);
     }

@@ -24,10 +24,11 @@ class CountedRows final : public RowSessions {
  public:
   std::deque<uint64_t> rounds;
   size_t requests = 0;
-  std::set<LogApplier::Purged> judged_by;  // what comes
+  std::set<RowSender::SlotOwner> judged_by;  // what comes
 
-  std::shared_ptr<RowAnswers> answers(LogApplier::Purged purged) override {
-    judged_by.insert(purged);
+  std::shared_ptr<RowAnswers> answers(const RowSender& sender) override {
+    EXPECT_FALSE(sender.same_shard || sender.purged_further);
+    judged_by.insert(sender.slot_owner);
     return std::make_shared<Answers>();
   }
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges&) override {
@@ -159,7 +160,7 @@ class SlotMove : public ::testing::Test {
   TimeMs now = 1000;
   std::optional<SlotExport> owner;
   std::optional<SlotImport> target;
-  bool safe = true;  // what the target's node says when it is asked
+  bool safe = true;              // what the target's node says when it is asked
   size_t deliveries = SIZE_MAX;  // of messages about rows: the others have yet to arrive
   std::deque<ReplicaMessage> under_way;
   std::vector<std::string> events;
@@ -216,16 +217,15 @@ TEST_F(SlotMove, LetsWritesGoOnAndSettlesAnewWhenTheLastRowsTakeTooLong) {
 
 // Of slots that are its own a node knows what was purged; of those that it is given it is told.
 TEST_F(SlotMove, TheTargetJudgesRowsByWhoseTheSlotsAre) {
-  using Purged = LogApplier::Purged;
   begin();
   run_for(1000);
-  EXPECT_EQ(rows.judged_by, std::set{Purged::kMoved});
+  EXPECT_EQ(rows.judged_by, std::set{RowSender::SlotOwner::kSender});
   rows.judged_by.clear();
   target.reset();
   begin(SlotExport::Kind::kHandOver);
   run_for(1000);
   EXPECT_EQ(owner->stage(), Stage::kDone);
-  EXPECT_EQ(rows.judged_by, std::set{Purged::kReturned});
+  EXPECT_EQ(rows.judged_by, std::set{RowSender::SlotOwner::kThisShard});
 }
 
 TEST_F(SlotMove, GivesNothingBeforeARoundHasFoundAllThere) {
