@@ -11,7 +11,7 @@ syntropy_library(
           duplicate_node_check.cc
           health_log.cc
           make_routing.cc
-          oldest_reader.cc
+          replication/oldest_reader.cc
           own_address.cc
           replication/purger.cc
           replication/replication_codec.cc

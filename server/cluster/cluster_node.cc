@@ -9,7 +9,7 @@
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/node_name.h"
-#include "server/cluster/oldest_reader.h"
+#include "server/cluster/replication/oldest_reader.h"
 
 namespace syntropy {
 namespace {

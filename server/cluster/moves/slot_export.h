@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "membership/base/entry.h"
-#include "server/cluster/moves/slot_message.h"
 #include "server/cluster/replication/comparison.h"
 #include "server/cluster/replication/row_sessions.h"
+#include "server/cluster/replication/slot_message.h"
 #include "storage/base/random.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "server/cluster/node_name.h"
-#include "server/cluster/oldest_reader.h"
+#include "server/cluster/replication/oldest_reader.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {

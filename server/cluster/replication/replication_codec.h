@@ -16,7 +16,7 @@
 //   55 AskAck        session round:varint received:varint
 //   56 Reply         session round:varint piece
 //
-// and of those between owners of slots (server/cluster/moves/slot_message.h), beside 35, 36, 55, 56:
+// and of those between owners of slots (server/cluster/replication/slot_message.h), beside 35, 36, 55, 56:
 //
 //   64 SlotOffer     session hand_over:u8 ranges
 //   65 SlotAccept    session flushed:u64
@@ -42,8 +42,8 @@
 #include <string>
 #include <string_view>
 
-#include "server/cluster/moves/slot_message.h"
 #include "server/cluster/replication/message.h"
+#include "server/cluster/replication/slot_message.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -1,4 +1,4 @@
-#include "server/cluster/oldest_reader.h"
+#include "server/cluster/replication/oldest_reader.h"
 
 #include <algorithm>
 
