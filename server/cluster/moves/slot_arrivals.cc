@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "server/cluster/moves/slot_mover.h"
-#include "server/cluster/node_name.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
@@ -61,8 +60,7 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   migration.target = membership.self();
   migration.state = "importing";
   import.number = add(std::move(migration));
-  spdlog::info("receiving slots {} from {}", slots.text(),
-               node_name(this->membership(), import.from));
+  spdlog::info("receiving slots {} from {}", slots.text(), events_.name(import.from));
 }
 
 // False: the session is over.
@@ -114,7 +112,7 @@ void SlotMover::take_grant(const NodeId& from, const SlotGrant& grant) {
   const Status taken = membership().take_slots(grant.slots, from, grant.epoch, transport_.now());
   if (!taken.ok()) {
     spdlog::warn("slots {} were granted by {} and not taken: {}", grant.slots.text(),
-                 node_name(this->membership(), from), taken.message());
+                 events_.name(from), taken.message());
     return;
   }
   (void)events_.persist();

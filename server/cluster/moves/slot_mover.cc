@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/cluster/node_name.h"
 #include "server/cluster/replication/oldest_reader.h"
 #include "storage/merge/purge_scan.h"
 
@@ -219,7 +218,7 @@ void SlotMover::look_at_claims() {
     (void)session.cancel("the target isn't a primary any more");
   } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
              oldest.level < keyspace_.shared().formats.held()) {
-    (void)session.cancel("node " + node_name(membership(), oldest.node) +
+    (void)session.cancel("node " + events_.name(oldest.node) +
                          " of the target's shard can't read this shard's data: upgrade it first");
   }
 }

@@ -67,6 +67,8 @@ class SlotMover final : public SlotMoves {
   struct Events {
     std::function<Membership&()> membership;
     std::function<Peer(const NodeId&)> locate;
+    /// What the log calls that node.
+    std::function<std::string(const NodeId&)> name;
     /// This node leads, and its log is its own to write.
     std::function<bool()> leading;
     /// No write to these slots from here on, until release(); tells when it is so.

@@ -30,11 +30,11 @@
 
 #include "membership/election/election_view.h"
 #include "rpc/transport.h"
-#include "server/cluster/cluster.h"
 #include "server/cluster/replication/ack_tracker.h"
 #include "server/cluster/replication/primary_session.h"
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"
+#include "server/cluster/replication/replication_status.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
 #include "server/cluster/replication/tree_sessions.h"
