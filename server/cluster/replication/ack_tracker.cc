@@ -5,8 +5,8 @@
 
 namespace syntropy {
 
-void AckTracker::acknowledged(ReplicaKey replica, uint64_t offset, TimeMs now) {
-  replicas_[replica] = {offset, now};
+void AckTracker::acknowledged(ReplicaKey replica, uint64_t offset) {
+  replicas_[replica] = offset;
   meet();
 }
 
@@ -40,7 +40,7 @@ void AckTracker::finish(Token token, bool met) {
 void AckTracker::meet() {
   if (waits_.empty()) return;
   std::vector<uint64_t> offsets;
-  for (const auto& [key, replica] : replicas_) offsets.push_back(replica.offset);
+  for (const auto& [key, offset] : replicas_) offsets.push_back(offset);
   std::sort(offsets.begin(), offsets.end(), std::greater<>());
   std::vector<Token> met;
   for (const auto& [needed, waits] : by_offset_) {
@@ -71,14 +71,7 @@ TimeMs AckTracker::next_deadline() const {
 size_t AckTracker::replicas_at(uint64_t offset) const {
   return static_cast<size_t>(
       std::count_if(replicas_.begin(), replicas_.end(),
-                    [&](const auto& replica) { return replica.second.offset >= offset; }));
-}
-
-size_t AckTracker::replicas_alive(TimeMs now, TimeMs max_lag_ms) const {
-  return static_cast<size_t>(
-      std::count_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
-        return now <= replica.second.heard || now - replica.second.heard <= max_lag_ms;
-      }));
+                    [&](const auto& replica) { return replica.second >= offset; }));
 }
 
 }  // namespace syntropy

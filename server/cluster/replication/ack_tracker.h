@@ -1,5 +1,5 @@
-// AckTracker: which replicas have how much of the log, and who waits for it: WAIT,
-// min-replicas-to-write, and the guarantee of each write (cluster-write-acks).
+// AckTracker: which replicas have how much of the log, and who waits for it: WAIT, and the
+// guarantee of each write (cluster-write-acks).
 //
 // A wait is for `needed` replicas at an offset of the log. Whoever was told that a wait is met was
 // told the truth at that moment; a replica that crashes afterwards may come back with less, which
@@ -45,7 +45,7 @@ class AckTracker {
   };
 
   /// The replica follows and has acknowledged the log up to `offset`.
-  void acknowledged(ReplicaKey replica, uint64_t offset, TimeMs now);
+  void acknowledged(ReplicaKey replica, uint64_t offset);
   /// It no longer follows.
   void remove(ReplicaKey replica);
 
@@ -61,15 +61,9 @@ class AckTracker {
   TimeMs next_deadline() const;
 
   size_t replicas_at(uint64_t offset) const;
-  /// Those that were heard within the last `max_lag_ms`: min-replicas-max-lag.
-  size_t replicas_alive(TimeMs now, TimeMs max_lag_ms) const;
   size_t waiting() const { return waits_.size(); }
 
  private:
-  struct Replica {
-    uint64_t offset;
-    TimeMs heard;
-  };
   struct Wait {
     uint64_t offset;
     size_t needed;
@@ -79,7 +73,7 @@ class AckTracker {
   void finish(Token token, bool met);
   void meet();
 
-  std::map<ReplicaKey, Replica> replicas_;
+  std::map<ReplicaKey, uint64_t> replicas_;  // the offset that each has acknowledged
   std::map<Token, Wait> waits_;
   /// By needed: the waits by offset, so that an acknowledgement looks at those alone that it meets.
   std::map<size_t, std::set<std::pair<uint64_t, Token>>> by_offset_;

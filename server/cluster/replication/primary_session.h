@@ -138,7 +138,6 @@ class PrimarySession {
 
   // Taking over.
   std::optional<RecordReceiver> handed_over_;
-  uint64_t hand_over_acked_ = 0;
   bool ack_hand_over_ = false;
   bool taking_over_ = false;  // the store is at it
   std::optional<LogPoint> taken_;

@@ -483,7 +483,7 @@ TimeMs ReplicationDriver::next_deadline() const {
 void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
   const PrimarySession& session = *replica.session;
   if (!session.following()) return;
-  acks_.acknowledged(stream, session.acknowledged(), session.last_heard());
+  acks_.acknowledged(stream, session.acknowledged());
   tell_outcomes();
 }
 

@@ -19,15 +19,15 @@ TEST(WriteAcks, MajorityCountsThePrimary) {
 
 TEST(AckTracker, WaitIsMetWhenEnoughReplicasHaveTheOffset) {
   AckTracker tracker;
-  tracker.acknowledged(1, 5, 0);
-  tracker.acknowledged(2, 5, 0);
-  tracker.acknowledged(3, 5, 0);
+  tracker.acknowledged(1, 5);
+  tracker.acknowledged(2, 5);
+  tracker.acknowledged(3, 5);
   const AckTracker::Token two = tracker.wait(10, 2, UINT64_MAX);
-  tracker.acknowledged(1, 10, 0);
+  tracker.acknowledged(1, 10);
   EXPECT_TRUE(tracker.take_outcomes().empty());
-  tracker.acknowledged(2, 9, 0);
+  tracker.acknowledged(2, 9);
   EXPECT_TRUE(tracker.take_outcomes().empty());
-  tracker.acknowledged(3, 12, 0);
+  tracker.acknowledged(3, 12);
   const Outcomes outcomes = tracker.take_outcomes();
   ASSERT_EQ(outcomes.size(), 1u);
   EXPECT_EQ(outcomes[0].token, two);
@@ -39,7 +39,7 @@ TEST(AckTracker, WaitIsMetWhenEnoughReplicasHaveTheOffset) {
 TEST(AckTracker, WaitForWhatIsThereIsMetAtOnce) {
   AckTracker tracker;
   tracker.wait(10, 0, UINT64_MAX);
-  tracker.acknowledged(1, 10, 0);
+  tracker.acknowledged(1, 10);
   tracker.wait(10, 1, UINT64_MAX);
   const Outcomes outcomes = tracker.take_outcomes();
   ASSERT_EQ(outcomes.size(), 2u);
@@ -50,29 +50,29 @@ TEST(AckTracker, EachNumberOfReplicasIsMetByItself) {
   AckTracker tracker;
   const AckTracker::Token all = tracker.wait(10, 3, UINT64_MAX);
   const AckTracker::Token one = tracker.wait(20, 1, UINT64_MAX);
-  tracker.acknowledged(1, 20, 0);
+  tracker.acknowledged(1, 20);
   ASSERT_EQ(tracker.take_outcomes().at(0).token, one);
-  tracker.acknowledged(2, 10, 0);
+  tracker.acknowledged(2, 10);
   EXPECT_TRUE(tracker.take_outcomes().empty());
-  tracker.acknowledged(3, 10, 0);
+  tracker.acknowledged(3, 10);
   ASSERT_EQ(tracker.take_outcomes().at(0).token, all);
 }
 
 TEST(AckTracker, ReplicaThatFellBackOrLeftNoLongerCounts) {
   AckTracker tracker;
-  tracker.acknowledged(1, 20, 0);
-  tracker.acknowledged(1, 5, 0);  // it crashed and came back with less
+  tracker.acknowledged(1, 20);
+  tracker.acknowledged(1, 5);  // it crashed and came back with less
   EXPECT_EQ(tracker.replicas_at(10), 0u);
   tracker.wait(10, 2, UINT64_MAX);
-  tracker.acknowledged(1, 10, 0);
+  tracker.acknowledged(1, 10);
   tracker.remove(1);
-  tracker.acknowledged(2, 10, 0);
+  tracker.acknowledged(2, 10);
   EXPECT_TRUE(tracker.take_outcomes().empty());
 }
 
 TEST(AckTracker, DeadlineAndLossOfTheRoleEndWaitsUnmet) {
   AckTracker tracker;
-  tracker.acknowledged(1, 10, 0);
+  tracker.acknowledged(1, 10);
   const AckTracker::Token early = tracker.wait(10, 2, 100);
   const AckTracker::Token late = tracker.wait(10, 2, 200);
   EXPECT_EQ(tracker.next_deadline(), 100u);
@@ -96,17 +96,9 @@ TEST(AckTracker, CancelledWaitHasNoOutcome) {
   const AckTracker::Token token = tracker.wait(10, 1, 100);
   tracker.cancel(token);
   tracker.cancel(token);
-  tracker.acknowledged(1, 10, 0);
+  tracker.acknowledged(1, 10);
   tracker.tick(100);
   EXPECT_TRUE(tracker.take_outcomes().empty());
-}
-
-TEST(AckTracker, ReplicasAreAliveAsLongAsTheyWereHeardLately) {
-  AckTracker tracker;
-  tracker.acknowledged(1, 0, 1000);
-  tracker.acknowledged(2, 0, 4000);
-  EXPECT_EQ(tracker.replicas_alive(5000, 4000), 2u);
-  EXPECT_EQ(tracker.replicas_alive(5001, 4000), 1u);
 }
 
 }  // namespace

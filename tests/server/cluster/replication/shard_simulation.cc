@@ -343,7 +343,7 @@ void ShardSimulation::pump_follower(Node& node, size_t follower, PrimarySide& si
     transmit(node, follower, side.connection, std::move(message));
   }
   if (side.session->following()) {
-    node.tracker.acknowledged(follower, side.session->acknowledged(), side.session->last_heard());
+    node.tracker.acknowledged(follower, side.session->acknowledged());
   }
   if (side.session->mended_rows() > 0) fail("rows differed at one point of a log");
   figures_.checks +=
