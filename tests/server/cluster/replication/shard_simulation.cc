@@ -22,13 +22,20 @@ std::string row_key_of(uint16_t db, std::string_view key) {
   return row_key;
 }
 
+// In one run of three, one message in 5 to 24 is lost or doubled, and messages are slower.
+NetworkModel draw_network(Random& random) {
+  if (!random.one_in(3)) return {.max_delay_ms = 3};
+  const double troubled = 1.0 / static_cast<double>(5 + random.below(20));
+  return {.loss = troubled * 2 / 3, .max_delay_ms = 30, .duplication = troubled / 3};
+}
+
 }  // namespace
 
 ShardSimulation::ShardSimulation(const Options& options)
     : options_(options),
       random_(options.seed),
       always_(random_.one_in(2)),
-      loss_(random_.one_in(3) ? 5 + random_.below(20) : 0) {
+      network_(events_, random_, draw_network(random_)) {
   session_options_.stream = {.window_bytes = 2000, .piece_bytes = 300, .retry_ms = 150};
   session_options_.store_bytes = 300;
   session_options_.heartbeat_ms = 200;
@@ -37,7 +44,6 @@ ShardSimulation::ShardSimulation(const Options& options)
   session_options_.backoff_max_ms = 300;
   session_options_.check_interval_ms = 400;
   const size_t count = 3 + random_.below(2);
-  cut_.assign(count, std::vector<bool>(count, false));
   for (size_t i = 0; i < count; ++i) {
     nodes_.push_back(std::make_unique<Node>(i));
     // Now and then a clock is an hour off.
@@ -87,7 +93,7 @@ std::shared_ptr<RowAnswers> ShardSimulation::StaleSessions::answers(const RowSen
 // --- the world -----------------------------------------------------------------------------------
 
 void ShardSimulation::at(TimeMs delay, std::function<void()> what) {
-  events_.emplace(now_ + delay, std::move(what));
+  events_.add(now() + delay, std::move(what));
 }
 
 void ShardSimulation::on_node(Node& node, TimeMs delay, std::function<void()> what) {
@@ -97,19 +103,17 @@ void ShardSimulation::on_node(Node& node, TimeMs delay, std::function<void()> wh
 }
 
 void ShardSimulation::fail(std::string what) {
-  if (violation_.empty()) violation_ = "at " + std::to_string(now_) + " ms: " + std::move(what);
+  if (violation_.empty()) violation_ = "at " + std::to_string(now()) + " ms: " + std::move(what);
 }
 
 void ShardSimulation::run_until(TimeMs end) {
-  while (violation_.empty() && !events_.empty() && events_.begin()->first <= end) {
-    const auto next = events_.begin();
-    for (auto& node : nodes_) node->clock.advance_ms(next->first - now_);
-    now_ = next->first;
-    const std::function<void()> what = std::move(next->second);
-    events_.erase(next);
-    what();
+  while (violation_.empty()) {
+    const TimeMs before = now();
+    const std::optional<std::function<void()>> event = events_.take(end);
+    for (auto& node : nodes_) node->clock.advance_ms(now() - before);
+    if (!event) return;
+    (*event)();
   }
-  if (violation_.empty()) now_ = std::max(now_, end);
 }
 
 std::string ShardSimulation::run() {
@@ -121,11 +125,11 @@ std::string ShardSimulation::run() {
   at(500 + random_.below(500), [this] { trouble(); });
   run_until(kTroubleEndsMs);
   quiet_ = true;
-  for (auto& row : cut_) row.assign(row.size(), false);
+  network_.heal();
   for (auto& node : nodes_) {
     if (!node->up) start(*node);
   }
-  while (violation_.empty() && now_ < kSettledByMs && !settled()) run_until(now_ + 200);
+  while (violation_.empty() && now() < kSettledByMs && !settled()) run_until(now() + 200);
   if (violation_.empty()) check_end();
   return violation_;
 }
@@ -220,7 +224,7 @@ void ShardSimulation::become(Node& node) {
   } else {
     moved = node.applier->stop_writing();
     node.replica = std::make_unique<ReplicaSession>(node.log(), *node.rows, SlotRanges::all(),
-                                                    session_options_, random_, now_);
+                                                    session_options_, random_, now());
   }
   if (!moved.ok()) fail("a role can't be taken up: " + std::string(moved.message()));
   node.checked_offset = node.log().offset();
@@ -287,14 +291,14 @@ void ShardSimulation::pump(Node& node) {
   }
   const uint64_t number = ++node.wake;
   if (wake == UINT64_MAX) return;
-  on_node(node, std::max(wake, now_ + 1) - now_, [this, &node, number] {
+  on_node(node, std::max(wake, now() + 1) - now(), [this, &node, number] {
     if (node.wake == number) pump(node);
   });
 }
 
 void ShardSimulation::pump_replica(Node& node) {
   if (!node.replica) return;
-  ReplicaSession::Ready ready = node.replica->take_ready(now_);
+  ReplicaSession::Ready ready = node.replica->take_ready(now());
   if (ready.disconnect && node.connection != 0) {
     drop_connection(node, node.connection);
     node.connection = 0;
@@ -321,7 +325,7 @@ void ShardSimulation::execute(Node& node, const StoreOp& op) {
   if (op.kind == StoreOp::Kind::kFollow || op.kind == StoreOp::Kind::kArrive) {
     node.checked_offset = std::min(node.checked_offset, op.offset);
   }
-  node.replica->stored(result, now_);
+  node.replica->stored(result, now());
   if (!op.moves_log()) {
     // Of a comparison, or rows that are owed, nothing is acknowledged.
   } else if (always_ && options_.fault != ShardFault::kAcknowledgeBeforeSync) {
@@ -333,7 +337,7 @@ void ShardSimulation::execute(Node& node, const StoreOp& op) {
 }
 
 void ShardSimulation::pump_follower(Node& node, size_t follower, PrimarySide& side) {
-  PrimarySession::Ready ready = side.session->take_ready(now_);
+  PrimarySession::Ready ready = side.session->take_ready(now());
   for (PrimaryMessage& message : ready.send) {
     if (const auto* begin = std::get_if<Begin>(&message)) {
       figures_.copies += begin->copy;
@@ -368,7 +372,7 @@ void ShardSimulation::answer(Node& node, size_t follower, PrimarySide& side) {
     const auto at = node.followers.find(follower);
     if (at == node.followers.end() || at->second.connection != connection) return;
     const auto work = *std::exchange(at->second.answering, std::nullopt);
-    at->second.session->answered(answer_work(work), now_);
+    at->second.session->answered(answer_work(work), now());
     committed(node);
   });
 }
@@ -382,15 +386,15 @@ void ShardSimulation::connect(Node& node) {
     Node& primary = *nodes_[to];
     if (!primary.up || !linked(node.index, to) || !linked(to, node.index)) {
       node.connection = 0;
-      node.replica->disconnected(now_);
+      node.replica->disconnected(now());
       return pump(node);
     }
     const bool stale = options_.fault == ShardFault::kStaleRows;
     RowSessions& rows = stale ? static_cast<RowSessions&>(*primary.stale_rows) : *primary.rows;
     primary.followers[node.index] = {
-        connection, std::make_unique<PrimarySession>(primary.log(), rows, session_options_, now_),
+        connection, std::make_unique<PrimarySession>(primary.log(), rows, session_options_, now()),
         0, std::nullopt};
-    node.replica->connected(now_);
+    node.replica->connected(now());
     pump(node);
     pump(primary);
   });
@@ -403,7 +407,7 @@ void ShardSimulation::drop_connection(Node& node, uint64_t connection) {
     on_node(*other, 1 + random_.below(20), [this, &peer = *other, connection] {
       if (peer.connection == connection && peer.replica) {
         peer.connection = 0;
-        peer.replica->disconnected(now_);
+        peer.replica->disconnected(now());
       }
       std::erase_if(peer.followers, [&](const auto& at) {
         if (at.second.connection != connection) return false;
@@ -417,19 +421,16 @@ void ShardSimulation::drop_connection(Node& node, uint64_t connection) {
 
 template <class Message>
 void ShardSimulation::transmit(Node& from, size_t to, uint64_t connection, Message message) {
-  const uint64_t copies = loss_ != 0 && random_.one_in(loss_) ? (random_.one_in(3) ? 2 : 0) : 1;
-  for (uint64_t i = 0; i < copies; ++i) {
-    at(1 + random_.below(loss_ != 0 ? 30 : 3), [this, to, from = from.index, connection, message] {
-      if (linked(from, to)) deliver(to, from, connection, message);
-    });
-  }
+  network_.send(from.index, to, [this, to, sender = from.index, connection, message] {
+    if (linked(sender, to)) deliver(to, sender, connection, message);
+  });
 }
 
 void ShardSimulation::deliver(size_t to, size_t from, uint64_t connection,
                               const PrimaryMessage& message) {
   Node& node = *nodes_[to];
   if (!node.up || !node.replica || node.connection != connection || node.primary != from) return;
-  node.replica->step(message, now_);
+  node.replica->step(message, now());
   pump(node);
 }
 
@@ -438,7 +439,7 @@ void ShardSimulation::deliver(size_t to, size_t from, uint64_t connection,
   Node& node = *nodes_[to];
   const auto side = node.followers.find(from);
   if (!node.up || side == node.followers.end() || side->second.connection != connection) return;
-  side->second.session->step(message, now_);
+  side->second.session->step(message, now());
   pump(node);
 }
 
@@ -514,8 +515,8 @@ void ShardSimulation::trouble() {
   switch (random_.below(6)) {
     case 0: {
       // Under everysec what two nodes have is lost when both lose power at once.
-      if (!always_ && now_ < last_power_cut_ + 2500) return;
-      last_power_cut_ = now_;
+      if (!always_ && now() < last_power_cut_ + 2500) return;
+      last_power_cut_ = now();
       crash(node, /*power=*/true);
       break;
     }
@@ -525,8 +526,7 @@ void ShardSimulation::trouble() {
     case 2:
       return cut_links();
     case 3:
-      for (auto& row : cut_) row.assign(row.size(), false);
-      return;
+      return network_.heal();
     default:
       return promote();
   }
@@ -538,8 +538,8 @@ void ShardSimulation::cut_links() {
   const uint64_t ways = 1 + random_.below(3);  // in, out, both
   for (size_t other = 0; other < nodes_.size(); ++other) {
     if (other == alone) continue;
-    if ((ways & 1) != 0) cut_[other][alone] = true;
-    if ((ways & 2) != 0) cut_[alone][other] = true;
+    if ((ways & 1) != 0) network_.cut(other, alone);
+    if ((ways & 2) != 0) network_.cut(alone, other);
   }
 }
 

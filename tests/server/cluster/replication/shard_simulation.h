@@ -26,6 +26,8 @@
 #include "storage/merge/log_applier.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
+#include "tools/simulate/lossy_network.h"
+#include "tools/simulate/time_wheel.h"
 
 namespace syntropy::testing {
 
@@ -145,7 +147,8 @@ class ShardSimulation {
   // The world.
   void at(TimeMs delay, std::function<void()> what);
   void on_node(Node& node, TimeMs delay, std::function<void()> what);
-  bool linked(size_t from, size_t to) const { return !cut_[from][to]; }
+  TimeMs now() const { return events_.now_ms(); }
+  bool linked(size_t from, size_t to) const { return !network_.is_cut(from, to); }
   void fail(std::string what);
   void run_until(TimeMs end);
 
@@ -184,14 +187,12 @@ class ShardSimulation {
 
   const Options options_;
   SeededRandom random_;
-  const bool always_;    // appendfsync; otherwise everysec
-  const uint64_t loss_;  // one message in so many; 0: none
+  const bool always_;  // appendfsync; otherwise everysec
   ReplicationSessionOptions session_options_;
-  TimeMs now_ = 0;
   bool quiet_ = false;  // no more trouble
-  std::multimap<TimeMs, std::function<void()>> events_;
+  TimeWheel<std::function<void()>> events_;
+  LossyNetwork<std::function<void()>> network_;
   std::vector<std::unique_ptr<Node>> nodes_;
-  std::vector<std::vector<bool>> cut_;
   uint64_t epoch_ = 1;
   size_t primary_ = 0;
   TimeMs last_power_cut_ = 0;
