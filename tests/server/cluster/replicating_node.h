@@ -103,7 +103,7 @@ class ReplicatingNode final : private TransportHandler {
     session.check_interval_ms = 50;
     session.backoff_min_ms = 10;
     session.backoff_max_ms = 20;
-    return {session, session, {.interval_ms = 50, .rows_per_step = 100, .pause_ms = 5}, {}};
+    return {session, session, {.interval_ms = 50, .rows_per_step = 100, .pause_ms = 5}};
   }
 
   void rearm() { transport_->set_alarm(driver_->next_deadline()); }
