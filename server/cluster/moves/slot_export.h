@@ -1,4 +1,5 @@
-// SlotExport: the side of a move of slots that has them (slot_message.h has the conversation).
+// SlotExport: the side of a move of slots that has them. The conversation is in
+// server/cluster/replication/slot_message.h.
 //
 // Rows are compared with the target's again and again, and those that it lacks are pushed: each
 // round costs what has changed during the one before. When a round had little to move, and all that

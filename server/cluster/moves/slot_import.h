@@ -1,4 +1,4 @@
-// SlotImport: the side of a move of slots that gets them (slot_message.h has the conversation), for
+// SlotImport: the side of a move of slots that gets them (see replication/slot_message.h), for
 // one connection with their owner. Rows that come are merged as writes of this node's own; whether
 // the slots may come, and when what came is safe, is decided by whom it asks.
 //

@@ -1,5 +1,5 @@
-// Messages between the owner of slots and the primary that they are to go to (slot_export.h,
-// slot_import.h). Plain values; rpc/ gives them bytes.
+// Messages between the owner of slots and the primary that they are to go to (slot_export.h and
+// slot_import.h in server/cluster/moves). Plain values; replication_codec.h gives them bytes.
 //
 //   owner                                    target
 //   SlotOffer  --------------------------->                 may they come?
