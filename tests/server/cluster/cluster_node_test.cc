@@ -60,7 +60,7 @@ TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
 }
 
 TEST_F(ClusterNodeTest, VoterGivesOneVotePerEpoch) {
-  form(3, 7);  // 3 and 6 replicate 0
+  form(3, 7);                                           // 3 and 6 replicate 0
   std::map<std::pair<size_t, uint64_t>, NodeId> votes;  // by voter and epoch
   sent_ = [&](SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
     const std::optional<uint64_t> epoch = vote_in(type, payload);

@@ -72,6 +72,8 @@ TEST_P(HandOverTest, WhatIsOwedIsToldInTheNextSession) {
   const std::optional<LogPoint> owed = replica_.log().position().owed;
   ASSERT_TRUE(owed);
   new_replica();
+  ASSERT_TRUE(replica_session_->take_ready(now_).connect);
+  replica_session_->connected(now_);
   const ReplicaSession::Ready ready = replica_session_->take_ready(now_);
   ASSERT_EQ(ready.send.size(), 1u);
   EXPECT_EQ(std::get<Follow>(ready.send.front()).position.owed, owed);
