@@ -22,9 +22,9 @@
 #include <utility>
 #include <vector>
 
+#include "rpc/tls_context.h"
 #include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
-#include "server/system/tls_settings.h"
 #include "storage/engine/rocks/rocks_options.h"  // WalRecovery
 
 namespace syntropy {

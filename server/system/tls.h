@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/system/tls_settings.h"
+#include "rpc/tls_context.h"
 #include "storage/base/status.h"
 
 struct ssl_ctx_st;

@@ -9,12 +9,11 @@ add_library(
   compare/directory_store.cc
   compare/endpoint.cc
   compare/key_repair.cc
-  node_connection.cc
   compare/node_side.cc
   node_status.cc
   node_status_format.cc
   node_stream.cc
-  password_options.cc
+  node_options.cc
   progress.cc
   import/rdb_import.cc
   compare/resp_key_server.cc

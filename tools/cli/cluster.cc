@@ -11,13 +11,13 @@
 #include <thread>
 
 #include "server/cluster/cluster_plan.h"
+#include "server/protocol/client/node_connection.h"
 #include "server/protocol/rdb/rdb_string.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/cluster_waits.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/endpoint.h"
 #include "tools/cli/lost_shard.h"
-#include "tools/cli/node_connection.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {

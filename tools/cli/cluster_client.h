@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "server/cluster/cluster_plan.h"
+#include "server/protocol/client/node_connection.h"
 #include "server/services/health/cluster_problems.h"
 #include "storage/base/status.h"
 #include "tools/cli/compare/endpoint.h"
-#include "tools/cli/node_connection.h"
 
 namespace syntropy {
 

@@ -11,7 +11,7 @@
 #include "tools/cli/backup.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/help_formatter.h"
-#include "tools/cli/password_options.h"
+#include "tools/cli/node_options.h"
 
 namespace syntropy {
 namespace {

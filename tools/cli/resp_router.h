@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
+#include "server/protocol/client/node_connection.h"
 #include "storage/base/slot.h"
 #include "storage/base/status.h"
 #include "tools/cli/compare/key_server.h"
-#include "tools/cli/node_connection.h"
 
 namespace syntropy {
 

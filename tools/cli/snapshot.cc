@@ -4,8 +4,8 @@
 #include <memory>
 #include <thread>
 
+#include "server/protocol/client/node_connection.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/node_connection.h"
 #include "tools/cli/node_status.h"
 #include "tools/cli/progress.h"
 

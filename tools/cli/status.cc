@@ -4,9 +4,9 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "server/protocol/client/node_connection.h"
 #include "tools/cli/cluster_client.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/node_connection.h"
 #include "tools/cli/node_status.h"
 
 namespace syntropy {

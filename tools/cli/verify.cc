@@ -11,7 +11,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/directory_store.h"
 #include "tools/cli/compare/endpoint.h"
-#include "tools/cli/password_options.h"
+#include "tools/cli/node_options.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/verify/store_check.h"
 #include "tools/cli/verify/tree_problems.h"

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
+#include "server/protocol/client/node_connection.h"
 #include "tools/cli/backup/backup_reader.h"
-#include "tools/cli/node_connection.h"
 
 namespace syntropy {
 

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
+#include "server/protocol/client/node_connection.h"
 #include "tools/cli/backup/backup_catalog.h"
 #include "tools/cli/backup/backup_reader.h"
-#include "tools/cli/node_connection.h"
 
 namespace syntropy {
 

@@ -1,7 +1,7 @@
 #include <charconv>
 
 #include "tools/cli/compare.h"
-#include "tools/cli/password_options.h"
+#include "tools/cli/node_options.h"
 
 namespace syntropy {
 namespace {

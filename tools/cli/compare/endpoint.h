@@ -16,8 +16,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/protocol/client/node_connection.h"
 #include "storage/base/status.h"
-#include "tools/cli/node_connection.h"
 
 namespace syntropy {
 

@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/protocol/resp/reply_reader.h"
 #include "storage/base/status.h"
-#include "tools/cli/resp_reply.h"
 
 namespace syntropy {
 

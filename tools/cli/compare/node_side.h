@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "server/protocol/client/node_connection.h"
 #include "tools/cli/compare/reconcile_side.h"
-#include "tools/cli/node_connection.h"
 #include "tools/cli/node_status.h"
 
 namespace syntropy {

@@ -1,4 +1,4 @@
-#include "tools/cli/password_options.h"
+#include "tools/cli/node_options.h"
 
 #include <unistd.h>
 

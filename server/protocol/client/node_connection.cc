@@ -1,4 +1,4 @@
-#include "tools/cli/node_connection.h"
+#include "server/protocol/client/node_connection.h"
 
 #include <hiredis/hiredis.h>
 #include <sys/time.h>
@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "tools/cli/password_options.h"
+#include "tools/cli/node_options.h"
 
 namespace syntropy {
 namespace {

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
+#include "server/protocol/resp/reply_reader.h"
 #include "storage/base/status.h"
 #include "tools/cli/node_stream.h"
-#include "tools/cli/resp_reply.h"
 
 struct redisContext;
 
