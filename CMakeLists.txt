@@ -59,7 +59,7 @@ endforeach()
 
 include(SyntropyLibrary)
 if(SYNTROPY_BUILD_PROGRAMS)
-  foreach(folder server/admin/dashboard tools/simulate tools/cli tools/bench_support)
+  foreach(folder server/admin server/admin/dashboard tools/simulate tools/cli tools/bench_support)
     add_subdirectory(${folder})
   endforeach()
 endif()

@@ -14,6 +14,9 @@ syntropy_library(
   LINK syntropy::protobuf)
 target_include_directories(syntropy_rpc_schema SYSTEM PUBLIC ${syntropy_generated})
 
+# Also for those who speak TLS and have no bus.
+syntropy_library(syntropy_tls SOURCES tls_context.cc LINK syntropy_storage_base OpenSSL::SSL)
+
 syntropy_library(
   syntropy_rpc
   SOURCES asio_sockets.cc
@@ -34,7 +37,7 @@ syntropy_library(
        syntropy_storage_base
        syntropy::xxhash
        Boost::headers
-       OpenSSL::SSL
+       syntropy_tls
        OpenSSL::Crypto
        Threads::Threads)
 # Not for those who use the bus.

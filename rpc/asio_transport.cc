@@ -1,7 +1,6 @@
 #include "rpc/asio_transport.h"
 
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
@@ -15,74 +14,32 @@ namespace syntropy {
 namespace {
 
 namespace asio = boost::asio;
-using boost::system::error_code;
-using TlsContext = std::unique_ptr<asio::ssl::context>;
+using AsioTls = std::unique_ptr<asio::ssl::context>;  // null: no TLS
 
-// Every node is dialed, so its certificate has to be one for servers. That one is shown, and asked
-// for, whoever dials: an authority that issues certificates for servers alone will do, and one that
-// it issued to a client makes nobody a node.
-bool take_servers_alone(::SSL_CTX* tls) {
-  return ::SSL_CTX_set_purpose(tls, X509_PURPOSE_SSL_SERVER) == 1 &&
-         ::SSL_CTX_set_trust(tls, X509_TRUST_SSL_SERVER) == 1;
-}
-
-bool is_for_servers(const ::SSL_CTX* tls) {
-  return ::X509_check_purpose(::SSL_CTX_get0_certificate(tls), X509_PURPOSE_SSL_SERVER, 0) == 1;
-}
-
-Result<TlsContext> make_tls(const TlsFiles& files) {
-  if (!files.any()) return TlsContext();
+Result<AsioTls> make_tls(const TlsFiles& files) {
+  if (!files.any()) return AsioTls();
   if (files.certificate.empty() || files.key.empty() || files.authority.empty()) {
     return Status::invalid_argument(
         "TLS between nodes takes all of cluster-tls-cert-file, cluster-tls-key-file and "
         "cluster-tls-ca-cert-file");
   }
-  const auto failed = [](const std::string& option, const std::string& file,
-                         const error_code& error) {
-    return Status::invalid_argument(option + " " + file + ": " + error.message());
-  };
-  TlsContext tls;
-  try {
-    tls = std::make_unique<asio::ssl::context>(asio::ssl::context::tls);
-  } catch (const std::exception& error) {
-    return Status::unavailable(std::string("TLS cannot be set up: ") + error.what());
-  }
-  ::SSL_CTX_set_min_proto_version(tls->native_handle(), TLS1_2_VERSION);
-  if (files.choose_algorithms) {
-    if (Status chosen = files.choose_algorithms(tls->native_handle()); !chosen.ok()) return chosen;
-  }
-  // Each connection proves itself in full.
-  ::SSL_CTX_set_session_cache_mode(tls->native_handle(), SSL_SESS_CACHE_OFF);
-  ::SSL_CTX_set_num_tickets(tls->native_handle(), 0);
-  error_code error;
-  tls->load_verify_file(files.authority, error);
-  if (error) return failed("cluster-tls-ca-cert-file", files.authority, error);
-  tls->use_certificate_chain_file(files.certificate, error);
-  if (error) return failed("cluster-tls-cert-file", files.certificate, error);
-  if (!is_for_servers(tls->native_handle())) {
-    return Status::invalid_argument(
-        "cluster-tls-cert-file " + files.certificate +
-        ": the other nodes would refuse this certificate, as it isn't for servers: its "
-        "extendedKeyUsage, if it has one, must include serverAuth, and its keyUsage "
-        "digitalSignature");
-  }
-  tls->set_password_callback([password = files.key_password](size_t, auto) { return password; },
-                             error);
-  tls->use_private_key_file(files.key, asio::ssl::context::pem, error);
-  if (error) return failed("cluster-tls-key-file", files.key, error);
-  tls->set_verify_mode(asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert, error);
-  if (error) return Status::unavailable("TLS cannot be set up: " + error.message());
-  if (!take_servers_alone(tls->native_handle())) {
-    return Status::unavailable("TLS cannot be set up: OpenSSL has no check of servers");
-  }
-  return tls;
+  TlsSettings settings = files.algorithms;
+  settings.identity = {files.certificate, files.key, files.key_password};
+  settings.ca_cert_file = files.authority;
+  settings.ca_cert_dir.clear();
+  settings.trusts_system = false;
+  settings.check = PeerCheck::kYes;
+  const Result<TlsContext> loaded = TlsContext::load(settings, TlsContext::Side::kBus);
+  if (!loaded.ok()) return loaded.status();
+  ::SSL_CTX_up_ref(loaded->native());  // Asio frees its own reference
+  return std::make_unique<asio::ssl::context>(loaded->native());
 }
 
 }  // namespace
 
 class AsioTransport::Loop {
  public:
-  Loop(TlsContext tls, uint64_t unacknowledged_ms)
+  Loop(AsioTls tls, uint64_t unacknowledged_ms)
       : context(1),
         work(context.get_executor()),
         sockets(context, std::move(tls), unacknowledged_ms) {}
@@ -95,7 +52,7 @@ class AsioTransport::Loop {
 
 Result<std::unique_ptr<AsioTransport>> AsioTransport::make(const BusOptions& options,
                                                            const TlsFiles& tls) {
-  Result<TlsContext> context = make_tls(tls);
+  Result<AsioTls> context = make_tls(tls);
   if (!context.ok()) return context.status();
   auto loop = std::make_unique<Loop>(std::move(*context), options.limits.unacknowledged_ms);
   return std::unique_ptr<AsioTransport>(new AsioTransport(options, std::move(loop)));
@@ -107,7 +64,7 @@ AsioTransport::AsioTransport(const BusOptions& options, std::unique_ptr<Loop> lo
 AsioTransport::~AsioTransport() { stop(); }
 
 Status AsioTransport::reload_tls(const TlsFiles& tls) {
-  const auto context = std::make_shared<Result<TlsContext>>(make_tls(tls));
+  const auto context = std::make_shared<Result<AsioTls>>(make_tls(tls));
   if (!context->ok()) return context->status();
   if (**context) post([this, context] { loop_->sockets.set_tls(std::move(**context)); });
   return Status();

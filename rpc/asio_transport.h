@@ -11,8 +11,7 @@
 #include <string>
 
 #include "rpc/bus.h"
-
-struct ssl_ctx_st;
+#include "rpc/tls_context.h"
 
 namespace syntropy {
 
@@ -22,8 +21,7 @@ struct TlsFiles {
   std::string key;          // cluster-tls-key-file
   std::string authority;    // who issues the certificates of all nodes: cluster-tls-ca-cert-file
   std::string key_password = {};
-  /// Restricts the protocols and ciphers of a new context. Empty: TLS 1.2 or newer, as OpenSSL likes.
-  std::function<Status(ssl_ctx_st* context)> choose_algorithms = {};
+  TlsSettings algorithms = {};  // only its protocols and ciphers count
   bool any() const { return !certificate.empty() || !key.empty() || !authority.empty(); }
 };
 

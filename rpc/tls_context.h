@@ -1,10 +1,16 @@
-// TlsSettings: what a TlsContext (tls.h) is made from. Files are PEM. An empty text means none, or OpenSSL's default.
+// TlsContext: the one loader of certificates, keys and ciphers, for the bus and for clients.
+// TLS 1.2 and 1.3, by OpenSSL.
 //
-// Thread safety: a value.
+// Thread safety: any thread.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
+
+#include "storage/base/status.h"
+
+struct ssl_ctx_st;
 
 namespace syntropy {
 
@@ -19,6 +25,7 @@ struct TlsIdentity {
 /// Whether the peer must show a trusted certificate. kOptional: it may show none.
 enum class PeerCheck : uint8_t { kNo, kYes, kOptional };
 
+/// Files are PEM. An empty text means none, or OpenSSL's default.
 struct TlsSettings {
   TlsIdentity identity;
   std::string ca_cert_file;
@@ -31,5 +38,27 @@ struct TlsSettings {
   bool prefer_server_ciphers = false;
   bool operator==(const TlsSettings&) const = default;
 };
+
+/// Certificates as they were when they were loaded. Copies share them. The default context means
+/// plain text.
+class TlsContext {
+ public:
+  /// A context for the bus both dials and accepts. It takes only certificates for servers.
+  enum class Side : uint8_t { kServer, kClient, kBus };
+
+  /// kInvalidArgument names the file or setting that can't be used.
+  static Result<TlsContext> load(const TlsSettings& settings, Side side);
+
+  explicit operator bool() const { return context_ != nullptr; }
+  ssl_ctx_st* native() const { return context_.get(); }
+  Side side() const { return side_; }
+
+ private:
+  std::shared_ptr<ssl_ctx_st> context_;
+  Side side_ = Side::kServer;
+};
+
+/// The oldest error that OpenSSL has noted on this thread. Forgets the others.
+std::string openssl_error();
 
 }  // namespace syntropy

@@ -90,6 +90,7 @@ foreach(
   server/commands
   server/proxy
   server/migration
+  server/admin
   tools/cli
   tools/simulate
   simulation

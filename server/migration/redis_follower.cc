@@ -1,24 +1,16 @@
 #include "server/migration/redis_follower.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
 #include <spdlog/spdlog.h>
-#include <sys/socket.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
-#include <cstring>
 #include <utility>
 
 #include "server/config/config_store.h"
 #include "server/migration/redis_files.h"
 #include "server/migration/upstream_store.h"
-#include "server/system/descriptor.h"
+#include "server/protocol/client/client_socket.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
 
@@ -34,93 +26,41 @@ std::string record_key() { return meta_key("redis/upstream"); }
 
 Status broken(const std::string& what) { return Status::io_error(what); }
 Status broken(const Status& why) { return broken(std::string(why.message())); }
-Status broken(const std::string& what, int error) { return broken(what + ": " + strerror(error)); }
 
-struct Addresses {
-  addrinfo* first = nullptr;
-  ~Addresses() {
-    if (first != nullptr) ::freeaddrinfo(first);
-  }
-};
-
-/// A TCP connection whose calls return within kPollMs, or soon after.
-class Socket {
- public:
-  /// `go_on` is asked again and again.
-  template <class GoOn>
-  static Result<Socket> connect(const std::string& host, uint16_t port, const TlsContext& tls,
-                                const GoOn& go_on) {
-    Addresses addresses;
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    const int found =
-        ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &addresses.first);
-    if (found != 0) return broken("the host '" + host + "' isn't known: " + gai_strerror(found));
-    Status failed = broken("the host '" + host + "' has no address");
-    for (const addrinfo* at = addresses.first; at != nullptr && go_on(); at = at->ai_next) {
-      Socket socket(::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-      failed = socket.dial(*at, go_on);
-      if (failed.ok()) failed = socket.shake_hands(tls, go_on);
-      if (failed.ok()) return socket;
-    }
-    return failed;
-  }
-
-  Status send(std::string_view bytes) {
-    while (!bytes.empty()) {
-      const Result<size_t> sent = stream_.write_some(bytes);
-      if (!sent.ok()) return broken(sent.status());
-      if (*sent == 0 && !stream_.wait(kPollMs)) return broken("it does not read requests");
-      bytes.remove_prefix(*sent);
-    }
-    return Status();
-  }
-
-  /// Empty: nothing came within kPollMs.
-  Result<std::string_view> receive(std::string* buffer) {
-    Result<size_t> got = stream_.read_some(*buffer);
-    if (got.ok() && *got == 0 && stream_.wait(kPollMs)) got = stream_.read_some(*buffer);
-    if (!got.ok()) return broken(got.status());
-    return std::string_view(*buffer).substr(0, *got);
-  }
-
- private:
-  explicit Socket(int descriptor) : descriptor_(descriptor) {}
-
-  template <class GoOn>
-  Status dial(const addrinfo& address, const GoOn& go_on) {
-    if (descriptor_.get() < 0) return broken("cannot create a socket", errno);
-    const int on = 1;
-    (void)::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    (void)::setsockopt(descriptor_.get(), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
-    if (::connect(descriptor_.get(), address.ai_addr, address.ai_addrlen) == 0) return Status();
-    if (errno != EINPROGRESS) return broken("it can't be reached", errno);
-    while (go_on()) {
-      pollfd wait{descriptor_.get(), POLLOUT, 0};
-      if (::poll(&wait, 1, kPollMs) <= 0) continue;
-      int error = 0;
-      socklen_t size = sizeof(error);
-      (void)::getsockopt(descriptor_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
-      return error == 0 ? Status() : broken("it can't be reached", error);
-    }
+Result<ClientSocket> connect_upstream(const std::string& host, uint16_t port, const TlsContext& tls,
+                                      const ClientSocket::WaitLimit& limit) {
+  Result<ClientSocket> socket =
+      ClientSocket::connect(host, port, ClientSocket::Family::kAny, limit);
+  const std::string why(socket.status().message());
+  if (socket.status().is(StatusCode::kNotFound))
+    return broken("the host '" + host + "' isn't known: " + why);
+  if (socket.status().is(StatusCode::kIncomplete))
     return broken("it can't be reached: it doesn't answer");
-  }
+  if (!socket.ok()) return broken("it can't be reached: " + why);
+  socket->use_tls(tls);
+  const Status secured = socket->handshake(limit);
+  if (secured.is(StatusCode::kIncomplete)) return broken("the TLS handshake timed out");
+  if (!secured.ok()) return broken(secured);
+  return socket;
+}
 
-  template <class GoOn>
-  Status shake_hands(const TlsContext& tls, const GoOn& go_on) {
-    stream_ = SocketStream(descriptor_.get(), tls);
-    do {
-      const Result<bool> complete = stream_.handshake();
-      if (!complete.ok()) return broken(complete.status());
-      if (*complete) return {};
-      stream_.wait(kPollMs);
-    } while (go_on());
-    return broken("the TLS handshake timed out");
+Status send_upstream(SocketStream& stream, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const Result<size_t> sent = stream.write_some(bytes);
+    if (!sent.ok()) return broken(sent.status());
+    if (*sent == 0 && !stream.wait(kPollMs)) return broken("it does not read requests");
+    bytes.remove_prefix(*sent);
   }
+  return Status();
+}
 
-  Descriptor descriptor_;
-  SocketStream stream_;
-};
+/// Empty: nothing came within kPollMs.
+Result<std::string_view> receive_upstream(SocketStream& stream, std::string* buffer) {
+  Result<size_t> got = stream.read_some(*buffer);
+  if (got.ok() && *got == 0 && stream.wait(kPollMs)) got = stream.read_some(*buffer);
+  if (!got.ok()) return broken(got.status());
+  return std::string_view(*buffer).substr(0, *got);
+}
 
 uint64_t monotonic_ms(const ServerContext& server) { return server.clock.monotonic_us() / 1000; }
 
@@ -281,9 +221,10 @@ Status RedisFollower::serve() {
   const auto config = server_.config.current();
   const uint64_t timeout_ms = static_cast<uint64_t>(config->replication.timeout_s) * 1000;
   const uint64_t begun_ms = monotonic_ms(server_);
-  Result<Socket> socket =
-      Socket::connect(target.host, target.port, server_.tls->current().upstream,
-                      [&] { return !stopping_ && monotonic_ms(server_) - begun_ms < timeout_ms; });
+  Result<ClientSocket> socket =
+      connect_upstream(target.host, target.port, server_.tls->current().upstream, [&] {
+        return stopping_ || monotonic_ms(server_) - begun_ms >= timeout_ms ? 0 : kPollMs;
+      });
   if (!socket.ok()) return socket.status();
   set_link(Link::kHandshake);
   RedisUpstream::Options options;
@@ -296,9 +237,9 @@ Status RedisFollower::serve() {
   uint64_t heard_ms = monotonic_ms(server_);
   uint64_t acknowledged_ms = 0;
   while (!stopping_) {
-    const Status sent = socket->send(upstream.take_output());
+    const Status sent = send_upstream(socket->stream(), upstream.take_output());
     if (!sent.ok()) return sent;
-    const Result<std::string_view> got = socket->receive(&buffer);
+    const Result<std::string_view> got = receive_upstream(socket->stream(), &buffer);
     if (!got.ok()) return got.status();
     const uint64_t now_ms = monotonic_ms(server_);
     if (!got->empty()) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/commands/common/arguments.h"
+#include "server/protocol/resp/request_writer.h"
 
 namespace syntropy {
 namespace {
@@ -59,33 +60,22 @@ RedisUpstream::RedisUpstream(const Options& options, const Place& from)
   greet();
 }
 
-void RedisUpstream::send(std::initializer_list<std::string_view> args) {
-  output_ += "*" + std::to_string(args.size()) + "\r\n";
-  for (const std::string_view arg : args) {
-    output_ += "$" + std::to_string(arg.size()) + "\r\n";
-    output_.append(arg).append("\r\n");
-  }
-}
-
 // One thing after the other, as not every server takes the next one before it has answered.
 void RedisUpstream::greet() {
   if (greetings_.empty()) {
     state_ = State::kPsync;
-    if (place_.id.empty()) return send({"PSYNC", "?", "-1"});
-    return send({"PSYNC", place_.id, std::to_string(place_.offset + 1)});
+    if (place_.id.empty()) return append_request(&output_, {"PSYNC", "?", "-1"});
+    return append_request(&output_, {"PSYNC", place_.id, std::to_string(place_.offset + 1)});
   }
   const std::vector<std::string> words = std::move(greetings_.front());
   greetings_.pop_front();
   may_refuse_ = words.front() == "REPLCONF";
-  output_ += "*" + std::to_string(words.size()) + "\r\n";
-  for (const std::string& word : words) {
-    output_ += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
-  }
+  append_request(&output_, words);
 }
 
 void RedisUpstream::acknowledge(uint64_t offset) {
   if (state_ != State::kStream) return;
-  send({"REPLCONF", "ACK", std::to_string(offset)});
+  append_request(&output_, {"REPLCONF", "ACK", std::to_string(offset)});
 }
 
 bool RedisUpstream::awaits_acknowledgement() const {

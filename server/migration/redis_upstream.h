@@ -94,7 +94,6 @@ class RedisUpstream {
   enum class State : uint8_t { kGreeting, kPsync, kSize, kDump, kMark, kStream };
 
   std::optional<std::string> take_line();
-  void send(std::initializer_list<std::string_view> args);
   void greet();
   Result<Event> hear_greeting(std::string_view line);
   Result<Event> hear_psync(std::string_view line);

@@ -1,7 +1,5 @@
 #include "server/node/certificates.h"
 
-#include "server/system/tls_algorithms.h"
-
 namespace syntropy {
 
 Result<TlsContexts::Set> load_certificates(const TlsConfig& tls) {
@@ -38,9 +36,7 @@ TlsFiles bus_certificates(const Config& config) {
     files = {identity.cert_file, identity.key_file, config.tls.server.ca_cert_file,
              identity.key_password};
   }
-  files.choose_algorithms = [settings = config.tls.server](ssl_ctx_st* context) {
-    return choose_algorithms(context, settings);
-  };
+  files.algorithms = config.tls.server;
   return files;
 }
 

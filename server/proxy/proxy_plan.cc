@@ -1,6 +1,5 @@
 #include "server/proxy/proxy_plan.h"
 
-#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -14,7 +13,9 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/table.h"
 #include "server/protocol/resp/reply.h"
+#include "server/protocol/resp/reply_reader.h"
 #include "server/protocol/resp/reply_scanner.h"
+#include "server/protocol/resp/request_writer.h"
 #include "server/services/access/user.h"
 #include "storage/base/slot.h"
 
@@ -26,14 +27,6 @@ using Join = ProxyPlan::Join;
 constexpr std::string_view kNotServed = "-CLUSTERDOWN Hash slot not served\r\n";
 constexpr std::string_view kCrossSlot =
     "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
-
-void append_request(std::string* out, std::span<const std::string_view> args) {
-  fmt::format_to(std::back_inserter(*out), FMT_COMPILE("*{}\r\n"), args.size());
-  for (const std::string_view arg : args) {
-    fmt::format_to(std::back_inserter(*out), FMT_COMPILE("${}\r\n"), arg.size());
-    out->append(arg).append("\r\n");
-  }
-}
 
 std::string request_of(std::span<const std::string_view> args) {
   std::string request;
@@ -352,11 +345,9 @@ bool is_passing_refusal(std::string_view error) {
                              [error](std::string_view code) { return error.starts_with(code); });
 }
 
-// "-MOVED 1234 host:port\r\n"
 const Routing::Node* redirected_to(const Routing& routing, std::string_view error) {
-  if (!error.starts_with("-MOVED ") && !error.starts_with("-ASK ")) return nullptr;
-  error.remove_prefix(error.rfind(' ') + 1);
-  return member_at(routing, error.substr(0, error.find('\r')));
+  const std::optional<Redirection> redirection = parse_redirection(error);
+  return redirection ? member_at(routing, redirection->address) : nullptr;
 }
 
 std::string encode_request(std::initializer_list<std::string_view> words) {
@@ -397,7 +388,7 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
         "-ERR '{}' can't be part of a transaction for another node. Send it outside of MULTI\r\n",
         full_name(*queued.spec)));
   }
-  append_request(&requests, std::vector<std::string_view>{"EXEC"});
+  append_request(&requests, {"EXEC"});
   ProxyPlan plan = to_slot(routing, keys.slot(), std::move(requests), reads);
   if (plan.forwards()) {
     const size_t before = client.watched.empty() ? 1 : 2;

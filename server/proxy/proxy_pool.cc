@@ -9,6 +9,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
+#include "server/protocol/resp/reply_reader.h"
 #include "server/proxy/proxy_link.h"
 
 namespace syntropy {
@@ -179,7 +180,7 @@ void ProxyPool::answered(Errand errand, ProxyAnswer answer) {
   // This node may be about to hear of a member that it doesn't know yet.
   if (target == nullptr) return send_later(std::move(errand));
   if (++errand.turns > kMostTurns) return finish(errand, std::move(answer.reply));
-  errand.asking = answer.reply.starts_with("-ASK ");
+  errand.asking = parse_redirection(answer.reply).value_or(Redirection()).is_ask;
   errand.node = address_of(*target);
   send(std::move(errand));
 }

@@ -7,4 +7,4 @@ syntropy_library(
     process_stats.cc
     sd_notify.cc
     tls.cc
-  LINK syntropy_storage_base fmt::fmt OpenSSL::SSL)
+  LINK syntropy_storage_base syntropy_tls fmt::fmt)

@@ -9,49 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "server/system/tls_algorithms.h"
-
 namespace syntropy {
 namespace {
-
-// The oldest error that OpenSSL has noted on this thread. Forgets the others.
-std::string openssl_error() {
-  const unsigned long code = ERR_get_error();
-  ERR_clear_error();
-  if (ERR_SYSTEM_ERROR(code)) return std::strerror(ERR_GET_REASON(code));
-  const char* const reason = code == 0 ? nullptr : ERR_reason_error_string(code);
-  return reason == nullptr ? "unknown TLS error" : reason;
-}
-
-Status unusable(const std::string& what, const std::string& name) {
-  return Status::invalid_argument("cannot use the " + what + " '" + name + "': " + openssl_error());
-}
-
-Status load_identity(SSL_CTX* context, TlsIdentity own) {
-  if (SSL_CTX_use_certificate_chain_file(context, own.cert_file.c_str()) != 1)
-    return unusable("certificate", own.cert_file);
-  SSL_CTX_set_default_passwd_cb_userdata(context, own.key_password.data());
-  const bool fits =
-      SSL_CTX_use_PrivateKey_file(context, own.key_file.c_str(), SSL_FILETYPE_PEM) == 1 &&
-      SSL_CTX_check_private_key(context) == 1;
-  SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
-  return fits ? Status() : unusable("key", own.key_file);
-}
-
-Status load_authorities(SSL_CTX* context, const TlsSettings& settings) {
-  if (settings.trusts_system) SSL_CTX_set_default_verify_paths(context);
-  if (!settings.ca_cert_file.empty() &&
-      SSL_CTX_load_verify_file(context, settings.ca_cert_file.c_str()) != 1)
-    return unusable("CA certificates of", settings.ca_cert_file);
-  if (!settings.ca_cert_dir.empty() &&
-      SSL_CTX_load_verify_dir(context, settings.ca_cert_dir.c_str()) != 1)
-    return unusable("CA certificates of", settings.ca_cert_dir);
-  const int required = settings.check == PeerCheck::kYes ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
-  SSL_CTX_set_verify(
-      context, settings.check == PeerCheck::kNo ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | required,
-      nullptr);
-  return {};
-}
 
 Status closed_by_peer() { return Status::unavailable("it closed the connection"); }
 
@@ -63,44 +22,6 @@ Result<size_t> socket_outcome(ssize_t bytes) {
 }
 
 }  // namespace
-
-Status choose_algorithms(SSL_CTX* context, const TlsSettings& settings) {
-  const auto allows = [&](const char* name) {
-    return settings.protocols.empty() || ::strcasestr(settings.protocols.c_str(), name) != nullptr;
-  };
-  if (!allows("TLSv1.2") && !allows("TLSv1.3"))
-    return Status::invalid_argument("'tls-protocols' must name TLSv1.2 or TLSv1.3");
-  SSL_CTX_set_min_proto_version(context, allows("TLSv1.2") ? TLS1_2_VERSION : TLS1_3_VERSION);
-  SSL_CTX_set_max_proto_version(context, allows("TLSv1.3") ? TLS1_3_VERSION : TLS1_2_VERSION);
-  if (!settings.ciphers.empty() && SSL_CTX_set_cipher_list(context, settings.ciphers.c_str()) != 1)
-    return unusable("ciphers", settings.ciphers);
-  if (!settings.ciphersuites.empty() &&
-      SSL_CTX_set_ciphersuites(context, settings.ciphersuites.c_str()) != 1)
-    return unusable("cipher suites", settings.ciphersuites);
-  if (settings.prefer_server_ciphers) SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE);
-  SSL_CTX_set_dh_auto(context, 1);
-  return {};
-}
-
-Result<TlsContext> TlsContext::load(const TlsSettings& settings, Side side) {
-  SSL_CTX* const context = SSL_CTX_new(TLS_method());
-  if (context == nullptr) return Status::unavailable(openssl_error());
-  TlsContext made;
-  made.context_.reset(context, SSL_CTX_free);
-  made.side_ = side;
-  SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                                SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
-  SSL_CTX_set_read_ahead(context, 1);
-  constexpr unsigned char kSessionContext[] = "syntropy";  // without one, resumption fails
-  SSL_CTX_set_session_id_context(context, kSessionContext, sizeof(kSessionContext));
-  Status loaded = choose_algorithms(context, settings);
-  if (loaded.ok()) loaded = load_authorities(context, settings);
-  if (loaded.ok() && (side == Side::kServer || settings.identity != TlsIdentity{}))
-    loaded = load_identity(context, settings.identity);
-  if (!loaded.ok()) return loaded;
-  return made;
-}
 
 // OpenSSL reaches the socket through a plain stream. So it is known when a read has emptied the socket, which saves a system call for each request.
 struct SocketStream::Tls {
@@ -163,7 +84,7 @@ SocketStream::SocketStream(int socket, const TlsContext& tls, const std::string&
   static const BIO_METHOD* const kMethod = Tls::make_method();
   tls_ = std::make_unique<Tls>();
   tls_->plain.socket_ = socket;
-  tls_->session.reset(SSL_new(tls.context_.get()));
+  tls_->session.reset(SSL_new(tls.native()));
   SSL* const session = tls_->session.get();
   BIO* const bio = session == nullptr ? nullptr : BIO_new(kMethod);
   if (bio == nullptr) {
@@ -173,10 +94,13 @@ SocketStream::SocketStream(int socket, const TlsContext& tls, const std::string&
   BIO_set_data(bio, tls_.get());
   BIO_set_init(bio, 1);
   SSL_set_bio(session, bio, bio);
-  (tls.side_ == TlsContext::Side::kServer ? SSL_set_accept_state : SSL_set_connect_state)(session);
+  (tls.side() == TlsContext::Side::kServer ? SSL_set_accept_state : SSL_set_connect_state)(session);
   if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), host.c_str()) != 1) {
     SSL_set_tlsext_host_name(session, host.c_str());
-    if (SSL_set1_host(session, host.c_str()) != 1) tls_->failure = unusable("host name", host);
+    if (SSL_set1_host(session, host.c_str()) != 1) {
+      tls_->failure =
+          Status::invalid_argument("cannot use the host name '" + host + "': " + openssl_error());
+    }
   }
   ERR_clear_error();
 }

@@ -1,6 +1,6 @@
-// TLS 1.2 and 1.3 by OpenSSL, and a socket that is used in the same way with and without it.
+// A socket that is used in the same way with and without TLS, and the TLS contexts of a node.
 //
-// Thread safety: TlsContext and TlsContexts from any thread. A SocketStream from one thread at a time.
+// Thread safety: TlsContexts from any thread. A SocketStream from one thread at a time.
 #pragma once
 
 #include <memory>
@@ -12,24 +12,7 @@
 #include "rpc/tls_context.h"
 #include "storage/base/status.h"
 
-struct ssl_ctx_st;
-
 namespace syntropy {
-
-/// Certificates as they were when they were loaded. Copies share them. The default one means plain text.
-class TlsContext {
- public:
-  enum class Side : uint8_t { kServer, kClient };
-
-  /// kInvalidArgument names the file or setting that can't be used.
-  static Result<TlsContext> load(const TlsSettings& settings, Side side);
-  explicit operator bool() const { return context_ != nullptr; }
-
- private:
-  friend class SocketStream;
-  std::shared_ptr<ssl_ctx_st> context_;
-  Side side_ = Side::kServer;
-};
 
 /// What a node uses for new connections.
 class TlsContexts {

@@ -12,7 +12,6 @@ add_library(
   compare/node_side.cc
   node_status.cc
   node_status_format.cc
-  node_stream.cc
   node_options.cc
   progress.cc
   import/rdb_import.cc
@@ -28,7 +27,7 @@ add_library(
   compare/text_server.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
-                      syntropy::hiredis CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
+                      CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)
 syntropy_lump(syntropy_cli 10)
@@ -67,10 +66,8 @@ syntropy_executable(
     version.cc
     backup.cc
     restore.cc
-    cluster_waits.cc
-    lost_shard.cc
     import/aof_conversion.cc
     help_formatter.cc
-  LINK syntropy_backup syntropy_cli syntropy_cluster syntropy_node syntropy_simulate syntropy::jemalloc
+  LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_node syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
 syntropy_lump(syntropy 6 import/aof_conversion.cc help_formatter.cc)

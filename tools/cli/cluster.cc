@@ -7,17 +7,13 @@
 #include <iostream>
 #include <map>
 #include <memory>
-#include <optional>
+#include <set>
 #include <thread>
 
-#include "server/cluster/cluster_plan.h"
-#include "server/protocol/client/node_connection.h"
-#include "server/protocol/rdb/rdb_string.h"
+#include "server/admin/step_runner.h"
 #include "tools/cli/cluster_client.h"
-#include "tools/cli/cluster_waits.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/endpoint.h"
-#include "tools/cli/lost_shard.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -25,7 +21,7 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-constexpr std::chrono::milliseconds kPoll{100};
+constexpr std::chrono::seconds kSettleTimeout{15};
 
 struct ClusterOptions {
   NodeAddress entry;  // any node of the cluster
@@ -92,9 +88,127 @@ bool print_problems(const std::vector<HealthProblem>& problems) {
   return std::ranges::any_of(problems, needs_attention);
 }
 
-/// Makes the change if it is confirmed. `watcher` reaches a node that is in the cluster afterwards.
-int carry_out(const ClusterOptions& options, const ClusterClient& watcher,
-              const std::function<Status()>& change) {
+void print_moves(const OperationSteps& steps) {
+  for (const OperationStep& step : steps) {
+    if (step.kind != OperationStep::Kind::kMove) continue;
+    std::printf("move %u slots (%s) from %s to %s\n", step.slots.count(),
+                slots_text(step.slots).c_str(), step.node.address().c_str(),
+                step.peer.address().c_str());
+  }
+}
+
+// `state` as for StepRunner::Pause.
+void show_step(const OperationStep& step, const Status& state, Progress& progress) {
+  const bool advances = state.is(StatusCode::kIncomplete);
+  if (step.kind == OperationStep::Kind::kMove) {
+    progress.show("slots " + slots_text(step.slots), 0, 0, state.message());
+  } else if (step.kind != OperationStep::Kind::kAwaitCopy) {
+    progress.show("waiting until " + step.awaited, 0, 0);
+  } else if (advances) {
+    progress.show(step.node.address() + " copies " + step.peer.address(), 0, 0, state.message());
+  }
+}
+
+std::string failure_text(const OperationStep& step, const StepOutcome& outcome) {
+  const std::string reason(outcome.reason.message());
+  const std::string timeout = std::to_string(kStepTimeoutS) + " s";
+  if (step.kind == OperationStep::Kind::kMove) {
+    const bool has_ended = outcome.end == StepOutcome::End::kMoveFailed ||
+                           outcome.end == StepOutcome::End::kMoveCanceled;
+    return (has_ended ? "slots " + slots_text(step.slots) + " stay: " : "") + reason +
+           ". Completed moves are kept: run the command again to continue";
+  }
+  if (step.kind == OperationStep::Kind::kAwaitCopy) {
+    return "the copy has not advanced for " + timeout + ". " + reason +
+           " The node stays a replica and goes on trying: watch it with 'syntropy cluster status'";
+  }
+  if (!outcome.reason.is(StatusCode::kNotFound)) return reason;
+  return "timed out after " + timeout + " while waiting until " + step.awaited;
+}
+
+// --- carrying out --------------------------------------------------------------------------------
+
+Status run_step(ClusterClient& cluster, const OperationStep& step) {
+  Progress progress;
+  const SystemClock clock;
+  const StepOutcome outcome = StepRunner(cluster, clock, [&](const Status& state) {
+                                show_step(step, state, progress);
+                                std::this_thread::sleep_for(kStepPoll);
+                                return true;
+                              }).run(step);
+  if (outcome.end == StepOutcome::End::kDone) return {};
+  return Status::unavailable(failure_text(step, outcome));
+}
+
+Status run_steps(ClusterClient& cluster, const OperationSteps& steps) {
+  const auto moves = std::ranges::count(steps, OperationStep::Kind::kMove, &OperationStep::kind);
+  size_t moved = 0;
+  for (const OperationStep& step : steps) {
+    const SteadyClock::time_point began = SteadyClock::now();
+    if (const Status done = run_step(cluster, step); !done.ok()) return done;
+    if (step.kind == OperationStep::Kind::kNote) std::puts(step.text.c_str());
+    if (step.kind != OperationStep::Kind::kMove) continue;
+    const std::chrono::duration<double> took = SteadyClock::now() - began;
+    std::printf("%zu of %td: %u slots moved in %.1f s\n", ++moved, moves, step.slots.count(),
+                took.count());
+    std::fflush(stdout);
+  }
+  return {};
+}
+
+std::set<std::string> roles_and_slots(const ClusterMembers& members) {
+  std::set<std::string> lines;
+  for (const ClusterMember& member : members)
+    lines.insert(member.id + " " + member.primary + " " + member.slots.text());
+  return lines;
+}
+
+// Whether all nodes that answer see the same roles and slots, and no replica follows a replica.
+bool nodes_agree(ClusterClient& cluster, const ClusterMembers& members) {
+  const std::set<std::string> ours = roles_and_slots(members);
+  return std::ranges::all_of(members, [&](const ClusterMember& member) {
+    if (!can_be_asked(member)) return true;
+    const auto primary = find_member(members, member.primary);
+    if (primary.ok() && !(*primary)->is_primary()) return false;
+    const auto theirs = cluster.members_at(member);
+    return !theirs.ok() || roles_and_slots(*theirs) == ours;
+  });
+}
+
+// A change causes problems for a moment. So this waits up to kSettleTimeout for the nodes to agree,
+// and for all problems to end that aren't among `before`.
+Result<std::vector<HealthProblem>> problems_after_change(ClusterClient& cluster,
+                                                         const std::vector<HealthProblem>& before) {
+  const auto is_new = [&before](const HealthProblem& problem) {
+    return needs_attention(problem) &&
+           std::ranges::none_of(before, [&](const auto& old) { return old.is_same(problem); });
+  };
+  Progress progress;
+  const auto give_up = SteadyClock::now() + kSettleTimeout;
+  while (true) {
+    const auto members = cluster.members();
+    if (!members.ok()) return members.status();
+    const bool is_agreed = nodes_agree(cluster, *members);
+    std::vector<HealthProblem> problems = cluster.problems(*members);
+    if ((is_agreed && std::ranges::none_of(problems, is_new)) || SteadyClock::now() > give_up)
+      return problems;
+    progress.show("waiting until the cluster has settled", 0, 0);
+    std::this_thread::sleep_for(kStepPoll);
+  }
+}
+
+// The user may take any time to answer, and a plan holds only for the layout that it was made for.
+Status check_unchanged(ClusterClient& cluster, const ClusterMembers& planned_for) {
+  const auto members = cluster.members();
+  if (!members.ok() || layout_of(*members) == layout_of(planned_for)) return members.status();
+  return Status::unavailable(
+      "the cluster has changed since the plan was made: run the command again");
+}
+
+/// Runs the steps if the user confirms them. `planned_for` is empty for a new cluster. `watched` is
+/// a node that is in the cluster afterwards.
+int carry_out(const ClusterOptions& options, const ClusterMembers& planned_for,
+              const ClusterMember& watched, const OperationSteps& steps) {
   const auto yes = confirmed(options);
   if (!yes.ok()) return report_failure(yes.status());
   if (!*yes) {
@@ -102,10 +216,16 @@ int carry_out(const ClusterOptions& options, const ClusterClient& watcher,
     return kExitOk;
   }
   std::fflush(stdout);
+  ClusterClient cluster(options.entry);
+  if (!options.yes && !planned_for.empty()) {
+    if (const Status same = check_unchanged(cluster, planned_for); !same.ok())
+      return report_failure(same);
+  }
+  ClusterClient watcher = cluster.through(watched);
   const auto members = watcher.members();
   if (!members.ok()) return report_failure(members.status());
   const std::vector<HealthProblem> before = watcher.problems(*members);
-  if (const Status done = change(); !done.ok()) return report_failure(done);
+  if (const Status done = run_steps(cluster, steps); !done.ok()) return report_failure(done);
   const auto after = problems_after_change(watcher, before);
   if (!after.ok()) {
     std::printf("done, but the cluster can't be checked: %s\n",
@@ -116,68 +236,6 @@ int carry_out(const ClusterOptions& options, const ClusterClient& watcher,
   return kExitOk;
 }
 
-// --- moving slots --------------------------------------------------------------------------------
-
-std::map<std::string, std::string> by_name(const std::vector<std::string>& words) {
-  std::map<std::string, std::string> fields;
-  for (size_t i = 0; i + 1 < words.size() && fields.count(words[i]) == 0; i += 2) {
-    fields[words[i]] = words[i + 1];
-  }
-  return fields;
-}
-
-Status run_move(ClusterClient& cluster, const std::vector<ClusterMember>& members,
-                const PlannedMove& move) {
-  const Result<const ClusterMember*> from = find_member(members, move.from);
-  if (!from.ok()) return from.status();
-  Result<NodeConnection> source = NodeConnection::open(cluster.at(**from));
-  if (!source.ok()) return source.status();
-  const Status begun = source->call(move_command(move)).status();
-  if (!begun.ok()) return begun;
-  Progress progress;
-  while (true) {
-    const auto told = source->call({"CLUSTER", "GETSLOTMIGRATIONS"});
-    if (!told.ok()) return told.status();
-    std::map<std::string, std::string> fields = by_name(*told);
-    const std::string& state = fields["state"];
-    if (state == "success") return {};
-    if (state == "failed" || state == "canceled") {
-      return Status::unavailable("slots " + slots_text(move.slots) + " stay: " + fields["message"]);
-    }
-    progress.show("slots " + slots_text(move.slots), 0, 0,
-                  state + ", " + fields["rows_moved"] + " rows" +
-                      (fields["message"].empty() ? "" : " (" + fields["message"] + ")"));
-    std::this_thread::sleep_for(kPoll);
-  }
-}
-
-void print_moves(const std::vector<ClusterMember>& members, const std::vector<PlannedMove>& moves) {
-  for (const PlannedMove& move : moves) {
-    const auto from = find_member(members, move.from);
-    const auto to = find_member(members, move.to);
-    std::printf("move %u slots (%s) from %s to %s\n", move.slots.count(),
-                slots_text(move.slots).c_str(), (*from)->address().c_str(),
-                (*to)->address().c_str());
-  }
-}
-
-Status run_moves(ClusterClient& cluster, const std::vector<ClusterMember>& members,
-                 const std::vector<PlannedMove>& moves) {
-  for (size_t i = 0; i < moves.size(); ++i) {
-    const SteadyClock::time_point began = SteadyClock::now();
-    const Status moved = run_move(cluster, members, moves[i]);
-    if (!moved.ok()) {
-      return Status::unavailable(std::string(moved.message()) +
-                                 ". Completed moves are kept: run the command again to continue");
-    }
-    const std::chrono::duration<double> took = SteadyClock::now() - began;
-    std::printf("%zu of %zu: %u slots moved in %.1f s\n", i + 1, moves.size(),
-                moves[i].slots.count(), took.count());
-    std::fflush(stdout);
-  }
-  return {};
-}
-
 // --- the subcommands -----------------------------------------------------------------------------
 
 int show_cluster(const ClusterOptions& options) {
@@ -185,9 +243,9 @@ int show_cluster(const ClusterOptions& options) {
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
   print_members(*members);
-  const auto info = ClusterClient::ask(options.entry, {"CLUSTER", "INFO"});
-  if (!info.ok()) return report_failure(info.status());
-  const bool ok = info->find("cluster_state:ok") != std::string::npos;
+  const Result<bool> serves = cluster.is_serving(ClusterClient::entry());
+  if (!serves.ok()) return report_failure(serves.status());
+  const bool ok = *serves;
   const bool down = std::any_of(members->begin(), members->end(),
                                 [](const ClusterMember& member) { return member.failed; });
   const bool has_problems = print_problems(cluster.problems(*members));
@@ -198,165 +256,59 @@ int show_cluster(const ClusterOptions& options) {
   return ok && !down && !has_problems ? kExitOk : kExitUnhealthy;
 }
 
-Status check_new(const NodeAddress& address) {
-  const auto text = ClusterClient::ask(address, {"CLUSTER", "NODES"});
-  if (!text.ok()) return text.status();
-  const auto members = parse_cluster_nodes(*text);
-  if (!members.ok()) return members.status();
-  const auto keys = ClusterClient::ask(address, {"INFO", "keyspace"});  // DBSIZE may be forwarded
-  if (!keys.ok()) return keys.status();
-  if (members->size() != 1 || !members->front().slots.empty()) {
-    return Status::invalid_argument(address.text() + " is part of a cluster already");
-  }
-  if (keys->find("keys=") != keys->npos)
-    return Status::invalid_argument(address.text() + " holds keys");
-  return {};
-}
-
-Status meet(const NodeAddress& who, const NodeAddress& whom) {
-  const auto text = ClusterClient::ask(whom, {"CLUSTER", "NODES"});
-  if (!text.ok()) return text.status();
-  const auto members = parse_cluster_nodes(*text);
-  if (!members.ok()) return members.status();
-  const auto self = std::find_if(members->begin(), members->end(),
-                                 [](const ClusterMember& member) { return member.myself; });
-  if (self == members->end()) return Status::corruption(whom.text() + " does not list itself");
-  return ClusterClient::tell(who, {"CLUSTER", "MEET", whom.host, std::to_string(whom.port),
-                                   std::to_string(self->bus_port)});
-}
-
-Result<std::string> id_of(const NodeAddress& node) {
-  return ClusterClient::ask(node, {"CLUSTER", "MYID"});
-}
-
-Status make_cluster(const ClusterClient& cluster, const PlannedCluster& plan) {
-  std::vector<NodeAddress> all;
-  std::vector<std::pair<NodeAddress, NodeAddress>> replicas;  // with their primaries
-  uint64_t epoch = 0;
-  for (const PlannedCluster::Primary& planned : plan.primaries) {
-    const NodeAddress primary = *cluster.at(planned.address);
-    const SlotRange range = planned.slots.ranges().front();
-    Status done = ClusterClient::tell(
-        primary,
-        {"CLUSTER", "ADDSLOTSRANGE", std::to_string(range.first), std::to_string(range.last)});
-    if (done.ok()) {
-      done = ClusterClient::tell(primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(++epoch)});
-    }
-    if (!done.ok()) return done;
-    all.push_back(primary);
-    for (const std::string& text : planned.replicas) {
-      replicas.emplace_back(*cluster.at(text), primary);
-    }
-  }
-  for (const auto& [replica, primary] : replicas) all.push_back(replica);
-  const Result<bool> generated = give_new_secret(all);
-  if (!generated.ok()) return generated.status();
-  std::puts(*generated
-                ? "generated a secret; each node keeps it in <dir>/cluster-secret"
-                : "generated no secret: a node has the option cluster-secret, or is too old");
-  for (size_t i = 1; i < all.size(); ++i) {
-    const Status met = meet(all.front(), all[i]);
-    if (!met.ok()) return met;
-  }
-  Status known = wait_until("the nodes know each other",
-                            [&] { return agreed(all, all.size(), /*serving=*/false); });
-  if (!known.ok()) return known;
-  for (const auto& [replica, primary] : replicas) {
-    const auto id = id_of(primary);
-    if (!id.ok()) return id.status();
-    const Status follows = ClusterClient::tell(replica, {"CLUSTER", "REPLICATE", *id});
-    if (!follows.ok()) return follows;
-  }
-  Status done = wait_until("the cluster serves", [&] { return agreed(all, all.size(), true); });
-  for (const auto& [replica, primary] : replicas) {
-    if (done.ok()) done = wait_for_copy(cluster, primary, replica);
-  }
-  return done;
+Result<ClusterMember> empty_node_at(ClusterClient& cluster, const ClusterMembers& members,
+                                    const std::string& text) {
+  const Result<Endpoint> endpoint = parse_endpoint(text);
+  if (!endpoint.ok() || endpoint->kind != Endpoint::Kind::kNode)
+    return Status::invalid_argument("'" + text + "' is not a host:port");
+  return find_empty_node(cluster, members, endpoint->address.host, endpoint->address.port);
 }
 
 int create_cluster(const ClusterOptions& options) {
-  const ClusterClient cluster(options.entry);
-  for (const std::string& node : options.nodes) {
-    const auto address = cluster.at(node);
-    const Status fresh = address.ok() ? check_new(*address) : address.status();
-    if (!fresh.ok()) return report_failure(fresh);
+  ClusterClient cluster(options.entry);
+  std::map<std::string, ClusterMember> nodes;
+  for (const std::string& address : options.nodes) {
+    const Result<ClusterMember> node = empty_node_at(cluster, {}, address);
+    if (!node.ok()) return report_failure(node.status());
+    nodes[address] = *node;
   }
   const auto plan = plan_cluster(options.nodes, options.replicas);
-  if (!plan.ok()) return report_failure(plan.status());
+  const Result<OperationSteps> steps =
+      plan.ok() ? create_operation(cluster, *plan, nodes) : plan.status();
+  if (!steps.ok()) return report_failure(steps.status());
   for (const PlannedCluster::Primary& primary : plan->primaries) {
     std::printf("%s  slots %s\n", primary.address.c_str(), slots_text(primary.slots).c_str());
     for (const std::string& replica : primary.replicas) {
       std::printf("    replica %s\n", replica.c_str());
     }
   }
-  return carry_out(options, ClusterClient(*cluster.at(options.nodes.front())),
-                   [&] { return make_cluster(cluster, *plan); });
+  return carry_out(options, {}, nodes[options.nodes.front()], *steps);
 }
 
-// Makes the node a member, as a primary without slots.
-Status join_cluster(const ClusterClient& cluster, const std::vector<ClusterMember>& members,
-                    const NodeAddress& added) {
-  const NodeAddress entry = cluster.at(*std::ranges::find_if(members, &ClusterMember::myself));
-  if (const Status copied = copy_secret(entry, added); !copied.ok()) return copied;
-  if (const Status met = meet(entry, added); !met.ok()) return met;
-  std::vector<NodeAddress> all = {added};
-  for (const ClusterMember& member : members) {
-    if (!member.failed) all.push_back(cluster.at(member));
-  }
-  return wait_until("all nodes know it",
-                    [&] { return agreed(all, members.size() + 1, /*serving=*/false); });
-}
-
-// Each shard has its own functions.
-Status copy_functions(const NodeAddress& from, const NodeAddress& to) {
-  const Result<std::string> functions = ClusterClient::ask(from, {"FUNCTION", "DUMP"});
-  if (!functions.ok() || *functions == seal_dump_payload({})) return functions.status();
-  return insist("it has the functions", to, {"FUNCTION", "RESTORE", *functions, "REPLACE"});
-}
-
-Status add_node(const ClusterOptions& options, const std::vector<ClusterMember>& members,
-                const NodeAddress& added, const ClusterMember* primary) {
-  const ClusterClient cluster(options.entry);
-  // A cluster that doesn't serve now won't do so because a node is added.
-  const Result<bool> serves = agreed({options.entry}, members.size(), /*serving=*/true);
-  Status done = serves.ok() ? join_cluster(cluster, members, added) : serves.status();
-  if (done.ok() && primary != nullptr)
-    done = ClusterClient::tell(added, {"CLUSTER", "REPLICATE", primary->id});
-  if (done.ok())
-    done = wait_until("it serves", [&] { return agreed({added}, members.size() + 1, *serves); });
-  if (!done.ok()) return done;
-  return primary != nullptr ? wait_for_copy(cluster, cluster.at(*primary), added)
-                            : copy_functions(options.entry, added);
-}
-
-int replace_shard(const ClusterOptions& options, const std::vector<ClusterMember>& members,
-                  const NodeAddress& added) {
-  const ClusterClient cluster(options.entry);
+int replace_shard(const ClusterOptions& options, const ClusterMembers& members,
+                  const ClusterMember& added) {
+  ClusterClient cluster(options.entry);
   const Result<LostShard> lost = find_lost_shard(cluster, members, options.lost);
-  if (!lost.ok()) return report_failure(lost.status());
-  std::printf("add %s as the empty primary of slots %s\n", added.text().c_str(),
-              slots_text(lost->slots).c_str());
+  Result<OperationSteps> steps =
+      lost.ok() ? replace_operation(members, added, *lost) : lost.status();
+  if (!steps.ok()) return report_failure(steps.status());
+  const std::string slots = slots_text(lost->slots);
+  std::printf("add %s as the empty primary of slots %s\n", added.address().c_str(), slots.c_str());
   for (const ClusterMember& node : lost->nodes)
     std::printf("remove node %s, and give up its data\n", node.id.substr(0, 8).c_str());
   std::puts("stop the archiver first, or its newest backup will have these slots empty");
-  return carry_out(options, cluster, [&] {
-    Status done = join_cluster(cluster, members, added);
-    if (done.ok()) done = take_over_lost_shard(*lost, added);
-    if (done.ok()) done = copy_functions(options.entry, added);
-    if (!done.ok()) return done;
-    std::printf("next: syntropy restore FOLDER -h %s -p %u --slots %s --missing\n",
-                added.host.c_str(), unsigned{added.port}, slots_text(lost->slots).c_str());
-    return done;
-  });
+  steps->push_back({.kind = OperationStep::Kind::kNote,
+                    .text = "next: syntropy restore FOLDER -h " + added.host + " -p " +
+                            std::to_string(added.port) + " --slots " + slots + " --missing"});
+  return carry_out(options, members, ClusterClient::entry(), *steps);
 }
 
 int add_to_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
-  const auto added = cluster.at(options.nodes.front());
-  const Status fresh = added.ok() ? check_new(*added) : added.status();
-  if (!fresh.ok()) return report_failure(fresh);
+  const Result<ClusterMember> added = empty_node_at(cluster, *members, options.nodes.front());
+  if (!added.ok()) return report_failure(added.status());
   if (!options.lost.empty()) return replace_shard(options, *members, *added);
   const ClusterMember* primary = nullptr;
   if (!options.target.empty()) {
@@ -370,23 +322,13 @@ int add_to_cluster(const ClusterOptions& options) {
                                             : " is not a primary")));
     }
   }
-  std::printf("add %s as %s\n", added->text().c_str(),
+  const Result<OperationSteps> steps = add_operation(cluster, *members, *added, primary);
+  if (!steps.ok()) return report_failure(steps.status());
+  std::printf("add %s as %s\n", added->address().c_str(),
               primary == nullptr ? "a primary without slots ('syntropy cluster rebalance' gives it "
                                    "its share)"
                                  : ("a replica of " + primary->address()).c_str());
-  return carry_out(options, cluster, [&] { return add_node(options, *members, *added, primary); });
-}
-
-Status remove_node(ClusterClient& cluster, const std::vector<ClusterMember>& members,
-                   const ClusterMember& leaving, const std::vector<PlannedMove>& moves) {
-  const Status moved = run_moves(cluster, members, moves);
-  if (!moved.ok()) return moved;
-  const ClusterMember* const other = other_primary(members, leaving);
-  if (other == nullptr) return Status::invalid_argument("no other primary would be left");
-  const Status forgotten =
-      insist("it can be forgotten", cluster.at(*other), {"CLUSTER", "FORGET", leaving.id});
-  if (!forgotten.ok() || leaving.failed) return forgotten;
-  return ClusterClient::tell(cluster.at(leaving), {"CLUSTER", "RESET", "SOFT"});
+  return carry_out(options, *members, ClusterClient::entry(), *steps);
 }
 
 int remove_from_cluster(const ClusterOptions& options) {
@@ -396,19 +338,11 @@ int remove_from_cluster(const ClusterOptions& options) {
   const auto found = find_member(*members, options.nodes.front());
   if (!found.ok()) return report_failure(found.status());
   const ClusterMember& leaving = **found;
-  if (leaving.failed && !leaving.slots.empty()) {
-    return report_failure(Status::invalid_argument(
-        leaving.address() +
-        " is down and still owns slots. Start it or promote its replica. If its "
-        "whole shard is lost, use 'syntropy cluster add --in-place-of'"));
-  }
-  const auto moves = plan_removal(*members, leaving);
-  if (!moves.ok()) return report_failure(moves.status());
-  print_moves(*members, *moves);
+  const Result<OperationSteps> steps = remove_operation(*members, leaving);
+  if (!steps.ok()) return report_failure(steps.status());
+  print_moves(*steps);
   std::printf("remove %s\n", leaving.address().c_str());
-  const ClusterMember* const other = other_primary(*members, leaving);
-  return carry_out(options, other != nullptr ? ClusterClient(cluster.at(*other)) : cluster,
-                   [&] { return remove_node(cluster, *members, leaving, *moves); });
+  return carry_out(options, *members, *other_primary(*members, leaving), *steps);
 }
 
 Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMember>& members,
@@ -430,36 +364,21 @@ Result<std::map<std::string, double>> read_weights(const std::vector<ClusterMemb
   return weights;
 }
 
-Result<std::vector<PlannedMove>> plan_moves(ClusterClient& cluster,
-                                            const std::vector<ClusterMember>& members,
-                                            const ClusterOptions& options) {
-  const auto weights = read_weights(members, options.weights);
-  if (!weights.ok()) return weights.status();
-  if (options.by == SlotLoad::kCount) return plan_rebalance(members, *weights, options.threshold);
-  const auto ask = [&cluster](
-                       const ClusterMember& member,
-                       const std::vector<std::string>& words) -> Result<std::vector<std::string>> {
-    Result<NodeConnection> node = NodeConnection::open(cluster.at(member));
-    if (!node.ok()) return node.status();
-    return node->call(words);
-  };
-  const auto loads = gather_slot_loads(members, options.by, ask);
-  if (!loads.ok()) return loads.status();
-  return plan_rebalance_of(*loads, members, *weights, options.threshold);
-}
-
 int rebalance(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
-  const auto moves = plan_moves(cluster, *members, options);
-  if (!moves.ok()) return report_failure(moves.status());
-  if (moves->empty()) {
+  const auto weights = read_weights(*members, options.weights);
+  if (!weights.ok()) return report_failure(weights.status());
+  const Result<OperationSteps> steps =
+      rebalance_operation(cluster, *members, options.by, *weights, options.threshold);
+  if (!steps.ok()) return report_failure(steps.status());
+  if (steps->empty()) {
     std::puts("every primary has its share already");
     return kExitOk;
   }
-  print_moves(*members, *moves);
-  return carry_out(options, cluster, [&] { return run_moves(cluster, *members, *moves); });
+  print_moves(*steps);
+  return carry_out(options, *members, ClusterClient::entry(), *steps);
 }
 
 int fail_over(const ClusterOptions& options) {
@@ -475,24 +394,8 @@ int fail_over(const ClusterOptions& options) {
   const auto primary = find_member(*members, (*replica)->primary);
   std::printf("promote %s to replace its primary%s\n", (*replica)->address().c_str(),
               primary.ok() ? (", " + (*primary)->address()).c_str() : "");
-  std::vector<std::string> words = {"CLUSTER", "FAILOVER"};
-  if (options.takeover) {
-    words.emplace_back("TAKEOVER");
-  } else if (options.force) {
-    words.emplace_back("FORCE");
-  }
-  const NodeAddress address = cluster.at(**replica);
-  const auto is_promoted = [&]() -> Result<bool> {
-    const auto now = ClusterClient(address).members();
-    if (!now.ok()) return now.status();
-    return std::any_of(now->begin(), now->end(), [](const ClusterMember& member) {
-      return member.myself && member.is_primary() && !member.slots.empty();
-    });
-  };
-  return carry_out(options, ClusterClient(address), [&] {
-    const Status begun = ClusterClient::tell(address, words);
-    return begun.ok() ? wait_until("it is the primary", is_promoted) : begun;
-  });
+  const char* const how = options.takeover ? "takeover" : options.force ? "force" : "safe";
+  return carry_out(options, *members, **replica, failover_operation(*members, **replica, how));
 }
 
 void add_join_options(CLI::App* command, ClusterOptions* options) {

@@ -9,8 +9,8 @@
 
 #include <CLI/CLI.hpp>
 
-#include "server/protocol/client/node_connection.h"
 #include "storage/base/status.h"
+#include "tools/cli/node_options.h"
 
 namespace syntropy {
 

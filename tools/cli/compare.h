@@ -15,6 +15,7 @@
 #include "tools/cli/compare/endpoint.h"
 #include "tools/cli/compare/key_repair.h"
 #include "tools/cli/compare/resp_key_server.h"
+#include "tools/cli/node_options.h"
 
 namespace syntropy {
 

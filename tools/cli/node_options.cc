@@ -55,6 +55,35 @@ void add_password_options(CLI::App& command, std::string* password, const std::s
       "Ask for the password" + of + " at the terminal");
 }
 
+void add_tls_options(CLI::App& command, TlsOptions* tls) {
+  command.add_flag("--tls", tls->enabled, "Connect with TLS");
+  command.add_option("--cacert", tls->ca_cert, "TLS: file of the authorities to trust")
+      ->check(CLI::ExistingFile);
+  CLI::Option* const cert =
+      command.add_option("--cert", tls->cert, "TLS: client certificate")->check(CLI::ExistingFile);
+  CLI::Option* const key =
+      command.add_option("--key", tls->key, "TLS: private key of the client certificate")
+          ->check(CLI::ExistingFile);
+  cert->needs(key);
+  key->needs(cert);
+  command.add_flag("--insecure", tls->insecure, "TLS: don't check the server's certificate");
+}
+
+void add_address_options(CLI::App& command, NodeAddress* address) {
+  command.set_help_flag("--help", "Print help and exit");
+  command.add_option("-h,--host", address->host, "Host of the node")->capture_default_str();
+  command.add_option("-p,--port", address->port, "Port of the node")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 65535));
+  command.add_option("-s,--socket", address->socket, "Unix socket of the node, instead of a port");
+  add_password_options(command, &address->password);
+  add_tls_options(command, &address->tls);
+  command.add_option("--user", address->user, "User to authenticate as");
+  command.add_option("--timeout", address->timeout_s, "Seconds to wait for the node's answers")
+      ->capture_default_str()
+      ->check(CLI::Range(0.1, 86400.0));
+}
+
 void hide_passwords(int argc, char** argv) {
   for (int i = 1; i < argc; ++i) {
     char* const text = argv[i];

@@ -1,5 +1,5 @@
-// How the tool is told a password: on its command line, by the environment, by a file, or at the
-// terminal.
+// The options that say how to reach a node: its address, TLS, and a password. A password comes from
+// the command line, the environment, a file or the terminal.
 //
 // Thread safety: one thread.
 #pragma once
@@ -7,8 +7,14 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
+#include "server/protocol/client/node_connection.h"
+
 namespace syntropy {
 
+/// Declares --tls, --cacert, --cert, --key and --insecure.
+void add_tls_options(CLI::App& command, TlsOptions* tls);
+/// Declares the options that name a node: -h, -p, -s, those of its password and of TLS, --user, --timeout.
+void add_address_options(CLI::App& command, NodeAddress* address);
 /// Declares -a, --password-file and --askpass, and reads SYNTROPY_PASSWORD. `side`, "A" or "B", is for
 /// commands on two nodes, whose options end with its letter: --password-a, SYNTROPY_PASSWORD_A.
 void add_password_options(CLI::App& command, std::string* password, const std::string& side = {});

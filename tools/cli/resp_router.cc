@@ -19,15 +19,8 @@ std::string place_of(std::string_view host, int64_t port) {
   return std::string(host) + ":" + std::to_string(port);
 }
 
-/// "MOVED 3999 10.0.0.1:6381": the last word. A node that doesn't know its own address leaves the
-/// host out and means the one that was asked.
-std::string redirection_target(std::string_view error, const std::string& asked_host) {
-  const std::string_view target = error.substr(error.rfind(' ') + 1);
-  return target.starts_with(':') ? asked_host + std::string(target) : std::string(target);
-}
-
-bool is_redirection(const RespReply& reply) {
-  return reply.is_error("MOVED ") || reply.is_error("ASK ");
+std::optional<Redirection> redirection_of(const RespReply& reply) {
+  return reply.is_error() ? parse_redirection(reply.text) : std::nullopt;
 }
 
 }  // namespace
@@ -141,7 +134,6 @@ Result<std::vector<RespReply>> RespRouter::ask(const std::vector<RespCommand>& c
     for (size_t i = 0; i < indexes.size(); ++i) all[indexes[i]] = std::move((*replies)[i]);
   }
   for (size_t i = 0; i < commands.size(); ++i) {
-    if (!is_redirection(all[i])) continue;
     const Status followed = follow(commands[i], &all[i]);
     if (!followed.ok()) return followed;
   }
@@ -149,9 +141,12 @@ Result<std::vector<RespReply>> RespRouter::ask(const std::vector<RespCommand>& c
 }
 
 Status RespRouter::follow(const RespCommand& command, RespReply* reply) {
-  for (int i = 0; i < kMaxRedirections && is_redirection(*reply); ++i) {
-    const Place target = redirection_target(reply->text, address_.host);
-    const bool only_once = reply->is_error("ASK ");
+  for (int i = 0; i < kMaxRedirections; ++i) {
+    const std::optional<Redirection> redirection = redirection_of(*reply);
+    if (!redirection) return {};
+    const std::string_view named = redirection->address;
+    const Place target = (named.starts_with(':') ? address_.host : Place()) + Place(named);
+    const bool only_once = redirection->is_ask;
     if (!only_once) {
       places_of_slots_[slot_of(key_of(command))] = index_of(target);
     }
@@ -164,7 +159,7 @@ Status RespRouter::follow(const RespCommand& command, RespReply* reply) {
     if (!replies.ok()) return replies.status();
     *reply = std::move(replies->back());
   }
-  if (!is_redirection(*reply)) return {};
+  if (!redirection_of(*reply)) return {};
   return Status::unavailable("the nodes of the cluster of " + address_.text() +
                              " don't agree on who has a slot: " + reply->text);
 }

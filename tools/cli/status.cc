@@ -21,7 +21,7 @@ struct StatusOptions {
 std::vector<HealthProblem> problems_elsewhere(NodeAddress address, const NodeStatus& status) {
   constexpr double kOthersTimeoutS = 2;  // a node that hangs must not fail the check of this one
   address.timeout_s = std::min(address.timeout_s, kOthersTimeoutS);
-  const ClusterClient cluster(address);
+  ClusterClient cluster(address);
   const auto members = cluster.members();
   if (!members.ok()) {
     return {{Severity::kWarning, "unreachable", {},

@@ -11,7 +11,6 @@ add_custom_command(
 add_library(
   syntropy_dashboard STATIC
   action_plan.cc
-  action_steps.cc
   actions.cc
   dashboard.cc
   http_parser.cc
@@ -21,7 +20,7 @@ add_library(
   node_calls.cc
   survey.cc
   ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
-target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_network
+target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_admin syntropy_network
                                                 nlohmann_json::nlohmann_json)
 # Its speed matters less than the time to compile it.
 target_compile_options(syntropy_dashboard PRIVATE $<$<CONFIG:Release>:-Og>)

@@ -3,23 +3,32 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <thread>
 
-#include "server/admin/dashboard/action_steps.h"
 #include "server/admin/dashboard/logins.h"
+#include "server/admin/step_runner.h"
 #include "server/services/health/health_board.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
 namespace {
 
-std::string layout_of(const std::vector<ClusterMember>& members) {
-  std::string layout;
-  for (const ClusterMember& member : members) {
-    if (!member.handshake)
-      layout += fmt::format("{} {} {} {} {}\n", member.id, member.address(), member.failed,
-                            member.primary, member.slots.text());
+Status dashboard_words(const StepOutcome& outcome) {
+  const std::string reason(outcome.reason.message());
+  switch (outcome.end) {
+    case StepOutcome::End::kDone:
+    case StepOutcome::End::kFailed:
+      break;
+    case StepOutcome::End::kTimedOut:
+      return Status::unavailable(fmt::format("Timed out after {} s: {}", kStepTimeoutS, reason));
+    case StepOutcome::End::kMoveFailed:
+      return Status::unavailable("The move failed: " + reason);
+    case StepOutcome::End::kMoveCanceled:
+      return Status::unavailable("The move was canceled.");
+    case StepOutcome::End::kStopped:
+      return Status::unavailable("This node is shutting down.");
   }
-  return sha256_hex(layout);
+  return outcome.reason;
 }
 
 }  // namespace
@@ -29,17 +38,11 @@ Result<Actions::Offer> Actions::plan(const ActionKind& kind, const std::string& 
   NodeCalls calls(server_, stopping_);
   const auto members = calls.members();
   if (!members.ok()) return members.status();
-  const AskMember ask = [&calls](const ClusterMember& node,
-                                 const CommandWords& words) -> Result<std::vector<std::string>> {
-    const Result<std::string> reply = calls.ask(node, words);
-    if (!reply.ok()) return reply.status();
-    return flatten_reply(*reply);
-  };
-  const Result<ActionPlan> plan = kind.plan({fields, *members, ask});
+  const Result<ActionPlan> plan = kind.plan({fields, *members, calls});
   if (!plan.ok()) return plan.status();
   const std::lock_guard lock(mutex_);
   if (offers_.size() == kMostOffers) offers_.pop_front();
-  offers_.push_back({random_token(), &kind, user, *plan, layout_of(*members),
+  offers_.push_back({random_token(), &kind, user, *plan, sha256_hex(layout_of(*members)),
                      server_.clock.monotonic_us() / 1000});
   return offers_.back();
 }
@@ -74,7 +77,7 @@ Status Actions::start(const ActionKind& kind, const std::string& user, const Inf
   if (!offer->plan.confirm.empty() && field_text(fields, "confirm") != offer->plan.confirm) {
     return Status::invalid_argument("To confirm, type " + offer->plan.confirm);
   }
-  if (offer->layout != layout_of(*members))
+  if (offer->layout != sha256_hex(layout_of(*members)))
     return Status::unavailable("The cluster has changed since this plan was made. Make a new one.");
   if (const Status room = make_room(kind); !room.ok()) return room;
   std::list<Job> started;  // listed only once it has a thread
@@ -93,13 +96,19 @@ void Actions::run(Progress& progress) {
     server_.health->note_event({server_.clock.wall_ms(), level, text});
   };
   NodeCalls calls(server_, stopping_);
+  StepRunner runner(calls, server_.clock, [this](const Status&) {
+    std::this_thread::sleep_for(kStepPoll);
+    return !stopping_;
+  });
+  const OperationSteps& steps = progress.offer.plan.steps;
   Status outcome;
-  for (const ActionStep& step : progress.offer.plan.steps) {
-    note(Severity::kNotice, step.text);
-    outcome = run_action_step(calls, step);
-    if (!outcome.ok()) break;
+  for (size_t i = 0; i < steps.size() && outcome.ok(); ++i) {
+    if (!steps[i].text.empty()) note(Severity::kNotice, steps[i].text);
+    outcome =
+        dashboard_words(stopping_ ? StepOutcome{StepOutcome::End::kStopped} : runner.run(steps[i]));
+    const bool ends_sentence = i + 1 == steps.size() || !steps[i + 1].text.empty();
     const std::lock_guard lock(mutex_);
-    ++progress.steps_done;
+    if (outcome.ok() && ends_sentence) ++progress.steps_done;
   }
   note(outcome.ok() ? Severity::kGood : Severity::kWarning,
        outcome.ok() ? "Done." : outcome.message());

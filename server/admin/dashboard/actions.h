@@ -30,7 +30,7 @@ class Actions {
   };
   struct Progress {
     Offer offer;
-    size_t steps_done = 0;
+    size_t steps_done = 0;  // of those that have a text
     uint64_t ended_ms = 0;  // Unix time; 0: it runs
     Status outcome = {};
   };

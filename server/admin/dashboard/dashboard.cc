@@ -86,7 +86,9 @@ json offer_json(const Actions::Offer& offer) {
   result["user"] = offer.user;
   result["confirm"] = offer.plan.confirm;
   result["steps"] = json::array();
-  for (const ActionStep& step : offer.plan.steps) result["steps"].push_back(step.text);
+  for (const OperationStep& step : offer.plan.steps) {
+    if (!step.text.empty()) result["steps"].push_back(step.text);
+  }
   return result;
 }
 
@@ -258,7 +260,7 @@ HttpResponse DashboardRoutes::healthz() const {
 
 HttpResponse DashboardRoutes::metrics() {
   NodeCalls calls(server_, stopping_);
-  const Result<std::string> reply = calls.ask_self({"INFO", "everything"});
+  const Result<RespReply> reply = calls.ask_self({"INFO", "everything"});
   if (!reply.ok()) return error_response(reply.status());
   InfoFields info = parse_info(reply_text(reply));
   if (server_.cluster != nullptr)

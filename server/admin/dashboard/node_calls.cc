@@ -4,7 +4,6 @@
 
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
-#include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_pool.h"
 #include "storage/base/clock.h"
 
@@ -27,9 +26,7 @@ std::future<std::string> send_question(ProxyPool& pool, const NodeCalls::Questio
   ProxyPart& part = requests[0].plan.parts.emplace_back();
   part.node = question.node.address();
   part.pinned = true;
-  ReplyWriter writer(&part.requests, 2);
-  writer.array(question.words.size());
-  for (const std::string& word : question.words) writer.bulk(word);
+  append_request(&part.requests, question.words);
   const auto answer = std::make_shared<std::promise<std::string>>();
   std::future<std::string> reply = answer->get_future();
   requests[0].done = [answer](std::string text) { answer->set_value(std::move(text)); };
@@ -38,50 +35,19 @@ std::future<std::string> send_question(ProxyPool& pool, const NodeCalls::Questio
   return reply;
 }
 
-Result<std::string> unless_error(const std::string& node, std::string reply) {
-  if (!reply.starts_with('-')) return reply;
-  if (reply.starts_with("-CLUSTERDOWN the connection")) {
+Result<RespReply> unless_error(const std::string& node, std::string_view bytes) {
+  Result<RespReply> reply = parse_reply(bytes);
+  if (!reply.ok() || !reply->is_error()) return reply;
+  if (reply->is_error("CLUSTERDOWN the connection")) {
     return Status::unavailable("The connection to " + node +
                                " failed. This node's log has the reason");
   }
-  return Status::unavailable(node + " answered: " + reply.substr(1, reply.size() - 3));
+  return Status::unavailable(node + " answered: " + reply->text);
 }
 
 }  // namespace
 
-std::vector<std::string> flatten_reply(std::string_view reply) {
-  std::vector<std::string> words;
-  for (size_t end = reply.find("\r\n"); end != reply.npos && end != 0; end = reply.find("\r\n")) {
-    const char type = reply.front();
-    const std::string line(reply.substr(1, end - 1));
-    reply.remove_prefix(end + 2);
-    if (type == '$' && line != "-1") {
-      words.emplace_back(reply.substr(0, std::strtoull(line.c_str(), nullptr, 10)));
-      reply.remove_prefix(std::min(reply.size(), words.back().size() + 2));
-    } else if (type != '*') {
-      words.push_back(type == '$' ? "" : line);
-    }
-  }
-  return words;
-}
-
-std::string_view reply_text(const Result<std::string>& reply) {
-  return reply.ok() ? bulk_of(*reply).value_or("") : std::string_view();
-}
-
-std::vector<InfoFields> reply_maps(const Result<std::string>& reply) {
-  std::vector<InfoFields> maps;
-  const auto elements = reply.ok() ? elements_of(*reply) : std::nullopt;
-  if (!elements) return maps;
-  for (const std::string_view element : *elements) {
-    const std::vector<std::string> words = flatten_reply(element);
-    InfoFields& fields = maps.emplace_back();
-    for (size_t i = 0; i + 1 < words.size(); i += 2) fields.emplace(words[i], words[i + 1]);
-  }
-  return maps;
-}
-
-std::string NodeCalls::run_here(const CommandWords& words) {
+std::string NodeCalls::run_here(const RespCommand& words) {
   const std::vector<std::string_view> args(words.begin(), words.end());
   const CommandSpec* spec = find_command(args[0]);
   if (spec != nullptr && !spec->subcommands.empty() && args.size() > 1)
@@ -108,8 +74,8 @@ void NodeCalls::hang_up() {
   server_.proxy->leave(std::exchange(owner_, nullptr)->id);
 }
 
-std::vector<Result<std::string>> NodeCalls::ask_all(const std::vector<Question>& questions,
-                                                    std::chrono::milliseconds timeout) {
+std::vector<Result<RespReply>> NodeCalls::ask_all(const std::vector<Question>& questions,
+                                                  std::chrono::milliseconds timeout) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   std::vector<std::future<std::string>> pending(questions.size());
   for (size_t i = 0; i < questions.size(); ++i) {
@@ -125,7 +91,7 @@ std::vector<Result<std::string>> NodeCalls::ask_all(const std::vector<Question>&
     }
     return true;
   };
-  std::vector<Result<std::string>> replies;
+  std::vector<Result<RespReply>> replies;
   bool silent = false;
   for (size_t i = 0; i < questions.size(); ++i) {
     const std::string node = questions[i].node.address();
@@ -142,18 +108,12 @@ std::vector<Result<std::string>> NodeCalls::ask_all(const std::vector<Question>&
   return replies;
 }
 
-Result<std::string> NodeCalls::ask(const ClusterMember& node, const CommandWords& words) {
+Result<RespReply> NodeCalls::ask(const ClusterMember& node, const RespCommand& words) {
   return std::move(ask_all({{node, words}}, kCallTimeout).front());
 }
 
-Result<std::string> NodeCalls::ask_self(const CommandWords& words) {
+Result<RespReply> NodeCalls::ask_self(const RespCommand& words) {
   return unless_error("This node", run_here(words));
-}
-
-Result<std::vector<ClusterMember>> NodeCalls::members_at(const ClusterMember& node) {
-  const Result<std::string> reply = ask(node, {"CLUSTER", "NODES"});
-  if (!reply.ok()) return reply.status();
-  return parse_cluster_nodes(reply_text(reply));
 }
 
 Result<std::vector<ClusterMember>> NodeCalls::members() {

@@ -13,51 +13,37 @@
 #include <string>
 #include <vector>
 
-#include "server/cluster/cluster_plan.h"
+#include "server/admin/node_caller.h"
 #include "server/execution/context.h"
 #include "server/services/clients/client.h"
-#include "server/services/health/info_fields.h"
 
 namespace syntropy {
 
-using CommandWords = std::vector<std::string>;
-
-/// All texts and numbers of a RESP2 reply, in order.
-std::vector<std::string> flatten_reply(std::string_view reply);
-/// The text of a bulk reply; empty for anything else and for an error.
-std::string_view reply_text(const Result<std::string>& reply);
-/// The maps in an array of maps; none for an error.
-std::vector<InfoFields> reply_maps(const Result<std::string>& reply);
-
-class NodeCalls {
+class NodeCalls final : public NodeCaller {
  public:
   struct Question {
     ClusterMember node;
-    CommandWords words;
+    RespCommand words;
   };
 
   /// Both outlive this. Once `stopping` is set, calls fail soon.
   NodeCalls(ServerContext& server, const std::atomic<bool>& stopping)
       : server_(server), stopping_(stopping) {}
-  ~NodeCalls() { hang_up(); }
+  ~NodeCalls() override { hang_up(); }
   NodeCalls(const NodeCalls&) = delete;
   NodeCalls& operator=(const NodeCalls&) = delete;
 
-  /// Asks all at once. Returns the replies in RESP2.
-  std::vector<Result<std::string>> ask_all(const std::vector<Question>& questions,
-                                           std::chrono::milliseconds timeout);
+  /// Asks all at once.
+  std::vector<Result<RespReply>> ask_all(const std::vector<Question>& questions,
+                                         std::chrono::milliseconds timeout);
   /// Waits for up to 10 s.
-  Result<std::string> ask(const ClusterMember& node, const CommandWords& words);
-  Result<std::string> ask_self(const CommandWords& words);
+  Result<RespReply> ask(const ClusterMember& node, const RespCommand& words) override;
+  Result<RespReply> ask_self(const RespCommand& words);
   /// As this node sees them. A lone node is one member with the id "self".
   Result<std::vector<ClusterMember>> members();
-  /// As that node sees them.
-  Result<std::vector<ClusterMember>> members_at(const ClusterMember& node);
-
-  bool stopping() const { return stopping_; }
 
  private:
-  std::string run_here(const CommandWords& words);
+  std::string run_here(const RespCommand& words);
   void hang_up();
 
   ServerContext& server_;

@@ -9,7 +9,6 @@
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster/cluster_view.h"
 #include "server/config/config_store.h"
-#include "server/protocol/resp/reply_scanner.h"
 #include "server/services/health/cluster_problems.h"
 #include "storage/base/clock.h"
 
@@ -113,7 +112,7 @@ json events_json(const InfoById& infos) {
   return list;
 }
 
-void add_running_moves(const Result<std::string>& reply, json* moves) {
+void add_running_moves(const Result<RespReply>& reply, json* moves) {
   for (InfoFields& move : reply_maps(reply)) {
     const std::string& state = move["state"];
     if (move["operation"] == "EXPORT" && state != "success" && state != "failed" &&
@@ -122,13 +121,12 @@ void add_running_moves(const Result<std::string>& reply, json* moves) {
   }
 }
 
-json slowlog_json(const Result<std::string>& reply) {
+json slowlog_json(const Result<RespReply>& reply) {
   json list = json::array();
-  const auto entries = reply.ok() ? elements_of(*reply) : std::nullopt;
-  if (!entries) return list;
-  for (const std::string_view entry : *entries) {
+  if (!reply.ok()) return list;
+  for (const RespReply& entry : reply->elements) {
     // id, time, microseconds, the arguments, the client's address and its name
-    const std::vector<std::string> words = flatten_reply(entry);
+    const std::vector<std::string> words = entry.flattened();
     if (words.size() < 6) continue;
     json& slow = list.emplace_back();
     slow["at_s"] = words[1];
@@ -216,8 +214,8 @@ json Survey::survey_slots(const Members& members) {
   };
   Measure measures[] = {
       {"keys", SlotLoad::kKeys}, {"bytes", SlotLoad::kBytes}, {"traffic", SlotLoad::kTraffic}};
-  for (const Result<std::string>& reply : slots_.calls.ask_all(questions, kSlotSurveyTimeout)) {
-    const std::vector<std::string> words = flatten_reply(reply.ok() ? *reply : "");
+  for (const Result<RespReply>& reply : slots_.calls.ask_all(questions, kSlotSurveyTimeout)) {
+    const std::vector<std::string> words = reply.ok() ? reply->flattened() : std::vector<std::string>();
     for (Measure& measure : measures) {
       if (!reply.ok() || !add_slot_loads(words, measure.load, &measure.loads).ok())
         measure.complete = false;

@@ -3,14 +3,9 @@
 // A key is sent as it is at one moment; it goes from here only if it is still that, else it is sent
 // again. It goes without a trace: a tombstone would be newer than what the other node has of it,
 // should the slot ever come back.
-#include <hiredis/hiredis.h>
-#include <sys/time.h>
-
 #include <algorithm>
-#include <array>
 #include <climits>
 #include <limits>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,6 +14,7 @@
 #include "server/commands/common/values.h"
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
+#include "server/protocol/client/node_connection.h"
 #include "storage/merge/row_merger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -31,7 +27,7 @@ constexpr int kMostTries = 100;  // of a key that clients write to meanwhile
 
 struct Request {
   std::string host;
-  int port = 0;
+  uint16_t port = 0;
   int64_t db = 0;
   int64_t timeout_ms = kDefaultTimeoutMs;
   bool copy = false;
@@ -52,7 +48,7 @@ bool parse(Call& call, Request* request) {
     call.reply.error("ERR Invalid port number: " + std::string(call.args[2]));
     return false;
   }
-  request->port = static_cast<int>(*port);
+  request->port = static_cast<uint16_t>(*port);
   request->db = *db;
   if (*timeout > 0) request->timeout_ms = *timeout;
   for (size_t i = 6; i < call.argc(); ++i) {
@@ -83,69 +79,6 @@ bool parse(Call& call, Request* request) {
   request->keys.emplace_back(call.args[3]);
   return true;
 }
-
-class Target {
- public:
-  static std::unique_ptr<Target> connect(const Request& request, const TlsContext& tls) {
-    const timeval timeout{static_cast<time_t>(request.timeout_ms / 1000),
-                          static_cast<suseconds_t>(request.timeout_ms % 1000 * 1000)};
-    Context context(redisConnectWithTimeout(request.host.c_str(), request.port, timeout));
-    if (!context || context->err != 0) {
-      return nullptr;
-    }
-    return std::unique_ptr<Target>(new Target(std::move(context), tls, request.timeout_ms));
-  }
-
-  void append(const std::vector<std::string>& words) {
-    ReplyWriter request(&output_, 2);
-    request.array(words.size());
-    for (const std::string& word : words) request.bulk(word);
-  }
-  bool flush() {
-    const std::string output = std::exchange(output_, {});
-    for (std::string_view left = output; !left.empty();) {
-      const Result<size_t> taken = stream_.write_some(left);
-      if (!taken.ok() || (*taken == 0 && !stream_.wait(timeout_ms_))) return false;
-      left.remove_prefix(*taken);
-    }
-    return true;
-  }
-  /// The next reply: nothing: the connection is lost. Else the error in it, or an empty text.
-  std::optional<std::string> error_of_next() {
-    void* reply = nullptr;
-    if (!flush()) return std::nullopt;
-    while (redisReaderGetReply(context_->reader, &reply) == REDIS_OK && reply == nullptr) {
-      std::array<char, 4096> buffer;
-      const Result<size_t> got = stream_.read_some(buffer);
-      if (!got.ok() || (*got == 0 && !stream_.wait(timeout_ms_))) break;
-      redisReaderFeed(context_->reader, buffer.data(), *got);
-    }
-    if (reply == nullptr) return std::nullopt;
-    const Reply owned(static_cast<redisReply*>(reply));
-    if (owned->type != REDIS_REPLY_ERROR) return std::string();
-    return std::string(owned->str, owned->len);
-  }
-
- private:
-  struct FreeContext {
-    void operator()(redisContext* context) const { redisFree(context); }
-  };
-  struct FreeReply {
-    void operator()(redisReply* reply) const { freeReplyObject(reply); }
-  };
-  using Context = std::unique_ptr<redisContext, FreeContext>;
-  using Reply = std::unique_ptr<redisReply, FreeReply>;
-
-  Target(Context context, const TlsContext& tls, int64_t timeout_ms)
-      : context_(std::move(context)),
-        stream_(context_->fd, tls),
-        timeout_ms_(static_cast<int>(std::min<int64_t>(timeout_ms, INT_MAX))) {}
-
-  Context context_;  // connects, and parses replies
-  SocketStream stream_;
-  const int timeout_ms_;
-  std::string output_;
-};
 
 /// A key as it was sent.
 struct Sent {
@@ -215,7 +148,7 @@ class Migration {
       std::vector<std::string> words = {in_cluster ? "RESTORE-ASKING" : "RESTORE", key,
                                         std::to_string(ttl), std::move(payload)};
       if (replace) words.emplace_back("REPLACE");
-      target_->append(words);
+      target_->queue(words);
       Sent one{key, {}, *newest};
       const uint16_t physical = call_.server.keyspace.physical_database(call_.db());
       encode_row_key(physical, key, {}, &one.row_key);
@@ -226,43 +159,47 @@ class Migration {
 
   bool begin() {
     if (target_) return true;
-    target_ = Target::connect(request_, call_.server.tls->current().nodes);
-    if (!target_) return false;
-    if (!request_.auth.empty()) target_->append(request_.auth);
+    const int timeout_ms = static_cast<int>(std::min<int64_t>(request_.timeout_ms, INT_MAX));
+    Result<ClientSocket> socket = ClientSocket::connect(
+        request_.host, request_.port, ClientSocket::Family::kIpv4IfAny, wait_limit_ms(timeout_ms));
+    if (!socket.ok()) return false;
+    socket->use_tls(call_.server.tls->current().nodes);
+    target_.emplace(std::move(*socket), request_.host, timeout_ms);
+    if (!request_.auth.empty()) target_->queue(request_.auth);
     select_ = request_.db != 0 || call_.server.cluster == nullptr;
-    if (select_) target_->append({"SELECT", std::to_string(request_.db)});
+    if (select_) target_->queue({"SELECT", std::to_string(request_.db)});
     auth_ = !request_.auth.empty();
     return true;
   }
 
   /// Reads the replies; what was refused is taken off `sent`. False after replying with an error.
   bool hear(std::vector<Sent>* sent) {
-    if (!target_->flush()) {
+    if (!target_->flush().ok()) {
       call_.reply.error("IOERR error or timeout writing to target instance");
       return false;
     }
     for (bool* const wanted : {&auth_, &select_}) {
       if (!std::exchange(*wanted, false)) continue;
-      const std::optional<std::string> error = target_->error_of_next();
-      if (!error) return lost();
-      if (!error->empty()) {
-        call_.reply.error("ERR Target instance replied with error: " + *error);
+      const Result<RespReply> reply = target_->receive();
+      if (!reply.ok()) return lost();
+      if (reply->is_error()) {
+        call_.reply.error("ERR Target instance replied with error: " + reply->text);
         return false;
       }
     }
     std::vector<Sent> taken;
     for (Sent& one : *sent) {
-      const std::optional<std::string> error = target_->error_of_next();
-      if (!error) {
+      const Result<RespReply> reply = target_->receive();
+      if (!reply.ok()) {
         // What was answered so far is there, and needn't be here.
         std::vector<std::string> again;
         if (!request_.copy) (void)remove(taken, &again);
         return lost();
       }
-      if (error->empty()) {
+      if (!reply->is_error()) {
         taken.push_back(std::move(one));
       } else if (error_.empty()) {
-        error_ = *error;
+        error_ = reply->text;
       }
     }
     *sent = std::move(taken);
@@ -291,7 +228,7 @@ class Migration {
 
   Call& call_;
   const Request& request_;
-  std::unique_ptr<Target> target_;
+  std::optional<NodeConnection> target_;
   bool unreachable_ = false;
   bool auth_ = false;    // its reply has yet to come
   bool select_ = false;  // the same

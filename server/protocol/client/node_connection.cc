@@ -1,57 +1,20 @@
 #include "server/protocol/client/node_connection.h"
 
-#include <hiredis/hiredis.h>
-#include <sys/time.h>
-
 #include <array>
-#include <utility>
-
-#include "tools/cli/node_options.h"
 
 namespace syntropy {
 namespace {
 
 constexpr size_t kReadBytes = size_t{64} << 10;
 
-timeval to_timeval(double seconds) {
-  const auto whole = static_cast<time_t>(seconds);
-  return {whole, static_cast<suseconds_t>((seconds - static_cast<double>(whole)) * 1e6)};
-}
-
-RespReply converted(const redisReply& from) {
-  RespReply reply;
-  if (from.type == REDIS_REPLY_NIL) return reply;
-  if (from.type == REDIS_REPLY_INTEGER) {
-    reply.type = RespReply::Type::kInteger;
-    reply.integer = from.integer;
-  } else if (from.str != nullptr) {
-    reply.type = from.type == REDIS_REPLY_ERROR ? RespReply::Type::kError : RespReply::Type::kText;
-    reply.text.assign(from.str, static_cast<size_t>(from.len));
-  } else {
-    reply.type = RespReply::Type::kArray;
-    reply.elements.reserve(from.elements);
-    for (size_t i = 0; i < from.elements; ++i)
-      reply.elements.push_back(converted(*from.element[i]));
-  }
-  return reply;
-}
-
-void collect(const RespReply& reply, std::vector<std::string>* texts) {
-  if (reply.is_array()) {
-    for (const RespReply& element : reply.elements) collect(element, texts);
-  } else {
-    texts->push_back(reply.is_integer() ? std::to_string(reply.integer) : reply.text);
-  }
-}
-
-/// As the protocol has it: an array of bulks.
-void append_command(const RespCommand& command, std::string* out) {
-  *out += '*' + std::to_string(command.size()) + "\r\n";
-  for (const std::string& arg : command) {
-    *out += '$' + std::to_string(arg.size()) + "\r\n";
-    *out += arg;
-    *out += "\r\n";
-  }
+Result<TlsContext> load_client_tls(const TlsOptions& tls) {
+  if (!tls.enabled) return TlsContext();
+  TlsSettings settings;
+  settings.identity = {tls.cert, tls.key, {}};
+  settings.ca_cert_file = tls.ca_cert;
+  settings.trusts_system = tls.ca_cert.empty();
+  settings.check = tls.insecure ? PeerCheck::kNo : PeerCheck::kYes;
+  return TlsContext::load(settings, TlsContext::Side::kClient);
 }
 
 }  // namespace
@@ -60,144 +23,104 @@ std::string NodeAddress::text() const {
   return socket.empty() ? host + ":" + std::to_string(port) : socket;
 }
 
-void add_tls_options(CLI::App& command, TlsOptions* tls) {
-  command.add_flag("--tls", tls->enabled, "Connect with TLS");
-  command.add_option("--cacert", tls->ca_cert, "TLS: file of the authorities to trust")
-      ->check(CLI::ExistingFile);
-  CLI::Option* const cert =
-      command.add_option("--cert", tls->cert, "TLS: client certificate")->check(CLI::ExistingFile);
-  CLI::Option* const key =
-      command.add_option("--key", tls->key, "TLS: private key of the client certificate")
-          ->check(CLI::ExistingFile);
-  cert->needs(key);
-  key->needs(cert);
-  command.add_flag("--insecure", tls->insecure, "TLS: don't check the server's certificate");
-}
-
-void add_address_options(CLI::App& command, NodeAddress* address) {
-  command.set_help_flag("--help", "Print help and exit");
-  command.add_option("-h,--host", address->host, "Host of the node")->capture_default_str();
-  command.add_option("-p,--port", address->port, "Port of the node")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 65535));
-  command.add_option("-s,--socket", address->socket, "Unix socket of the node, instead of a port");
-  add_password_options(command, &address->password);
-  add_tls_options(command, &address->tls);
-  command.add_option("--user", address->user, "User to authenticate as");
-  command.add_option("--timeout", address->timeout_s, "Seconds to wait for the node's answers")
-      ->capture_default_str()
-      ->check(CLI::Range(0.1, 86400.0));
-}
-
-void NodeConnection::Close::operator()(redisContext* context) const { redisFree(context); }
-
-NodeConnection::NodeConnection(const NodeAddress& address, redisContext* context)
-    : address_(address.text()), timeout_s_(address.timeout_s), context_(context) {}
-
 Result<NodeConnection> NodeConnection::open(const NodeAddress& address) {
-  const timeval timeout = to_timeval(address.timeout_s);
-  NodeConnection connection(
-      address, address.socket.empty()
-                   ? redisConnectWithTimeout(address.host.c_str(), address.port, timeout)
-                   : redisConnectUnixWithTimeout(address.socket.c_str(), timeout));
-  redisContext* const context = connection.context_.get();
-  if (context == nullptr) return Status::unavailable("out of memory");
-  const std::string nobody = "no node answers at " + connection.address_ + ": ";
-  if (context->err != 0) return Status::unavailable(nobody + context->errstr);
-  Result<NodeStream> stream =
-      NodeStream::open(context->fd, address.tls, address.host, address.timeout_s);
-  if (!stream.ok()) {
-    return Status(stream.status().code(), nobody + std::string(stream.status().message()));
-  }
-  connection.stream_ = std::move(*stream);
+  const auto failed = [&address](const Status& why, StatusCode code = StatusCode::kUnavailable) {
+    return Status(code, "no node answers at " + address.text() + ": " + std::string(why.message()));
+  };
+  const int timeout_ms = static_cast<int>(address.timeout_s * 1000);
+  const ClientSocket::WaitLimit limit = wait_limit_ms(timeout_ms);
+  Result<ClientSocket> socket = address.socket.empty()
+                                    ? ClientSocket::connect(address.host, address.port,
+                                                            ClientSocket::Family::kIpv4IfAny, limit)
+                                    : ClientSocket::connect(address.socket, limit);
+  if (!socket.ok()) return failed(socket.status());
+  const Result<TlsContext> tls = load_client_tls(address.tls);
+  if (!tls.ok()) return failed(tls.status(), tls.status().code());
+  socket->use_tls(*tls, address.host);
+  const Status secured = socket->handshake(wait_limit_ms(timeout_ms));
+  if (!secured.ok()) return failed(secured);
+  NodeConnection connection(std::move(*socket), address.text(), timeout_ms);
   if (address.password.empty()) return connection;
-  std::vector<std::string> auth = {"AUTH"};
+  RespCommand auth = {"AUTH"};
   if (!address.user.empty()) auth.push_back(address.user);
   auth.push_back(address.password);
-  const auto answer = connection.call(auth);
+  const Result<RespReply> answer = connection.ask(auth);
   if (!answer.ok()) return answer.status();
   return connection;
 }
 
-Result<std::vector<std::string>> NodeConnection::call(const std::vector<std::string>& args) {
-  const Result<std::vector<RespReply>> replies = pipeline({args});
+Result<RespReply> NodeConnection::ask(const RespCommand& command) {
+  Result<std::vector<RespReply>> replies = pipeline({command});
   if (!replies.ok()) return replies.status();
-  const RespReply& reply = replies->front();
-  if (reply.is_error()) {
-    return Status::invalid_argument("the node at " + address_ + " answers " + args[0] +
-                                    " with: " + reply.text);
-  }
-  std::vector<std::string> result;
-  collect(reply, &result);
-  return result;
+  RespReply& reply = replies->front();
+  if (!reply.is_error()) return std::move(reply);
+  return Status::invalid_argument("the node at " + address_ + " answers " + command[0] +
+                                  " with: " + reply.text);
+}
+
+Result<std::vector<std::string>> NodeConnection::call(const RespCommand& command) {
+  const Result<RespReply> reply = ask(command);
+  if (!reply.ok()) return reply.status();
+  return reply->flattened();
+}
+
+Result<std::string> NodeConnection::call_text(const RespCommand& command) {
+  Result<std::vector<std::string>> texts = call(command);
+  if (!texts.ok()) return texts.status();
+  if (texts->size() == 1) return std::move(texts->front());
+  return Status::invalid_argument("the node at " + address_ + " answers " + command[0] +
+                                  " in an unexpected format");
 }
 
 Result<std::vector<RespReply>> NodeConnection::pipeline(const std::vector<RespCommand>& commands) {
   std::vector<RespReply> replies;
   if (commands.empty()) return replies;
   replies.reserve(commands.size());
-  std::string out;
-  for (const RespCommand& command : commands) append_command(command, &out);
-  bytes_ += out.size();
+  for (const RespCommand& command : commands) queue(command);
+  Status status = flush();
+  while (status.ok() && replies.size() < commands.size()) {
+    Result<RespReply> reply = receive();
+    status = reply.status();
+    if (reply.ok()) replies.push_back(std::move(*reply));
+  }
+  if (status.ok()) return replies;
+  return Status::unavailable("the node at " + address_ + " does not answer " + commands[0][0] +
+                             ": " + std::string(status.message()));
+}
+
+Status NodeConnection::flush() {
+  const std::string output = std::exchange(output_, {});
+  bytes_ += output.size();
   ++round_trips_;
-  size_t sent = 0;
-  const auto exchange = [&]() -> Status {
-    while (sent < out.size() || replies.size() < commands.size()) {
-      if (sent < out.size()) {
-        const Result<size_t> written = stream_->write_some(std::string_view(out).substr(sent));
-        if (!written.ok()) return written.status();
-        sent += *written;
-      }
-      Status status = receive(&replies);
-      if (!status.ok()) return status;
-      if (replies.size() >= commands.size()) continue;
-      status = stream_->wait(sent < out.size(), timeout_s_);
-      if (!status.ok()) return status;
-    }
-    return {};
-  };
-  const Status status = exchange();
-  if (!status.ok()) {
-    return Status::unavailable("the node at " + address_ + " does not answer " + commands[0][0] +
-                               ": " + std::string(status.message()));
-  }
-  return replies;
-}
-
-Status NodeConnection::receive(std::vector<RespReply>* replies) {
-  std::array<char, kReadBytes> buffer;
-  for (bool first = true;; first = false) {
-    const Result<size_t> got = stream_->read_some(buffer.data(), buffer.size());
-    // What came before the end of the stream counts; the end will be met again.
-    if (!got.ok()) return first ? got.status() : Status();
-    if (*got == 0) return {};
-    bytes_ += *got;
-    if (redisReaderFeed(context_->reader, buffer.data(), *got) != REDIS_OK) {
-      return Status::unavailable(context_->reader->errstr);
-    }
-    const Status taken = take_replies(replies);
-    if (!taken.ok()) return taken;
+  for (std::string_view unsent = output;;) {
+    const Result<size_t> written = socket_.stream().write_some(unsent);
+    if (!written.ok()) return written.status();
+    unsent.remove_prefix(*written);
+    if (unsent.empty()) return {};
+    if (!socket_.stream().wait(timeout_ms_, /*or_input=*/true))
+      return Status::unavailable("timed out");
+    if (const Result<bool> came = read_some(); !came.ok()) return came.status();
   }
 }
 
-Status NodeConnection::take_replies(std::vector<RespReply>* replies) {
+Result<RespReply> NodeConnection::receive() {
   while (true) {
-    void* reply = nullptr;
-    if (redisReaderGetReply(context_->reader, &reply) != REDIS_OK) {
-      return Status::unavailable(context_->reader->errstr);
-    }
-    if (reply == nullptr) return {};
-    replies->push_back(converted(*static_cast<redisReply*>(reply)));
-    freeReplyObject(reply);
+    Result<std::optional<RespReply>> next = reader_.next();
+    if (!next.ok()) return next.status();
+    if (std::optional<RespReply>& reply = *next; reply) return std::move(*reply);
+    const Result<bool> came = read_some();
+    if (!came.ok()) return came.status();
+    if (!*came && !socket_.stream().wait(timeout_ms_)) return Status::unavailable("timed out");
   }
 }
 
-Result<std::string> NodeConnection::call_text(const std::vector<std::string>& args) {
-  Result<std::vector<std::string>> texts = call(args);
-  if (!texts.ok()) return texts.status();
-  if (texts->size() == 1) return std::move(texts->front());
-  return Status::invalid_argument("the node at " + address_ + " answers " + args[0] +
-                                  " in an unexpected format");
+Result<bool> NodeConnection::read_some() {
+  std::array<char, kReadBytes> buffer;
+  const Result<size_t> got = socket_.stream().read_some(buffer);
+  if (!got.ok()) return got.status();
+  bytes_ += *got;
+  reader_.feed({buffer.data(), *got});
+  return *got != 0;
 }
 
 }  // namespace syntropy

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "server/protocol/resp/reply_reader.h"
+#include "server/protocol/resp/request_writer.h"
 #include "storage/base/status.h"
 
 namespace syntropy {

@@ -1,0 +1,334 @@
+#include "server/admin/operations.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+
+#include "rpc/crypto.h"
+#include "server/services/health/cluster_problems.h"
+
+namespace syntropy {
+namespace {
+
+using StepKind = OperationStep::Kind;
+
+RespCommand slot_command(const char* subcommand, const SlotRanges& slots) {
+  RespCommand words = {"CLUSTER", subcommand};
+  for (const SlotRange& range : slots.ranges()) {
+    words.push_back(std::to_string(range.first));
+    words.push_back(std::to_string(range.last));
+  }
+  return words;
+}
+
+OperationStep meet_step(const ClusterMember& member, const ClusterMember& added) {
+  return {
+      StepKind::kTell,
+      member,
+      {"CLUSTER", "MEET", added.host, std::to_string(added.port), std::to_string(added.bus_port)}};
+}
+
+OperationStep replicate_step(const ClusterMember& replica, const ClusterMember& primary) {
+  return {.kind = StepKind::kInsist,
+          .node = replica,
+          .words = {"CLUSTER", "REPLICATE", primary.id},
+          .text = fmt::format("Make {} a replica of {}, and wait for its copy.", replica.address(),
+                              primary.address()),
+          .awaited = "it follows its primary"};
+}
+
+// Each shard has its own functions.
+OperationStep copy_functions_step(const ClusterMember& from, const ClusterMember& to) {
+  return {.kind = StepKind::kCopyFunctions,
+          .node = to,
+          .peer = from,
+          .text = "Copy the cluster's functions to " + to.address() + ".",
+          .awaited = "it has the functions"};
+}
+
+// Waits until every member that can be asked knows all members. `added` is null in a new cluster.
+void await_members(const ClusterMembers& members, const ClusterMember* added,
+                   OperationSteps* steps) {
+  RespCommand ids;
+  for (const ClusterMember& member : members) {
+    if (!member.handshake) ids.push_back(member.id);
+  }
+  for (const ClusterMember& member : members) {
+    if (!can_be_asked(member)) continue;
+    steps->push_back(
+        {.kind = StepKind::kAwaitMembers,
+         .node = member,
+         .words = ids,
+         .peer = added != nullptr ? *added : member,
+         .awaited = added != nullptr ? "all nodes know it" : "the nodes know each other"});
+  }
+}
+
+Result<const ClusterMember*> find_myself(const ClusterMembers& members) {
+  const auto self = std::ranges::find_if(members, &ClusterMember::myself);
+  if (self == members.end()) return Status::corruption("the node does not list itself");
+  return &*self;
+}
+
+// Makes the node a member, as a primary without slots.
+OperationSteps join_steps(ClusterMembers members, const ClusterMember& entry,
+                          const ClusterMember& added) {
+  OperationSteps steps = {{.kind = StepKind::kCopySecret,
+                           .node = added,
+                           .peer = entry,
+                           .text = "Add " + added.address() + " to the cluster."},
+                          meet_step(entry, added)};
+  members.push_back(added);
+  await_members(members, &added, &steps);
+  return steps;
+}
+
+// Gives the nodes a new secret, if all of them can store one.
+Status add_secret_steps(NodeCaller& nodes, const ClusterMembers& members, OperationSteps* steps) {
+  for (const ClusterMember& member : members) {
+    const auto present = nodes.stored_secret(member);
+    if (!present.ok()) return present.status();
+    if (present->has_value()) continue;
+    steps->push_back(
+        {.kind = StepKind::kNote,
+         .text = "generated no secret: a node has the option cluster-secret, or is too old"});
+    return {};
+  }
+  const std::string secret = secure_random_hex(64);
+  for (const ClusterMember& member : members)
+    steps->push_back({StepKind::kTell, member, {"CLUSTER", "SECRET", secret}});
+  steps->push_back({.kind = StepKind::kNote,
+                    .text = "generated a secret; each node keeps it in <dir>/cluster-secret"});
+  return {};
+}
+
+// A new node may have the address of a lost one, so the id decides.
+bool still_answers(NodeCaller& nodes, const ClusterMember& node) {
+  const Result<std::string> id = nodes.ask_text(node, {"CLUSTER", "MYID"});
+  return id.ok() && *id == node.id;
+}
+
+}  // namespace
+
+std::string layout_of(const ClusterMembers& members) {
+  std::string layout;
+  for (const ClusterMember& member : members) {
+    if (!member.handshake)
+      layout += fmt::format("{} {} {} {} {}\n", member.id, member.address(), member.failed,
+                            member.primary, member.slots.text());
+  }
+  return layout;
+}
+
+Result<const ClusterMember*> live_member(const ClusterMembers& members, std::string_view name) {
+  const auto member = find_member(members, name);
+  if (!member.ok() || !(*member)->failed) return member;
+  return Status::unavailable((*member)->address() + " is down. Start it first.");
+}
+
+Result<const ClusterMember*> live_primary(const ClusterMembers& members, std::string_view name) {
+  const auto member = live_member(members, name);
+  if (!member.ok() || (*member)->is_primary()) return member;
+  return Status::invalid_argument((*member)->address() + " is not a primary.");
+}
+
+Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& members,
+                                      const std::string& host, uint16_t port) {
+  ClusterMember node;
+  node.host = host;
+  node.port = port;
+  const Result<ClusterMembers> known = nodes.members_at(node);
+  if (!known.ok()) return known.status();
+  const auto keys = nodes.ask_text(node, {"INFO", "keyspace"});  // DBSIZE may be forwarded
+  if (!keys.ok()) return keys.status();
+  if (known->size() != 1 || !known->front().slots.empty() ||
+      find_member(members, known->front().id).ok()) {
+    return Status::invalid_argument(node.address() + " is part of a cluster already");
+  }
+  if (keys->find("keys=") != std::string::npos)
+    return Status::invalid_argument(node.address() + " holds keys");
+  node.id = known->front().id;
+  node.bus_port = known->front().bus_port;
+  return node;
+}
+
+Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
+                                        const std::map<std::string, ClusterMember>& empty_nodes) {
+  OperationSteps steps;
+  OperationSteps replications;
+  OperationSteps copies;
+  ClusterMembers members;
+  uint64_t epoch = 0;
+  for (const PlannedCluster::Primary& planned : plan.primaries) {
+    const ClusterMember& primary = empty_nodes.at(planned.address);
+    members.push_back(primary);
+    steps.push_back({StepKind::kTell, primary, slot_command("ADDSLOTSRANGE", planned.slots)});
+    steps.push_back(
+        {StepKind::kTell, primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(++epoch)}});
+    for (const std::string& address : planned.replicas) {
+      const ClusterMember& replica = empty_nodes.at(address);
+      members.push_back(replica);
+      replications.push_back(replicate_step(replica, primary));
+      copies.push_back({.kind = StepKind::kAwaitCopy, .node = replica, .peer = primary});
+    }
+  }
+  if (const Status asked = add_secret_steps(nodes, members, &steps); !asked.ok()) return asked;
+  for (size_t i = 1; i < members.size(); ++i) steps.push_back(meet_step(members[0], members[i]));
+  await_members(members, nullptr, &steps);
+  steps.insert(steps.end(), replications.begin(), replications.end());
+  for (const ClusterMember& member : members)
+    steps.push_back(
+        {.kind = StepKind::kAwaitServing, .node = member, .awaited = "the cluster serves"});
+  steps.insert(steps.end(), copies.begin(), copies.end());
+  return steps;
+}
+
+Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& members,
+                                     const ClusterMember& added, const ClusterMember* primary) {
+  const auto entry = find_myself(members);
+  const Result<bool> serves = entry.ok() ? nodes.is_serving(**entry) : entry.status();
+  if (!serves.ok()) return serves.status();
+  OperationSteps steps = join_steps(members, **entry, added);
+  if (primary != nullptr) steps.push_back(replicate_step(added, *primary));
+  // A cluster that doesn't serve now won't do so because a node is added.
+  if (*serves)
+    steps.push_back({.kind = StepKind::kAwaitServing, .node = added, .awaited = "it serves"});
+  if (primary != nullptr) {
+    steps.push_back({.kind = StepKind::kAwaitCopy, .node = added, .peer = *primary});
+  } else {
+    steps.push_back(copy_functions_step(**entry, added));
+  }
+  return steps;
+}
+
+Result<LostShard> find_lost_shard(NodeCaller& nodes, const ClusterMembers& members,
+                                  const std::string& name) {
+  Result<const ClusterMember*> primary = find_member(members, name);
+  if (primary.ok() && !(*primary)->primary.empty())
+    primary = find_member(members, (*primary)->primary);
+  if (!primary.ok()) {
+    return Status::invalid_argument(std::string(primary.status().message()) +
+                                    ". If a new node has the lost node's address, give the id "
+                                    "that 'syntropy cluster status' shows");
+  }
+  LostShard lost{(*primary)->slots, {}};
+  if (lost.slots.empty()) {
+    return Status::invalid_argument(
+        name + " has no slots to take. Remove it with 'syntropy cluster remove'");
+  }
+  for (const ClusterMember& node : members) {
+    if (&node != *primary && node.primary != (*primary)->id) continue;
+    if (!node.failed || still_answers(nodes, node)) {
+      return Status::invalid_argument(
+          "the shard is not lost: " + node.address() +
+          " is not down. If that is a replica, promote it with 'syntropy cluster failover'");
+    }
+    lost.nodes.push_back(node);
+  }
+  return lost;
+}
+
+Result<OperationSteps> replace_operation(const ClusterMembers& members, const ClusterMember& added,
+                                         const LostShard& lost) {
+  assert(!lost.slots.empty());
+  const auto entry = find_myself(members);
+  if (!entry.ok()) return entry.status();
+  OperationSteps steps = join_steps(members, **entry, added);
+  // The node forgets the owner for a moment, and claims the slots under a higher epoch.
+  steps.push_back({StepKind::kTell, added, slot_command("DELSLOTSRANGE", lost.slots)});
+  steps.push_back({StepKind::kTell, added, slot_command("ADDSLOTSRANGE", lost.slots)});
+  for (const ClusterMember& node : lost.nodes) {
+    steps.push_back({.kind = StepKind::kInsist,
+                     .node = added,
+                     .words = {"CLUSTER", "FORGET", node.id},
+                     .awaited = "the lost nodes are forgotten"});
+  }
+  steps.push_back(copy_functions_step(**entry, added));
+  return steps;
+}
+
+Result<OperationSteps> move_operation(const ClusterMembers& members,
+                                      const Result<std::vector<PlannedMove>>& moves) {
+  constexpr size_t kRangesShown = 4;
+  if (!moves.ok()) return moves.status();
+  OperationSteps steps;
+  for (const PlannedMove& move : *moves) {
+    const auto from = live_primary(members, move.from);
+    const auto to = from.ok() ? live_primary(members, move.to) : from;
+    if (!to.ok()) return to.status();
+    const size_t ranges = move.slots.ranges().size();
+    steps.push_back(
+        {StepKind::kMove, **from, move_command(move), **to, move.slots,
+         fmt::format("Move {} slots ({}) from {} to {}.", move.slots.count(),
+                     ranges > kRangesShown ? fmt::format("{} ranges", ranges) : move.slots.text(),
+                     (*from)->address(), (*to)->address())});
+  }
+  return steps;
+}
+
+Result<OperationSteps> rebalance_operation(NodeCaller& nodes, const ClusterMembers& members,
+                                           SlotLoad by,
+                                           const std::map<std::string, double>& weights,
+                                           double threshold_percent) {
+  if (by == SlotLoad::kCount)
+    return move_operation(members, plan_rebalance(members, weights, threshold_percent));
+  const auto ask = [&nodes](const ClusterMember& node,
+                            const RespCommand& command) -> Result<std::vector<std::string>> {
+    const Result<RespReply> reply = nodes.ask(node, command);
+    if (!reply.ok()) return reply.status();
+    return reply->flattened();
+  };
+  const auto loads = gather_slot_loads(members, by, ask);
+  if (!loads.ok()) return loads.status();
+  return move_operation(members, plan_rebalance_of(*loads, members, weights, threshold_percent));
+}
+
+Result<OperationSteps> remove_operation(const ClusterMembers& members,
+                                        const ClusterMember& leaving) {
+  const std::string address = leaving.address();
+  if (leaving.failed && !leaving.slots.empty()) {
+    return Status::invalid_argument(
+        address +
+        " is down and still owns slots. Start it or promote its replica. If its "
+        "whole shard is lost, use 'syntropy cluster add --in-place-of'");
+  }
+  const ClusterMember* const other = other_primary(members, leaving);
+  if (other == nullptr) return Status::invalid_argument("no other primary would be left");
+  Result<OperationSteps> steps = move_operation(members, plan_removal(members, leaving));
+  if (!steps.ok()) return steps;
+  // This also opens the dashboard's connection while the node still counts as a member.
+  if (!leaving.failed)
+    steps->push_back(
+        {.node = leaving, .words = {"PING"}, .text = "Check that " + address + " answers."});
+  steps->push_back({.kind = StepKind::kInsist,
+                    .node = *other,
+                    .words = {"CLUSTER", "FORGET", leaving.id},
+                    .text = "Remove " + address + " from the cluster." +
+                            (leaving.failed ? " Writes that only it has are lost." : ""),
+                    .awaited = "it can be forgotten"});
+  if (leaving.failed) return steps;
+  steps->push_back({.kind = StepKind::kInsist,
+                    .node = leaving,
+                    .words = {"CLUSTER", "RESET", "SOFT"},
+                    .text = "Reset " + address + " to an empty node.",
+                    .awaited = "it is reset"});
+  return steps;
+}
+
+OperationSteps failover_operation(const ClusterMembers& members, const ClusterMember& replica,
+                                  const std::string& how) {
+  assert(how == "safe" || how == "force" || how == "takeover");
+  const auto primary = find_member(members, replica.primary);
+  OperationStep step{.kind = StepKind::kFailover,
+                     .node = replica,
+                     .words = {"CLUSTER", "FAILOVER"},
+                     .slots = primary.ok() ? (*primary)->slots : SlotRanges::all(),
+                     .text = fmt::format("Promote {} in place of {} ({}).", replica.address(),
+                                         primary.ok() ? (*primary)->address() : "its primary", how),
+                     .awaited = "it is the primary"};
+  if (how != "safe") step.words.push_back(how);
+  return {step};
+}
+
+}  // namespace syntropy

@@ -1,0 +1,4 @@
+syntropy_test(
+  admin_tests
+  SOURCES operations_test.cc
+  LINK syntropy_admin)
