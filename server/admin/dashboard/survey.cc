@@ -215,7 +215,8 @@ json Survey::survey_slots(const Members& members) {
   Measure measures[] = {
       {"keys", SlotLoad::kKeys}, {"bytes", SlotLoad::kBytes}, {"traffic", SlotLoad::kTraffic}};
   for (const Result<RespReply>& reply : slots_.calls.ask_all(questions, kSlotSurveyTimeout)) {
-    const std::vector<std::string> words = reply.ok() ? reply->flattened() : std::vector<std::string>();
+    const std::vector<std::string> words =
+        reply.ok() ? reply->flattened() : std::vector<std::string>();
     for (Measure& measure : measures) {
       if (!reply.ok() || !add_slot_loads(words, measure.load, &measure.loads).ok())
         measure.complete = false;
