@@ -13,8 +13,7 @@ namespace {
 
 using StepKind = OperationStep::Kind;
 
-RespCommand slot_command(const char* subcommand, const SlotRanges& slots) {
-  RespCommand words = {"CLUSTER", subcommand};
+RespCommand with_slots(RespCommand words, const SlotRanges& slots) {
   for (const SlotRange& range : slots.ranges()) {
     words.push_back(std::to_string(range.first));
     words.push_back(std::to_string(range.last));
@@ -163,7 +162,8 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
   for (const PlannedCluster::Primary& planned : plan.primaries) {
     const ClusterMember& primary = empty_nodes.at(planned.address);
     members.push_back(primary);
-    steps.push_back({StepKind::kTell, primary, slot_command("ADDSLOTSRANGE", planned.slots)});
+    steps.push_back(
+        {StepKind::kTell, primary, with_slots({"CLUSTER", "ADDSLOTSRANGE"}, planned.slots)});
     steps.push_back(
         {StepKind::kTell, primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(++epoch)}});
     for (const std::string& address : planned.replicas) {
@@ -236,8 +236,8 @@ Result<OperationSteps> replace_operation(const ClusterMembers& members, const Cl
   if (!entry.ok()) return entry.status();
   OperationSteps steps = join_steps(members, **entry, added);
   // The node forgets the owner for a moment, and claims the slots under a higher epoch.
-  steps.push_back({StepKind::kTell, added, slot_command("DELSLOTSRANGE", lost.slots)});
-  steps.push_back({StepKind::kTell, added, slot_command("ADDSLOTSRANGE", lost.slots)});
+  steps.push_back({StepKind::kTell, added, with_slots({"CLUSTER", "DELSLOTSRANGE"}, lost.slots)});
+  steps.push_back({StepKind::kTell, added, with_slots({"CLUSTER", "ADDSLOTSRANGE"}, lost.slots)});
   for (const ClusterMember& node : lost.nodes) {
     steps.push_back({.kind = StepKind::kInsist,
                      .node = added,
@@ -257,9 +257,11 @@ Result<OperationSteps> move_operation(const ClusterMembers& members,
     const auto from = live_primary(members, move.from);
     const auto to = from.ok() ? live_primary(members, move.to) : from;
     if (!to.ok()) return to.status();
+    RespCommand words = with_slots({"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, move.slots);
+    words.insert(words.end(), {"NODE", move.to});
     const size_t ranges = move.slots.ranges().size();
     steps.push_back(
-        {StepKind::kMove, **from, move_command(move), **to, move.slots,
+        {StepKind::kMove, **from, std::move(words), **to, move.slots,
          fmt::format("Move {} slots ({}) from {} to {}.", move.slots.count(),
                      ranges > kRangesShown ? fmt::format("{} ranges", ranges) : move.slots.text(),
                      (*from)->address(), (*to)->address())});

@@ -1,4 +1,4 @@
-// The operations on a cluster, each planned as steps. StepRunner (step_runner.h) carries them out.
+// The operations on a cluster, each planned as steps. run_step() (step_runner.h) carries them out.
 //
 // Invariant: planning changes nothing. It may ask nodes, and it refuses what is known to fail.
 //

@@ -345,16 +345,6 @@ Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& 
   return ask_slot_loads(members, load, /*recent=*/false, ask);
 }
 
-std::vector<std::string> move_command(const PlannedMove& move) {
-  std::vector<std::string> words = {"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"};
-  for (const SlotRange& range : move.slots.ranges()) {
-    words.push_back(std::to_string(range.first));
-    words.push_back(std::to_string(range.last));
-  }
-  words.insert(words.end(), {"NODE", move.to});
-  return words;
-}
-
 const ClusterMember* other_primary(const std::vector<ClusterMember>& members,
                                    const ClusterMember& leaving) {
   const auto other = std::find_if(members.begin(), members.end(), [&](const ClusterMember& member) {

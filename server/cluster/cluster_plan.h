@@ -70,9 +70,6 @@ using AskMember = std::function<Result<std::vector<std::string>>(const ClusterMe
 Result<std::vector<double>> gather_slot_loads(const std::vector<ClusterMember>& members,
                                               SlotLoad load, const AskMember& ask);
 
-/// The CLUSTER MIGRATESLOTS for the source of a move.
-std::vector<std::string> move_command(const PlannedMove& move);
-
 /// A live primary other than `leaving`; null if there is none.
 const ClusterMember* other_primary(const std::vector<ClusterMember>& members,
                                    const ClusterMember& leaving);

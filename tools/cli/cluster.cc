@@ -97,7 +97,7 @@ void print_moves(const OperationSteps& steps) {
   }
 }
 
-// `state` as for StepRunner::Pause.
+// `state` as for StepPause.
 void show_step(const OperationStep& step, const Status& state, Progress& progress) {
   const bool advances = state.is(StatusCode::kIncomplete);
   if (step.kind == OperationStep::Kind::kMove) {
@@ -128,24 +128,20 @@ std::string failure_text(const OperationStep& step, const StepOutcome& outcome) 
 
 // --- carrying out --------------------------------------------------------------------------------
 
-Status run_step(ClusterClient& cluster, const OperationStep& step) {
-  Progress progress;
-  const SystemClock clock;
-  const StepOutcome outcome = StepRunner(cluster, clock, [&](const Status& state) {
-                                show_step(step, state, progress);
-                                std::this_thread::sleep_for(kStepPoll);
-                                return true;
-                              }).run(step);
-  if (outcome.end == StepOutcome::End::kDone) return {};
-  return Status::unavailable(failure_text(step, outcome));
-}
-
 Status run_steps(ClusterClient& cluster, const OperationSteps& steps) {
   const auto moves = std::ranges::count(steps, OperationStep::Kind::kMove, &OperationStep::kind);
   size_t moved = 0;
   for (const OperationStep& step : steps) {
     const SteadyClock::time_point began = SteadyClock::now();
-    if (const Status done = run_step(cluster, step); !done.ok()) return done;
+    Progress progress;
+    const StepOutcome outcome = run_step(step, cluster, SystemClock(), [&](const Status& state) {
+      show_step(step, state, progress);
+      std::this_thread::sleep_for(kStepPoll);
+      return true;
+    });
+    progress.clear();
+    if (outcome.end != StepOutcome::End::kDone)
+      return Status::unavailable(failure_text(step, outcome));
     if (step.kind == OperationStep::Kind::kNote) std::puts(step.text.c_str());
     if (step.kind != OperationStep::Kind::kMove) continue;
     const std::chrono::duration<double> took = SteadyClock::now() - began;

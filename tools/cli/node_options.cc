@@ -76,6 +76,10 @@ void add_address_options(CLI::App& command, NodeAddress* address) {
       ->capture_default_str()
       ->check(CLI::Range(1, 65535));
   command.add_option("-s,--socket", address->socket, "Unix socket of the node, instead of a port");
+  add_login_options(command, address);
+}
+
+void add_login_options(CLI::App& command, NodeAddress* address) {
   add_password_options(command, &address->password);
   add_tls_options(command, &address->tls);
   command.add_option("--user", address->user, "User to authenticate as");

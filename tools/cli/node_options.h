@@ -13,8 +13,10 @@ namespace syntropy {
 
 /// Declares --tls, --cacert, --cert, --key and --insecure.
 void add_tls_options(CLI::App& command, TlsOptions* tls);
-/// Declares the options that name a node: -h, -p, -s, those of its password and of TLS, --user, --timeout.
+/// Declares the options that name a node: -h, -p, -s, and those of add_login_options().
 void add_address_options(CLI::App& command, NodeAddress* address);
+/// Declares the options of a password and of TLS, --user and --timeout.
+void add_login_options(CLI::App& command, NodeAddress* address);
 /// Declares -a, --password-file and --askpass, and reads SYNTROPY_PASSWORD. `side`, "A" or "B", is for
 /// commands on two nodes, whose options end with its letter: --password-a, SYNTROPY_PASSWORD_A.
 void add_password_options(CLI::App& command, std::string* password, const std::string& side = {});

@@ -23,11 +23,7 @@ struct VerifyOptions {
   std::string target;
   std::string mend_from;
   size_t max_problems = 20;
-  // Of a node.
-  std::string user;
-  std::string password;
-  TlsOptions tls;
-  double timeout_s = 60;
+  NodeAddress login;  // all but the host and the port
 };
 
 void print_store_line(std::string_view label, const std::string& text) {
@@ -201,11 +197,9 @@ int verify(const VerifyOptions& options) {
         "--mend-from is for running nodes: start the one on " + options.target + " first"));
   }
   const auto address_of = [&](const Endpoint& of) {
-    NodeAddress address = of.address;
-    address.user = options.user;
-    address.password = options.password;
-    address.tls = options.tls;
-    address.timeout_s = options.timeout_s;
+    NodeAddress address = options.login;
+    address.host = of.address.host;
+    address.port = of.address.port;
     return address;
   };
   const NodeAddress address = address_of(*endpoint);
@@ -236,12 +230,8 @@ void add_verify_command(CLI::App& app, int* exit_code) {
   command
       ->add_option("--max-problems", options->max_problems, "Maximum number of bad records listed")
       ->capture_default_str();
-  add_password_options(*command, &options->password);
-  add_tls_options(*command, &options->tls);
-  command->add_option("--user", options->user, "User to authenticate as");
-  command->add_option("--timeout", options->timeout_s, "Seconds to wait for the node's answers")
-      ->capture_default_str()
-      ->check(CLI::Range(0.1, 86400.0));
+  options->login.timeout_s = 60;
+  add_login_options(*command, &options->login);
   command->footer(
       "For a directory it reads everything: compares each block of the table files with its\n"
       "checksum, decodes each record, recounts the keys of each database, compares the expiry\n"

@@ -96,16 +96,16 @@ void Actions::run(Progress& progress) {
     server_.health->note_event({server_.clock.wall_ms(), level, text});
   };
   NodeCalls calls(server_, stopping_);
-  StepRunner runner(calls, server_.clock, [this](const Status&) {
+  const StepPause pause = [this](const Status&) {
     std::this_thread::sleep_for(kStepPoll);
     return !stopping_;
-  });
+  };
   const OperationSteps& steps = progress.offer.plan.steps;
   Status outcome;
   for (size_t i = 0; i < steps.size() && outcome.ok(); ++i) {
     if (!steps[i].text.empty()) note(Severity::kNotice, steps[i].text);
-    outcome =
-        dashboard_words(stopping_ ? StepOutcome{StepOutcome::End::kStopped} : runner.run(steps[i]));
+    outcome = dashboard_words(stopping_ ? StepOutcome{StepOutcome::End::kStopped}
+                                        : run_step(steps[i], calls, server_.clock, pause));
     const bool ends_sentence = i + 1 == steps.size() || !steps[i + 1].text.empty();
     const std::lock_guard lock(mutex_);
     if (outcome.ok() && ends_sentence) ++progress.steps_done;

@@ -54,13 +54,13 @@ class ScriptedNodes final : public NodeCaller {
 class Operations : public ::testing::Test {
  protected:
   StepOutcome run(const OperationSteps& steps) {
-    StepRunner runner(nodes_, clock_, [this](const Status&) {
+    const StepPause pause = [this](const Status&) {
       clock_.advance_ms(1000);
       return !stopping_;
-    });
+    };
     StepOutcome outcome;
     for (const OperationStep& step : steps) {
-      if (outcome.end == End::kDone) outcome = runner.run(step);
+      if (outcome.end == End::kDone) outcome = run_step(step, nodes_, clock_, pause);
     }
     return outcome;
   }
