@@ -263,13 +263,4 @@ size_t RequestParser::memory_usage() const {
   return bytes;
 }
 
-void RequestParser::reset() {
-  start_command();
-  std::vector<Span>().swap(spans_);
-  std::vector<std::string>().swap(inline_args_);
-  failed_ = false;
-  bytes_needed_ = 1;
-  message_.clear();
-}
-
 }  // namespace syntropy

@@ -84,9 +84,6 @@ class RequestParser {
   /// Bytes held on the heap; for a client's memory figures and limits.
   size_t memory_usage() const;
 
-  /// Forgets a command in progress and an error; limits stay.
-  void reset();
-
  private:
   struct Span {
     size_t offset;  // from the start of the command

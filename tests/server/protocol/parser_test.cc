@@ -189,26 +189,13 @@ TEST(Parser, SkippedCommandsAreConsumedBeforeAnUnfinishedOne) {
   EXPECT_EQ(consumed, 14u);
 }
 
-TEST(Parser, AnErrorStaysUntilReset) {
+TEST(Parser, AnErrorStays) {
   RequestParser parser;
   std::vector<std::string_view> args;
   size_t consumed;
   EXPECT_EQ(parser.parse("*x\r\n", &consumed, &args), ParseResult::kError);
   EXPECT_EQ(parser.parse("PING\r\n", &consumed, &args), ParseResult::kError);
   EXPECT_EQ(parser.message(), "Protocol error: invalid multibulk length");
-  parser.reset();
-  EXPECT_EQ(parser.message(), "");
-  EXPECT_EQ(parser.parse("PING\r\n", &consumed, &args), ParseResult::kCommand);
-}
-
-TEST(Parser, ResetForgetsACommandInProgress) {
-  RequestParser parser;
-  std::vector<std::string_view> args;
-  size_t consumed;
-  EXPECT_EQ(parser.parse("*3\r\n$3\r\nSET\r\n$1\r\n", &consumed, &args), ParseResult::kNeedMore);
-  parser.reset();
-  EXPECT_EQ(parser.parse("PING\r\n", &consumed, &args), ParseResult::kCommand);
-  EXPECT_THAT(args, ElementsAre("PING"));
 }
 
 // C strings end at NUL, so Redis waits for more here until its line limit; we need no such trap.
