@@ -171,7 +171,7 @@ Status Server::open_store() {
 
 Status Server::open_trees() {
   const auto config = config_.current();
-  if (!config->storage.merkle_trees) return keyspace_->set_row_listener(nullptr, nullptr);
+  if (!config->storage.merkle_trees) return keyspace_->forget_commit_numbers();
   RowTreesOptions options;
   options.dir = config->storage.dir + "/trees";
   Result<std::unique_ptr<RowTrees>> trees = RowTrees::open(*keyspace_, options);
@@ -229,8 +229,11 @@ void Server::make_services() {
       [this](ShutdownRequest request) { shutdown(request); },
       [this] { return threads_->active(); },
       [this](uint64_t micros) { stall_until_us_.store(clock_.monotonic_us() + micros); }});
-  feed_ = std::make_unique<ReplicaFeed>(keyspace_->shared().interest, config_, clock_,
-                                        commands_of_commit);
+  feed_ = std::make_unique<ReplicaFeed>(
+      *keyspace_, config_, clock_,
+      [](const CommitView& commit, std::optional<uint16_t>* selected, uint64_t most_bytes) {
+        return commands_of_commit(commit.begin_reading(), selected, most_bytes);
+      });
   context_->feed = feed_.get();
   context_->trees = trees_.get();
   // Only a node of a cluster has others that hold what it holds.

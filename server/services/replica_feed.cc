@@ -9,6 +9,8 @@
 #include "server/services/follower.h"
 #include "storage/base/clock.h"
 #include "storage/base/lineage_id.h"
+#include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 namespace {
@@ -19,6 +21,8 @@ constexpr std::string_view kPingRequest = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kAckRequest = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
 
 }  // namespace
+
+ReplicaFeed::~ReplicaFeed() { set_listening(false); }
 
 uint64_t ReplicaFeed::now_ms() const { return clock_.monotonic_us() / 1000; }
 
@@ -185,45 +189,51 @@ void ReplicaFeed::break_stream() {
   end_stream();
 }
 
-void ReplicaFeed::update_interest() {
-  interest_.observer = position_.id.empty() && taps_.empty() ? nullptr : this;
+void ReplicaFeed::update_interest() { set_listening(!position_.id.empty() || !taps_.empty()); }
+
+void ReplicaFeed::set_listening(bool listens) {
+  if (std::exchange(is_listening_, listens) == listens) return;
+  keyspace_.interest().in_transient_keys = listens;
+  if (listens) return keyspace_.listeners().add(this);
+  keyspace_.listeners().remove(this);
 }
 
 void ReplicaFeed::set_tap(const std::shared_ptr<Client>& client,
-                          std::shared_ptr<CommitObserver> tap) {
+                          std::shared_ptr<CommitListener> tap) {
   const std::lock_guard lock(mutex_);
   taps_[client->id] = {client, std::move(tap)};
   update_interest();
 }
 
-std::shared_ptr<CommitObserver> ReplicaFeed::tap_of(uint64_t client) const {
+std::shared_ptr<CommitListener> ReplicaFeed::tap_of(uint64_t client) const {
   const std::lock_guard lock(mutex_);
   const auto found = taps_.find(client);
-  return found == taps_.end() ? nullptr : found->second.observer;
+  return found == taps_.end() ? nullptr : found->second.listener;
 }
 
-void ReplicaFeed::committing(Tick& tick) {
+void ReplicaFeed::committing(const CommitView& commit) {
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [id, tap] : taps_) tap.observer->committing(tick);
+    for (const auto& [id, tap] : taps_) tap.listener->committing(commit);
     if (position_.id.empty()) return;
   }
-  staged_ = translate_(tick, &selected_, most_unsent_bytes());
+  staged_ = translate_(commit, &selected_, most_unsent_bytes());
 }
 
-void ReplicaFeed::committed(bool written) {
+void ReplicaFeed::committed(const CommitView& commit, bool written) {
+  if (!commit.has_writes()) return;
   const std::optional<std::string> commands = std::exchange(staged_, std::nullopt);
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, tap] : taps_) tap.observer->committed(written);
+  for (const auto& [id, tap] : taps_) tap.listener->committed(commit, written);
   if (!written) return selected_.reset();
   if (!commands) return break_stream();
   append(*commands);
 }
 
-void ReplicaFeed::lost_track() {
+void ReplicaFeed::rows_reset(KilledRows killed) {
   const std::lock_guard lock(mutex_);
-  for (const auto& [id, tap] : taps_) tap.observer->lost_track();
-  break_stream();
+  for (const auto& [id, tap] : taps_) tap.listener->rows_reset(killed);
+  if (killed == KilledRows::kAll) break_stream();
 }
 
 void ReplicaFeed::tend() {

@@ -4,7 +4,7 @@
 // id and offsets of its own. It begins with the first replica, and ends some minutes after the last one
 // has left. Without it, commits cost nothing more.
 //
-// A keyspace has one observer of its commits. So the feed passes them on to the *taps* of backups.
+// The feed also passes commits on to the *taps* of backups. A tap lives as long as its client.
 //
 // Invariants
 //   1. A replica gets every byte from its offset on, or is disconnected.
@@ -29,19 +29,20 @@
 
 #include "server/protocol/rdb/rdb_value.h"
 #include "server/services/clients/client.h"
-#include "storage/keyspace/commit/key_changes.h"
+#include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
 
 class Clock;
 class ConfigStore;
+class Keyspace;
 
-class ReplicaFeed final : public CommitObserver {
+class ReplicaFeed final : public CommitListener {
  public:
-  /// The commands for what the tick is about to commit; nullopt: there can be none, or not within
+  /// The commands for a commit that is about to be written; nullopt: there can be none, or not within
   /// `most_bytes`. `selected` is the database that the stream has selected, if that is known.
   using Translator = std::function<std::optional<std::string>(
-      Tick& tick, std::optional<uint16_t>* selected, uint64_t most_bytes)>;
+      const CommitView& commit, std::optional<uint16_t>* selected, uint64_t most_bytes)>;
 
   struct Position {
     std::string id;       // 40 hex digits; empty: there is no stream
@@ -71,9 +72,9 @@ class ReplicaFeed final : public CommitObserver {
   };
 
   /// All must outlive this. No tick may run while it is destroyed.
-  ReplicaFeed(KeyInterest& interest, ConfigStore& config, Clock& clock, Translator translate)
-      : interest_(interest), config_(config), clock_(clock), translate_(std::move(translate)) {}
-  ~ReplicaFeed() override { interest_.observer = nullptr; }
+  ReplicaFeed(Keyspace& keyspace, ConfigStore& config, Clock& clock, Translator translate)
+      : keyspace_(keyspace), config_(config), clock_(clock), translate_(std::move(translate)) {}
+  ~ReplicaFeed() override;
 
   /// Called under the keyspace's lock, at the moment of the client's dump. What follows is held back.
   /// `acknowledges`: it says REPLCONF ACK every second, and is dropped after repl-timeout if it doesn't.
@@ -102,17 +103,17 @@ class ReplicaFeed final : public CommitObserver {
 
   /// Tells `tap` of all later commits, until the client is gone or sets another one. Called under the
   /// keyspace's lock.
-  void set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<CommitObserver> tap);
+  void set_tap(const std::shared_ptr<Client>& client, std::shared_ptr<CommitListener> tap);
   /// Null if the client has none.
-  std::shared_ptr<CommitObserver> tap_of(uint64_t client) const;
+  std::shared_ptr<CommitListener> tap_of(uint64_t client) const;
 
   /// Pings, and drops who has gone. Call it about once a second.
   void tend();
   View view() const;
 
-  void committing(Tick& tick) override;
-  void committed(bool written) override;
-  void lost_track() override;
+  void committing(const CommitView& commit) override;
+  void committed(const CommitView& commit, bool written) override;
+  void rows_reset(KilledRows killed) override;
 
  private:
   struct Replica {
@@ -125,7 +126,7 @@ class ReplicaFeed final : public CommitObserver {
 
   struct Tap {
     std::shared_ptr<Client> client;
-    std::shared_ptr<CommitObserver> observer;
+    std::shared_ptr<CommitListener> listener;
   };
 
   struct Announced {
@@ -150,8 +151,9 @@ class ReplicaFeed final : public CommitObserver {
   void end_stream();
   void break_stream();
   void update_interest();
+  void set_listening(bool listens);
 
-  KeyInterest& interest_;
+  Keyspace& keyspace_;
   ConfigStore& config_;
   Clock& clock_;
   const Translator translate_;
@@ -161,6 +163,7 @@ class ReplicaFeed final : public CommitObserver {
   std::optional<std::string> staged_;
 
   mutable std::mutex mutex_;  // guards all below
+  bool is_listening_ = false;
   Position position_;
   std::deque<char> backlog_;
   std::map<uint64_t, Replica> replicas_;     // by client

@@ -49,6 +49,8 @@ syntropy_library(
           store_home.cc
           ../merge/value_image.cc
           ../merge/value_merger.cc
+          commit/commit_listener.cc
+          commit/commit_view.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 ../upkeep/derived_records.cc keyspace.cc keyspace_overrun.cc cache/row_cache.cc)

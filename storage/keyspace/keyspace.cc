@@ -277,23 +277,23 @@ Status Keyspace::start_replication(const ReplicationLogOptions& options, const L
   log_ = std::move(*log);
   shared_.log.store(log_.get(), std::memory_order_release);
   shared_.expiry.role = ExpiryRole::kWriter;
-  if (shared_.row_listener != nullptr) shared_.row_listener->recount();
+  shared_.listeners.reset_rows(KilledRows::kSome);
   return {};
 }
 
-Status Keyspace::set_row_listener(RowChangeListener* listener, uint64_t* stored) {
+Result<uint64_t> Keyspace::store_commit_numbers() {
   const std::lock_guard lock(shared_.lock);
-  Result<std::optional<std::string>> record = read_record(shared_.engine, commits_record_key());
-  if (!record.ok()) return record.status();
-  shared_.commits = 0;
-  if (*record) {
-    const Result<uint64_t> commits = decode_u64(**record);
-    if (!commits.ok()) return commits.status();
-    shared_.commits = *commits;
-  }
-  if (stored != nullptr) *stored = shared_.commits;
-  shared_.row_listener = listener;
-  if (listener != nullptr || !*record) return {};
+  Result<uint64_t> stored = read_number(shared_.engine, commits_record_key());
+  if (!stored.ok()) return stored;
+  shared_.commits = *stored;
+  shared_.stores_commits = true;
+  return stored;
+}
+
+Status Keyspace::forget_commit_numbers() {
+  const Result<std::optional<std::string>> record =
+      read_record(shared_.engine, commits_record_key());
+  if (!record.ok() || !*record) return record.status();
   const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
   batch->erase(commits_record_key());
   return shared_.engine.write(*batch);

@@ -163,11 +163,15 @@ class Keyspace {
   /// meanwhile. Durable as any write. After an error, or a crash, some are left: call it again.
   Status discard_rows();
 
-  /// From here on tells `listener`, which outlives the keyspace's last commit, of all changes of
-  /// rows. `stored`: the number of the last commit so far, if each since it began to be counted was
-  /// told to a listener; else 0. Before the first tick. Null: nobody is told, and what a former
-  /// listener has noted is worth nothing from now on.
-  Status set_row_listener(RowChangeListener* listener, uint64_t* stored);
+  /// Who follows the commits, and what ticks have to collect for them.
+  CommitListeners& listeners() { return shared_.listeners; }
+  KeyInterest& interest() { return shared_.interest; }
+  /// From here on each commit's number is stored in the same write as its rows (record `commits`). So a
+  /// listener with a journal knows after a crash how far the store has come. Returns the number of
+  /// the last commit; 0 if none is stored. Call it before the first tick.
+  Result<uint64_t> store_commit_numbers();
+  /// Instead of that: removes the stored number, so that no such journal is trusted any more.
+  Status forget_commit_numbers();
   /// All rows as of now, and what listeners are told of. `frozen` is called at that very moment,
   /// while nothing is committed.
   FrozenRows freeze(const std::function<void(uint64_t commit)>& frozen);

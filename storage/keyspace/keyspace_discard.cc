@@ -88,7 +88,7 @@ Status Keyspace::discard(std::string begin, std::string end) {
 Status Keyspace::discard_rows() {
   {
     const std::lock_guard lock(shared_.lock);
-    if (shared_.row_listener != nullptr) shared_.row_listener->recount();
+    shared_.listeners.reset_rows(KilledRows::kSome);
   }
   // Rows first: what is left of them after a crash is still counted, or counted too high.
   Status done = discard({}, kRowKeysEnd);
@@ -116,8 +116,7 @@ Status Keyspace::discard_rows() {
   }
   shared_.cache.begin_empty();
   shared_.sizes->count_again();
-  if (shared_.row_listener != nullptr) shared_.row_listener->emptied();
-  if (CommitObserver* const observer = shared_.interest.observer) observer->lost_track();
+  shared_.listeners.reset_rows(KilledRows::kAll);
   return shared_.has_copies() ? shared_.formats.forget(shared_.engine) : Status();
 }
 

@@ -17,6 +17,7 @@
 
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/row_cache.h"
+#include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/commit/key_changes.h"
 #include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/format_gate.h"
@@ -133,8 +134,9 @@ struct SharedState {
   KeyInterest interest{};
   std::shared_ptr<KeyUses> uses{};  // these two are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
-  RowChangeListener* row_listener = nullptr;
-  uint64_t commits = 0;  // that row_listener was told of; over restarts
+  CommitListeners listeners{};
+  uint64_t commits = 0;         // the last CommitView::number() that was written
+  bool stores_commits = false;  // Keyspace::store_commit_numbers()
 };
 
 }  // namespace syntropy

@@ -98,17 +98,20 @@ void Tick::release_savepoints() {
 Status Tick::commit() {
   end_shared();
   const bool writes = lock_ == Lock::kExclusive && has_writes();
-  CommitObserver* const observer = writes ? shared_.interest.observer.load() : nullptr;
-  if (observer != nullptr) observer->committing(*this);
   const Result<bool> logged = writes ? commit_.write() : false;
-  if (observer != nullptr) observer->committed(logged.ok());
   if (!key_changes().empty()) {
-    if (logged.ok()) shared_.interest.listener->committed(key_changes());
+    if (!writes) {
+      const CommitView view(this, store_, nullptr, 0);
+      shared_.listeners.for_each([&](CommitListener& listener) { listener.committed(view, true); });
+    }
     key_changes() = {};
   }
   command_began_ = savepoint();
   unlock();
-  if (logged.ok() && *logged) shared_.log.load()->notify();
+  if (logged.ok() && *logged) {
+    shared_.listeners.for_each([](CommitListener& listener) { listener.log_moved(); });
+    shared_.log.load()->notify();
+  }
   return logged.status();
 }
 

@@ -20,7 +20,7 @@
 //   TickDatabases   flushes and SWAPDB
 //   TickExpiry      the time, and draining the expiry index
 //   TickStore       what is alive, and which version a write gets
-//   TickCommit      the batch and the log, with KeyCounts and ChangeReport
+//   TickCommit      the batch and the log, with KeyCounts; calls the CommitListeners
 // CollectionWriter and StringPieces write values that may have Parts.
 // RowMerger brings the rows of other nodes into a tick.
 //
@@ -222,7 +222,7 @@ class Tick {
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
   size_t pending_bytes() const { return rows_.overlay().bytes() + rows_.records().bytes(); }
 
-  /// What commit() tells the KeyListener. Commands add their events if wants_events(); a rollback takes them back.
+  /// Becomes CommitView::key_changes(). Commands add their events if wants_events(); a rollback takes them back.
   KeyChanges& key_changes() { return store_.changes(); }
   bool wants_events() const { return shared_.interest.in_events != 0; }
 
@@ -253,7 +253,7 @@ class Tick {
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
-  TickCommit commit_{store_};
+  TickCommit commit_{store_, this};
   Lock lock_ = Lock::kNone;
 
   // The current command.

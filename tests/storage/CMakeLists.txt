@@ -49,3 +49,4 @@ set_source_files_properties(keyspace/clock_records_test.cc types/collection_mode
                             engine/rocks_power_test.cc keyspace/row_cache_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_keyspace)
+syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc LINK memory_engine syntropy_keyspace)

@@ -10,13 +10,12 @@
 
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/coding.h"
+#include "storage/keyspace/commit/commit_view.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
-
-using Killed = RowChangeListener::Killed;
 
 constexpr auto kUpkeepInterval = std::chrono::milliseconds(20);
 constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while nothing changes
@@ -48,9 +47,12 @@ RowTrees::RowTrees(Keyspace& keyspace, const RowTreesOptions& options)
       keys_(kSlotCount),
       stale_(kSlotCount),
       outgrown_(kSlotCount),
-      journal_(options.dir) {}
+      journal_(options.dir) {
+  keyspace_.listeners().add(this);
+}
 
 RowTrees::~RowTrees() {
+  keyspace_.listeners().remove(this);
   {
     const std::lock_guard lock(thread_mutex_);
     stopping_ = true;
@@ -61,15 +63,14 @@ RowTrees::~RowTrees() {
 
 // --- what commits say ----------------------------------------------------------------------------
 
-void RowTrees::changing(uint64_t commit, Killed killed, std::span<const RowChange> changes,
-                        std::span<const SlotKeys> keys) {
+void RowTrees::committing(const CommitView& commit) {
+  if (commit.number() == 0) return;
+  const auto& [killed, changes, keys] = commit.row_changes();
   killed_ = killed;
   marks_.clear();
   for (const RowChange& change : changes) {
     MarkChange& mark = marks_.emplace_back();
-    if (change.before != nullptr && !options_.forget_what_was) {
-      mark.before = mark_changed(*change.before);
-    }
+    if (change.before != nullptr) mark.before = mark_changed(*change.before);
     if (change.after != nullptr) mark.after = mark_changed(*change.after);
   }
   for (const SlotKeys& slot : keys) marks_.push_back(MarkChange::of_keys(slot));
@@ -79,7 +80,7 @@ void RowTrees::changing(uint64_t commit, Killed killed, std::span<const RowChang
     databases |= database_bit(load_be<uint16_t>(change.row_key().data() + sizeof(uint16_t)));
   }
   databases_ |= databases;
-  if (!options_.dir.empty()) journal_.append({commit, killed, databases, marks_});
+  if (!options_.dir.empty()) journal_.append({commit.number(), killed, databases, marks_});
 }
 
 std::vector<uint16_t> RowTrees::databases() const {
@@ -97,18 +98,19 @@ std::vector<uint16_t> RowTrees::databases() const {
   return found;
 }
 
-void RowTrees::changed(uint64_t commit, bool stored) {
+void RowTrees::committed(const CommitView& commit, bool stored) {
+  if (commit.number() == 0) return;
   bool help = false;
   {
     const std::lock_guard lock(noted_mutex_);
     if (!stored) return journal_.undo();
-    if (killed_ != Killed::kNone) {
+    if (killed_ != KilledRows::kNone) {
       noted_.changes.clear();
       noted_.killed = killed_;
       if (reading_) reading_->spoiled = true;
     }
     noted_.changes.insert(noted_.changes.end(), marks_.begin(), marks_.end());
-    noted_.commit = commit;
+    noted_.commit = commit.number();
     if (reading_) {
       for (const MarkChange& change : marks_) {
         if (in(reading_->range, change)) reading_->changes.push_back(change);
@@ -120,12 +122,8 @@ void RowTrees::changed(uint64_t commit, bool stored) {
   catch_up();
 }
 
-void RowTrees::recount() { begin_anew(Killed::kSome); }
-
-void RowTrees::emptied() { begin_anew(Killed::kAll); }
-
 // What is on disk says nothing any more.
-void RowTrees::begin_anew(Killed killed) {
+void RowTrees::rows_reset(KilledRows killed) {
   const std::lock_guard lock(noted_mutex_);
   if (!options_.dir.empty()) {
     std::error_code ignored;
@@ -154,7 +152,7 @@ std::unique_lock<std::mutex> RowTrees::catch_up() {
 }
 
 void RowTrees::catch_up(Noted noted) {
-  if (noted.killed != Killed::kNone) clear(noted.killed == Killed::kSome);
+  if (noted.killed != KilledRows::kNone) clear(noted.killed == KilledRows::kSome);
   // The memory of a change lies elsewhere than that of the one before.
   constexpr size_t kAhead = 8;
   const std::vector<MarkChange>& changes = noted.changes;
@@ -220,7 +218,7 @@ bool RowTrees::at_hand() const {
   const std::unique_lock tree(tree_mutex_, std::try_to_lock);
   if (!tree.owns_lock() || tree_->unsettled() > kFew) return false;
   const std::lock_guard noted(noted_mutex_);
-  return noted_.killed == Killed::kNone && noted_.changes.size() <= kFew;
+  return noted_.killed == KilledRows::kNone && noted_.changes.size() <= kFew;
 }
 
 void RowTrees::Access::release() { lock_.unlock(); }

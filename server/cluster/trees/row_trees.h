@@ -43,7 +43,7 @@
 #include "merkle/reconcile_message.h"
 #include "merkle/tree.h"
 #include "server/cluster/trees/tree_journal.h"
-#include "storage/keyspace/commit/row_changes.h"
+#include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -57,8 +57,7 @@ struct RowTreesOptions {
   bool background = true;
   /// How often, in the background, slots whose rows have become far fewer give memory back.
   std::chrono::milliseconds shrink_interval = std::chrono::minutes(10);
-  /// What a test breaks on purpose, to see that it is found.
-  bool forget_what_was = false;  // of a row that is replaced or deleted
+  bool forget_what_was = false;  // has no effect
 };
 
 struct RowTreesStats {
@@ -73,7 +72,7 @@ struct RowTreesStats {
   std::string journal_error;  // empty: it takes what it is given
 };
 
-class RowTrees final : private RowChangeListener {
+class RowTrees final : private CommitListener {
  public:
   /// `keyspace` outlives this, and has committed nothing since it was opened. Errors are the
   /// engine's; files that can't be used are only logged.
@@ -175,7 +174,7 @@ class RowTrees final : private RowChangeListener {
  private:
   // What was committed and isn't in the tree yet.
   struct Noted {
-    Killed killed = Killed::kNone;  // before `changes`
+    KilledRows killed = KilledRows::kNone;  // before `changes`
     std::vector<MarkChange> changes;
     uint64_t commit = 0;  // the last one; 0: none
   };
@@ -203,16 +202,13 @@ class RowTrees final : private RowChangeListener {
 
   RowTrees(Keyspace& keyspace, const RowTreesOptions& options);
 
-  void changing(uint64_t commit, Killed killed, std::span<const RowChange> changes,
-                std::span<const SlotKeys> keys) override;
-  void changed(uint64_t commit, bool stored) override;
-  void recount() override;
-  void emptied() override;
+  void committing(const CommitView& commit) override;
+  void committed(const CommitView& commit, bool stored) override;
+  void rows_reset(KilledRows killed) override;
 
   std::string file() const { return options_.dir + "/sums"; }
   Status load();
   bool load_file(uint64_t stored);
-  void begin_anew(Killed killed);
   /// The tree's lock, with all in it that was committed before; not settled.
   std::unique_lock<std::mutex> catch_up();
   void catch_up(Noted noted);
@@ -268,7 +264,7 @@ class RowTrees final : private RowChangeListener {
   uint64_t databases_ = 0;  // that have, or had, covered rows: bit db % 64
 
   // Of the commit that is under way; guarded by the keyspace's lock.
-  Killed killed_ = Killed::kNone;
+  KilledRows killed_ = KilledRows::kNone;
   std::vector<MarkChange> marks_;
 
   std::mutex read_mutex_;  // one reads slots, verifies or saves at a time; taken before the others

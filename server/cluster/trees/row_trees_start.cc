@@ -12,8 +12,6 @@
 namespace syntropy {
 namespace {
 
-using Killed = RowChangeListener::Killed;
-
 bool holds_rows(Engine& engine) {
   const auto row = engine.iterate({}, kRowKeysEnd, nullptr);
   row->seek({});
@@ -46,14 +44,14 @@ Result<std::unique_ptr<RowTrees>> RowTrees::open(Keyspace& keyspace,
 }
 
 Status RowTrees::load() {
-  uint64_t stored = 0;
-  const Status listening = keyspace_.set_row_listener(this, &stored);
-  if (!listening.ok()) return listening;
+  const Result<uint64_t> last_commit = keyspace_.store_commit_numbers();
+  if (!last_commit.ok()) return last_commit.status();
+  const uint64_t stored = *last_commit;
   applied_ = stored;
   const bool rows = holds_rows(keyspace_.engine());
   // Nobody was told of the rows of a store without commits: the trees were off meanwhile.
   if (!options_.dir.empty() && !(rows && stored == 0) && load_file(stored)) return {};
-  begin_anew(Killed::kNone);
+  rows_reset(KilledRows::kNone);
   clear(/*stale=*/rows);
   if (rows) {
     if (options_.background) {
@@ -88,7 +86,7 @@ bool RowTrees::load_file(uint64_t stored) {
   stale_ = std::move(file->stale);
   stale_slots_ = static_cast<uint64_t>(std::count(stale_.begin(), stale_.end(), true));
   const Status replayed = journal_.replay(file->commit, stored, [&](const TreeCommit& commit) {
-    if (commit.killed != Killed::kNone) clear(commit.killed == Killed::kSome);
+    if (commit.killed != KilledRows::kNone) clear(commit.killed == KilledRows::kSome);
     databases_ |= commit.databases;
     for (const MarkChange& change : commit.changes) apply(change);
     changes_since_save_ += commit.changes.size();

@@ -62,7 +62,7 @@ size_t read_records(std::string_view bytes, Visit&& visit) {
     if (commit.commit == 0 || (count >> 24) > 2) break;
     if (bytes.size() - kHeaderBytes < size * kChangeBytes) break;
     if (load_le<uint32_t>(bytes.data() + 20) != check_of(bytes.data(), size)) break;
-    commit.killed = static_cast<RowChangeListener::Killed>(count >> 24);
+    commit.killed = static_cast<KilledRows>(count >> 24);
     changes.resize(size);
     const char* at = bytes.data() + kHeaderBytes;
     for (MarkChange& change : changes) {

@@ -4,7 +4,7 @@
 // Appending is one write to the operating system, so it survives the end of the process. A store
 // into mapped memory would cost less, and end the process where the disk has no room for the page:
 // no call reserves that on every file system. The journal is never synced: what the loss of power
-// takes from it is noticed, because records carry the number of the commit (storage/keyspace/commit/row_changes.h)
+// takes from it is noticed, because records carry the number of the commit (CommitView::number())
 // and the store knows the last one.
 //
 // Files `journal-<first commit, 16 hexadecimal digits>`, each the continuation of the one before:
@@ -60,7 +60,7 @@ struct MarkChange {
 /// A record.
 struct TreeCommit {
   uint64_t commit = 0;
-  RowChangeListener::Killed killed = RowChangeListener::Killed::kNone;
+  KilledRows killed = KilledRows::kNone;
   uint64_t databases = 0;  // of the rows: bit db % 64
   std::span<const MarkChange> changes;
 };

@@ -49,12 +49,13 @@ bool is_copying_redis(const ServerContext& server) {
   return !follower_refusal(server, /*reads=*/true, /*writes=*/false).empty();
 }
 
-void put_database_numbers(Tick& tick, std::string* out) {
-  const uint32_t count = tick.store().shared().databases.count;
+// `physical` maps each of the `count` databases of clients.
+template <class Physical>
+void put_database_numbers(uint32_t count, const Physical& physical, std::string* out) {
   std::string numbers(count * sizeof(uint16_t), '\0');
   for (uint32_t i = 0; i < count; ++i) {
     const auto db = static_cast<uint16_t>(i);
-    store_le(&numbers[tick.store().databases().physical(db) * sizeof(uint16_t)], db);
+    store_le(&numbers[physical(db) * sizeof(uint16_t)], db);
   }
   put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
 }
@@ -88,7 +89,8 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
     if (!served.ok()) return;
     start.slots = session->slots_ = *slots;
     start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
-    put_database_numbers(tick, &start.items);
+    const auto physical = [&](uint16_t db) { return server.keyspace.physical_database(db); };
+    put_database_numbers(server.keyspace.databases(), physical, &start.items);
     server.feed->set_tap(session->client_, session);
   });
   if (!served.ok()) return served;
@@ -176,18 +178,20 @@ bool BackupSession::is_recording() {
   return ended_.ok();
 }
 
-void BackupSession::committing(Tick& tick) {
+void BackupSession::committing(const CommitView& commit) {
   const std::lock_guard lock(mutex_);
   if (!is_recording()) return;
-  const TickDatabases::Changes& databases = tick.store().databases().changes();
-  if (!databases.physical.empty()) put_database_numbers(tick, &staged_);
+  const TickDatabases::Changes& databases = commit.databases().changes();
+  const auto physical = [&](uint16_t db) { return databases.physical[db]; };
+  if (!databases.physical.empty())
+    put_database_numbers(server_.keyspace.databases(), physical, &staged_);
   for (size_t db = 0; db < databases.flush_stamp.size(); ++db) {
     if (databases.flush_stamp[db] == 0) continue;
     std::string number;
     put_fixed16_le(&number, static_cast<uint16_t>(db));
     put_backup_item(&staged_, {BackupItem::Kind::kFlush, databases.flush_stamp[db], number});
   }
-  tick.store().rows().overlay().for_each([&](const Overlay::Entry& entry) {
+  commit.for_each_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();
     if (!ended_.ok() || entry.unchanged()) return;
     if (!slots_.contains(load_be<uint16_t>(key.data())) && !is_library_row(key)) return;
@@ -198,7 +202,7 @@ void BackupSession::committing(Tick& tick) {
   });
 }
 
-void BackupSession::committed(bool written) {
+void BackupSession::committed(const CommitView& /*commit*/, bool written) {
   const std::lock_guard lock(mutex_);
   const std::string items = std::exchange(staged_, {});
   if (!written || items.empty()) return;
@@ -211,7 +215,8 @@ void BackupSession::committed(bool written) {
   pending_bytes_ += chunk.size();
 }
 
-void BackupSession::lost_track() {
+void BackupSession::rows_reset(KilledRows killed) {
+  if (killed != KilledRows::kAll) return;
   const std::lock_guard lock(mutex_);
   end_recording("this node has discarded its data");
 }

@@ -15,6 +15,7 @@
 
 #include "server/execution/command.h"
 #include "storage/base/slot_ranges.h"
+#include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
 
@@ -22,7 +23,7 @@ struct Routing;
 
 std::span<const CommandSpec> backup_commands();
 
-class BackupSession final : public CommitObserver {
+class BackupSession final : public CommitListener {
  public:
   /// If more changes than this wait for the client, the recording ends.
   static constexpr size_t kMostPendingBytes = size_t{256} << 20;
@@ -64,9 +65,9 @@ class BackupSession final : public CommitObserver {
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
   Result<Changes> take_changes();
 
-  void committing(Tick& tick) override;
-  void committed(bool written) override;
-  void lost_track() override;
+  void committing(const CommitView& commit) override;
+  void committed(const CommitView& commit, bool written) override;
+  void rows_reset(KilledRows killed) override;
 
  private:
   struct Chunk {

@@ -1,24 +1,29 @@
 #include "server/services/clients/key_watch.h"
 
 #include "server/execution/context.h"
+#include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 
 std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
                                          ClientRegistry& clients) {
-  return std::make_shared<KeyWatch>(keyspace.shared().interest, pubsub, clients);
+  return std::make_shared<KeyWatch>(keyspace, pubsub, clients);
 }
 
-KeyWatch::KeyWatch(KeyInterest& interest, PubSub& pubsub, ClientRegistry& clients)
-    : interest_(interest), pubsub_(pubsub), waiters_(interest), tracking_(interest, clients) {
-  interest_.listener = this;
+KeyWatch::KeyWatch(Keyspace& keyspace, PubSub& pubsub, ClientRegistry& clients)
+    : listeners_(keyspace.listeners()),
+      interest_(keyspace.interest()),
+      pubsub_(pubsub),
+      waiters_(interest_),
+      tracking_(interest_, clients) {
+  listeners_.add(this);
 }
 
 KeyWatch::~KeyWatch() {
   interest_.in_events = 0;
   interest_.in_fills = 0;
-  interest_.listener = nullptr;
+  listeners_.remove(this);
 }
 
 void KeyWatch::set_notifications(uint32_t classes) {
@@ -27,7 +32,10 @@ void KeyWatch::set_notifications(uint32_t classes) {
   if (classes_.exchange(classes) != 0) --interest_.in_events;
 }
 
-void KeyWatch::committed(const KeyChanges& changes) {
+void KeyWatch::committed(const CommitView& commit, bool written) {
+  if (!written) return;
+  const KeyChanges& changes = commit.key_changes();
+  if (changes.empty()) return;
   waiters_.signal(changes.filled, /*wakes=*/true);
   tracking_.invalidate(changes);
   for (const KeyEvent& event : changes.events) {

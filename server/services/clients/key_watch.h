@@ -11,13 +11,16 @@
 #include "server/services/clients/pubsub.h"
 #include "server/services/clients/tracking.h"
 #include "server/services/clients/waiters.h"
+#include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
 
-class KeyWatch final : public KeyListener {
+class Keyspace;
+
+class KeyWatch final : public CommitListener {
  public:
   /// All must outlive this. No tick may run while it is made or destroyed.
-  KeyWatch(KeyInterest& interest, PubSub& pubsub, ClientRegistry& clients);
+  KeyWatch(Keyspace& keyspace, PubSub& pubsub, ClientRegistry& clients);
   ~KeyWatch() override;
 
   Waiters& waiters() { return waiters_; }
@@ -31,9 +34,10 @@ class KeyWatch final : public KeyListener {
   std::shared_ptr<const void> watch_token() const { return watch_token_; }
   bool has_watched_keys() const { return watch_token_.use_count() > 1; }
 
-  void committed(const KeyChanges& changes) override;
+  void committed(const CommitView& commit, bool written) override;
 
  private:
+  CommitListeners& listeners_;
   KeyInterest& interest_;
   PubSub& pubsub_;
   Waiters waiters_;

@@ -12,14 +12,13 @@
 namespace syntropy {
 
 // Whether nothing that was committed survives the flushes of this tick.
-RowChangeListener::Killed ChangeReport::killed() const {
-  using Killed = RowChangeListener::Killed;
-  if (databases_.changes().flush_stamp.empty()) return Killed::kNone;
+KilledRows ChangeReport::killed() const {
+  if (databases_.changes().flush_stamp.empty()) return KilledRows::kNone;
   const bool all =
       databases_.changes().survivors.empty() &&
       std::find(databases_.changes().flush_stamp.begin(), databases_.changes().flush_stamp.end(),
                 HlcStamp{0}) == databases_.changes().flush_stamp.end();
-  return all ? Killed::kAll : Killed::kSome;
+  return all ? KilledRows::kAll : KilledRows::kSome;
 }
 
 // As of `watermark`, with the flushes of this tick.
@@ -42,8 +41,8 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
          expiry_.is_indexed(row->expires_at_ms, entry.base->key());
 }
 
-void ChangeReport::tell(RowChangeListener& listener, uint64_t commit) {
-  row_changes_.clear();
+const RowChanges& ChangeReport::collect() {
+  changes_.rows.clear();
   const auto is_covered = [&](const Overlay::Entry& entry) {
     const Result<RowView> row = decode_row(entry.current->value());
     return row.ok() && covers(*row, entry.db, entry.current->key(), expiry_.watermark());
@@ -54,19 +53,19 @@ void ChangeReport::tell(RowChangeListener& listener, uint64_t commit) {
     if (!entry->removed() && is_covered(*entry)) {
       change.after = entry->current.get();
     }
-    if (change.before != nullptr || change.after != nullptr) row_changes_.push_back(change);
+    if (change.before != nullptr || change.after != nullptr) changes_.rows.push_back(change);
   }
   drained_rows_.clear();
-  RowChangeListener::Killed unnamed = killed();
-  if (!shared_.has_copies() && !add_drained_changes() &&
-      unnamed == RowChangeListener::Killed::kNone) {
-    unnamed = RowChangeListener::Killed::kSome;
+  KilledRows unnamed = killed();
+  if (!shared_.has_copies() && !add_drained_changes() && unnamed == KilledRows::kNone) {
+    unnamed = KilledRows::kSome;
   }
-  if (unnamed == RowChangeListener::Killed::kAll && !add_libraries()) {
-    unnamed = RowChangeListener::Killed::kSome;
+  if (unnamed == KilledRows::kAll && !add_libraries()) {
+    unnamed = KilledRows::kSome;
   }
   collect_slot_keys();
-  listener.changing(commit, unnamed, row_changes_, slot_keys_);
+  changes_.killed = unnamed;
+  return changes_;
 }
 
 // No flush kills libraries, so a listener that forgets all rows is told of them anew. False: they
@@ -81,21 +80,22 @@ bool ChangeReport::add_libraries() {
     return true;
   });
   if (!rows_.error().ok()) return false;
-  std::erase_if(row_changes_, [](const RowChange& row) { return is_library_row(row.row_key()); });
+  std::erase_if(changes_.rows, [](const RowChange& row) { return is_library_row(row.row_key()); });
   for (RowRef& row : libraries) {
-    row_changes_.push_back({nullptr, row.get()});
+    changes_.rows.push_back({nullptr, row.get()});
     drained_rows_.push_back(std::move(row));  // keeps it alive
   }
   return true;
 }
 
 void ChangeReport::collect_slot_keys() {
-  slot_keys_.clear();
+  changes_.keys.clear();
   const auto add = [this](std::string_view row_key, int64_t delta) {
     if (delta == 0) return;
     const auto slot = load_be<uint16_t>(row_key.data());
-    if (slot_keys_.empty() || slot_keys_.back().slot != slot) slot_keys_.push_back({slot, 0});
-    slot_keys_.back().delta += delta;
+    if (changes_.keys.empty() || changes_.keys.back().slot != slot)
+      changes_.keys.push_back({slot, 0});
+    changes_.keys.back().delta += delta;
   };
   for (const auto& [position, entry] : sorted_) add(entry->current->key(), entry->keys_delta);
   for (const DueKey& due : expiry_.drained()) add(due.row_key, due.leaves_count ? -1 : 0);
@@ -118,7 +118,7 @@ bool ChangeReport::add_drained_changes() {
     const Result<RowView> view = decode_row(row->value());
     if (!view.ok() || view->expires_at_ms != due.expires_at_ms) continue;
     drained_rows_.push_back(row);
-    row_changes_.push_back({row.get(), nullptr});
+    changes_.rows.push_back({row.get(), nullptr});
   }
   return all_known;
 }

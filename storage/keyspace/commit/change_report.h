@@ -1,4 +1,4 @@
-// ChangeReport: tells a listener what a commit does to rows (storage/keyspace/commit/row_changes.h).
+// ChangeReport: finds out what a commit does to rows (storage/keyspace/commit/row_changes.h).
 //
 // Thread safety: one thread, which holds the keyspace's lock exclusively.
 #pragma once
@@ -21,11 +21,11 @@ class ChangeReport {
   /// Both must outlive this.
   ChangeReport(TickStore& store, const SortedRows& sorted) : store_(store), sorted_(sorted) {}
 
-  /// Calls RowChangeListener::changing(). The rows are sorted, and KeyCounts has measured them.
-  void tell(RowChangeListener& listener, uint64_t commit);
+  /// The rows are sorted, and KeyCounts has measured them. The result is valid until the next call.
+  const RowChanges& collect();
 
  private:
-  RowChangeListener::Killed killed() const;
+  KilledRows killed() const;
   bool covers(const RowView& row, uint16_t physical_db, std::string_view row_key,
               const ExpiryWatermark& watermark) const;
   bool was_covered(const Overlay::Entry& entry);
@@ -39,9 +39,8 @@ class ChangeReport {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
   const SortedRows& sorted_;
-  std::vector<RowChange> row_changes_;
-  std::vector<SlotKeys> slot_keys_;
-  std::vector<RowRef> drained_rows_;  // that row_changes_ points to
+  RowChanges changes_;
+  std::vector<RowRef> drained_rows_;  // that changes_ points to
 };
 
 }  // namespace syntropy

@@ -4,8 +4,7 @@
 // Commands name their events. For other ticks (a replica's, a merge, the embedded API) the commit
 // derives them from the rows (derived_events.h).
 //
-// Thread safety: the listener is called once the changes are visible. If the tick has written, it still
-// holds the keyspace's lock, so such calls come in the order of the commits.
+// Thread safety: as the tick; KeyInterest from any thread.
 #pragma once
 
 #include <atomic>
@@ -17,6 +16,8 @@
 #include "storage/base/event_classes.h"
 
 namespace syntropy {
+
+class Tick;
 
 struct KeyEvent {
   EventClass type = kGenericEvent;
@@ -35,31 +36,11 @@ struct KeyChanges {
   bool empty() const { return events.empty() && changed.empty() && filled.empty() && !rearranged; }
 };
 
-class KeyListener {
- public:
-  virtual ~KeyListener() = default;
-  virtual void committed(const KeyChanges& changes) = 0;
-};
-
-class Tick;
-
-/// Sees commits as rows. All calls come under the keyspace's lock, held exclusively.
-class CommitObserver {
- public:
-  virtual ~CommitObserver() = default;
-  /// The tick is about to commit what it has written. It may be read, not changed.
-  virtual void committing(Tick& tick) = 0;
-  /// Follows each committing(). False: nothing was written.
-  virtual void committed(bool written) = 0;
-  /// Rows have changed in a way that no commit has shown.
-  virtual void lost_track() = 0;
-};
-
+/// What ticks have to collect or keep for the listeners of their commits (commit_listener.h).
 struct KeyInterest {
-  std::atomic<CommitObserver*> observer{nullptr};  // once set, it must outlive all ticks
-  KeyListener* listener = nullptr;                 // set before any of the counts is raised
-  std::atomic<uint32_t> in_events{0};  // how many want `events`, `changed` and `rearranged`
-  std::atomic<uint32_t> in_fills{0};   // how many want `filled`
+  std::atomic<uint32_t> in_events{0};          // how many want `events`, `changed` and `rearranged`
+  std::atomic<uint32_t> in_fills{0};           // how many want `filled`
+  std::atomic<bool> in_transient_keys{false};  // that one tick makes and deletes again
 };
 
 }  // namespace syntropy

@@ -1,20 +1,15 @@
-// RowChanges: what each commit does to rows, told to whoever keeps something of all rows up to date
+// RowChanges: what a commit does to rows, for a listener that keeps something of all rows up to date
 // (the trees of sums that find differences between nodes, docs/merkle.md).
-//
-// A commit that changes rows has a number, one more than the one before, which is stored in the
-// same write as the rows (record `commits`). So a listener that keeps notes of its own knows after
-// a crash up to which of them the store has come.
 //
 // Covered rows. Rows of flushed databases are nobody's. Dead rows of other kinds (tombstones, and
 // rows whose expiry was drained) are covered where other nodes may have to hear of them, which is
 // in a replicated store; where they may be purged at once, they aren't.
 //
-// Thread safety: the calls come under the keyspace's lock, held exclusively.
+// Thread safety: plain values.
 #pragma once
 
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <string_view>
 #include <vector>
 
@@ -40,24 +35,13 @@ struct SlotKeys {
   int64_t delta = 0;
 };
 
-class RowChangeListener {
- public:
-  virtual ~RowChangeListener() = default;
+/// Rows that die without being named.
+enum class KilledRows : uint8_t { kNone, kSome, kAll };
 
-  /// Rows that a commit kills without naming them, before it makes its changes.
-  enum class Killed { kNone, kSome, kAll };
-
-  /// The commit of that number is about to be written. The rows live until it returns. `keys` may
-  /// name a slot more than once.
-  virtual void changing(uint64_t commit, Killed killed, std::span<const RowChange> changes,
-                        std::span<const SlotKeys> keys) = 0;
-  /// It is visible; or, if not `stored`, it came to nothing, and its number is that of the next
-  /// one.
-  virtual void changed(uint64_t commit, bool stored) = 0;
-  /// Other rows are covered from now on, and which isn't told: all have to be read.
-  virtual void recount() = 0;
-  /// There is no row, and nothing of a row will be told that came before.
-  virtual void emptied() = 0;
+struct RowChanges {
+  KilledRows killed = KilledRows::kNone;  // before the changes below
+  std::vector<RowChange> rows;
+  std::vector<SlotKeys> keys;  // may name a slot more than once
 };
 
 /// Which rows of a store are covered, as of a moment.

@@ -7,7 +7,6 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/stop_point.h"
-#include "storage/keyspace/commit/derived_events.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/row/library_row.h"
@@ -41,8 +40,8 @@ bool TickCommit::has_writes() const {
 }
 
 void TickCommit::drop_transient_writes() {
-  const bool is_heard = shared_.has_copies() || shared_.interest.observer != nullptr ||
-                        shared_.interest.in_events != 0;
+  const bool is_heard =
+      shared_.has_copies() || shared_.interest.in_transient_keys || shared_.interest.in_events != 0;
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
   rows_.overlay().for_each([&](const Overlay::Entry& entry) {
@@ -64,12 +63,7 @@ Result<bool> TickCommit::write() {
   fill_batch(*batch_);
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? stage_log(*log) : Status();
-  std::optional<SizeChanges> sizes;
-  if (shared_.sizes && shared_.sizes->state() != SizeLedger::State::kOff)
-    sizes = measure_size_changes(store_);
-  if (written.ok()) written = write_batch();
-  if (written.ok() && sizes) shared_.sizes->apply(*sizes);
-  if (written.ok() && shared_.interest.in_events != 0) derive_key_changes(store_);
+  if (written.ok()) written = write_and_notify();
   const bool logged = log_staged_;
   forget_writes();
   if (!written.ok()) return written;
@@ -84,21 +78,34 @@ void TickCommit::for_each_cached(const Visit& visit) {
   });
 }
 
-Status TickCommit::write_batch() {
-  // Swapped databases and the like change no row. Nor does an element that passes through an empty
-  // queue, where tombstones are not covered.
+// Swapped databases and the like change no row. Nor does an element that passes through an empty
+// queue, where tombstones are not covered.
+bool TickCommit::changes_covered_rows() const {
   const auto is_transient = [](const auto& row) { return stays_deleted(*row.second); };
   const bool changes_rows = shared_.has_copies()
                                 ? !sorted_.empty()
                                 : !std::all_of(sorted_.begin(), sorted_.end(), is_transient);
-  const bool tells = shared_.row_listener != nullptr &&
-                     (changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
-                      !databases_.changes().flush_stamp.empty());
-  const uint64_t commit_number = shared_.commits + 1;
-  if (tells) {
-    batch_->put(commits_record_key(), encode_u64(commit_number));
-    report_.tell(*shared_.row_listener, commit_number);
-  }
+  return changes_rows || !expiry_.drained().empty() || !expiry_.recounted().empty() ||
+         !databases_.changes().flush_stamp.empty();
+}
+
+Status TickCommit::write_and_notify() {
+  std::optional<SizeChanges> sizes;
+  if (shared_.sizes && shared_.sizes->state() != SizeLedger::State::kOff)
+    sizes = measure_size_changes(store_);
+  const uint64_t number = changes_covered_rows() ? shared_.commits + 1 : 0;
+  if (number != 0 && shared_.stores_commits) batch_->put(commits_record_key(), encode_u64(number));
+  const CommitView view(tick_, store_, &report_, number);
+  shared_.listeners.for_each([&](CommitListener& listener) { listener.committing(view); });
+  const Status written = write_batch();
+  if (written.ok() && number != 0) shared_.commits = number;
+  if (written.ok() && sizes) shared_.sizes->apply(*sizes);
+  shared_.listeners.for_each(
+      [&](CommitListener& listener) { listener.committed(view, written.ok()); });
+  return written;
+}
+
+Status TickCommit::write_batch() {
   hide_rows();
   // Compaction must leave alone what is written with a clock that was set back.
   if (expiry_.watermark().expires_at_ms < shared_.expiry.watermark.expires_at_ms) {
@@ -119,10 +126,6 @@ Status TickCommit::write_batch() {
     });
   }
   if (changes_databases) shared_.databases.epoch.fetch_add(1);
-  if (tells) {
-    if (written.ok()) shared_.commits = commit_number;
-    shared_.row_listener->changed(commit_number, written.ok());
-  }
   return written;
 }
 

@@ -8,7 +8,7 @@
 #include <memory>
 #include <optional>
 
-#include "storage/keyspace/commit/change_report.h"
+#include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
@@ -17,8 +17,9 @@ namespace syntropy {
 
 class TickCommit {
  public:
-  /// `store` must outlive this.
-  explicit TickCommit(TickStore& store) : store_(store), batch_(shared_.engine.new_batch()) {}
+  /// Both must outlive this. `tick` is for CommitView.
+  explicit TickCommit(TickStore& store, Tick* tick = nullptr)
+      : tick_(tick), store_(store), batch_(shared_.engine.new_batch()) {}
 
   // Tick describes these.
   void set_routing_generation(uint64_t generation) { generation_ = generation; }
@@ -30,13 +31,15 @@ class TickCommit {
   DatabaseCounts counts_of(uint16_t physical_db);
 
   /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the log has
-  /// changed, and its readers are to be notified once the lock is released.
+  /// changed, and the listeners are to be told so once the lock is released.
   Result<bool> write();
 
  private:
   void fill_batch(EngineBatch& batch);
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
   Status stage_log(ReplicationLog& log);
+  bool changes_covered_rows() const;
+  Status write_and_notify();
   Status write_batch();
   void fill_part_records(EngineBatch& batch);
   template <class Visit>
@@ -46,6 +49,7 @@ class TickCommit {
   void show_rows();
   void forget_writes();
 
+  Tick* const tick_;
   TickStore& store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();

@@ -40,7 +40,7 @@ class BackupSessionTest : public ::testing::Test {
   }
 
   testing::TestServices node_;
-  ReplicaFeed feed_{node_.keyspace->shared().interest, node_.config, node_.clock, {}};
+  ReplicaFeed feed_{*node_.keyspace, node_.config, node_.clock, {}};
   const std::shared_ptr<Client> client_ = std::make_shared<Client>();
   std::shared_ptr<BackupSession> session_;
 };

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "server/execution/context.h"
+#include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/part_records.h"
 #include "tests/server/commands/command_fixture.h"
@@ -12,16 +13,19 @@ namespace {
 
 /// The parameter: whether the hash is in parts.
 class FieldExpiry : public CommandFixture,
-                    public KeyListener,
+                    public CommitListener,
                     public ::testing::WithParamInterface<bool> {
  protected:
   FieldExpiry() {
     run_args({"HSET", "h", "a", std::string(GetParam() ? 20'000 : 1, 'x'), "b", "1", "c", "1"});
-    interest_.listener = this;
-    ++interest_.in_events;
+    server().keyspace.listeners().add(this);
+    ++server().keyspace.interest().in_events;
   }
 
-  void committed(const KeyChanges& changes) override {
+  void TearDown() override { server().keyspace.listeners().remove(this); }
+
+  void committed(const CommitView& commit, bool /*written*/) override {
+    const KeyChanges& changes = commit.key_changes();
     for (const KeyEvent& event : changes.events) told_ += std::string(event.name) + " ";
     for (const std::string& key : changes.changed) told_ += "[" + key + "]";
   }
@@ -37,7 +41,6 @@ class FieldExpiry : public CommandFixture,
     return told_;
   }
 
-  KeyInterest& interest_ = server().keyspace.shared().interest;
   std::string told_;
 };
 

@@ -490,17 +490,5 @@ TEST(StartOfReplication, KeepsTheRowsAndMakesAWriter) {
   EXPECT_NE(store.keyspace().replication_log(), nullptr);
 }
 
-TEST(StartOfReplication, ListenerHearsOfWhatIsAppended) {
-  Store store(1);
-  ASSERT_TRUE(store.applier().begin_lineage(id('a')).ok());
-  int heard = 0;
-  store.log().set_listener([&] {
-    ++heard;
-    EXPECT_TRUE(store.log().read(0, 1).ok());  // no lock is held
-  });
-  ASSERT_TRUE(store.put("k", "v").ok());
-  EXPECT_EQ(heard, 1);
-}
-
 }  // namespace
 }  // namespace syntropy

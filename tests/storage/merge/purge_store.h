@@ -39,11 +39,11 @@ inline std::string encoded(const RowView& row) {
 }
 
 /// The covered rows by what it was told. Rows that a flush kills it keeps until prune().
-class CoveredRows final : public RowChangeListener {
+class CoveredRows final : public CommitListener {
  public:
-  void changing(uint64_t, Killed, std::span<const RowChange> changes,
-                std::span<const SlotKeys>) override {
-    for (const RowChange& change : changes) {
+  void committing(const CommitView& commit) override {
+    if (commit.number() == 0) return;
+    for (const RowChange& change : commit.row_changes().rows) {
       const auto at = rows.find(change.row_key());
       if (change.before != nullptr) {
         ASSERT_NE(at, rows.end()) << "a row that was never told of goes";
@@ -56,7 +56,7 @@ class CoveredRows final : public RowChangeListener {
       }
     }
   }
-  void changed(uint64_t, bool stored) override {
+  void committed(const CommitView&, bool stored) override {
     for (auto& [key, value] : staged) {
       if (!stored) break;
       if (value) {
@@ -67,8 +67,9 @@ class CoveredRows final : public RowChangeListener {
     }
     staged.clear();
   }
-  void recount() override {}
-  void emptied() override { rows.clear(); }
+  void rows_reset(KilledRows killed) override {
+    if (killed == KilledRows::kAll) rows.clear();
+  }
 
   void prune(std::map<uint16_t, HlcStamp> flushed) {
     std::erase_if(rows, [&](const auto& row) {
@@ -96,7 +97,8 @@ class PurgeStore {
     covered.rows.clear();
     for (auto& [key, value] : rows()) covered.rows[key] = value;
     covered.prune(flush_stamps(engine_));
-    ASSERT_TRUE(keyspace_->set_row_listener(&covered, nullptr).ok());
+    keyspace_->listeners().add(&covered);
+    ASSERT_TRUE(keyspace_->store_commit_numbers().ok());
   }
 
   void lose_power() {

@@ -10,8 +10,6 @@
 namespace syntropy::testing {
 namespace {
 
-using Killed = RowChangeListener::Killed;
-
 std::vector<MarkChange> changes_of(uint64_t commit, size_t count) {
   std::vector<MarkChange> changes;
   for (size_t i = 0; i < count; ++i) changes.push_back({{commit, i}, {commit + 1, i}});
@@ -19,7 +17,7 @@ std::vector<MarkChange> changes_of(uint64_t commit, size_t count) {
 }
 
 void append(TreeJournal& journal, uint64_t commit, size_t count) {
-  journal.append({commit, Killed::kNone, 1, changes_of(commit, count)});
+  journal.append({commit, KilledRows::kNone, 1, changes_of(commit, count)});
 }
 
 // The commits that a journal has, with how many changes each.

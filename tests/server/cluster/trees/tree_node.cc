@@ -73,7 +73,7 @@ void TreeNode::run_without_trees(const std::function<void(Tick&)>& body) {
   restart();
   close();
   open_keyspace();
-  ASSERT_TRUE(keyspace_->set_row_listener(nullptr, nullptr).ok());
+  ASSERT_TRUE(keyspace_->forget_commit_numbers().ok());
   EXPECT_TRUE(run(body));
   close();
   open();

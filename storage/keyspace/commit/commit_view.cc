@@ -1,0 +1,38 @@
+#include "storage/keyspace/commit/commit_view.h"
+
+#include <cassert>
+#include <utility>
+
+#include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/commit/derived_events.h"
+
+namespace syntropy {
+
+const RowChanges& CommitView::row_changes() const {
+  assert(number_ == store_.shared().commits + 1);  // it has a number, and is not written yet
+  if (row_changes_ == nullptr) row_changes_ = &report_->collect();
+  return *row_changes_;
+}
+
+// Unlike Tick::begin_command() this never moves the expiry watermark, which is in the batch already.
+Tick& CommitView::begin_reading() const {
+  store_.expiry().begin_command(store_.expiry().now_ms());
+  store_.rows().begin_command(ReadTier::kDisk);
+  return *tick_;
+}
+
+RowRef CommitView::counted_row(uint16_t physical_db, std::string_view key) const {
+  const RowPlace at = store_.rows().find(physical_db, store_.first_row_key(physical_db, key));
+  if (!at.row) return {};
+  const Result<RowView> row = decode_row(at.row->value());
+  const bool is_sound = row.ok() && check_payload(*at.row.get(), *row).ok();
+  return is_sound && store_.counts(*row, physical_db, at.row_key) ? at.row : RowRef();
+}
+
+const KeyChanges& CommitView::key_changes() const {
+  const bool derives = has_writes() && store_.shared().interest.in_events != 0;
+  if (derives && !std::exchange(has_derived_keys_, true)) derive_key_changes(store_);
+  return store_.changes();
+}
+
+}  // namespace syntropy

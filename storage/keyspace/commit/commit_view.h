@@ -1,0 +1,69 @@
+// CommitView: one commit, as its listeners see it (commit_listener.h). The view is read-only. It
+// computes each answer when a listener first asks for it.
+//
+// Thread safety: the tick's thread. The view and its answers are valid during the listener's call.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "storage/keyspace/commit/change_report.h"
+#include "storage/keyspace/tick_store.h"
+
+namespace syntropy {
+
+class Tick;
+
+class CommitView {
+ public:
+  /// All must outlive this. `report` is null if the tick has written nothing. `tick` is null only
+  /// where there is no Keyspace, and so no listener.
+  CommitView(Tick* tick, TickStore& store, ChangeReport* report, uint64_t number)
+      : tick_(tick), store_(store), report_(report), number_(number) {}
+
+  bool has_writes() const { return report_ != nullptr; }
+  /// Gives the order of the commits that change covered rows or key counts: each has the number of
+  /// the one before, plus 1. The number of a failed commit is used again. All other commits have 0.
+  /// See also Keyspace::store_commit_numbers().
+  uint64_t number() const { return number_; }
+
+  // --- for committing() --------------------------------------------------------------------------
+
+  /// The commit must have a number. May read the disk.
+  const RowChanges& row_changes() const;
+  /// The databases after the commit, with its flushes and swaps.
+  const TickDatabases& databases() const { return store_.databases(); }
+  /// The mapping of a client's database before the commit.
+  uint16_t physical_before(uint16_t db) const { return store_.shared().databases.physical[db]; }
+  /// Shows each written row as an Overlay::Entry, in the order in which they were first written.
+  template <class Visit>
+  void for_each_written(const Visit& visit) const {
+    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) { visit(entry); });
+  }
+  /// Shows the row key of each key that expires, or is back because the clock was wrong.
+  template <class Visit>
+  void for_each_expired(const Visit& visit) const {
+    for (const DueKey& due : store_.expiry().drained()) visit(std::string_view(due.row_key));
+    for (const DueKey& due : store_.expiry().recounted()) visit(std::string_view(due.row_key));
+  }
+  /// Ends the tick's last command, and returns the tick for reading values as they are after the
+  /// commit. Reads may use the disk; Tick::error() reports those that fail. The caller must not write.
+  Tick& begin_reading() const;
+  /// After begin_reading(): the key's first row. Empty if that is ill-formed or counts as no key.
+  RowRef counted_row(uint16_t physical_db, std::string_view key) const;
+
+  // --- for committed(), if the commit was written --------------------------------------------------
+
+  /// Has only what KeyInterest asks for.
+  const KeyChanges& key_changes() const;
+
+ private:
+  Tick* const tick_;
+  TickStore& store_;
+  ChangeReport* const report_;
+  const uint64_t number_;
+  mutable const RowChanges* row_changes_ = nullptr;  // null: no listener has asked yet
+  mutable bool has_derived_keys_ = false;
+};
+
+}  // namespace syntropy
