@@ -9,10 +9,10 @@ syntropy_library(
           key_counts.cc
           cache/key_uses.cc
           keyspace.cc
-          keyspace_discard.cc
-          keyspace_mending.cc
-          keyspace_overrun.cc
-          keyspace_parts.cc
+          ../upkeep/discard.cc
+          ../upkeep/mending.cc
+          ../upkeep/active_expiry.cc
+          ../upkeep/part_sweeper.cc
           libraries.cc
           ../merge/log_applier.cc
           large/order_index.cc
@@ -53,7 +53,7 @@ syntropy_library(
           commit/commit_view.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_keyspace 12 ../upkeep/derived_records.cc keyspace.cc keyspace_overrun.cc cache/row_cache.cc)
+syntropy_lump(syntropy_keyspace 12 ../upkeep/derived_records.cc keyspace.cc ../upkeep/active_expiry.cc cache/row_cache.cc)
 
 # Each command hashes several short keys. This saves a call into the shared library for each.
 target_compile_definitions(syntropy_keyspace PRIVATE XXH_INLINE_ALL)
