@@ -32,6 +32,8 @@ foreach(
   storage/engine
   storage/log
   storage/keyspace
+  storage/merge
+  storage/upkeep
   storage/types
   merkle
   membership

@@ -23,6 +23,7 @@
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/merge/log_applier.h"
+#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy {
 namespace {
@@ -157,6 +158,7 @@ Status Server::open_store() {
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(*engine_, clock_, purge_, options);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
+  sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
   if (keyspace_->replication_log() != nullptr && !config->cluster.enabled) {
     // It was part of a cluster once, and is on its own now.
     purge_.set_mode(PurgePolicy::Mode::kNever);
@@ -461,7 +463,7 @@ void Server::expire() {
     const uint64_t started_us = clock_.monotonic_us();
     uint64_t now_us = started_us;
     while (now_us - started_us < kExpireSpanUs) {
-      Result<uint64_t> drained = keyspace_->expire_due(clock_.wall_ms(), kExpireStep);
+      Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
       now_us = clock_.monotonic_us();
       if (drained.ok() && *drained > 0) durability_->note_write();
       if (!drained.ok() || *drained < kExpireStep) break;
@@ -472,12 +474,11 @@ void Server::expire() {
 }
 
 void Server::sweep_parts() {
-  if (!keyspace_->has_parts_to_sweep() || !engine_->health().ok() || sweeping_.exchange(true))
-    return;
+  if (!sweeper_->has_work() || !engine_->health().ok() || sweeping_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
     const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
     Result<bool> more = true;
-    while (more.ok() && *more && clock_.monotonic_us() < until_us) more = keyspace_->sweep_parts();
+    while (more.ok() && *more && clock_.monotonic_us() < until_us) more = sweeper_->step();
     durability_->note_write();
     sweeping_.store(false);
   });

@@ -40,6 +40,7 @@
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/part_sweeper.h"
 
 namespace syntropy {
 
@@ -104,6 +105,7 @@ class Server {
   PurgePolicy purge_{PurgePolicy::Mode::kImmediate};
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Keyspace> keyspace_;
+  std::unique_ptr<PartSweeper> sweeper_;
   std::unique_ptr<MemoryKeeper> memory_;
   std::unique_ptr<RowTrees> trees_;  // null: none are kept
   std::unique_ptr<Durability> durability_;

@@ -6,23 +6,19 @@
 #include <numeric>
 #include <optional>
 
+#include "storage/base/slot.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/size_ledger.h"
-#include "storage/keyspace/tick.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
 
-/// The value of a local record; nullopt when there is none.
-Result<std::optional<std::string>> read_record(Engine& engine, const std::string& key) {
-  std::string value;
-  const Status read = engine.get(key, ReadTier::kDisk, &value);
-  if (read.ok()) return std::optional(std::move(value));
-  if (read.is(StatusCode::kNotFound)) return std::optional<std::string>();
-  return read;
-}
+// Bytes that a compaction may rewrite for one that it frees: no more than the compactions that every
+// byte goes through once it is written.
+constexpr uint64_t kRewrittenPerFreed = 10;
 
 Result<uint64_t> read_number(Engine& engine, const std::string& key) {
   Result<std::optional<std::string>> value = read_record(engine, key);
@@ -48,9 +44,20 @@ Result<WriterId> writer_id_of(Engine& engine, WriterId new_id, bool replicated) 
   return keep ? *stored : new_id;
 }
 
-std::string end_of(std::string prefix) {
-  prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
+// About how many bytes the rows of a physical database take.
+uint64_t bytes_of(const Engine& engine, uint16_t db) {
+  std::vector<std::string> bounds;
+  bounds.reserve(2 * size_t{kSlotCount});
+  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
+    const bool last = db == UINT16_MAX;
+    encode_row_position(static_cast<uint16_t>(slot), db, 0, &bounds.emplace_back());
+    encode_row_position(static_cast<uint16_t>(slot + last), last ? 0 : db + 1, 0,
+                        &bounds.emplace_back());
+  }
+  const std::vector<uint64_t> sizes = engine.sizes(bounds);
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < sizes.size(); i += 2) bytes += sizes[i];  // between them are the others
+  return bytes;
 }
 
 }  // namespace
@@ -211,6 +218,28 @@ Result<bool> Keyspace::settle_purge() {
   return !flushed.empty() && compaction_pays();
 }
 
+// By the bytes of each flushed database, as far as its keys are dead ones.
+bool Keyspace::compaction_pays() {
+  std::map<uint16_t, uint64_t> flushed;
+  {
+    const std::lock_guard lock(shared_.unsettled.mutex);
+    flushed = shared_.unsettled.flushed_keys;
+  }
+  uint64_t dead_bytes = 0;
+  for (const auto& [db, keys] : flushed) {
+    const auto alive =
+        static_cast<double>(std::max<int64_t>(shared_.databases.at[db].keys.load(), 0));
+    const auto dead = static_cast<double>(keys);
+    dead_bytes += static_cast<uint64_t>(static_cast<double>(bytes_of(shared_.engine, db)) * dead /
+                                        (dead + alive));
+  }
+  const std::vector<uint64_t> all = shared_.engine.sizes({std::string(), kRowKeysEnd});
+  if (dead_bytes == 0 || all.empty() || dead_bytes * kRewrittenPerFreed < all.front()) return false;
+  const std::lock_guard lock(shared_.unsettled.mutex);
+  shared_.unsettled.flushed_keys.clear();
+  return true;
+}
+
 void Keyspace::refresh_clock() {
   const std::lock_guard lock(shared_.lock);
   shared_.versions.refresh(shared_.engine);
@@ -246,18 +275,6 @@ Status Keyspace::fetch(const std::vector<std::string>& row_keys) {
     }
   }
   return Status();
-}
-
-Result<uint64_t> Keyspace::expire_due(uint64_t now_ms, uint64_t limit) {
-  Tick tick(*this);
-  tick.begin_command(now_ms, ReadTier::kDisk);
-  tick.begin_write();
-  const uint64_t drained = tick.drain_expired(limit);
-  if (!tick.error().ok()) return tick.error();
-  Status committed = tick.commit();
-  if (committed.ok() && overrun_ms() != 0) committed = settle_overrun(now_ms);
-  if (!committed.ok()) return committed;
-  return drained;
 }
 
 Status Keyspace::start_replication(const ReplicationLogOptions& options, const LineageId& first) {
@@ -299,21 +316,9 @@ Status Keyspace::forget_commit_numbers() {
   return shared_.engine.write(*batch);
 }
 
-RowCoverage Keyspace::coverage_locked() const {
-  RowCoverage coverage;
-  coverage.dead_rows = covers_dead_rows();
-  for (uint32_t db = 0; db < shared_.databases.count; ++db) {
-    coverage.flush_stamps.push_back(shared_.databases.at[db].flush_stamp.load());
-  }
-  coverage.watermark = shared_.expiry.watermark;
-  coverage.overrun = shared_.expiry.overrun;
-  coverage.engine = &shared_.engine;
-  return coverage;
-}
-
 RowCoverage Keyspace::coverage() {
   shared_.lock.lock_shared();
-  RowCoverage coverage = coverage_locked();
+  RowCoverage coverage = shared_.coverage();
   shared_.lock.unlock_shared();
   return coverage;
 }
@@ -323,7 +328,7 @@ FrozenRows Keyspace::freeze(const std::function<void(uint64_t commit)>& frozen) 
   shared_.lock.lock_shared();
   rows.snapshot = shared_.engine.snapshot();
   rows.commit = shared_.commits;
-  rows.coverage = coverage_locked();
+  rows.coverage = shared_.coverage();
   rows.coverage.snapshot = rows.snapshot.get();
   rows.clock = shared_.versions.last();
   if (frozen) frozen(rows.commit);

@@ -1,6 +1,7 @@
 // Keyspace: databases of keys over an engine. Rows go in and out through ticks (storage/keyspace/tick.h);
 // the keyspace holds what all ticks share: the clock that stamps rows, the row cache, the exact
-// number of keys per database, the expiry index, and the writers' lock.
+// number of keys per database, the expiry index, and the writers' lock. The jobs that keep it in order,
+// such as expire_due(), are in storage/upkeep/.
 //
 // Databases. Clients name them 0..n-1; rows carry physical numbers. SWAPDB exchanges two entries
 // of the mapping. FLUSHDB writes a flush stamp: rows of the database with a version not above it
@@ -106,23 +107,11 @@ class Keyspace {
   /// memory. The first error ends it.
   Status fetch(const std::vector<std::string>& row_keys);
 
-  /// One step of active expiry: drains at most `limit` due keys in a tick of its own, and returns how
-  /// many. Also settles a part of what an overrun has left.
-  Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
   /// True: another node has been proved to have all rows of some slots, and is about to own them. Then
   /// a writer leaves an overrun unsettled, because that node would not get the tombstones. Any thread.
   void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
-
-  /// In a store without peers: removes some parts of values that were deleted, overwritten or have
-  /// expired. True: there is more to do. Reads the disk. From one thread at a time.
-  Result<bool> sweep_parts();
-  bool has_parts_to_sweep() const {
-    return shared_.parts.any && shared_.parts.unswept && !covers_dead_rows();
-  }
-  /// How many parts belong to values. Reads one record for each value that has parts.
-  Result<uint64_t> listed_parts();
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
   /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether a
@@ -157,12 +146,6 @@ class Keyspace {
   /// it is one. On an error it isn't.
   Status start_replication(const ReplicationLogOptions& options, const LineageId& first);
 
-  /// Removes all rows for good, with their flush stamps, purge watermark, counts and expiry, as if
-  /// they had never been here: not a deletion, of which other nodes would hear. For a node that is
-  /// about to follow a primary whose data it has nothing to do with; nobody may read or write
-  /// meanwhile. Durable as any write. After an error, or a crash, some are left: call it again.
-  Status discard_rows();
-
   /// Who follows the commits, and what ticks have to collect for them.
   CommitListeners& listeners() { return shared_.listeners; }
   KeyInterest& interest() { return shared_.interest; }
@@ -182,22 +165,6 @@ class Keyspace {
   /// What is covered (storage/keyspace/commit/row_changes.h).
   bool covers_dead_rows() const { return replication_log() != nullptr; }
 
-  // --- what a damaged disk has taken: storage/keyspace/keyspace_mending.cc ---------------------------------
-
-  /// Puts `value` into the place of `present` (nullopt: nothing), which a rotten disk has made of
-  /// it: the row as it was written; nullopt: there was none. Counts, index and log account for it
-  /// already. kUnavailable when something else lies there by now.
-  Status mend_row(const std::string& row_key, const std::optional<std::string>& present,
-                  std::optional<std::string_view> value);
-  /// Rows that were lost for good, and replaced or purged by the log of a node that this one follows
-  /// (TickRows::load()), have left records in the expiry index. Takes out those whose row key `was_lost`,
-  /// and counts the others. Reads the whole index.
-  Status settle_lost_expiries(const std::function<bool(std::string_view row_key)>& was_lost);
-  /// The same for the records of the parts in a slot.
-  Status settle_lost_parts(uint16_t slot);
-  /// The physical database has so many more keys than were counted; may be negative.
-  Status correct_counts(uint16_t db, int64_t keys, int64_t expiring);
-
   /// The last call before a shutdown: makes everything durable and notes that nothing was lost.
   Status mark_clean();
 
@@ -207,20 +174,21 @@ class Keyspace {
   /// For ticks.
   SharedState& shared() { return shared_; }
 
+  // For callers that have yet to call storage/upkeep/ themselves.
+  Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
+  Result<uint64_t> listed_parts();
+  Status discard_rows();
+
  private:
   Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const KeyspaceOptions& options,
            const VersionClock::Stored& stored);
 
-  RowCoverage coverage_locked() const;
-  Status settle_overrun(uint64_t now_ms);
   Status load_databases();
-  Status discard(std::string begin, std::string end);
   Status load_database_map();
   Status load_watermark();
   bool compaction_pays();
 
   SharedState shared_;
-  std::string swept_to_;  // where sweep_parts() goes on: a row key, or the end of a slot
   std::unique_ptr<ReplicationLog> log_;  // that shared_ points to
 };
 

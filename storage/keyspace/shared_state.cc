@@ -20,6 +20,18 @@ void CommittedExpiry::set_overrun(const Overrun& to) {
   overrun_ms.store(to.until_ms);
 }
 
+RowCoverage SharedState::coverage() const {
+  RowCoverage now;
+  now.dead_rows = has_copies();
+  for (uint32_t db = 0; db < databases.count; ++db) {
+    now.flush_stamps.push_back(databases.at[db].flush_stamp.load());
+  }
+  now.watermark = expiry.watermark;
+  now.overrun = expiry.overrun;
+  now.engine = &engine;
+  return now;
+}
+
 void SharedState::set_watermark(ExpiryWatermark to) {
   expiry.watermark = std::move(to);
   expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_relaxed);

@@ -115,6 +115,8 @@ struct CommittedParts {
 struct SharedState {
   /// Whether other nodes may hold the same rows, and so have to hear of dead ones.
   bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
+  /// Needs `lock`, shared or exclusive.
+  RowCoverage coverage() const;
   void set_watermark(ExpiryWatermark to);
   void set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys);
 

@@ -151,7 +151,7 @@ Version TickStore::origin_version(const RowPlace& at) const {
   Version death = dead->version;
   if (dead->kind != RowKind::kTombstone) {
     death = Version{dead->version.stamp + 1, 0};
-    // Not of what was drained before its time: see keyspace_overrun.cc.
+    // Not of what was drained before its time: see storage/upkeep/active_expiry.cc.
     if (dead->expired(expiry_.now_ms())) {
       death = std::max(death, Version{hlc_stamp(dead->expires_at_ms, 0), 0});
     }

@@ -1,4 +1,5 @@
-// Settles what a clock that was ahead has left: rows that were drained before their time.
+#include "storage/upkeep/active_expiry.h"
+
 #include <string>
 #include <vector>
 
@@ -14,11 +15,11 @@ namespace {
 
 // An overrun that ends by itself within this time isn't worth a look at all rows.
 constexpr uint64_t kShortOverrunMs = 5000;
-constexpr size_t kLookedAtPerStep = 10'000;
+constexpr size_t kOverrunRowsPerStep = 10'000;
 constexpr size_t kSettledPerStep = 1000;  // the writers' lock is held that long
 
-// Says for whoever goes by another clock that the row is dead. Nobody has deleted it: that wins over
-// the row as it is, and loses against all that was written since, here or elsewhere.
+// Writes that the row is dead, for nodes that go by another clock. No client has deleted the key, so the
+// new version wins over the row as it is, and loses against all later writes, here or elsewhere.
 void bury(TickStore& store, RowPlace& at, const RowView& row) {
   if (expiry_version_of(row).stamp >= kLastStamp) return;  // above it there is none
   RowView dead{RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
@@ -58,27 +59,26 @@ void settle_rows(TickStore& store, const std::vector<std::string>& row_keys,
   expiry.settle_up_to(next, next.empty() ? Overrun{} : overrun);
 }
 
-}  // namespace
-
 // Looks for rows that were drained before their time, some at a time.
-Status Keyspace::settle_overrun(uint64_t now_ms) {
-  const auto must_wait = [this] {
-    const ExpiryRole role = shared_.expiry.role;
+Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
+  SharedState& shared = keyspace.shared();
+  const auto must_wait = [&shared] {
+    const ExpiryRole role = shared.expiry.role;
     return role == ExpiryRole::kUnknown ||
-           (role == ExpiryRole::kWriter && shared_.expiry.gives_slots);
+           (role == ExpiryRole::kWriter && shared.expiry.gives_slots);
   };
-  if (must_wait() || overrun_ms() <= now_ms + kShortOverrunMs) return {};
-  shared_.lock.lock_shared();
-  const RowCoverage coverage = coverage_locked();
-  const std::string from = shared_.expiry.settled_to;
-  shared_.lock.unlock_shared();
+  if (must_wait() || keyspace.overrun_ms() <= now_ms + kShortOverrunMs) return {};
+  shared.lock.lock_shared();
+  const RowCoverage coverage = shared.coverage();
+  const std::string from = shared.expiry.settled_to;
+  shared.lock.unlock_shared();
 
   std::vector<std::string> found;
   std::string next;
-  const auto at = shared_.engine.iterate(from, kRowKeysEnd, nullptr);
+  const auto at = shared.engine.iterate(from, kRowKeysEnd, nullptr);
   size_t looked_at = 0;
   for (at->seek(from); at->valid() && next.empty(); at->next()) {
-    if (looked_at++ == kLookedAtPerStep || found.size() == kSettledPerStep) next = at->key();
+    if (looked_at++ == kOverrunRowsPerStep || found.size() == kSettledPerStep) next = at->key();
     const Result<RowView> row = decode_row(at->value());
     const bool early =
         row.ok() && !has_subkey(at->key()) && coverage.drained_early(*row, at->key());
@@ -86,23 +86,37 @@ Status Keyspace::settle_overrun(uint64_t now_ms) {
   }
   if (!at->status().ok()) return at->status();
 
-  Tick tick(*this);
+  Tick tick(keyspace);
   tick.begin_command(now_ms, ReadTier::kDisk);
   tick.begin_write();
   if (must_wait()) return tick.commit();
-  // Somebody else was here, or the clock was set back again.
-  if (shared_.expiry.settled_to != from || tick.store().expiry().overrun() != coverage.overrun)
+  // Another thread has settled these rows, or the clock was set back again.
+  if (shared.expiry.settled_to != from || tick.store().expiry().overrun() != coverage.overrun)
     return tick.commit();
   if (next.empty()) {
-    // It may hold rows that compaction has removed while they were taken for expired.
-    const size_t capacity = shared_.cache.capacity();
-    shared_.cache.set_capacity(0);
-    shared_.cache.set_capacity(capacity);
+    // The cache may hold rows that compaction has removed while they were taken for expired.
+    const size_t capacity = shared.cache.capacity();
+    shared.cache.set_capacity(0);
+    shared.cache.set_capacity(capacity);
   }
   settle_rows(tick.store_to_write(), found, next);
   const Status committed = tick.commit();
   // Another node is to take this one's place, or slots are about to go.
   return committed.is(StatusCode::kUnavailable) ? Status() : committed;
+}
+
+}  // namespace
+
+Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit) {
+  Tick tick(keyspace);
+  tick.begin_command(now_ms, ReadTier::kDisk);
+  tick.begin_write();
+  const uint64_t drained = tick.drain_expired(limit);
+  if (!tick.error().ok()) return tick.error();
+  Status committed = tick.commit();
+  if (committed.ok() && keyspace.overrun_ms() != 0) committed = settle_overrun(keyspace, now_ms);
+  if (!committed.ok()) return committed;
+  return drained;
 }
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 #include "storage/keyspace/commit/tick_commit.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
@@ -20,11 +21,6 @@ namespace {
 
 constexpr size_t kBatchBytes = size_t{256} << 10;
 constexpr uint64_t kProgressRows = 10'000;
-
-std::string end_of(std::string prefix) {
-  prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
 
 class Making {
  public:

@@ -1,5 +1,5 @@
-// What a damaged disk has taken, put right: single rows (Keyspace::mend_row()), and what rows that are
-// lost for good have left in the expiry index and the counts.
+#include "storage/upkeep/mending.h"
+
 #include <xxhash.h>
 
 #include <algorithm>
@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -19,15 +21,7 @@
 namespace syntropy {
 namespace {
 
-Result<std::optional<std::string>> read_record(Engine& engine, const std::string& key) {
-  std::string value;
-  const Status read = engine.get(key, ReadTier::kDisk, &value);
-  if (read.is(StatusCode::kNotFound)) return std::optional<std::string>();
-  if (!read.ok()) return read;
-  return std::optional<std::string>(std::move(value));
-}
-
-// Of these records of the expiry index those that stand for no row: as if it had expired.
+// Drains those of the expiry records that stand for no row, as if the row had expired.
 Status drop_expiries(TickStore& store, const std::vector<std::string>& records) {
   for (const std::string& record_key : records) {
     const std::optional<ExpiryKeyView> record = decode_expiry_key(record_key);
@@ -52,44 +46,46 @@ Status drop_expiries(TickStore& store, const std::vector<std::string>& records) 
 
 }  // namespace
 
-Status Keyspace::mend_row(const std::string& row_key, const std::optional<std::string>& present,
-                          std::optional<std::string_view> value) {
-  const std::lock_guard lock(shared_.lock);
-  Result<std::optional<std::string>> now = read_record(shared_.engine, row_key);
+Status mend_row(Keyspace& keyspace, const std::string& row_key,
+                const std::optional<std::string>& present, std::optional<std::string_view> value) {
+  SharedState& shared = keyspace.shared();
+  const std::lock_guard lock(shared.lock);
+  Result<std::optional<std::string>> now = read_record(shared.engine, row_key);
   if (!now.ok()) return now.status();
   if (*now != present) return Status::unavailable("the row was written to meanwhile");
-  const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
+  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
   if (value) {
     batch->put(row_key, *value);
   } else {
     batch->erase(row_key);
   }
   const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
-  shared_.cache.begin_commit(hash, row_key, RowRef());
-  const Status written = shared_.engine.write(*batch);
-  shared_.databases.library_epoch += 2;  // it may be a library's row
+  shared.cache.begin_commit(hash, row_key, RowRef());
+  const Status written = shared.engine.write(*batch);
+  shared.databases.library_epoch += 2;  // it may be a library's row
   if (!written.ok()) {
-    shared_.cache.abort_commit(hash, row_key);
+    shared.cache.abort_commit(hash, row_key);
   } else if (value) {
-    shared_.cache.end_commit(RowBlock::make(hash, row_key, *value), RowRef());
+    shared.cache.end_commit(RowBlock::make(hash, row_key, *value), RowRef());
   } else {
-    shared_.cache.end_removal(hash, row_key);
+    shared.cache.end_removal(hash, row_key);
   }
   return written;
 }
 
-Status Keyspace::settle_lost_expiries(
-    const std::function<bool(std::string_view row_key)>& was_lost) {
+Status settle_lost_expiries(Keyspace& keyspace,
+                            const std::function<bool(std::string_view row_key)>& was_lost) {
+  const SharedState& shared = keyspace.shared();
   std::vector<int64_t> counted;
-  const FrozenRows frozen = freeze([&](uint64_t) {
-    for (uint32_t db = 0; db < shared_.databases.count; ++db)
-      counted.push_back(shared_.databases.at[db].expiring.load());
+  const FrozenRows frozen = keyspace.freeze([&](uint64_t) {
+    for (uint32_t db = 0; db < shared.databases.count; ++db)
+      counted.push_back(shared.databases.at[db].expiring.load());
   });
   const RowCoverage& coverage = frozen.coverage;
-  std::vector<int64_t> records(shared_.databases.count);
+  std::vector<int64_t> records(shared.databases.count);
   std::vector<std::string> doubtful;
   const std::string begin = expiry_position(0);
-  const auto at = shared_.engine.iterate(begin, expiry_keys_end(), frozen.snapshot.get());
+  const auto at = shared.engine.iterate(begin, expiry_keys_end(), frozen.snapshot.get());
   for (at->seek(begin); at->valid(); at->next()) {
     const std::optional<ExpiryKeyView> record = decode_expiry_key(at->key());
     const Result<uint64_t> stamp = decode_u64(at->value());
@@ -98,38 +94,48 @@ Status Keyspace::settle_lost_expiries(
     }
     const Result<RowKeyView> key = decode_row_key(record->row_key);
     if (!key.ok()) return key.status();
-    if (key->db >= shared_.databases.count || *stamp <= coverage.flush_stamps[key->db]) continue;
+    if (key->db >= shared.databases.count || *stamp <= coverage.flush_stamps[key->db]) continue;
     if (coverage.watermark.covers(record->expires_at_ms, record->row_key)) continue;
     ++records[key->db];
     if (was_lost(record->row_key)) doubtful.emplace_back(at->key());
   }
   if (!at->status().ok()) return at->status();
-  Tick tick(*this);
+  Tick tick(keyspace);
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_write();
   Status settled = drop_expiries(tick.store_to_write(), doubtful);
   if (settled.ok()) settled = tick.commit();
-  for (uint32_t db = 0; db < shared_.databases.count && settled.ok(); ++db) {
-    settled = correct_counts(static_cast<uint16_t>(db), 0, records[db] - counted[db]);
+  for (uint32_t db = 0; db < shared.databases.count && settled.ok(); ++db) {
+    settled = correct_counts(keyspace, static_cast<uint16_t>(db), 0, records[db] - counted[db]);
   }
   return settled;
 }
 
-Status Keyspace::correct_counts(uint16_t db, int64_t keys, int64_t expiring) {
+Status settle_lost_parts(Keyspace& keyspace, uint16_t slot) {
+  if (!keyspace.shared().parts.any) return {};
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_write();
+  Parts::rebuild(tick.store_to_write(), slot);
+  return tick.error().ok() ? tick.commit() : tick.error();
+}
+
+Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t expiring) {
   if (keys == 0 && expiring == 0) return {};
-  const std::lock_guard lock(shared_.lock);
-  CommittedDatabases::Database& database = shared_.databases.at[db];
+  SharedState& shared = keyspace.shared();
+  const std::lock_guard lock(shared.lock);
+  CommittedDatabases::Database& database = shared.databases.at[db];
   const auto sum = [](int64_t counted, int64_t more) {
     return static_cast<uint64_t>(std::max<int64_t>(counted + more, 0));
   };
-  const std::unique_ptr<EngineBatch> batch = shared_.engine.new_batch();
+  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
   batch->put(count_record_key(db), encode_counts({sum(database.keys.load(), keys),
                                                   sum(database.expiring.load(), expiring)}));
-  const Status written = shared_.engine.write(*batch);
+  const Status written = shared.engine.write(*batch);
   if (!written.ok()) return written;
   database.keys.fetch_add(keys);
   database.expiring.fetch_add(expiring);
-  shared_.sizes->count_again();
+  shared.sizes->count_again();
   return {};
 }
 

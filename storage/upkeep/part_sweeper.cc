@@ -1,4 +1,5 @@
-// The upkeep of values in parts (storage/keyspace/large/parts.h).
+#include "storage/upkeep/part_sweeper.h"
+
 #include <string>
 #include <vector>
 
@@ -11,7 +12,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kLookedAtPerStep = 2000;
+constexpr size_t kPartsReadPerStep = 2000;
 constexpr size_t kSweptPerStep = 128;  // the writers' lock is held that long
 // A repair that brings a deleted value back may send parts before the head that revives them.
 constexpr uint64_t kPauseAfterMergeMs = 10'000;
@@ -39,7 +40,7 @@ std::vector<std::string> find_dead_parts(TickStore& store, std::string* from) {
   size_t looked_at = 0;
   store.rows().walk(begin, std::string(*from),
                     [&](std::string_view row_key, std::string_view value) {
-                      if (looked_at++ == kLookedAtPerStep || dead.size() == kSweptPerStep) {
+                      if (looked_at++ == kPartsReadPerStep || dead.size() == kSweptPerStep) {
                         *from = row_key;
                         return false;
                       }
@@ -67,42 +68,48 @@ void remove_if_dead(TickStore& store, const std::string& row_key) {
 
 }  // namespace
 
-Result<bool> Keyspace::sweep_parts() {
-  if (!has_parts_to_sweep()) return false;
-  const uint64_t merged_ms = shared_.parts.merged_ms;
-  if (merged_ms != 0 && shared_.clock.monotonic_us() / 1000 < merged_ms + kPauseAfterMergeMs)
+bool PartSweeper::has_work() const {
+  const SharedState& shared = keyspace_.shared();
+  return shared.parts.any && shared.parts.unswept && !shared.has_copies();
+}
+
+Result<bool> PartSweeper::step() {
+  if (!has_work()) return false;
+  SharedState& shared = keyspace_.shared();
+  const uint64_t merged_ms = shared.parts.merged_ms;
+  if (merged_ms != 0 && shared.clock.monotonic_us() / 1000 < merged_ms + kPauseAfterMergeMs)
     return false;
-  Tick tick(*this);
-  tick.begin_command(shared_.clock.wall_ms(), ReadTier::kDisk);
+  Tick tick(keyspace_);
+  tick.begin_command(shared.clock.wall_ms(), ReadTier::kDisk);
   const uint16_t at_slot = swept_to_.empty() ? 0 : load_be<uint16_t>(swept_to_.data());
   if (swept_to_ < parts_begin(at_slot)) {
-    tick.begin_shared();  // a tick that has set it has committed
-    shared_.parts.unswept = false;
+    tick.begin_shared();  // waits until a tick that has set `unswept` has committed
+    shared.parts.unswept = false;
     tick.end_shared();
     std::optional<uint16_t> slot = slot_to_sweep(tick.store(), at_slot);
     if (!slot && at_slot != 0) slot = slot_to_sweep(tick.store(), 0);
     if (!slot && tick.error().ok()) return false;
-    shared_.parts.unswept = true;
+    shared.parts.unswept = true;
     if (!slot) return tick.error();
     swept_to_ = parts_begin(*slot);
   }
   const std::vector<std::string> dead = find_dead_parts(tick.store(), &swept_to_);
-  if (const Status fetched = fetch(dead); !fetched.ok()) return fetched;
+  if (const Status fetched = keyspace_.fetch(dead); !fetched.ok()) return fetched;
   tick.begin_write();
-  if (covers_dead_rows()) return false;
+  if (shared.has_copies()) return false;
   for (const std::string& row_key : dead) remove_if_dead(tick.store(), row_key);
   const Status done = tick.error().ok() ? tick.commit() : tick.error();
   return done.ok() ? Result<bool>(true) : done;
 }
 
-Result<uint64_t> Keyspace::listed_parts() {
-  TickStore store(shared_);
+Result<uint64_t> count_listed_parts(Keyspace& keyspace) {
+  TickStore store(keyspace.shared());
   uint64_t listed = 0;
   store.rows().walk(std::string(1, kPartSummaryPrefix), std::string(1, kPartPagePrefix),
                     [&](std::string_view, std::string_view value) {
                       const Result<PartSummary> summary = decode_part_summary(value);
                       const uint16_t db = decode_part_record(value).value_or(PartRecord{}).db;
-                      if (summary.ok() && db < databases() &&
+                      if (summary.ok() && db < keyspace.databases() &&
                           summary->newest.stamp > store.databases().flush_stamp(db)) {
                         listed += summary->listed;
                       }
@@ -110,15 +117,6 @@ Result<uint64_t> Keyspace::listed_parts() {
                     });
   if (!store.rows().ok()) return store.rows().outcome();
   return listed;
-}
-
-Status Keyspace::settle_lost_parts(uint16_t slot) {
-  if (!shared_.parts.any) return {};
-  Tick tick(*this);
-  tick.begin_command(0, ReadTier::kDisk);
-  tick.begin_write();
-  Parts::rebuild(tick.store_to_write(), slot);
-  return tick.error().ok() ? tick.commit() : tick.error();
 }
 
 }  // namespace syntropy

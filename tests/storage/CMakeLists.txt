@@ -48,5 +48,6 @@ syntropy_test(
 set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc engine/memtable_list_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc
                             engine/rocks_power_test.cc keyspace/row_cache_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_keyspace)
-syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc LINK memory_engine syntropy_keyspace)
+syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
+syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
+              LINK memory_engine syntropy_upkeep)

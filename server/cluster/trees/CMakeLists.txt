@@ -13,6 +13,6 @@ syntropy_library(
           tree_rows.cc
           verify_rows.cc
           value_exchange.cc
-  LINK syntropy_system syntropy_merkle syntropy_keyspace fmt::fmt spdlog::spdlog syntropy::xxhash
+  LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_trees 6)

@@ -10,6 +10,7 @@
 #include "storage/merge/log_applier.h"
 #include "storage/row/counter.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/mending.h"
 
 namespace syntropy {
 namespace {
@@ -77,7 +78,7 @@ Status RowTrees::adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> thei
                              return true;
                            });
   for (const ReconcileRow& row : purged) {
-    if (done.ok()) done = keyspace_.mend_row(row.key, row.value, std::nullopt);
+    if (done.ok()) done = mend_row(keyspace_, row.key, row.value, std::nullopt);
   }
   if (!done.ok()) return done;
   // It has become the writer meanwhile: what is missing may be on a replica.
@@ -96,7 +97,7 @@ Status RowTrees::settle_adopted() {
     adopted = adopted_;
   }
   if (adopted.empty()) return {};
-  Status settled = keyspace_.settle_lost_expiries([&](std::string_view row_key) {
+  Status settled = settle_lost_expiries(keyspace_, [&](std::string_view row_key) {
     const Result<RowKeyView> key = decode_row_key(row_key);
     if (!key.ok()) return false;
     const uint64_t position = row_position(key->slot, key->hash);
@@ -107,11 +108,11 @@ Status RowTrees::settle_adopted() {
   for (const auto& [first, end] : adopted) slots.insert(slot_of_position(first));
   int64_t more_keys = 0;
   for (const uint16_t slot : slots) {
-    if (settled.ok()) settled = keyspace_.settle_lost_parts(slot);
+    if (settled.ok()) settled = settle_lost_parts(keyspace_, slot);
     if (settled.ok()) settled = read_slots({slot, slot}, &more_keys);
   }
   // Only a node of a cluster follows by a log, and it has one database.
-  if (settled.ok()) settled = keyspace_.correct_counts(0, more_keys, 0);
+  if (settled.ok()) settled = correct_counts(keyspace_, 0, more_keys, 0);
   if (!settled.ok()) return settled;
   {
     const std::lock_guard one(read_mutex_);

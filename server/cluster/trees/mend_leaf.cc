@@ -11,6 +11,7 @@
 #include "server/cluster/trees/row_trees.h"
 #include "storage/row/merge.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/mending.h"
 
 namespace syntropy {
 namespace {
@@ -142,7 +143,7 @@ Result<bool> put_back(Keyspace& keyspace, const RowCoverage& coverage, const std
   }
   std::optional<std::string_view> value;
   if (version != nullptr) value = version->bytes;
-  const Status written = keyspace.mend_row(row_key, present, value);
+  const Status written = mend_row(keyspace, row_key, present, value);
   if (written.is(StatusCode::kUnavailable)) return false;
   if (!written.ok()) return written;
   return true;

@@ -4,6 +4,7 @@
 
 #include "server/cluster/trees/row_trees.h"
 #include "storage/keyspace/large/part_check.h"
+#include "storage/upkeep/mending.h"
 
 namespace syntropy {
 namespace {
@@ -90,7 +91,7 @@ Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range,
     const bool rows_agree = judged.slots.empty() || judged.slots.back() != slot;
     if (rows_agree && (marks->keys[i] != leaves.keys[i] || miscounted.contains(slot))) {
       // If that fails, the next verification finds the slot again.
-      if (miscounted.contains(slot)) (void)keyspace_.settle_lost_parts(slot);
+      if (miscounted.contains(slot)) (void)settle_lost_parts(keyspace_, slot);
       judged.slots.push_back(slot);
       count_anew(slot);
     }
@@ -124,7 +125,7 @@ Status RowTrees::mend(const std::string& row_key, std::string_view row_value) {
   if (!missed || (read.ok() && bytes == row_value)) {
     return Status::invalid_argument("no such row is missed here");
   }
-  return keyspace_.mend_row(row_key, read.ok() ? std::optional(bytes) : std::nullopt, row_value);
+  return mend_row(keyspace_, row_key, read.ok() ? std::optional(bytes) : std::nullopt, row_value);
 }
 
 // Rows at the positions of `elements` are rotten if their own element is among these: the tree

@@ -13,6 +13,7 @@
 #include "storage/engine/durability.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/eviction.h"
 
 namespace syntropy {
@@ -94,7 +95,7 @@ bool Evictor::run_round(const ServerContext& server) {
 // Keys that have expired go before any that hasn't.
 Result<uint64_t> Evictor::remove_some(const EvictionTerms& terms) {
   if (sizes_.keys(true) != 0) {
-    Result<uint64_t> expired = keyspace_.expire_due(terms.now_ms, kExpiredPerStep);
+    Result<uint64_t> expired = expire_due(keyspace_, terms.now_ms, kExpiredPerStep);
     if (!expired.ok() || *expired >= kExpiredPerStep) return expired;
   }
   Result<uint64_t> evicted = evict_some(keyspace_, terms, random_);

@@ -5,6 +5,7 @@
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/part_records.h"
+#include "storage/upkeep/active_expiry.h"
 #include "tests/server/commands/command_fixture.h"
 #include "tests/support/engine_helpers.h"
 
@@ -36,7 +37,7 @@ class FieldExpiry : public CommandFixture,
     told_.clear();
     advance_ms(ms);
     // One by one: a step of the timer may end anywhere.
-    while (*keyspace.expire_due(now_ms(), 1) != 0) {
+    while (*expire_due(keyspace, now_ms(), 1) != 0) {
     }
     return told_;
   }

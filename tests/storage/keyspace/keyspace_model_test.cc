@@ -11,6 +11,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
 #include "storage/row/counter.h"
+#include "storage/upkeep/active_expiry.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 
@@ -88,7 +89,7 @@ class KeyspaceRun {
 
   void expire() {
     for (Result<uint64_t> drained = uint64_t{1}; drained.ok() && *drained != 0;) {
-      drained = keyspace_->expire_due(now(), 100);
+      drained = expire_due(*keyspace_, now(), 100);
       ASSERT_TRUE(drained.ok()) << drained.status().message();
     }
     forget_expired(model_);

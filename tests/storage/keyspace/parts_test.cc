@@ -12,6 +12,7 @@
 #include "storage/types/set.h"
 #include "storage/types/string_reader.h"
 #include "storage/upkeep/derived_records.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "tests/storage/merge/merging_node.h"
 
 namespace syntropy {
@@ -74,7 +75,8 @@ void exchange(MergingNode& a, MergingNode& b) {
 /// One pass of whatever removes dead rows from such a store.
 void tidy_up(MergingNode& node) {
   Keyspace& keyspace = node.keyspace();
-  while (*keyspace.sweep_parts()) {
+  PartSweeper sweeper(keyspace);
+  while (*sweeper.step()) {
   }
   if (keyspace.covers_dead_rows()) {
     keyspace.refresh_clock();

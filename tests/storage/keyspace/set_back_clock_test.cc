@@ -12,6 +12,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/upkeep/active_expiry.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
@@ -87,7 +88,7 @@ class ClockedStore {
   /// The timer's work.
   void expire() {
     for (Result<uint64_t> drained = uint64_t{1}; *drained != 0;) {
-      drained = keyspace_->expire_due(clock_.wall_ms(), 10);
+      drained = expire_due(*keyspace_, clock_.wall_ms(), 10);
       ASSERT_TRUE(drained.ok()) << drained.status().message();
     }
   }

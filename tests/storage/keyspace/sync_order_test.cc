@@ -12,6 +12,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/tick.h"
+#include "storage/upkeep/active_expiry.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/hooked_engine.h"
 #include "tests/support/manual_clock.h"
@@ -212,7 +213,7 @@ TEST(SyncOrder, RowsThatExpireDuringTheSyncAreSettledByTheNextOne) {
   store.put(0, "three", 30);
   const auto expire_one = [&] {
     store.clock.advance_ms(11);
-    EXPECT_EQ(*store.keyspace->expire_due(store.clock.wall_ms(), 10), 1u);
+    EXPECT_EQ(*expire_due(*store.keyspace, store.clock.wall_ms(), 10), 1u);
   };
   expire_one();
   expire_one();

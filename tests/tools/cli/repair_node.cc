@@ -10,6 +10,8 @@
 #include "storage/types/collection_reader.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/string_reader.h"
+#include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "tools/cli/verify/store_check.h"
 
 namespace syntropy::testing {
@@ -122,7 +124,7 @@ void RepairNode::flush() {
 }
 
 void RepairNode::purge() {
-  EXPECT_TRUE(keyspace_->expire_due(clock_.wall_ms(), UINT32_MAX).ok());
+  EXPECT_TRUE(expire_due(*keyspace_, clock_.wall_ms(), UINT32_MAX).ok());
   if (keyspace_->covers_dead_rows()) {
     const HlcStamp proved = keyspace_->latest_stamp();
     const std::map<std::string, std::string> all = rows();
@@ -134,7 +136,8 @@ void RepairNode::purge() {
       }
     });
   }
-  for (int step = 0; step < 10 && *keyspace_->sweep_parts();) ++step;
+  PartSweeper sweeper(*keyspace_);
+  for (int step = 0; step < 10 && *sweeper.step();) ++step;
   EXPECT_TRUE(keyspace_->settle_purge().ok());
   const auto batch = engine_.new_batch();
   const auto record = engine_.iterate({}, {}, nullptr);

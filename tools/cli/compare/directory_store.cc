@@ -156,7 +156,7 @@ Status DirectoryStore::lead() {
 }
 
 // What a running node has dropped must not seem to be there: dead rows count in replicated stores
-// alone, where they are the same whether they were drained or not. Keyspace::expire_due() would also
+// alone, where they are the same whether they were drained or not. expire_due() would also
 // write rows, and not all engines here keep them.
 Status DirectoryStore::drain_expired() {
   if (keyspace_->covers_dead_rows()) return {};

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "storage/upkeep/discard.h"
 #include "tests/server/cluster/trees/tree_node.h"
 #include "tests/support/engine_helpers.h"
 
@@ -178,7 +179,7 @@ TEST_P(RowTreesOf, AreMadeAnewWhenTheJournalHasAHole) {
 
 TEST_P(RowTreesOf, AreEmptyWhenRowsAreDiscarded) {
   for (int i = 0; i < 100; ++i) node_.put("key" + std::to_string(i), "value");
-  ASSERT_TRUE(node_.keyspace().discard_rows().ok());
+  ASSERT_TRUE(discard_rows(node_.keyspace()).ok());
   EXPECT_EQ(node_.expect_right(), 0u);
   node_.put("key", "value");
   node_.crash();

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/row/part.h"
+#include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "storage/upkeep/size_census.h"
 #include "tests/storage/merge/merging_node.h"
 
@@ -61,7 +63,7 @@ void change_something(Tick& tick, Random& random) {
 void check_ledger(MergingNode& node, SizeCensus& census) {
   while (*census.advance(100)) continue;
   Keyspace& keyspace = node.keyspace();
-  ASSERT_TRUE(keyspace.expire_due(node.clock().wall_ms(), 1000).ok());
+  ASSERT_TRUE(expire_due(keyspace, node.clock().wall_ms(), 1000).ok());
   ASSERT_EQ(ledger_of(node).bytes(), bytes_of_living_rows(node));
   ASSERT_EQ(ledger_of(node).keys(false), keyspace.key_count(0) + keyspace.key_count(1));
   ASSERT_EQ(ledger_of(node).keys(true), keyspace.expiring_count(0) + keyspace.expiring_count(1));
@@ -74,6 +76,7 @@ TEST(SizeLedger, FollowsRandomWritesWhileItCountsAndOnAReplica) {
     MergingNode node(1, kSoonInParts, replicated);
     MergingNode replica(100, kSoonInParts);
     SizeCensus census(node.keyspace());
+    PartSweeper sweeper(node.keyspace());
     SizeCensus replicas_census(replica.keyspace());
     ledger_of(node).set_wanted(true);
     ledger_of(replica).set_wanted(true);
@@ -84,7 +87,7 @@ TEST(SizeLedger, FollowsRandomWritesWhileItCountsAndOnAReplica) {
       });
       if (replicated) replica.merge(change);
       for (MergingNode* one : {&node, &replica}) one->clock().advance_ms(2);
-      ASSERT_TRUE(!random.one_in(10) || node.keyspace().sweep_parts().ok());
+      ASSERT_TRUE(!random.one_in(10) || sweeper.step().ok());
       if (step % 80 == 0) ledger_of(node).count_again();
       for (int i = 0; i < 8; ++i) ASSERT_TRUE(census.advance(1).ok());
       if (ledger_of(node).state() != SizeLedger::State::kComplete || step % 3 != 0) continue;

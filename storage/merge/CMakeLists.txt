@@ -1,0 +1,17 @@
+# Brings the rows of other nodes into a keyspace.
+syntropy_library(
+  syntropy_merge
+  SOURCES log_applier.cc
+          purge_scan.cc
+          row_merger.cc
+          row_merger_parts.cc
+          row_merger_purge.cc
+          stream_merge.cc
+          copy_version.cc
+          element_merger.cc
+          value_image.cc
+          value_merger.cc
+  LINK syntropy_keyspace
+  PRECOMPILED precompiled_hot)
+syntropy_lump(syntropy_merge 12)
+target_compile_definitions(syntropy_merge PRIVATE XXH_INLINE_ALL)

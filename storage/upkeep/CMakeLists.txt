@@ -1,0 +1,18 @@
+# The jobs that keep a keyspace in order.
+syntropy_library(
+  syntropy_upkeep
+  SOURCES active_expiry.cc
+          derived_records.cc
+          discard.cc
+          eviction.cc
+          mending.cc
+          part_sweeper.cc
+          size_census.cc
+          keyspace_shims.cc
+  LINK syntropy_merge
+  PRECOMPILED precompiled_hot)
+syntropy_lump(syntropy_upkeep 12)
+target_compile_definitions(syntropy_upkeep PRIVATE XXH_INLINE_ALL)
+
+# For targets that have yet to name syntropy_upkeep themselves.
+target_link_libraries(syntropy_keyspace INTERFACE syntropy_upkeep)

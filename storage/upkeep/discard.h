@@ -1,0 +1,17 @@
+// Discarding: a store forgets all its rows, as if they had never been here. This is not a deletion, of
+// which other nodes would hear. It is for a node that is about to follow a primary with unrelated data.
+//
+// Thread safety: nothing else may read or write the keyspace meanwhile.
+#pragma once
+
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+class Keyspace;
+
+/// Removes all rows for good, with their flush stamps, purge watermark, counts and expiry. Durable as
+/// any write. After an error of the engine, or a crash, some rows are left: call it again.
+Status discard_rows(Keyspace& keyspace);
+
+}  // namespace syntropy

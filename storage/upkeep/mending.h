@@ -1,0 +1,40 @@
+// Mending: puts right what a damaged disk has taken. That is single rows, and what rows that are lost for
+// good have left in the expiry index, the part records and the counts. The trees of sums say which rows
+// these are (docs/merkle.md).
+//
+// Errors are the engine's, unless a function names others. The caller makes the changes durable.
+//
+// Thread safety: any thread that may wait for the disk and doesn't hold the keyspace's lock.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+class Keyspace;
+
+/// Replaces `present`, which is what the disk has made of a row, by `value`, which is what was written.
+/// For both, nullopt means no row. This is no commit, because counts, index, log and trees account for
+/// `value` already. kUnavailable if the store no longer holds `present`.
+Status mend_row(Keyspace& keyspace, const std::string& row_key,
+                const std::optional<std::string>& present, std::optional<std::string_view> value);
+
+/// A replica may replace or purge a row that it can't read (TickRows::load()), which leaves the row's
+/// record in the expiry index. Removes such records where `was_lost`, and recounts the expiring keys.
+/// Reads the whole index.
+Status settle_lost_expiries(Keyspace& keyspace,
+                            const std::function<bool(std::string_view row_key)>& was_lost);
+
+/// Rebuilds the part records of a slot from its rows.
+Status settle_lost_parts(Keyspace& keyspace, uint16_t slot);
+
+/// Adds to the counts of a physical database. The numbers may be negative.
+Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t expiring);
+
+}  // namespace syntropy
