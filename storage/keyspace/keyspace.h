@@ -171,7 +171,16 @@ class Keyspace {
   KeyspaceStats stats() const;
   void set_row_cache_bytes(size_t bytes) { shared_.cache.set_capacity(bytes); }
   Engine& engine() { return shared_.engine; }
-  /// For ticks.
+  Clock& clock() const { return shared_.clock; }
+  FormatGate& formats() { return shared_.formats; }
+  SizeLedger& sizes() { return *shared_.sizes; }
+  KeyUses& uses() { return *shared_.uses; }
+  /// Whether the store has ever held a value in parts.
+  bool may_have_parts() const { return shared_.parts.any; }
+  /// Grows when a library of functions changes. Odd while that change is uncommitted.
+  uint64_t library_epoch() const { return shared_.databases.library_epoch; }
+
+  /// For storage/ alone.
   SharedState& shared() { return shared_; }
 
   // For callers that have yet to call storage/upkeep/ themselves.

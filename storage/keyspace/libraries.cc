@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "storage/keyspace/tick.h"
 #include "storage/row/library_row.h"
 
 namespace syntropy {
@@ -14,6 +15,16 @@ void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit) {
   rows.walk(begin, end, [&](std::string_view key, std::string_view value) {
     return !is_library_row(key) || visit(key, value);
   });
+}
+
+void walk_library_rows(Tick& tick, const TickRows::Visitor& visit) {
+  walk_library_rows(tick.store().rows(), visit);
+}
+
+std::vector<StoredLibrary> read_libraries(Tick& tick) {
+  TickRows& rows = tick.store().rows();
+  if (tick.has_writes()) rows.note_uncommitted();
+  return read_libraries(rows);
 }
 
 std::vector<StoredLibrary> read_libraries(TickRows& rows) {
@@ -31,6 +42,11 @@ std::vector<StoredLibrary> read_libraries(TickRows& rows) {
   std::sort(libraries.begin(), libraries.end(),
             [](const StoredLibrary& a, const StoredLibrary& b) { return a.version < b.version; });
   return libraries;
+}
+
+Status write_library(Tick& tick, std::string_view name, std::optional<std::string_view> code) {
+  TickStore& store = tick.store_to_write();
+  return write_library(store, name, code);
 }
 
 Status write_library(TickStore& store, std::string_view name,

@@ -13,6 +13,8 @@
 
 namespace syntropy {
 
+class Tick;
+
 struct StoredLibrary {
   std::string name;
   std::string code;
@@ -20,12 +22,17 @@ struct StoredLibrary {
 };
 
 /// Those that aren't deleted, the oldest first. Needs no lock.
-std::vector<StoredLibrary> read_libraries(TickRows& rows);
+std::vector<StoredLibrary> read_libraries(Tick& tick);
 /// Shows their rows, with the tombstones.
+void walk_library_rows(Tick& tick, const TickRows::Visitor& visit);
 void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit);
 
 /// Stores the code; nullopt deletes it. Needs the lock exclusively. kInvalidArgument if clients
 /// have so many databases that none is left for libraries.
+Status write_library(Tick& tick, std::string_view name, std::optional<std::string_view> code);
+
+// For callers that have yet to pass their tick.
+std::vector<StoredLibrary> read_libraries(TickRows& rows);
 Status write_library(TickStore& store, std::string_view name, std::optional<std::string_view> code);
 
 }  // namespace syntropy

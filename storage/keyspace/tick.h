@@ -108,6 +108,8 @@ class Tick {
   const std::vector<std::string>& misses() const { return rows_.misses(); }
   /// The first engine error that the current command met (a read that failed); ok otherwise.
   const Status& error() const { return rows_.error(); }
+  /// Sets error(), so that the current command is rolled back.
+  void fail(Status error) { rows_.fail(std::move(error)); }
   /// True when the current command read or wrote what isn't committed yet: rows, counts, databases.
   bool touched_uncommitted() const { return rows_.touched_uncommitted(); }
 
@@ -123,6 +125,11 @@ class Tick {
   void set_touching(bool touching) {
     touching_ = touching;
     last_touched_ = 0;
+  }
+
+  /// The client's number of a physical database. nullopt: clients don't see that database.
+  std::optional<uint16_t> logical_database(uint16_t physical_db) const {
+    return databases_.logical(physical_db);
   }
 
   /// The command is about to read so many parts. If they are many, no writer must wait for it: a
@@ -226,7 +233,7 @@ class Tick {
   KeyChanges& key_changes() { return store_.changes(); }
   bool wants_events() const { return shared_.interest.in_events != 0; }
 
-  /// For the rest of storage/.
+  /// For storage/ alone.
   TickStore& store() { return store_; }
   TickStore& store_to_write() {
     assert(lock_ == Lock::kExclusive);

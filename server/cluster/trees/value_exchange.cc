@@ -172,7 +172,7 @@ Result<std::string> serve_keys(Keyspace& keyspace, MessageReader& in) {
   const uint64_t cursor = in.number((uint64_t{kSlotCount} << 32) - 1);
   if (!in.is_done() || db >= keyspace.databases()) return bad_message();
   Tick tick(keyspace);
-  tick.begin_command(keyspace.shared().clock.wall_ms(), ReadTier::kDisk);
+  tick.begin_command(keyspace.clock().wall_ms(), ReadTier::kDisk);
   uint64_t count = 0;
   std::string keys;
   const ScanPosition from{static_cast<uint16_t>(cursor >> 32), static_cast<uint32_t>(cursor)};
@@ -198,7 +198,7 @@ Result<std::string> serve_queries(Keyspace& keyspace, MessageReader& in,
        answered < count && rows < kReplyRows && bytes < kReplyBytes; ++answered) {
     const ValueQuery query = decode_query(in);
     if (!in.ok()) return bad_message();
-    const Result<ValueImage> image = read_image(tick, query, keyspace.shared().clock.wall_ms());
+    const Result<ValueImage> image = read_image(tick, query, keyspace.clock().wall_ms());
     if (!image.ok()) return image.status();
     encode(*image, &items);
     rows += 1 + image->elements.size();
@@ -221,7 +221,7 @@ Result<std::string> serve_merge(Keyspace& keyspace, MessageReader& in,
     for (uint64_t count = in.number(); count != 0; --count) {
       const ValueImage image = decode_image(in);
       if (!in.ok()) break;
-      tick.begin_command(keyspace.shared().clock.wall_ms(), ReadTier::kDisk);
+      tick.begin_command(keyspace.clock().wall_ms(), ReadTier::kDisk);
       const Result<ValueChange> change = merger.merge(image);
       if (!change.ok()) return change.status();
       changes.push_back(static_cast<char>(*change));

@@ -78,7 +78,7 @@ Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range,
   if (!marks.ok()) return marks.status();
   verdict.rows = marks->rows;
   std::set<uint16_t> miscounted;
-  if (keyspace_.shared().parts.any) {
+  if (keyspace_.may_have_parts()) {
     const Status read = check_parts(
         rows.coverage, range.first, range.last,
         [&](const PartOwner& owner, const std::string&) { miscounted.insert(slot_of(owner.key)); });

@@ -109,7 +109,7 @@ void reconcile_begin_command(Call& call) {
   ReconcileConversation* const conversation = conversation_of(call);
   if (conversation == nullptr) return;
   ReconcileOptions options;
-  options.tagged_fetches = call.server.keyspace.shared().parts.any;
+  options.tagged_fetches = call.server.keyspace.may_have_parts();
   const std::string_view direction = call.args[2];
   options.pull = equals_ignoring_case(direction, "pull") || equals_ignoring_case(direction, "both");
   options.push = equals_ignoring_case(direction, "push") || equals_ignoring_case(direction, "both");
@@ -141,7 +141,7 @@ void reconcile_verify_command(Call& call) {
   const Result<RowTrees::Verdict> verdict = trees->verify(*range);
   if (!verdict.ok()) return reply_status(call, verdict.status());
   std::vector<std::string> broken;
-  if (call.server.keyspace.shared().parts.any) {
+  if (call.server.keyspace.may_have_parts()) {
     const ReadAroundDamage around;
     const FrozenRows rows = call.server.keyspace.freeze([](uint64_t) {});
     const Status read =

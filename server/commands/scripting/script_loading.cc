@@ -74,10 +74,6 @@ std::shared_ptr<const Library> reload(const ServerContext& server, const StoredL
   return library;
 }
 
-uint64_t library_epoch(const ServerContext& server) {
-  return server.keyspace.shared().databases.library_epoch;
-}
-
 }  // namespace
 
 Result<std::shared_ptr<const Script>> load_script(const ServerContext& server,
@@ -115,7 +111,7 @@ Result<std::shared_ptr<const Library>> load_library(const Call& call, std::strin
 
 std::shared_ptr<const LibrarySet> cached_libraries(const ServerContext& server) {
   std::shared_ptr<const LibrarySet> last = server.scripting->last_libraries();
-  if (last->epoch % 2 != 0 || last->epoch != library_epoch(server)) return nullptr;
+  if (last->epoch % 2 != 0 || last->epoch != server.keyspace.library_epoch()) return nullptr;
   return last;
 }
 
@@ -123,9 +119,8 @@ std::shared_ptr<const LibrarySet> current_libraries(const ServerContext& server,
   if (auto cached = cached_libraries(server)) return cached;
   const std::shared_ptr<const LibrarySet> last = server.scripting->last_libraries();
   const auto current = std::make_shared<LibrarySet>();
-  current->epoch = library_epoch(server);
-  if (tick.has_writes()) tick.store().rows().note_uncommitted();
-  for (const StoredLibrary& stored : read_libraries(tick.store().rows())) {
+  current->epoch = server.keyspace.library_epoch();
+  for (const StoredLibrary& stored : read_libraries(tick)) {
     const std::shared_ptr<const Library> known = last->find_library(stored.name);
     const bool is_same = known && known->code == stored.code && !known->functions.empty();
     // After a partition two libraries may have a function of one name. The newer one wins.
@@ -136,14 +131,13 @@ std::shared_ptr<const LibrarySet> current_libraries(const ServerContext& server,
 }
 
 Status store_libraries(Call& call, const LibrarySet& before, LibrarySet after) {
-  TickStore& store = call.tick.store_to_write();
   Status written;
   for (const auto& [name, library] : before.libraries()) {
-    if (written.ok() && !after.find_library(name)) written = write_library(store, name, {});
+    if (written.ok() && !after.find_library(name)) written = write_library(call.tick, name, {});
   }
   for (const auto& [name, library] : after.libraries()) {
     if (written.ok() && before.find_library(name) != library) {
-      written = write_library(store, name, library->code);
+      written = write_library(call.tick, name, library->code);
     }
   }
   if (!written.ok()) return as_reply(written);

@@ -115,7 +115,7 @@ class ScriptRun final : public ScriptHost {
   bool goes_on() override {
     if (attempt_.mode != Mode::kTentative && gate_.is_shut_down()) {
       why_ = "ERR Script was rolled back because the server is shutting down.";
-      call_.tick.store().rows().fail(Status::unavailable(std::string(why_)));  // its MULTI too
+      call_.tick.fail(Status::unavailable(std::string(why_)));  // its MULTI too
     } else if (attempt_.mode == Mode::kFinal && gate_.is_killed()) {
       why_ = "ERR Script killed by user with SCRIPT KILL...";
     }

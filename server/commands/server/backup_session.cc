@@ -95,7 +95,7 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
   });
   if (!served.ok()) return served;
   tick.read_from(*session->rows_.snapshot, 0);
-  walk_library_rows(tick.store().rows(), [&](std::string_view key, std::string_view value) {
+  walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
     put_backup_row(&start.items, key, unless_tombstone(value));
     return true;
   });

@@ -66,14 +66,14 @@ void info_script_memory(const Call& call, InfoSection& out) {
 void info_limits(const Call& call, InfoSection& out) {
   constexpr std::string_view kStates[] = {"off", "counting", "complete"};
   const auto config = call.server.config.current();
-  const SharedState& store = call.server.keyspace.shared();
-  const SizeLedger::State state = store.sizes->state();
+  Keyspace& keyspace = call.server.keyspace;
+  const SizeLedger::State state = keyspace.sizes().state();
   out.bytes("maxmemory", config->storage.max_memory.resolve(config->storage.memory_bytes));
   out.field("maxmemory_policy", kEvictionPolicyNames[static_cast<size_t>(config->eviction.policy)]);
   out.field("stored_bytes_status", kStates[static_cast<size_t>(state)]);
-  if (state != SizeLedger::State::kOff) out.bytes("stored_bytes", store.sizes->bytes());
+  if (state != SizeLedger::State::kOff) out.bytes("stored_bytes", keyspace.sizes().bytes());
   out.bytes("stored_bytes_limit", config->stored_bytes_limit());
-  out.field("mem_key_uses", store.uses->bytes());
+  out.field("mem_key_uses", keyspace.uses().bytes());
 }
 
 }  // namespace

@@ -57,8 +57,8 @@ std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace) {
 }
 
 Evictor::Evictor(Keyspace& keyspace)
-    : keyspace_(keyspace), sizes_(*keyspace.shared().sizes), census_(keyspace) {
-  keyspace.shared().uses->grow(0, 0);
+    : keyspace_(keyspace), sizes_(keyspace.sizes()), census_(keyspace) {
+  keyspace.uses().grow(0, 0);
 }
 
 void Evictor::configure(const Config& config) {
@@ -68,7 +68,7 @@ void Evictor::configure(const Config& config) {
   policy_ = eviction.policy;
   found_nothing_ = false;
   sizes_.set_wanted(limit != 0 || eviction.policy != EvictionPolicy::kNone);
-  keyspace_.shared().uses->configure(
+  keyspace_.uses().configure(
       {is_lfu(eviction.policy), eviction.lfu_log_factor, eviction.lfu_decay_minutes});
 }
 
@@ -149,7 +149,7 @@ bool Evictor::tend(const ServerContext& server) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   // Where nothing is evicted, only OBJECT asks for the table.
   const uint64_t share = policy_ == EvictionPolicy::kNone ? 128 : 16;
-  keyspace_.shared().uses->grow(keys, server.config.current()->storage.memory().all() / share);
+  keyspace_.uses().grow(keys, server.config.current()->storage.memory().all() / share);
   return run_round(server);
 }
 

@@ -26,7 +26,7 @@ Result<std::unique_ptr<DirectorySide>> DirectorySide::open(const std::string& di
 
 Result<ReconcileSide::Step> DirectorySide::begin(const SlotRanges& slots) {
   ReconcileOptions options;
-  options.tagged_fetches = store_->keyspace().shared().parts.any;
+  options.tagged_fetches = store_->keyspace().may_have_parts();
   options.slots = slots;
   return conversation_.begin(options);
 }

@@ -14,7 +14,7 @@ class EvictorTest : public ::testing::Test {
  protected:
   std::string say(const std::string& line) { return node_.exchange(session_, line + "\r\n"); }
   Evictor& evictor() { return *node_.context.evictor; }
-  uint64_t stored() { return node_.keyspace->shared().sizes->bytes(); }
+  uint64_t stored() { return node_.keyspace->sizes().bytes(); }
 
   void configure(const std::string& pairs) {
     ASSERT_EQ(say("CONFIG SET " + pairs), kOk);

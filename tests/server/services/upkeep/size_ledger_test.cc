@@ -14,7 +14,7 @@ namespace {
 
 constexpr PartLimits kSoonInParts{.elements = 3, .string_bytes = 4000};
 
-SizeLedger& ledger_of(MergingNode& node) { return *node.keyspace().shared().sizes; }
+SizeLedger& ledger_of(MergingNode& node) { return node.keyspace().sizes(); }
 
 // By what a client sees, without the summaries of parts.
 uint64_t bytes_of_living_rows(MergingNode& node) {
