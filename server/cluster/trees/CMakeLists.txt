@@ -11,7 +11,7 @@ syntropy_library(
           tree_file.cc
           tree_journal.cc
           tree_rows.cc
-          verify_rows.cc
+          tree_verifier.cc
           value_exchange.cc
   LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
