@@ -86,7 +86,7 @@ std::vector<std::string> shard_peers(const Cluster& cluster) {
 }
 
 Result<std::vector<ReconcileRow>> fetch_leaf(ProxyPool& pool, const std::string& peer,
-                                             const RowTrees::Leaf& leaf) {
+                                             const TreeLeaf& leaf) {
   const auto listed =
       ask<ListReply>(pool, peer, ListRequest{leaf.level, /*checks=*/false, {leaf.index}});
   if (!listed.ok()) return listed.status();

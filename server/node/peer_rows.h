@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "merkle/reconcile_message.h"
-#include "server/cluster/trees/row_trees.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -21,6 +21,6 @@ std::vector<std::string> shard_peers(const Cluster& cluster);
 
 /// All rows that the node has in the leaf. kUnavailable: it doesn't answer, or cannot read them.
 Result<std::vector<ReconcileRow>> fetch_leaf(ProxyPool& pool, const std::string& peer,
-                                             const RowTrees::Leaf& leaf);
+                                             const TreeLeaf& leaf);
 
 }  // namespace syntropy

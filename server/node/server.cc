@@ -243,7 +243,7 @@ void Server::make_services() {
       *engine_, trees_.get(),
       StoreMender::Peers{
           [this] { return proxy_ ? shard_peers(cluster_->cluster()) : std::vector<std::string>(); },
-          [this](const std::string& peer, const RowTrees::Leaf& leaf) {
+          [this](const std::string& peer, const TreeLeaf& leaf) {
             return fetch_leaf(*proxy_, peer, leaf);
           }});
   workers_ = std::make_unique<Workers>(*stats_, io_threads, workers);

@@ -35,7 +35,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   if (read.is(StatusCode::kNotFound)) return RowRef();
   // What this node follows says for itself which rows there are, so it goes on where a file is
   // damaged. The row that is replaced there stays in the trees and the counts until the file is mended
-  // (RowTrees::mend_leaf()).
+  // (TreeVerifier::mend_leaf()).
   if (read.is(StatusCode::kCorruption) && follows_log_ && is_row_key(row_key)) return RowRef();
   *known = false;
   if (read.is(StatusCode::kIncomplete)) {

@@ -1,8 +1,7 @@
 # The trees of a store, always ready.
 syntropy_library(
   syntropy_trees
-  SOURCES adopt_leaf.cc
-          covered_rows.cc
+  SOURCES covered_rows.cc
           mend_leaf.cc
           reconcile_conversation.cc
           row_trees.cc
@@ -13,6 +12,7 @@ syntropy_library(
           tree_rows.cc
           tree_verifier.cc
           value_exchange.cc
+          slot_marks.cc
   LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_trees 6)

@@ -1,4 +1,4 @@
-// Getting back what the disk has lost of a leaf: RowTrees::mend_leaf().
+// Getting back what the disk has lost of a leaf: TreeVerifier::mend_leaf().
 //
 // A damaged block takes all rows of some leaves with it, more than their sums can name. So it is
 // guessed which rows the leaf had, from those that are left here and those of another node, and the
@@ -9,6 +9,7 @@
 
 #include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/row/merge.h"
 #include "storage/row/row.h"
 #include "storage/upkeep/mending.h"
@@ -51,7 +52,7 @@ struct Solution {
 
 // Nullopt: more is wrong with the guess than sums can name.
 std::optional<std::vector<uint64_t>> find_exceptions(const Summary& leaf, const Summary& guessed,
-                                                     const RowTrees::Leaf& at) {
+                                                     const TreeLeaf& at) {
   std::vector<uint64_t> exceptions;
   Sketch difference = guessed.sketch;
   difference ^= leaf.sketch;
@@ -72,7 +73,7 @@ bool take(std::vector<uint64_t>* elements, const Copy* version) {
 }
 
 std::optional<Solution> solve(const Rows& rows, Guess guess, const Summary& leaf,
-                              const RowTrees::Leaf& at) {
+                              const TreeLeaf& at) {
   Summary guessed;
   for (const auto& [key, row] : rows) {
     const Copy* const version = likely(row, guess);
@@ -98,7 +99,7 @@ std::optional<Solution> solve(const Rows& rows, Guess guess, const Summary& leaf
   return solution;
 }
 
-std::optional<Solution> solve(const Rows& rows, const Summary& leaf, const RowTrees::Leaf& at) {
+std::optional<Solution> solve(const Rows& rows, const Summary& leaf, const TreeLeaf& at) {
   std::optional<Solution> best;
   for (const Guess guess : {Guess::kOurs, Guess::kNewest, Guess::kTheirs, Guess::kAsThere}) {
     std::optional<Solution> solution = solve(rows, guess, leaf, at);
@@ -151,30 +152,21 @@ Result<bool> put_back(Keyspace& keyspace, const RowCoverage& coverage, const std
 
 }  // namespace
 
-std::optional<Summary> RowTrees::leaf_sum(const Leaf& leaf) const {
-  const uint16_t slot = slot_of_position(first_position(leaf.level, leaf.index));
-  const std::span<const Summary> leaves = tree_->leaves(slot);
-  if (stale_[slot] || leaves.size() != size_t{1} << (leaf.level - kSlotLevel)) return std::nullopt;
-  return leaves[leaf.index & (leaves.size() - 1)];
-}
-
-Result<RowTrees::Mended> RowTrees::mend_leaf(const Leaf& leaf,
-                                             std::span<const ReconcileRow> theirs) {
+Result<MendedLeaf> TreeVerifier::mend_leaf(const TreeLeaf& leaf,
+                                           std::span<const ReconcileRow> theirs) {
   if (leaf.level < kSlotLevel || leaf.level > kDeepestLevel ||
       leaf.index >= nodes_of_level(leaf.level)) {
     return Status::invalid_argument("there is no such leaf");
   }
-  const std::lock_guard one(read_mutex_);
+  const auto paused = trees_.pause_upkeep();
   const ReadAroundDamage around;
-  std::optional<Summary> sum;
-  const FrozenRows frozen = keyspace_.freeze([&](uint64_t) {
-    const auto lock = catch_up();
-    sum = leaf_sum(leaf);
-  });
-  if (!sum) return Status::unavailable("the trees are being built: try again later");
+  const Result<RowTrees::FrozenLeaf> frozen = trees_.freeze_leaf(leaf);
+  if (!frozen.ok()) return frozen.status();
+  Keyspace& keyspace = trees_.keyspace();
+  const RowCoverage& coverage = frozen->rows.coverage;
 
   Rows rows;
-  const CoveredRows here(keyspace_.engine(), frozen.snapshot.get(), frozen.coverage, databases());
+  const CoveredRows here(keyspace.engine(), coverage.snapshot, coverage, trees_.databases());
   const Status read =
       here.visit(first_position(leaf.level, leaf.index), first_position(leaf.level, leaf.index + 1),
                  [&](const RowMark& mark, std::string_view key, std::string_view value) {
@@ -189,8 +181,8 @@ Result<RowTrees::Mended> RowTrees::mend_leaf(const Leaf& leaf,
     copies.theirs = {*mark, row.value};
     copies.theirs_is_newer = is_newer(row.value, copies.ours.bytes);
   }
-  const std::optional<Solution> solution = solve(rows, *sum, leaf);
-  Mended mended;
+  const std::optional<Solution> solution = solve(rows, frozen->sum, leaf);
+  MendedLeaf mended;
   if (!solution) {
     mended.left = 1;
     return mended;
@@ -201,7 +193,7 @@ Result<RowTrees::Mended> RowTrees::mend_leaf(const Leaf& leaf,
     const bool same = version == nullptr ? ours.mark.element == 0 : version->mark == ours.mark;
     // Where a version is missing, an error is the answer to give, and not an older one, or none.
     if (same || lies_at(solution->missing, row->first)) continue;
-    const Result<bool> written = put_back(keyspace_, frozen.coverage, row->first, ours, version);
+    const Result<bool> written = put_back(keyspace, coverage, row->first, ours, version);
     if (!written.ok()) return written.status();
     mended.rows += *written ? 1 : 0;
   }

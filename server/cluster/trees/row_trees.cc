@@ -24,14 +24,13 @@ constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a f
 constexpr size_t kMostNoted = size_t{1} << 21;
 // Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.
 constexpr size_t kMostSpare = size_t{1} << 16;
+constexpr const char* kBeingBuilt = "the trees are being built: try again later";
 
 RowMark mark_changed(const RowBlock& row) {
   const auto slot = load_be<uint16_t>(row.key().data());
   const auto hash = load_be<uint32_t>(row.key().data() + 2 * sizeof(uint16_t));
   return mark_row(slot, hash, row.digest());
 }
-
-constexpr uint64_t database_bit(uint16_t db) { return uint64_t{1} << (db % 64); }
 
 bool in(const SlotRange& range, const MarkChange& change) {
   const uint16_t slot = change.slot();
@@ -168,6 +167,7 @@ void RowTrees::catch_up(Noted noted) {
 }
 
 void RowTrees::clear(bool stale) {
+  ++clears_;
   tree_ = std::make_unique<Tree>();
   keys_.assign(kSlotCount, 0);
   stale_.assign(kSlotCount, stale);
@@ -314,7 +314,7 @@ Status RowTrees::read_slots(const SlotRange& range, int64_t* more_keys) {
     const std::lock_guard lock(noted_mutex_);
     reading_ = Reading{range, false, {}};
   });
-  const Result<SlotMarks> marks = read_marks(rows, range, nullptr);
+  const Result<SlotMarks> marks = read_slot_marks(rows, range);
   const std::lock_guard lock(tree_mutex_);
   Noted noted;
   Reading since;
@@ -341,8 +341,8 @@ Status RowTrees::read_slots(const SlotRange& range, int64_t* more_keys) {
 
 void RowTrees::apply_marks(const SlotMarks& marks, const Reading& since) {
   for (unsigned slot = since.range.first; slot <= since.range.last; ++slot) {
-    tree_->rebuild(static_cast<uint16_t>(slot), marks.slots[slot - marks.first]);
-    keys_[slot] = marks.keys[slot - marks.first];
+    tree_->rebuild(static_cast<uint16_t>(slot), marks.slots[slot - since.range.first]);
+    keys_[slot] = marks.keys[slot - since.range.first];
     stale_slots_ -= stale_[slot];
     outgrown_slots_ -= outgrown_[slot];
     stale_[slot] = false;
@@ -351,49 +351,6 @@ void RowTrees::apply_marks(const SlotMarks& marks, const Reading& since) {
   for (const MarkChange& change : since.changes) apply(change);
   rebuilt_slots_ += marks.slots.size();
   rows_read_ += marks.rows;
-}
-
-// `names`, if given, takes the keys of rows that can't be read.
-Result<RowTrees::SlotMarks> RowTrees::read_marks(const FrozenRows& rows, const SlotRange& range,
-                                                 Verdict* names) const {
-  SlotMarks marks{range.first, {}, {}, 0, 0};
-  marks.slots.resize(size_t{range.last} - range.first + 1);
-  marks.keys.resize(marks.slots.size());
-  const Status read = visit_marks(
-      rows, range,
-      [&](const RowMark& mark, std::string_view row_key, const RowView& row) {
-        marks.databases |= database_bit(load_be<uint16_t>(row_key.data() + sizeof(uint16_t)));
-        const size_t at = slot_of_position(position_of(mark.element)) - range.first;
-        marks.slots[at].push_back(mark);
-        marks.keys[at] += rows.coverage.counts(row, row_key);
-        ++marks.rows;
-      },
-      [&](std::string_view row_key) {
-        if (names != nullptr) names->rotten.emplace_back(row_key);
-      });
-  if (!read.ok()) return read;
-  return marks;
-}
-
-Status RowTrees::visit_marks(const FrozenRows& rows, const SlotRange& range,
-                             const MarkVisitor& visitor,
-                             const std::function<void(std::string_view)>& unreadable) const {
-  std::string lower;
-  std::string upper;
-  encode_row_position(range.first, 0, 0, &lower);
-  encode_row_position(static_cast<uint16_t>(range.last + 1), 0, 0, &upper);
-  const auto row = keyspace_.engine().iterate(lower, upper, rows.snapshot.get());
-  for (row->seek(lower); row->valid(); row->next()) {
-    const Result<RowKeyView> key = decode_row_key(row->key());
-    const Result<RowView> value = decode_row(row->value());
-    if (!key.ok() || !value.ok()) {
-      unreadable(row->key());
-      continue;
-    }
-    if (!rows.coverage.covers(*key, *value, row->key())) continue;
-    visitor(mark_row(key->slot, key->hash, row->key(), row->value()), row->key(), *value);
-  }
-  return row->status();
 }
 
 Status RowTrees::make_ready() {
@@ -407,6 +364,52 @@ Status RowTrees::make_ready() {
     const Status read = read_slots(*range);
     if (!read.ok()) return read;
   }
+}
+
+// --- for TreeVerifier ----------------------------------------------------------------------------
+
+Result<RowTrees::FrozenLeaves> RowTrees::freeze_leaves(const SlotRange& range) {
+  FrozenLeaves frozen;
+  bool is_stale = false;
+  frozen.rows = keyspace_.freeze([&](uint64_t) {
+    const auto lock = catch_up();
+    for (unsigned slot = range.first; slot <= range.last; ++slot) {
+      const std::span<const Summary> leaves = tree_->leaves(static_cast<uint16_t>(slot));
+      frozen.slots.emplace_back(leaves.begin(), leaves.end());
+      frozen.keys.push_back(keys_[slot]);
+      is_stale = is_stale || stale_[slot];
+    }
+  });
+  if (is_stale) return Status::unavailable(kBeingBuilt);
+  return frozen;
+}
+
+Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
+  const uint16_t slot = slot_of_position(first_position(leaf.level, leaf.index));
+  FrozenLeaf frozen;
+  bool is_there = false;
+  frozen.rows = keyspace_.freeze([&](uint64_t) {
+    const auto lock = catch_up();
+    const std::span<const Summary> leaves = tree_->leaves(slot);
+    is_there = !stale_[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
+    if (is_there) frozen.sum = leaves[leaf.index & (leaves.size() - 1)];
+    frozen.clears = clears_;
+  });
+  if (!is_there) return Status::unavailable(kBeingBuilt);
+  return frozen;
+}
+
+bool RowTrees::correct_leaf(const FrozenLeaf& frozen, uint64_t position,
+                            const Summary& difference) {
+  const auto lock = catch_up();
+  if (clears_ != frozen.clears) return false;
+  tree_->correct(position, difference);
+  return true;
+}
+
+void RowTrees::rebuild_later(uint16_t slot) {
+  const auto lock = catch_up();
+  note_outgrown(slot);
 }
 
 // --- upkeep --------------------------------------------------------------------------------------

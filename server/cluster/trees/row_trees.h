@@ -13,6 +13,8 @@
 // slots are *stale*: their rows are read in the background, a range of slots at a time, while the
 // node serves. The same is done with slots that have outgrown their depth, and after FLUSHDB.
 //
+// TreeVerifier (tree_verifier.h) checks the rows against the tree.
+//
 // Locks, in the order in which they are taken: read_mutex_, the keyspace's, tree_mutex_,
 // noted_mutex_.
 //
@@ -30,19 +32,18 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <span>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include "merkle/reconcile_message.h"
 #include "merkle/tree.h"
+#include "server/cluster/trees/slot_marks.h"
 #include "server/cluster/trees/tree_journal.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -130,46 +131,37 @@ class RowTrees final : private CommitListener {
   /// Counts rows that a session has read.
   void note_session_reads(uint64_t rows) { session_rows_read_ += rows; }
 
-  /// A node of the tree that has no others below it (merkle/tree.h).
-  struct Leaf {
-    unsigned level = 0;
-    uint64_t index = 0;
+  // --- for TreeVerifier --------------------------------------------------------------------------
+
+  Keyspace& keyspace() { return keyspace_; }
+  /// While the lock is held, no slot is rebuilt, nothing is saved and no other verifier works.
+  std::unique_lock<std::mutex> pause_upkeep() { return std::unique_lock(read_mutex_); }
+  /// The rows, and what the tree says of them, as of one moment.
+  struct FrozenLeaves {
+    FrozenRows rows;
+    std::vector<std::vector<Summary>> slots;  // the leaves of each slot
+    std::vector<int64_t> keys;                // how many each slot has
   };
-  /// Rows of the slots that the tree and the store disagree about.
-  struct Verdict {
-    uint64_t rows = 0;                  // read
-    std::vector<uint16_t> wrong_slots;  // or only their number of keys, which is counted anew then
-    /// Rows whose content isn't what was written: keys, encoded.
-    std::vector<std::string> rotten;
-    /// Rows that were written and aren't there: their positions.
-    std::vector<uint64_t> lost;
-    /// Ranges of slots in which too many rows are wrong to name them.
-    uint64_t unnamed_leaves = 0;
-    std::vector<Leaf> wrong_leaves;  // all, ascending
+  struct FrozenLeaf {
+    FrozenRows rows;
+    Summary sum;
+    uint64_t clears = 0;  // for correct_leaf()
   };
-  /// Reads the rows of the slots and holds the tree against them. kUnavailable as access().
-  Result<Verdict> verify(const SlotRange& range);
-  /// Takes from another node a row that verify() finds rotten or lost here, if it is that very row:
-  /// the one that the tree stands for. kInvalidArgument: it isn't; else as verify() and
-  /// Keyspace::mend_row().
-  Status mend(const std::string& row_key, std::string_view row_value);
-  struct Mended {
-    uint64_t rows = 0;  // that are right again
-    uint64_t left = 0;  // that aren't, as far as they are known; 0: all are
-  };
-  /// Of a wrong leaf: `theirs` are all rows that another node has there. Takes those that the disk
-  /// has lost or changed here, and removes what has come back: nothing gets in that the tree doesn't
-  /// stand for. kInvalidArgument: there can't be such a leaf; else as verify() and
-  /// Keyspace::mend_row().
-  Result<Mended> mend_leaf(const Leaf& leaf, std::span<const ReconcileRow> theirs);
-  /// The same, where that isn't enough: this node follows another one, and `theirs` are all rows that
-  /// its primary has there. Where a file is damaged it goes on with the log without knowing what that
-  /// replaces (TickRows::load()), which is in the leaf's sums ever since. Merges `theirs`, and takes what
-  /// is there then for all that the leaf has. kUnavailable: it follows nobody; else as verify().
-  Status adopt_leaf(const Leaf& leaf, std::span<const ReconcileRow> theirs);
-  /// Once no file is damaged any more: brings the counts and the expiry index in line with the leaves
-  /// that were adopted. Errors are the engine's: call it again.
-  Status settle_adopted();
+  /// kUnavailable if a slot is stale, or if the slot no longer has such a leaf.
+  Result<FrozenLeaves> freeze_leaves(const SlotRange& range);
+  Result<FrozenLeaf> freeze_leaf(const TreeLeaf& leaf);
+  /// Adds `difference` to the leaf at the position. False, and no change, if the tree was cleared
+  /// since `frozen`. Upkeep must have been paused since then.
+  bool correct_leaf(const FrozenLeaf& frozen, uint64_t position, const Summary& difference);
+  /// Has the slot rebuilt from its rows in the background.
+  void rebuild_later(uint16_t slot);
+  /// Rebuilds the slots from their rows now. Adds to `more_keys`, if given, how many more keys they
+  /// have than were counted. Errors are the engine's.
+  Status read_slots(const SlotRange& range, int64_t* more_keys = nullptr);
+
+  // For callers that have yet to use TreeVerifier.
+  using Verdict = TreeVerdict;
+  Result<Verdict> verify(const SlotRange& range) { return TreeVerifier(*this).verify(range); }
 
  private:
   // What was committed and isn't in the tree yet.
@@ -183,21 +175,6 @@ class RowTrees final : private CommitListener {
     SlotRange range;
     bool spoiled = false;  // rows died meanwhile that weren't named
     std::vector<MarkChange> changes;
-  };
-  // What is wrong with slots that are being verified.
-  struct Judged {
-    std::vector<uint16_t> slots;
-    std::vector<uint64_t> elements;  // that the tree has and the rows don't, or the reverse
-    uint64_t unnamed_leaves = 0;
-    std::vector<Leaf> leaves;
-  };
-  // Marks of the rows of some slots, by slot.
-  struct SlotMarks {
-    uint16_t first = 0;
-    std::vector<std::vector<RowMark>> slots;
-    std::vector<int64_t> keys;  // the same
-    uint64_t rows = 0;
-    uint64_t databases = 0;  // as databases_
   };
 
   RowTrees(Keyspace& keyspace, const RowTreesOptions& options);
@@ -219,24 +196,7 @@ class RowTrees final : private CommitListener {
   void note_outgrown(uint16_t slot);
   void note_shrunk_slots();
   std::optional<SlotRange> next_to_read();
-  /// Adds to `more_keys`, if given, how many more keys the slots have than were counted.
-  Status read_slots(const SlotRange& range, int64_t* more_keys = nullptr);
-  /// With the tree's lock; nullopt: it isn't ready, or no leaf of it.
-  std::optional<Summary> leaf_sum(const Leaf& leaf) const;
   void apply_marks(const SlotMarks& marks, const Reading& since);
-  using MarkVisitor =
-      std::function<void(const RowMark& mark, std::string_view row_key, const RowView& row)>;
-  Status visit_marks(const FrozenRows& rows, const SlotRange& range, const MarkVisitor& visitor,
-                     const std::function<void(std::string_view row_key)>& unreadable) const;
-  Result<SlotMarks> read_marks(const FrozenRows& rows, const SlotRange& range,
-                               Verdict* names) const;
-  static void judge(std::span<const Summary> leaves, uint16_t slot,
-                    const std::vector<RowMark>& rows, Judged* judged);
-  /// verify(), with the elements that the tree has and the rows don't, or the reverse.
-  Result<Verdict> verify(const SlotRange& range, std::vector<uint64_t>* elements);
-  Status name_rows(const FrozenRows& rows, const std::vector<uint64_t>& elements,
-                   Verdict* verdict) const;
-  void count_anew(uint16_t slot);
   bool save_due();
   void run();
   std::chrono::milliseconds upkeep();
@@ -246,6 +206,7 @@ class RowTrees final : private CommitListener {
 
   mutable std::mutex tree_mutex_;  // guards the tree and all down to noted_mutex_
   std::unique_ptr<Tree> tree_;
+  uint64_t clears_ = 0;   // how often tree_ was replaced by an empty one
   uint64_t applied_ = 0;  // the last commit in the tree
   uint64_t changes_since_save_ = 0;
   std::vector<int64_t> keys_;   // by slot; how many
@@ -261,14 +222,13 @@ class RowTrees final : private CommitListener {
   Noted noted_;
   TreeJournal journal_;
   std::optional<Reading> reading_;
-  uint64_t databases_ = 0;  // that have, or had, covered rows: bit db % 64
+  uint64_t databases_ = 0;  // that have, or had, covered rows: by database_bit()
 
   // Of the commit that is under way; guarded by the keyspace's lock.
   KilledRows killed_ = KilledRows::kNone;
   std::vector<MarkChange> marks_;
 
   std::mutex read_mutex_;  // one reads slots, verifies or saves at a time; taken before the others
-  std::map<uint64_t, uint64_t> adopted_;  // positions: first and end of leaves; guarded by it
 
   std::atomic<uint64_t> rebuilt_slots_{0};
   std::atomic<uint64_t> rows_read_{0};

@@ -31,7 +31,9 @@ std::optional<SlotRange> slots_of(const DamagedFile& file) {
 }  // namespace
 
 StoreMender::StoreMender(Engine& engine, RowTrees* trees, Peers peers)
-    : engine_(engine), trees_(trees), peers_(std::move(peers)) {}
+    : engine_(engine), trees_(trees), peers_(std::move(peers)) {
+  if (trees != nullptr) verifier_.emplace(*trees);
+}
 
 void StoreMender::tend() {
   const std::vector<DamagedFile> files = engine_.damaged_files();
@@ -80,7 +82,7 @@ uint64_t StoreMender::mend() {
   uint64_t done = 0;
   for (const DamagedFile& file : engine_.damaged_files()) done += mend(file);
   if (stopping_ || !engine_.damaged_files().empty()) return done;
-  const Status settled = trees_->settle_adopted();
+  const Status settled = verifier_->settle_adopted();
   if (!settled.ok()) spdlog::warn("keys have not been recounted yet: {}", settled.message());
   return done;
 }
@@ -133,28 +135,28 @@ void StoreMender::tell(const DamagedFile& file, const std::string& obstacle) {
 }
 
 Status StoreMender::mend_rows(const SlotRange& range, Count* count) {
-  Result<RowTrees::Verdict> verdict = trees_->verify(range);
+  Result<TreeVerdict> verdict = verifier_->verify(range);
   if (!verdict.ok()) return verdict.status();
   if (verdict->wrong_leaves.empty()) return {};
-  for (const RowTrees::Leaf& leaf : verdict->wrong_leaves) {
+  for (const TreeLeaf& leaf : verdict->wrong_leaves) {
     if (stopping_) return {};
     mend_leaf(leaf, count);
   }
-  verdict = trees_->verify(range);
+  verdict = verifier_->verify(range);
   if (!verdict.ok()) return verdict.status();
   count->wrong_leaves += verdict->wrong_leaves.size();
   return {};
 }
 
-void StoreMender::mend_leaf(const RowTrees::Leaf& leaf, Count* count) {
+void StoreMender::mend_leaf(const TreeLeaf& leaf, Count* count) {
   for (const std::string& peer : peers_.list()) {
     const Result<std::vector<ReconcileRow>> rows = peers_.rows_of(peer, leaf);
-    Result<RowTrees::Mended> mended =
-        rows.ok() ? trees_->mend_leaf(leaf, *rows) : Result<RowTrees::Mended>(rows.status());
+    Result<MendedLeaf> mended =
+        rows.ok() ? verifier_->mend_leaf(leaf, *rows) : Result<MendedLeaf>(rows.status());
     if (mended.ok()) {
       count->mended += mended->rows;
       if (mended->left == 0) return;
-      const Status adopted = trees_->adopt_leaf(leaf, *rows);
+      const Status adopted = verifier_->adopt_leaf(leaf, *rows);
       if (adopted.ok()) return;
       // A primary has replaced nothing that it couldn't read.
       if (!adopted.is(StatusCode::kUnavailable)) mended = adopted;

@@ -1,8 +1,8 @@
 // StoreMender: gets back from other nodes what this node's disk has lost, while the node serves.
 //
-//   Engine::damaged_files() ──> their slots ──> RowTrees::verify(): which leaves are wrong?
+//   Engine::damaged_files() ──> their slots ──> TreeVerifier::verify(): which leaves are wrong?
 //                                                  │            │
-//                     RowTrees::mend_leaf() <── rows of a peer  └─ none ──> the file is replaced
+//                 TreeVerifier::mend_leaf() <── rows of a peer  └─ none ──> the file is replaced
 //
 // The trees know every row that was written, so nothing else gets in, whatever a peer has, and the
 // file stays until nothing is missing. A node without peers keeps it: its rows may come back by hand
@@ -21,12 +21,14 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "server/cluster/trees/row_trees.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/engine/engine.h"
 
 namespace syntropy {
@@ -38,8 +40,7 @@ class StoreMender {
     /// thread.
     std::function<std::vector<std::string>()> list;
     /// All rows that one of them has in the leaf. Any thread; may take seconds.
-    std::function<Result<std::vector<ReconcileRow>>(const std::string& peer,
-                                                    const RowTrees::Leaf& leaf)>
+    std::function<Result<std::vector<ReconcileRow>>(const std::string& peer, const TreeLeaf& leaf)>
         rows_of;
   };
 
@@ -64,12 +65,13 @@ class StoreMender {
   void run();
   uint64_t mend(const DamagedFile& file);
   Status mend_rows(const SlotRange& range, Count* count);
-  void mend_leaf(const RowTrees::Leaf& leaf, Count* count);
+  void mend_leaf(const TreeLeaf& leaf, Count* count);
   bool has_local_records(const DamagedFile& file) const;
   void tell(const DamagedFile& file, const std::string& obstacle);
 
   Engine& engine_;
   RowTrees* const trees_;
+  std::optional<TreeVerifier> verifier_;  // nullopt without trees
   const Peers peers_;
   std::set<std::string> known_;                 // files that were told of; of tend()
   std::map<std::string, std::string> hinders_;  // by file: what was told last

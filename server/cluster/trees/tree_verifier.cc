@@ -1,155 +1,224 @@
-// Holding the tree against the rows: RowTrees::verify().
-#include <algorithm>
-#include <set>
+#include "server/cluster/trees/tree_verifier.h"
 
+#include <algorithm>
+#include <bit>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
+#include "server/cluster/trees/slot_marks.h"
 #include "storage/keyspace/large/part_check.h"
+#include "storage/keyspace/stored_records.h"
+#include "storage/log/log_record.h"
+#include "storage/merge/log_applier.h"
+#include "storage/row/counter.h"
 #include "storage/upkeep/mending.h"
 
 namespace syntropy {
 namespace {
 
-// The tree's leaves of some slots at the moment for which rows are frozen.
-struct Leaves {
-  std::vector<std::vector<Summary>> slots;
-  std::vector<int64_t> keys;
-  uint64_t stale = 0;
+struct Findings {
+  TreeVerdict verdict;
+  std::vector<uint64_t> elements;  // that the tree has and the rows don't, or the reverse
 };
 
-}  // namespace
-
-// Adds the elements in which a slot's leaves and rows differ.
-void RowTrees::judge(std::span<const Summary> leaves, uint16_t slot,
-                     const std::vector<RowMark>& rows, Judged* judged) {
-  unsigned depth = 0;
-  while ((size_t{1} << depth) < leaves.size()) ++depth;
+// Notes the leaves of a slot that differ from its rows. False: there are some.
+bool compare_slot(uint16_t slot, std::span<const Summary> leaves, const std::vector<RowMark>& rows,
+                  Findings* found) {
+  const unsigned level = kSlotLevel + static_cast<unsigned>(std::countr_zero(leaves.size()));
   std::vector<Summary> sums(leaves.size());
-  const auto leaf_of = [&](const RowMark& row) {
-    const uint64_t index = node_of(kSlotLevel + depth, position_of(row.element));
-    return static_cast<size_t>(index & (leaves.size() - 1));
-  };
-  for (const RowMark& row : rows) sums[leaf_of(row)].add(row);
-  bool wrong = false;
+  for (const RowMark& row : rows)
+    sums[node_of(level, position_of(row.element)) & (leaves.size() - 1)].add(row);
+  bool agrees = true;
   for (size_t i = 0; i < leaves.size(); ++i) {
     if (sums[i] == leaves[i]) continue;
-    wrong = true;
-    judged->leaves.push_back({kSlotLevel + depth, uint64_t{slot} * leaves.size() + i});
-    Sketch difference = sums[i].sketch;
+    agrees = false;
+    found->verdict.wrong_leaves.push_back({level, uint64_t{slot} * leaves.size() + i});
+    auto difference = sums[i].sketch;
     difference ^= leaves[i].sketch;
     const std::optional<Elements> elements = decode_sketch(difference.sums);
     if (!elements) {
-      ++judged->unnamed_leaves;
+      ++found->verdict.unnamed_leaves;
       continue;
     }
-    for (const uint64_t number : *elements) judged->elements.push_back(unscramble(number));
+    for (const uint64_t number : *elements) found->elements.push_back(unscramble(number));
   }
-  if (wrong) judged->slots.push_back(slot);
+  return agrees;
 }
 
-void RowTrees::count_anew(uint16_t slot) {
-  const auto lock = catch_up();
-  if (stale_[slot] || outgrown_[slot]) return;
-  outgrown_[slot] = true;  // so that it is read
-  ++outgrown_slots_;
+// A row whose own element is among the differing ones is rotten, because the tree doesn't know it. If
+// a differing element's position has no such row, a row was lost there.
+Status name_wrong_rows(const FrozenRows& rows, Findings* found) {
+  std::set<uint64_t> positions;
+  for (const uint64_t element : found->elements) positions.insert(position_of(element));
+  for (const uint64_t position : positions) {
+    bool is_there = false;
+    const auto note_if_rotten = [&](const RowMark& mark, std::string_view row_key) {
+      if (position_of(mark.element) != position) return;
+      if (std::ranges::find(found->elements, mark.element) == found->elements.end()) return;
+      is_there = true;
+      found->verdict.rotten.emplace_back(row_key);
+    };
+    const uint16_t slot = slot_of_position(position);
+    const Status read = read_slot_marks(rows, {slot, slot}, note_if_rotten).status();
+    if (!read.ok()) return read;
+    if (!is_there) found->verdict.lost.push_back(position);
+  }
+  return {};
 }
 
-Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range) {
-  const std::lock_guard one(read_mutex_);
-  std::vector<uint64_t> elements;
-  return verify(range, &elements);
-}
-
-Result<RowTrees::Verdict> RowTrees::verify(const SlotRange& range,
-                                           std::vector<uint64_t>* elements) {
+// Upkeep must be paused.
+Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
   const ReadAroundDamage around;
-  Leaves leaves;
-  const FrozenRows rows = keyspace_.freeze([&](uint64_t) {
-    const auto lock = catch_up();
-    for (unsigned slot = range.first; slot <= range.last; ++slot) {
-      const std::span<const Summary> of_slot = tree_->leaves(static_cast<uint16_t>(slot));
-      leaves.slots.emplace_back(of_slot.begin(), of_slot.end());
-      leaves.keys.push_back(keys_[slot]);
-      leaves.stale += stale_[slot];
-    }
-  });
-  if (leaves.stale != 0) return Status::unavailable("the trees are being built: try again later");
-  Verdict verdict;
-  const Result<SlotMarks> marks = read_marks(rows, range, &verdict);
+  const Result<RowTrees::FrozenLeaves> frozen = trees.freeze_leaves(range);
+  if (!frozen.ok()) return frozen.status();
+  Result<SlotMarks> marks = read_slot_marks(frozen->rows, range);
   if (!marks.ok()) return marks.status();
-  verdict.rows = marks->rows;
   std::set<uint16_t> miscounted;
-  if (keyspace_.may_have_parts()) {
+  if (trees.keyspace().may_have_parts()) {
     const Status read = check_parts(
-        rows.coverage, range.first, range.last,
+        frozen->rows.coverage, range.first, range.last,
         [&](const PartOwner& owner, const std::string&) { miscounted.insert(slot_of(owner.key)); });
     if (!read.ok()) return read;
   }
-  Judged judged;
+  Findings found;
+  found.verdict.rows = marks->rows;
+  found.verdict.rotten = std::move(marks->ill_formed);
   for (size_t i = 0; i < marks->slots.size(); ++i) {
     const auto slot = static_cast<uint16_t>(range.first + i);
-    judge(leaves.slots[i], slot, marks->slots[i], &judged);
-    const bool rows_agree = judged.slots.empty() || judged.slots.back() != slot;
-    if (rows_agree && (marks->keys[i] != leaves.keys[i] || miscounted.contains(slot))) {
+    if (!compare_slot(slot, frozen->slots[i], marks->slots[i], &found)) {
+      found.verdict.wrong_slots.push_back(slot);
+    } else if (marks->keys[i] != frozen->keys[i] || miscounted.contains(slot)) {
       // If that fails, the next verification finds the slot again.
-      if (miscounted.contains(slot)) (void)settle_lost_parts(keyspace_, slot);
-      judged.slots.push_back(slot);
-      count_anew(slot);
+      if (miscounted.contains(slot)) (void)settle_lost_parts(trees.keyspace(), slot);
+      found.verdict.wrong_slots.push_back(slot);
+      trees.rebuild_later(slot);
     }
   }
-  verdict.wrong_slots = std::move(judged.slots);
-  verdict.unnamed_leaves = judged.unnamed_leaves;
-  verdict.wrong_leaves = std::move(judged.leaves);
-  *elements = std::move(judged.elements);
-  if (elements->empty()) return verdict;
-  const Status named = name_rows(rows, *elements, &verdict);
+  const Status named = name_wrong_rows(frozen->rows, &found);
   if (!named.ok()) return named;
-  return verdict;
+  return found;
 }
 
-Status RowTrees::mend(const std::string& row_key, std::string_view row_value) {
+// Merges the primary's rows outside the log, because this node's log may not have come that far.
+Status merge_rows(Keyspace& keyspace, std::span<const ReconcileRow> rows) {
+  const LogPosition position = keyspace.replication_log()->position();
+  const LineageId lineage = position.owed ? position.owed->lineage : position.lineage();
+  for (const ReconcileRow& row : rows) {
+    LogRecordBuilder builder;
+    builder.add_row(row.key, row.value);
+    const Result<std::string> record = builder.take();
+    if (!record.ok()) return record.status();
+    const Status merged = LogApplier(keyspace).merge(*record, {lineage, UINT64_MAX});
+    if (!merged.ok()) return merged;
+  }
+  return {};
+}
+
+// A row that the primary doesn't have, and that is as old as what was purged, has come back because
+// its removal was lost.
+bool was_purged(const Keyspace& keyspace, std::string_view value) {
+  const Result<RowView> row = decode_row(value);
+  const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
+  return newest.ok() && *newest <= keyspace.purged_up_to();
+}
+
+}  // namespace
+
+Result<TreeVerdict> TreeVerifier::verify(const SlotRange& range) {
+  const auto paused = trees_.pause_upkeep();
+  Result<Findings> found = compare_slots(trees_, range);
+  if (!found.ok()) return found.status();
+  return std::move(found->verdict);
+}
+
+Status TreeVerifier::mend(const std::string& row_key, std::string_view row_value) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
   const Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return row.status();
-  const std::lock_guard one(read_mutex_);
+  const auto paused = trees_.pause_upkeep();
   const ReadAroundDamage around;
-  std::string bytes;
-  const Status read = keyspace_.engine().get(row_key, ReadTier::kDisk, &bytes);
-  if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
-  std::vector<uint64_t> elements;
-  const Result<Verdict> verdict = verify(SlotRange{key->slot, key->slot}, &elements);
-  if (!verdict.ok()) return verdict.status();
-  // An element that the tree has: the rows' own ones are those of what lies there instead.
+  const Result<std::optional<std::string>> present =
+      read_record(trees_.keyspace().engine(), row_key);
+  if (!present.ok()) return present.status();
+  const Result<Findings> found = compare_slots(trees_, {key->slot, key->slot});
+  if (!found.ok()) return found.status();
+  // A differing element is one that the tree has, unless it is that of the stored row itself.
   const RowMark mark = mark_row(key->slot, key->hash, row_key, row_value);
-  const bool missed = std::find(elements.begin(), elements.end(), mark.element) != elements.end();
-  if (!missed || (read.ok() && bytes == row_value)) {
+  const bool differs = std::ranges::find(found->elements, mark.element) != found->elements.end();
+  if (!differs || *present == row_value)
     return Status::invalid_argument("no such row is missed here");
-  }
-  return mend_row(keyspace_, row_key, read.ok() ? std::optional(bytes) : std::nullopt, row_value);
+  return mend_row(trees_.keyspace(), row_key, *present, row_value);
 }
 
-// Rows at the positions of `elements` are rotten if their own element is among these: the tree
-// doesn't know it. Positions at which no such row lies have lost theirs.
-Status RowTrees::name_rows(const FrozenRows& rows, const std::vector<uint64_t>& elements,
-                           Verdict* verdict) const {
-  std::set<uint64_t> positions;
-  for (const uint64_t element : elements) positions.insert(position_of(element));
-  for (const uint64_t position : positions) {
-    bool is_there = false;
-    const SlotRange slot{slot_of_position(position), slot_of_position(position)};
-    const Status read = visit_marks(
-        rows, slot,
-        [&](const RowMark& mark, std::string_view row_key, const RowView&) {
-          if (position_of(mark.element) != position) return;
-          if (std::find(elements.begin(), elements.end(), mark.element) == elements.end()) return;
-          is_there = true;
-          verdict->rotten.emplace_back(row_key);
-        },
-        [](std::string_view) {});
-    if (!read.ok()) return read;
-    if (!is_there) verdict->lost.push_back(position);
+Status TreeVerifier::adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs) {
+  Keyspace& keyspace = trees_.keyspace();
+  const ReplicationLog* const log = keyspace.replication_log();
+  if (log == nullptr || log->writer()) return Status::unavailable("this node is not a replica");
+  const Status merged = merge_rows(keyspace, theirs);
+  if (!merged.ok()) return merged;
+  std::set<std::string_view> known;
+  for (const ReconcileRow& row : theirs) known.insert(row.key);
+
+  const uint64_t first = first_position(leaf.level, leaf.index);
+  const uint64_t end = first_position(leaf.level, leaf.index + 1);
+  const auto paused = trees_.pause_upkeep();
+  const ReadAroundDamage around;
+  const Result<RowTrees::FrozenLeaf> frozen = trees_.freeze_leaf(leaf);
+  if (!frozen.ok()) return frozen.status();
+
+  // The stored rows, less the leaf's sums. What is written meanwhile changes the sums by itself.
+  Summary difference;
+  difference.rows -= frozen->sum.rows;
+  difference.check = frozen->sum.check;
+  difference.sketch = frozen->sum.sketch;
+  std::vector<ReconcileRow> purged;
+  const RowCoverage& coverage = frozen->rows.coverage;
+  const CoveredRows rows(keyspace.engine(), coverage.snapshot, coverage, trees_.databases());
+  Status done = rows.visit(first, end,
+                           [&](const RowMark& mark, std::string_view key, std::string_view value) {
+                             if (!known.contains(key) && was_purged(keyspace, value)) {
+                               purged.push_back({std::string(key), std::string(value)});
+                             } else {
+                               difference.add(mark);
+                             }
+                             return true;
+                           });
+  for (const ReconcileRow& row : purged) {
+    if (done.ok()) done = mend_row(keyspace, row.key, row.value, std::nullopt);
   }
+  if (!done.ok()) return done;
+  // If this node has become the writer meanwhile, a replica may have what is missing.
+  if (log->writer()) return Status::unavailable("this node is no longer a replica");
+  if (trees_.correct_leaf(*frozen, first, difference)) adopted_[first] = end;
   return {};
+}
+
+Status TreeVerifier::settle_adopted() {
+  if (adopted_.empty()) return {};
+  Keyspace& keyspace = trees_.keyspace();
+  Status settled = settle_lost_expiries(keyspace, [&](std::string_view row_key) {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    if (!key.ok()) return false;
+    const uint64_t position = row_position(key->slot, key->hash);
+    const auto after = adopted_.upper_bound(position);
+    return after != adopted_.begin() && position < std::prev(after)->second;
+  });
+  std::set<uint16_t> slots;
+  for (const auto& [first, end] : adopted_) slots.insert(slot_of_position(first));
+  int64_t more_keys = 0;
+  for (const uint16_t slot : slots) {
+    if (settled.ok()) settled = settle_lost_parts(keyspace, slot);
+    if (settled.ok()) settled = trees_.read_slots({slot, slot}, &more_keys);
+  }
+  // Only a node of a cluster follows by a log, and it has one database.
+  if (settled.ok()) settled = correct_counts(keyspace, 0, more_keys, 0);
+  if (!settled.ok()) return settled;
+  adopted_.clear();
+  return trees_.save();
 }
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/trees/reconcile_conversation.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "server/cluster/trees/value_exchange.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/info.h"
@@ -138,7 +139,7 @@ void reconcile_verify_command(Call& call) {
   if (trees == nullptr) return;
   const std::optional<SlotRange> range = parse_range(call, call.args[2], call.args[3]);
   if (!range) return;
-  const Result<RowTrees::Verdict> verdict = trees->verify(*range);
+  const Result<TreeVerdict> verdict = TreeVerifier(*trees).verify(*range);
   if (!verdict.ok()) return reply_status(call, verdict.status());
   std::vector<std::string> broken;
   if (call.server.keyspace.may_have_parts()) {
@@ -162,7 +163,7 @@ void reconcile_verify_command(Call& call) {
   }
   call.reply.integer(static_cast<int64_t>(verdict->unnamed_leaves));
   call.reply.array(2 * verdict->wrong_leaves.size());
-  for (const RowTrees::Leaf& leaf : verdict->wrong_leaves) {
+  for (const TreeLeaf& leaf : verdict->wrong_leaves) {
     call.reply.integer(leaf.level);
     call.reply.integer(static_cast<int64_t>(leaf.index));
   }
@@ -184,7 +185,7 @@ void reconcile_values_command(Call& call) {
 void reconcile_mend_command(Call& call) {
   RowTrees* const trees = trees_of(call);
   if (trees == nullptr) return;
-  Status mended = trees->mend(std::string(call.args[2]), call.args[3]);
+  Status mended = TreeVerifier(*trees).mend(std::string(call.args[2]), call.args[3]);
   if (mended.ok()) mended = call.server.durability.finish_tick(/*wrote=*/true);
   if (!mended.ok()) return reply_status(call, mended);
   call.reply.ok();
@@ -204,8 +205,8 @@ void reconcile_mend_leaf_command(Call& call) {
   for (size_t i = 4; i < call.argc(); i += 2) {
     rows.push_back({std::string(call.args[i]), std::string(call.args[i + 1])});
   }
-  const Result<RowTrees::Mended> mended =
-      trees->mend_leaf({static_cast<unsigned>(*level), static_cast<uint64_t>(*index)}, rows);
+  const Result<MendedLeaf> mended = TreeVerifier(*trees).mend_leaf(
+      {static_cast<unsigned>(*level), static_cast<uint64_t>(*index)}, rows);
   const Status durable =
       mended.ok() ? call.server.durability.finish_tick(/*wrote=*/true) : mended.status();
   if (!durable.ok()) return reply_status(call, durable);

@@ -13,6 +13,7 @@
 #include <tuple>
 #include <vector>
 
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/random.h"
 #include "storage/upkeep/discard.h"
 #include "tests/server/cluster/trees/tree_node.h"
@@ -216,7 +217,7 @@ TEST(RowTrees, NameTheRowThatIsRotten) {
   std::vector<uint64_t> lost;
   for (const char* key : {"key7", "key8"}) {
     const uint16_t slot = slot_of(key);
-    const auto verdict = node.trees().verify(SlotRange{slot, slot});
+    const auto verdict = TreeVerifier(node.trees()).verify(SlotRange{slot, slot});
     ASSERT_TRUE(verdict.ok());
     EXPECT_EQ(verdict->wrong_slots, std::vector<uint16_t>{slot});
     rotten.insert(rotten.end(), verdict->rotten.begin(), verdict->rotten.end());
@@ -239,7 +240,9 @@ TEST(RowTrees, TakeTheRowInPlaceOfARottenOne) {
     ASSERT_TRUE(node.engine().get(row_key, ReadTier::kDisk, &row).ok());
     rows.emplace_back(row_key, row);
   }
-  EXPECT_TRUE(node.trees().mend(rows[0].first, rows[0].second).is(StatusCode::kInvalidArgument));
+  EXPECT_TRUE(TreeVerifier(node.trees())
+                  .mend(rows[0].first, rows[0].second)
+                  .is(StatusCode::kInvalidArgument));
   std::string rotten = rows[0].second;
   rotten.back() ^= 1;
   const auto batch = node.engine().new_batch();
@@ -249,9 +252,12 @@ TEST(RowTrees, TakeTheRowInPlaceOfARottenOne) {
 
   std::string forged = rows[0].second;
   forged.back() ^= 2;
-  EXPECT_TRUE(node.trees().mend(rows[0].first, forged).is(StatusCode::kInvalidArgument));
-  EXPECT_TRUE(node.trees().mend(rows[0].first, rotten).is(StatusCode::kInvalidArgument));
-  for (const auto& [key, value] : rows) EXPECT_TRUE(node.trees().mend(key, value).ok());
+  EXPECT_TRUE(
+      TreeVerifier(node.trees()).mend(rows[0].first, forged).is(StatusCode::kInvalidArgument));
+  EXPECT_TRUE(
+      TreeVerifier(node.trees()).mend(rows[0].first, rotten).is(StatusCode::kInvalidArgument));
+  for (const auto& [key, value] : rows)
+    EXPECT_TRUE(TreeVerifier(node.trees()).mend(key, value).ok());
   EXPECT_EQ(node.expect_right(), 200u);
   EXPECT_EQ(node.root(), before);
   EXPECT_EQ(node.keyspace().key_count(0), 200u);
@@ -291,12 +297,12 @@ class LostRows : public ::testing::Test {
     ASSERT_TRUE(node_.engine().write(*batch).ok());
   }
 
-  RowTrees::Mended mend() {
-    RowTrees::Mended all;
-    const auto verdict = node_.trees().verify(SlotRange{slot_, slot_});
+  MendedLeaf mend() {
+    MendedLeaf all;
+    const auto verdict = TreeVerifier(node_.trees()).verify(SlotRange{slot_, slot_});
     EXPECT_TRUE(verdict.ok());
-    for (const RowTrees::Leaf& leaf : verdict->wrong_leaves) {
-      const Result<RowTrees::Mended> mended = node_.trees().mend_leaf(leaf, theirs_);
+    for (const TreeLeaf& leaf : verdict->wrong_leaves) {
+      const Result<MendedLeaf> mended = TreeVerifier(node_.trees()).mend_leaf(leaf, theirs_);
       EXPECT_TRUE(mended.ok()) << mended.status().message();
       all.rows += mended->rows;
       all.left += mended->left;
@@ -322,10 +328,10 @@ std::vector<ReconcileRow> part_of(const std::vector<ReconcileRow>& rows, size_t 
 // A damaged block takes more rows of a leaf with it than its sums can name.
 TEST_F(LostRows, OfABlockComeBack) {
   lose(part_of(theirs_, 100, 300));
-  const auto verdict = node_.trees().verify(SlotRange{slot_, slot_});
+  const auto verdict = TreeVerifier(node_.trees()).verify(SlotRange{slot_, slot_});
   ASSERT_TRUE(verdict.ok());
   EXPECT_GT(verdict->unnamed_leaves, 0u);
-  const RowTrees::Mended mended = mend();
+  const MendedLeaf mended = mend();
   EXPECT_EQ(mended.rows, 200u);
   EXPECT_EQ(mended.left, 0u);
   expect_whole(theirs_);
@@ -380,7 +386,7 @@ TEST_F(LostRows, ThatNobodyHasAreLeftAlone) {
                       });
   ASSERT_EQ(newer.size(), 1u);
   lose(whole);
-  const RowTrees::Mended mended = mend();
+  const MendedLeaf mended = mend();
   EXPECT_EQ(mended.rows, size_t{kRows} - 1);
   EXPECT_EQ(mended.left, 1u);
   std::string value;

@@ -64,7 +64,7 @@ class MendedStore : public ::testing::Test {
         *engine_, trees_.get(),
         StoreMender::Peers{
             [this] { return peers_; },
-            [this](const std::string&, const RowTrees::Leaf& leaf) { return rows_of(leaf); }});
+            [this](const std::string&, const TreeLeaf& leaf) { return rows_of(leaf); }});
   }
   void close() {
     mender_.reset();
@@ -88,7 +88,7 @@ class MendedStore : public ::testing::Test {
     return rows;
   }
 
-  Result<std::vector<ReconcileRow>> rows_of(const RowTrees::Leaf& leaf) {
+  Result<std::vector<ReconcileRow>> rows_of(const TreeLeaf& leaf) {
     std::vector<ReconcileRow> found;
     for (const ReconcileRow& row : theirs_) {
       const Result<RowKeyView> key = decode_row_key(row.key);
@@ -167,7 +167,7 @@ class MendedStore : public ::testing::Test {
     EXPECT_TRUE(engine_->damaged_files().empty());
     for (const std::string& table : damaged_) EXPECT_FALSE(fs::exists(table)) << table;
     EXPECT_EQ(rows(), theirs_);
-    const auto verdict = trees_->verify({0, kSlotCount - 1});
+    const auto verdict = TreeVerifier(*trees_).verify({0, kSlotCount - 1});
     ASSERT_TRUE(verdict.ok()) << verdict.status().message();
     EXPECT_TRUE(verdict->wrong_slots.empty());
     EXPECT_TRUE(engine_->compact("", "").ok());

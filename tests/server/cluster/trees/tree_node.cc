@@ -4,6 +4,7 @@
 
 #include <numeric>
 
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/random.h"
 #include "storage/merge/log_applier.h"
 
@@ -87,8 +88,8 @@ uint64_t TreeNode::expect_right() {
   EXPECT_TRUE(trees_->make_ready().ok());
   uint64_t rows = 0;
   for (unsigned slot = 0; slot < kSlotCount; slot += 256) {
-    const auto verdict =
-        trees_->verify(SlotRange{static_cast<uint16_t>(slot), static_cast<uint16_t>(slot + 255)});
+    const auto verdict = TreeVerifier(*trees_).verify(
+        SlotRange{static_cast<uint16_t>(slot), static_cast<uint16_t>(slot + 255)});
     EXPECT_TRUE(verdict.ok()) << verdict.status().message();
     if (!verdict.ok()) return 0;
     EXPECT_TRUE(verdict->wrong_slots.empty()) << "slot " << verdict->wrong_slots.front();

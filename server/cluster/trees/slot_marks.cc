@@ -1,0 +1,39 @@
+#include "server/cluster/trees/slot_marks.h"
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+
+Result<SlotMarks> read_slot_marks(
+    const FrozenRows& rows, const SlotRange& range,
+    const std::function<void(const RowMark& mark, std::string_view row_key)>& visit) {
+  SlotMarks marks;
+  marks.slots.resize(size_t{range.last} - range.first + 1);
+  marks.keys.resize(marks.slots.size());
+  std::string lower;
+  std::string upper;
+  encode_row_position(range.first, 0, 0, &lower);
+  encode_row_position(static_cast<uint16_t>(range.last + 1), 0, 0, &upper);
+  const auto at = rows.coverage.engine->iterate(lower, upper, rows.snapshot.get());
+  for (at->seek(lower); at->valid(); at->next()) {
+    const Result<RowKeyView> key = decode_row_key(at->key());
+    const Result<RowView> row = decode_row(at->value());
+    if (!key.ok() || !row.ok()) {
+      marks.ill_formed.emplace_back(at->key());
+      continue;
+    }
+    if (!rows.coverage.covers(*key, *row, at->key())) continue;
+    const RowMark mark = mark_row(key->slot, key->hash, at->key(), at->value());
+    if (visit) visit(mark, at->key());
+    // Not key->db: parts lie in an area of their own.
+    marks.databases |= database_bit(load_be<uint16_t>(at->key().data() + sizeof(uint16_t)));
+    const size_t index = size_t{key->slot} - range.first;
+    marks.slots[index].push_back(mark);
+    marks.keys[index] += rows.coverage.counts(*row, at->key());
+    ++marks.rows;
+  }
+  if (!at->status().ok()) return at->status();
+  return marks;
+}
+
+}  // namespace syntropy

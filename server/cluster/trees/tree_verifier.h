@@ -1,0 +1,78 @@
+// TreeVerifier: checks a store's rows against its trees, and mends what the disk has changed or lost
+// (docs/merkle.md). The trees know every row that was written, so they can name the wrong rows, and
+// recognize the right ones among those of another node.
+//
+// Invariant: only adopt_leaf(), on a replica, lets in a row that the trees don't stand for.
+//
+// Errors are the engine's, or kUnavailable while the slots are stale, unless a function names others.
+// The caller makes the changes durable.
+//
+// Thread safety: one thread, which may wait for the disk and doesn't hold the keyspace's lock. Several
+// verifiers may work on the same trees; they take turns.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "merkle/reconcile_message.h"
+#include "storage/base/slot_ranges.h"
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+class RowTrees;
+
+/// A node of the tree that has no others below it (merkle/tree.h).
+struct TreeLeaf {
+  unsigned level = 0;
+  uint64_t index = 0;
+};
+
+/// Where the trees and the rows of some slots disagree.
+struct TreeVerdict {
+  uint64_t rows = 0;                   // read
+  std::vector<uint16_t> wrong_slots;   // also those where only a count was wrong; it is recounted
+  std::vector<std::string> rotten;     // the encoded keys of rows that aren't what was written
+  std::vector<uint64_t> lost;          // the positions of rows that were written and aren't there
+  uint64_t unnamed_leaves = 0;         // in which too many rows are wrong to name them
+  std::vector<TreeLeaf> wrong_leaves;  // all, ascending
+};
+
+struct MendedLeaf {
+  uint64_t rows = 0;  // that are right again
+  uint64_t left = 0;  // that are still wrong, as far as they are known; 0: none
+};
+
+class TreeVerifier {
+ public:
+  /// `trees` must outlive this.
+  explicit TreeVerifier(RowTrees& trees) : trees_(trees) {}
+
+  /// Reads all rows of the slots.
+  Result<TreeVerdict> verify(const SlotRange& range);
+  /// Takes another node's row in place of one that is rotten or lost here. kInvalidArgument: it is
+  /// not the very row that the trees miss. kUnavailable also if the row was written to meanwhile.
+  Status mend(const std::string& row_key, std::string_view row_value);
+  /// `theirs` are all rows that another node has in a wrong leaf. Takes those that the disk has lost
+  /// or changed here, and removes rows that have come back. kInvalidArgument: there is no such leaf.
+  Result<MendedLeaf> mend_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
+
+  /// For a replica, where mend_leaf() isn't enough. A replica follows its primary's log even over rows
+  /// that it can't read (TickRows::load()), and these rows then stay in the leaf's sums. This merges
+  /// `theirs`, which are the primary's rows in the leaf, and sets the sums to what is stored then.
+  /// kUnavailable also if this node is no replica.
+  Status adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileRow> theirs);
+  /// Once no file is damaged: corrects the counts and the expiry index for the leaves that this
+  /// verifier has adopted. After an error, call it again.
+  Status settle_adopted();
+
+ private:
+  RowTrees& trees_;
+  std::map<uint64_t, uint64_t> adopted_;  // first and end position of each leaf that isn't settled
+};
+
+}  // namespace syntropy
