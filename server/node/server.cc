@@ -488,7 +488,7 @@ void Server::sweep_parts() {
 void Server::tend_evictor() {
   if (stopping_ || evicting_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
-    const bool more = context_->evictor->tend(*context_);
+    const bool more = context_->evictor->tend(eviction_admission(*context_));
     evicting_.store(false);
     if (more) tend_evictor();
   });

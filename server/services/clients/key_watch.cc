@@ -1,15 +1,9 @@
 #include "server/services/clients/key_watch.h"
 
-#include "server/execution/context.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
-
-std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
-                                         ClientRegistry& clients) {
-  return std::make_shared<KeyWatch>(keyspace, pubsub, clients);
-}
 
 KeyWatch::KeyWatch(Keyspace& keyspace, PubSub& pubsub, ClientRegistry& clients)
     : listeners_(keyspace.listeners()),

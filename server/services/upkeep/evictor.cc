@@ -5,10 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
-#include "server/execution/context.h"
-#include "server/services/follower.h"
 #include "server/services/stats/latency.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/cache/key_uses.h"
@@ -32,32 +29,17 @@ EvictionOrder order_of(EvictionPolicy policy) {
   return is_random ? EvictionOrder::kRandom : EvictionOrder::kLeastRecent;
 }
 
-// Narrows the terms to the slots in which this node may delete. False: it may not write at all.
-bool admit_eviction(const ServerContext& server, EvictionTerms* terms) {
-  if (server.follower != nullptr && server.follower->mode() != Follower::Mode::kNone) return false;
-  if (server.pause.holds(terms->now_ms, true) || !server.engine.health().ok()) return false;
-  if (server.cluster == nullptr) return true;
-  const ClusterGate& gate = server.cluster->gate();
-  const std::shared_ptr<const Routing> routing = gate.routing();
-  if (routing == nullptr || routing->primary) return false;
-  terms->routing_generation = routing->generation;
-  const bool moves = !routing->given.empty() || !routing->held.empty();
-  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
-    const Routing::Node* const owner = routing->owner_of(slot);
-    const bool leaves = moves && (routing->given.contains(slot) || routing->held.contains(slot));
-    terms->slots[slot] = owner != nullptr && owner->id == routing->self && !leaves;
-  }
-  return gate.may_serve(server.clock.lease_ms(), terms->now_ms);
-}
-
 }  // namespace
 
-std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace) {
-  return std::make_shared<Evictor>(keyspace);
-}
-
-Evictor::Evictor(Keyspace& keyspace)
-    : keyspace_(keyspace), sizes_(keyspace.sizes()), census_(keyspace) {
+Evictor::Evictor(Keyspace& keyspace, ConfigStore& config, Clock& clock, Durability& durability,
+                 LatencyMonitor& latency)
+    : keyspace_(keyspace),
+      config_(config),
+      clock_(clock),
+      durability_(durability),
+      latency_(latency),
+      sizes_(keyspace.sizes()),
+      census_(keyspace) {
   keyspace.uses().grow(0, 0);
 }
 
@@ -83,8 +65,8 @@ bool Evictor::await_round(std::function<void()> done) {
   return waiting_.size() == 1;
 }
 
-bool Evictor::run_round(const ServerContext& server) {
-  const bool progressed = is_over_limit() && has_candidates() && evict(server);
+bool Evictor::run_round(const Admission& admit) {
+  const bool progressed = is_over_limit() && has_candidates() && evict(admit);
   std::unique_lock lock(waiting_mutex_);
   const std::vector<std::function<void()>> waiting = std::exchange(waiting_, {});
   lock.unlock();
@@ -103,26 +85,26 @@ Result<uint64_t> Evictor::remove_some(const EvictionTerms& terms) {
   return evicted;
 }
 
-bool Evictor::evict(const ServerContext& server) {
+bool Evictor::evict(const Admission& admit) {
   const std::lock_guard lock(round_mutex_);
   // Policy and limit must be of one version of the options.
-  const auto config = server.config.current();
+  const auto config = config_.current();
   const EvictionPolicy policy = config->eviction.policy;
   const uint64_t limit = config->stored_bytes_limit();
   if (policy == EvictionPolicy::kNone || limit == 0) return false;
   const uint64_t slack = std::min(limit / 64, kMiB);
   EvictionTerms terms{limit - slack, order_of(policy), is_volatile(policy),
                       config->eviction.samples};
-  const uint64_t began_us = server.clock.monotonic_us();
+  const uint64_t began_us = clock_.monotonic_us();
   uint64_t spent_us = 0;
   bool progressed = false;
   // Under a steady load, the exact target would be chased in ever smaller commits.
   while (sizes_.bytes() > limit - slack / 2 && spent_us < kEvictionRoundUs) {
-    terms.now_ms = server.clock.wall_ms();
-    if (!admit_eviction(server, &terms)) break;
+    terms.now_ms = clock_.wall_ms();
+    if (!admit(&terms)) break;
     const Result<uint64_t> gone = remove_some(terms);
-    server.durability.note_write();
-    spent_us = server.clock.monotonic_us() - began_us;
+    durability_.note_write();
+    spent_us = clock_.monotonic_us() - began_us;
     // kUnavailable: the node has lost its role or a slot meanwhile.
     found_nothing_ = !gone.ok() && !gone.status().is(StatusCode::kUnavailable);
     const bool failed = found_nothing_ && !gone.status().is(StatusCode::kNotFound);
@@ -131,17 +113,17 @@ bool Evictor::evict(const ServerContext& server) {
     if (!gone.ok() || *gone == 0) break;
     progressed = true;
   }
-  server.latency.record(kLatencyEvictionCycle, spent_us, terms.now_ms / 1000);
+  latency_.record(kLatencyEvictionCycle, spent_us, terms.now_ms / 1000);
   return progressed;
 }
 
-bool Evictor::tend(const ServerContext& server) {
-  if (server.clock.monotonic_us() >= census_resumes_us_) {
+bool Evictor::tend(const Admission& admit) {
+  if (clock_.monotonic_us() >= census_resumes_us_) {
     const Result<bool> counts = census_.advance(kCensusRows);
     if (counts.ok() && *counts) return true;
     if (!counts.ok()) {
       spdlog::warn("the stored bytes can't be counted: {}", counts.status().message());
-      census_resumes_us_ = server.clock.monotonic_us() + kCensusPauseUs;
+      census_resumes_us_ = clock_.monotonic_us() + kCensusPauseUs;
     }
   }
   uint64_t keys = 0;
@@ -149,8 +131,8 @@ bool Evictor::tend(const ServerContext& server) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   // Where nothing is evicted, only OBJECT asks for the table.
   const uint64_t share = policy_ == EvictionPolicy::kNone ? 128 : 16;
-  keyspace_.uses().grow(keys, server.config.current()->storage.memory().all() / share);
-  return run_round(server);
+  keyspace_.uses().grow(keys, config_.current()->storage.memory().all() / share);
+  return run_round(admit);
 }
 
 }  // namespace syntropy

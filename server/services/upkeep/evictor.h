@@ -20,16 +20,24 @@
 
 namespace syntropy {
 
+class Clock;
+class ConfigStore;
+class Durability;
+class LatencyMonitor;
 struct EvictionTerms;
-struct ServerContext;
 
 inline constexpr std::string_view kStoreIsFull =
     "OOM command not allowed when used memory > 'maxmemory'.";
 
 class Evictor {
  public:
-  /// `keyspace` must outlive this. There is no limit until configure().
-  explicit Evictor(Keyspace& keyspace);
+  /// Called before each commit of a round. Narrows the terms to the slots in which the node may delete.
+  /// False: the node may not write at all.
+  using Admission = std::function<bool(EvictionTerms* terms)>;
+
+  /// All must outlive this. There is no limit until configure().
+  Evictor(Keyspace& keyspace, ConfigStore& config, Clock& clock, Durability& durability,
+          LatencyMonitor& latency);
   void configure(const Config& config);
 
   /// False while there is no limit, or the data are still being counted.
@@ -47,12 +55,12 @@ class Evictor {
 
   // These wait for the disk. The thread must not hold the keyspace's lock.
 
-  /// Evicts for some 10 ms at most. Nothing happens on a replica, or while writes are paused. True: it has
+  /// Evicts for some 10 ms at most. Nothing happens if `admit` refuses. True: it has
   /// made progress, and the store is still over the limit.
-  bool run_round(const ServerContext& server);
+  bool run_round(const Admission& admit);
   /// Upkeep, from one thread at a time: counts the data, evicts, and makes room to record uses. True: call it
   /// again at once.
-  bool tend(const ServerContext& server);
+  bool tend(const Admission& admit);
 
   /// Since the start, or reset_stats().
   uint64_t evicted_keys() const { return evicted_keys_; }
@@ -60,9 +68,13 @@ class Evictor {
 
  private:
   Result<uint64_t> remove_some(const EvictionTerms& terms);
-  bool evict(const ServerContext& server);
+  bool evict(const Admission& admit);
 
   Keyspace& keyspace_;
+  ConfigStore& config_;
+  Clock& clock_;
+  Durability& durability_;
+  LatencyMonitor& latency_;
   SizeLedger& sizes_;
   std::atomic<uint64_t> limit_bytes_{UINT64_MAX};
   std::atomic<EvictionPolicy> policy_{EvictionPolicy::kNone};

@@ -19,7 +19,7 @@ class EvictorTest : public ::testing::Test {
   void configure(const std::string& pairs) {
     ASSERT_EQ(say("CONFIG SET " + pairs), kOk);
     evictor().configure(*node_.config.current());
-    while (evictor().tend(node_.context)) continue;
+    while (evictor().tend(eviction_admission(node_.context))) continue;
   }
   void limit_to(uint64_t bytes) { configure("maxmemory " + std::to_string(bytes)); }
 
