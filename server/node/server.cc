@@ -78,13 +78,6 @@ RocksOptions rocks_options(const StorageConfig& storage) {
   return options;
 }
 
-WriterId new_writer_id() {
-  SeededRandom random(system_seed());
-  WriterId id = 0;
-  while (id == 0) id = random.next();
-  return id;
-}
-
 /// CONFIG SET answers OK to options of Redis that do nothing here, for the tools that set them.
 void log_without_effect(const Config& previous, const Config& next) {
   for (const Option& option : all_options()) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <numeric>
 #include <optional>
+#include <shared_mutex>
 
 #include "storage/base/slot.h"
 #include "storage/base/stop_point.h"
@@ -19,13 +20,6 @@ namespace {
 // Bytes that a compaction may rewrite for one that it frees: no more than the compactions that every
 // byte goes through once it is written.
 constexpr uint64_t kRewrittenPerFreed = 10;
-
-Result<uint64_t> read_number(Engine& engine, const std::string& key) {
-  Result<std::optional<std::string>> value = read_record(engine, key);
-  if (!value.ok()) return value.status();
-  if (!*value) return uint64_t{0};
-  return decode_u64(**value);
-}
 
 Result<WriterId> writer_id_of(Engine& engine, WriterId new_id, bool replicated) {
   Result<uint64_t> stored = read_number(engine, writer_record_key());
@@ -117,14 +111,10 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
 
 Status Keyspace::load_databases() {
   const auto each_record = [&](const std::string& begin, auto&& take) -> Status {
-    auto records = shared_.engine.iterate(begin, end_of(begin), nullptr);
-    for (records->seek(begin); records->valid(); records->next()) {
-      Result<uint16_t> db = database_of_record(records->key());
-      if (!db.ok()) return db.status();
-      const Status taken = take(*db, records->value());
-      if (!taken.ok()) return taken;
-    }
-    return records->status();
+    return walk_records(shared_.engine, begin, end_of(begin), [&](auto key, auto value) {
+      const Result<uint16_t> db = database_of_record(key);
+      return db.ok() ? take(*db, value) : db.status();
+    });
   };
   const Status counted =
       each_record(count_records_begin(), [&](uint16_t db, std::string_view value) -> Status {
@@ -317,22 +307,19 @@ Status Keyspace::forget_commit_numbers() {
 }
 
 RowCoverage Keyspace::coverage() {
-  shared_.lock.lock_shared();
-  RowCoverage coverage = shared_.coverage();
-  shared_.lock.unlock_shared();
-  return coverage;
+  const std::shared_lock lock(shared_.lock);
+  return shared_.coverage();
 }
 
 FrozenRows Keyspace::freeze(const std::function<void(uint64_t commit)>& frozen) {
   FrozenRows rows;
-  shared_.lock.lock_shared();
+  const std::shared_lock lock(shared_.lock);
   rows.snapshot = shared_.engine.snapshot();
   rows.commit = shared_.commits;
   rows.coverage = shared_.coverage();
   rows.coverage.snapshot = rows.snapshot.get();
   rows.clock = shared_.versions.last();
   if (frozen) frozen(rows.commit);
-  shared_.lock.unlock_shared();
   return rows;
 }
 

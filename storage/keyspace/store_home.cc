@@ -8,6 +8,8 @@
 #include <fstream>
 #include <system_error>
 
+#include "storage/base/random.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
@@ -37,15 +39,20 @@ Result<uint64_t> home_of(const std::string& dir) {
 Status forget_writer_of_copy(Engine& engine, const std::string& dir) {
   const Result<uint64_t> home = home_of(dir);
   if (!home.ok()) return home.status();
-  std::string stored;
-  const Status read = engine.get(meta_key("home"), ReadTier::kDisk, &stored);
-  if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
-  if (stored == encode_u64(*home)) return {};
+  const Result<std::optional<std::string>> stored = read_record(engine, meta_key("home"));
+  if (!stored.ok() || *stored == encode_u64(*home)) return stored.status();
   // Keyspace::open() syncs the new id, and this batch with it.
   const std::unique_ptr<EngineBatch> batch = engine.new_batch();
   batch->erase(writer_record_key());
   batch->put(meta_key("home"), encode_u64(*home));
   return engine.write(*batch);
+}
+
+WriterId new_writer_id() {
+  SeededRandom random(system_seed());
+  WriterId id = 0;
+  while (id == 0) id = random.next();
+  return id;
 }
 
 }  // namespace syntropy

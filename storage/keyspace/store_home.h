@@ -13,11 +13,15 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/row/version.h"
 
 namespace syntropy {
 
 /// If the store that `engine` has opened in `dir` has another home than last time, forgets its writer
 /// id, so that Keyspace::open() takes a new one. Errors are those of the engine and the file system.
 Status forget_writer_of_copy(Engine& engine, const std::string& dir);
+
+/// For KeyspaceOptions: random, and not 0.
+WriterId new_writer_id();
 
 }  // namespace syntropy

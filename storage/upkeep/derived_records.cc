@@ -56,61 +56,42 @@ class Making {
   }
 
  private:
-  /// Calls `take` with each record from `begin` on, before `end`.
-  template <class Take>
-  Status walk(const std::string& begin, const std::string& end, Take&& take) {
-    const std::unique_ptr<EngineIterator> at = engine_.iterate(begin, end, nullptr);
-    for (at->seek(begin); at->valid(); at->next()) {
-      const Status taken = take(at->key(), at->value());
-      if (!taken.ok()) return taken;
-    }
-    return at->status();
-  }
-
-  Status read_number(const std::string& key, uint64_t* number) {
-    std::string bytes;
-    const Status read = engine_.get(key, ReadTier::kDisk, &bytes);
-    if (read.is(StatusCode::kNotFound)) return {};
-    if (!read.ok()) return read;
-    const Result<uint64_t> value = decode_u64(bytes);
-    if (value.ok()) *number = *value;
-    return value.status();
-  }
-
   Status read_records() {
-    uint64_t bound = 0, purged = 0;
-    Status read = read_number(clock_record_key(), &bound);
-    if (read.ok()) read = read_number(ahead_record_key(), &ahead_);
-    if (read.ok()) read = read_number(purged_record_key(), &purged);
-    if (!read.ok()) return read;
-    clock_ = std::max(clock_, bound);
-    note_stamp(purged);
-    std::string bytes;
-    read = engine_.get(watermark_record_key(), ReadTier::kDisk, &bytes);
-    if (read.ok()) {
-      const Result<ExpiryWatermark> watermark = decode_watermark(bytes);
+    const Result<uint64_t> bound = read_number(engine_, clock_record_key());
+    if (!bound.ok()) return bound.status();
+    const Result<uint64_t> ahead = read_number(engine_, ahead_record_key());
+    if (!ahead.ok()) return ahead.status();
+    const Result<uint64_t> purged = read_number(engine_, purged_record_key());
+    if (!purged.ok()) return purged.status();
+    clock_ = std::max(clock_, *bound);
+    ahead_ = *ahead;
+    note_stamp(*purged);
+    const Result<std::optional<std::string>> record = read_record(engine_, watermark_record_key());
+    if (!record.ok()) return record.status();
+    if (*record) {
+      const Result<ExpiryWatermark> watermark = decode_watermark(**record);
       if (!watermark.ok()) return watermark.status();
       watermark_ = *watermark;
-    } else if (!read.is(StatusCode::kNotFound)) {
-      return read;
     }
     const std::string flushes = flush_records_begin();
-    return walk(flushes, end_of(flushes), [&](std::string_view key, std::string_view value) {
-      const Result<uint16_t> db = database_of_record(key);
-      if (!db.ok()) return db.status();
-      const Result<uint64_t> stamp = decode_u64(value);
-      if (!stamp.ok()) return stamp.status();
-      flushed_[*db] = *stamp;
-      note_stamp(*stamp);
-      return Status();
-    });
+    return walk_records(engine_, flushes, end_of(flushes),
+                        [&](std::string_view key, std::string_view value) {
+                          const Result<uint16_t> db = database_of_record(key);
+                          if (!db.ok()) return db.status();
+                          const Result<uint64_t> stamp = decode_u64(value);
+                          if (!stamp.ok()) return stamp.status();
+                          flushed_[*db] = *stamp;
+                          note_stamp(*stamp);
+                          return Status();
+                        });
   }
 
   Status erase(const std::string& begin, const std::string& end) {
-    const Status walked = walk(begin, end, [&](std::string_view key, std::string_view) {
-      batch_->erase(key);
-      return write_when_full();
-    });
+    const Status walked =
+        walk_records(engine_, begin, end, [&](std::string_view key, std::string_view) {
+          batch_->erase(key);
+          return write_when_full();
+        });
     return walked.ok() ? write() : walked;
   }
 
@@ -136,19 +117,20 @@ class Making {
   }
 
   Status read_rows() {
-    return walk({}, kRowKeysEnd, [&](std::string_view key, std::string_view value) {
-      if (++made_.rows % kProgressRows == 0 && progress_) progress_(made_.rows);
-      const Result<RowKeyView> at = decode_row_key(key);
-      const Result<RowView> row = decode_row(value);
-      const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
-      if (!at.ok() || !newest.ok()) {
-        ++made_.unreadable;
-        return Status();
-      }
-      note_stamp(*newest);
-      if (at->subkey.empty() && !is_library_row(key)) count(*at, *row, key);
-      return write_when_full();
-    });
+    return walk_records(
+        engine_, {}, kRowKeysEnd, [&](std::string_view key, std::string_view value) {
+          if (++made_.rows % kProgressRows == 0 && progress_) progress_(made_.rows);
+          const Result<RowKeyView> at = decode_row_key(key);
+          const Result<RowView> row = decode_row(value);
+          const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
+          if (!at.ok() || !newest.ok()) {
+            ++made_.unreadable;
+            return Status();
+          }
+          note_stamp(*newest);
+          if (at->subkey.empty() && !is_library_row(key)) count(*at, *row, key);
+          return write_when_full();
+        });
   }
 
   void count(const RowKeyView& at, const RowView& row, std::string_view key) {

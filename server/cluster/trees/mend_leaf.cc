@@ -10,6 +10,7 @@
 #include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/tree_verifier.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/row/merge.h"
 #include "storage/row/row.h"
 #include "storage/upkeep/mending.h"
@@ -134,13 +135,12 @@ Result<bool> put_back(Keyspace& keyspace, const RowCoverage& coverage, const std
   if (ours.mark.element != 0) {
     present = ours.bytes;
   } else {
-    std::string bytes;
-    const Status read = keyspace.engine().get(row_key, ReadTier::kDisk, &bytes);
-    if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
+    Result<std::optional<std::string>> stored = read_record(keyspace.engine(), row_key);
+    if (!stored.ok()) return stored.status();
+    present = std::move(*stored);
     const Result<RowKeyView> key = decode_row_key(row_key);
-    const Result<RowView> row = decode_row(bytes);
-    if (read.ok() && row.ok() && key.ok() && coverage.covers(*key, *row, row_key)) return false;
-    if (read.ok()) present = std::move(bytes);
+    const Result<RowView> row = decode_row(present ? *present : std::string_view());
+    if (present && row.ok() && key.ok() && coverage.covers(*key, *row, row_key)) return false;
   }
   std::optional<std::string_view> value;
   if (version != nullptr) value = version->bytes;

@@ -11,6 +11,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
+#include "storage/keyspace/store_home.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/log_applier.h"
 #include "storage/row/local_records.h"
@@ -37,13 +38,6 @@ Result<uint32_t> databases_of(Engine& engine) {
   const Result<std::vector<uint16_t>> mapped = decode_database_map(record);
   if (mapped.ok()) databases = std::max(databases, static_cast<uint32_t>(mapped->size()));
   return databases;
-}
-
-WriterId new_writer_id() {
-  SeededRandom random(system_seed());
-  WriterId id = 0;
-  while (id == 0) id = random.next();
-  return id;
 }
 
 }  // namespace
