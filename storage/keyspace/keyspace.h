@@ -162,6 +162,8 @@ class Keyspace {
   uint16_t physical_database(uint16_t db) const {
     return shared_.databases.physical[db].load(std::memory_order_relaxed);
   }
+  /// The physical number of each database. Call it under the lock, as from freeze().
+  std::vector<uint16_t> database_mapping() const { return shared_.databases.mapping(); }
   /// What is covered (storage/keyspace/commit/row_changes.h).
   bool covers_dead_rows() const { return replication_log() != nullptr; }
 

@@ -55,6 +55,8 @@ struct CommittedDatabases {
   };
 
   explicit CommittedDatabases(uint32_t number) : count(number), at(number), physical(number) {}
+  /// A copy of `physical`.
+  std::vector<uint16_t> mapping() const { return {physical.begin(), physical.end()}; }
 
   const uint32_t count;
   std::vector<Database> at;                     // by physical number

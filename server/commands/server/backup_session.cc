@@ -49,14 +49,10 @@ bool is_copying_redis(const ServerContext& server) {
   return !follower_refusal(server, /*reads=*/true, /*writes=*/false).empty();
 }
 
-// `physical` maps each of the `count` databases of clients.
-template <class Physical>
-void put_database_numbers(uint32_t count, const Physical& physical, std::string* out) {
-  std::string numbers(count * sizeof(uint16_t), '\0');
-  for (uint32_t i = 0; i < count; ++i) {
-    const auto db = static_cast<uint16_t>(i);
-    store_le(&numbers[physical(db) * sizeof(uint16_t)], db);
-  }
+void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out) {
+  std::string numbers(physical.size() * sizeof(uint16_t), '\0');
+  for (size_t db = 0; db < physical.size(); ++db)
+    store_le(&numbers[physical[db] * sizeof(uint16_t)], static_cast<uint16_t>(db));
   put_backup_item(out, {BackupItem::Kind::kDatabases, 0, {}, numbers});
 }
 
@@ -89,8 +85,7 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
     if (!served.ok()) return;
     start.slots = session->slots_ = *slots;
     start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
-    const auto physical = [&](uint16_t db) { return server.keyspace.physical_database(db); };
-    put_database_numbers(server.keyspace.databases(), physical, &start.items);
+    put_database_numbers(server.keyspace.database_mapping(), &start.items);
     server.feed->set_tap(session->client_, session);
   });
   if (!served.ok()) return served;
@@ -182,9 +177,7 @@ void BackupSession::committing(const CommitView& commit) {
   const std::lock_guard lock(mutex_);
   if (!is_recording()) return;
   const TickDatabases::Changes& databases = commit.databases().changes();
-  const auto physical = [&](uint16_t db) { return databases.physical[db]; };
-  if (!databases.physical.empty())
-    put_database_numbers(server_.keyspace.databases(), physical, &staged_);
+  if (!databases.physical.empty()) put_database_numbers(databases.physical, &staged_);
   for (size_t db = 0; db < databases.flush_stamp.size(); ++db) {
     if (databases.flush_stamp[db] == 0) continue;
     std::string number;

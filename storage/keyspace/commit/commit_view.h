@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "storage/keyspace/commit/change_report.h"
 #include "storage/keyspace/tick_store.h"
@@ -33,8 +34,8 @@ class CommitView {
   const RowChanges& row_changes() const;
   /// The databases after the commit, with its flushes and swaps.
   const TickDatabases& databases() const { return store_.databases(); }
-  /// The mapping of a client's database before the commit.
-  uint16_t physical_before(uint16_t db) const { return store_.shared().databases.physical[db]; }
+  /// The physical number of each database of clients, before the commit.
+  std::vector<uint16_t> mapping_before() const { return store_.shared().databases.mapping(); }
   /// Shows each written row as an Overlay::Entry, in the order in which they were first written.
   template <class Visit>
   void for_each_written(const Visit& visit) const {
