@@ -2,11 +2,53 @@
 
 #include <algorithm>
 
+#include "server/cluster/cluster.h"
 #include "server/services/access/access_control.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/follower.h"
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/upkeep/evictor.h"
+#include "storage/base/clock.h"
+#include "storage/engine/engine.h"
+#include "storage/upkeep/eviction.h"
 
 namespace syntropy {
+namespace {
+
+// Narrows the terms to the slots in which this node may delete. False: it may not write at all.
+bool admit_eviction(const ServerContext& server, EvictionTerms* terms) {
+  if (server.follower != nullptr && server.follower->mode() != Follower::Mode::kNone) return false;
+  if (server.pause.holds(terms->now_ms, true) || !server.engine.health().ok()) return false;
+  if (server.cluster == nullptr) return true;
+  const ClusterGate& gate = server.cluster->gate();
+  const std::shared_ptr<const Routing> routing = gate.routing();
+  if (routing == nullptr || routing->primary) return false;
+  terms->routing_generation = routing->generation;
+  const bool moves = !routing->given.empty() || !routing->held.empty();
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    const Routing::Node* const owner = routing->owner_of(slot);
+    const bool leaves = moves && (routing->given.contains(slot) || routing->held.contains(slot));
+    terms->slots[slot] = owner != nullptr && owner->id == routing->self && !leaves;
+  }
+  return gate.may_serve(server.clock.lease_ms(), terms->now_ms);
+}
+
+}  // namespace
+
+std::function<bool(EvictionTerms*)> eviction_admission(const ServerContext& server) {
+  return [&server](EvictionTerms* terms) { return admit_eviction(server, terms); };
+}
+
+std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace, ConfigStore& config, Clock& clock,
+                                      Durability& durability, LatencyMonitor& latency) {
+  return std::make_shared<Evictor>(keyspace, config, clock, durability, latency);
+}
+
+std::shared_ptr<KeyWatch> make_key_watch(Keyspace& keyspace, PubSub& pubsub,
+                                         ClientRegistry& clients) {
+  return std::make_shared<KeyWatch>(keyspace, pubsub, clients);
+}
 
 std::shared_ptr<Scripting> make_scripting() { return std::make_shared<Scripting>(); }
 

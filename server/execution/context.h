@@ -29,6 +29,7 @@ class Cluster;
 class ReplicaFeed;
 class RowTrees;
 class Engine;
+struct EvictionTerms;
 class Evictor;
 class Follower;
 class HealthBoard;
@@ -77,7 +78,8 @@ struct ShutdownRequest {
 std::shared_ptr<Scripting> make_scripting();
 
 /// Without a limit (server/services/upkeep/evictor.h).
-std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace);
+std::shared_ptr<Evictor> make_evictor(Keyspace& keyspace, ConfigStore& config, Clock& clock,
+                                      Durability& durability, LatencyMonitor& latency);
 /// See server/services/upkeep/store_rewriter.h.
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock);
 
@@ -147,7 +149,7 @@ struct ServerContext {
   /// Never null.
   std::shared_ptr<KeyWatch> watch = make_key_watch(keyspace, pubsub, clients);
   /// Never null.
-  std::shared_ptr<Evictor> evictor = make_evictor(keyspace);
+  std::shared_ptr<Evictor> evictor = make_evictor(keyspace, config, clock, durability, latency);
   /// Never null.
   std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
   /// Never null.
@@ -155,5 +157,8 @@ struct ServerContext {
   /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
   ContextAtomic<bool> expires_actively = true;
 };
+
+/// An Evictor::Admission. It refuses on a replica, while writes are paused, and after a disk error.
+std::function<bool(EvictionTerms*)> eviction_admission(const ServerContext& server);
 
 }  // namespace syntropy

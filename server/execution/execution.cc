@@ -107,7 +107,7 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
   if (!ran.ok()) tick.emplace(server.keyspace);
   const Status durable = wait_until_durable(commit_tick(*tick, server.durability), server, acks);
   if (terms.lock == RunLock::kExclusive && server.evictor->is_over_limit())
-    server.evictor->run_round(server);
+    server.evictor->run_round(eviction_admission(server));
   return ran.ok() ? durable : ran;
 }
 

@@ -429,7 +429,8 @@ void IoThread::start_fetch(const ConnectionPtr& connection) {
 void IoThread::await_room(const ConnectionPtr& connection) {
   const auto done = [this, connection] { loop_.post([this, connection] { resume(connection); }); };
   if (server_.evictor->await_round(done))
-    workers_.post([this](ThreadStats&) { server_.evictor->run_round(server_); });
+    workers_.post(
+        [this](ThreadStats&) { server_.evictor->run_round(eviction_admission(server_)); });
 }
 
 void IoThread::start_worker(const ConnectionPtr& connection) {

@@ -136,7 +136,7 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
         serve_worker(session);
         continue;
       case Session::Wait::kRoom:
-        context.evictor->run_round(context);
+        context.evictor->run_round(eviction_admission(context));
         session.resume();
         continue;
       case Session::Wait::kElements:
