@@ -1,0 +1,52 @@
+// Which acknowledged writes the ledger lets a cluster give up.
+#include "tests/simulation/ledger.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
+#include "tests/support/engine_helpers.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr Version kWriteVersion{1000, 1};
+
+/// The ledger's verdict on one acknowledged write, if the owner of its slot lacks the row in the end
+/// and has this purge watermark.
+std::string verdict_on_missing_write(bool as_outsider, HlcStamp watermark) {
+  Write write;
+  write.key = "k";
+  write.as_outsider = as_outsider;
+  std::string row_key;
+  std::string row;
+  encode_row_key(0, write.key, {}, &row_key);
+  encode_row({RowKind::kString, kWriteVersion, 0, "v"}, &row);
+  MemoryEngine writer;
+  EXPECT_TRUE(put(writer, row_key, row).ok());
+  Ledger ledger;
+  Ledger::Number number = 0;
+  EXPECT_EQ(ledger.add(write, kWriteVersion.writer, writer, &number), "");
+  ledger.acknowledge(number, 1);
+
+  MemoryEngine owner;
+  EXPECT_TRUE(put(owner, purged_record_key(), encode_u64(watermark)).ok());
+  return ledger.check([&owner](const std::string&) { return &owner; });
+}
+
+// A shard purges without asking a node that it has forgotten.
+TEST(Ledger, WriteOfAForgottenNodeThatTookOverMayBeGivenUpBelowTheWatermark) {
+  EXPECT_EQ(verdict_on_missing_write(/*as_outsider=*/true, kWriteVersion.stamp), "");
+}
+
+TEST(Ledger, NoOtherMissingWriteIsGivenUp) {
+  const auto is_lost = ::testing::HasSubstr("an acknowledged write is lost");
+  EXPECT_THAT(verdict_on_missing_write(/*as_outsider=*/true, kWriteVersion.stamp - 1), is_lost);
+  EXPECT_THAT(verdict_on_missing_write(/*as_outsider=*/false, kWriteVersion.stamp), is_lost);
+}
+
+}  // namespace
+}  // namespace syntropy::testing
