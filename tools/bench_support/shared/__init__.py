@@ -1,0 +1,1 @@
+"""What all benchmarks share: flags, servers, clusters, load, repeats and reports."""

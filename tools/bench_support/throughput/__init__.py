@@ -1,0 +1,1 @@
+"""tools/bench: main.py measures the workloads of workloads.py, and tables.py prints them."""
