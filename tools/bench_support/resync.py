@@ -29,6 +29,7 @@ from bench_support.shared.cluster import HOST, LocalCluster
 from bench_support.shared.program import Flags, Options, execute
 from bench_support.shared.report import say
 from bench_support.shared.servers import Server
+from harness.cluster import Node
 from harness.resp import encode
 from harness.server import wait_until
 
@@ -109,6 +110,8 @@ def measure(options: Options, primary: Server, replica: Server) -> tuple[report.
     meanwhile = primary.offset() - before
     sent = sent_by(primary) - sent_before - meanwhile
     row_bytes = len(changed) * (len(key(0)) + options.value_bytes)
+    if name != "Redis":
+        wait_until(Node(replica, None).is_ok, LONGEST_S, "the replica serves reads")
     found = differences(primary.port, replica.port,
                         (chance.randrange(options.rows) for _ in range(SAMPLE)))
     say(f"{name}: {sent / 1e6:.1f} MB sent in {seconds:.1f} s beside {meanwhile / 1e6:.1f} MB "
