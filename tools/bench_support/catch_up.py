@@ -97,9 +97,10 @@ def measure(options: Options, way: str, cluster: LocalCluster, client: Client,
     """One absence. Returns the row of the table, and whether all is well."""
     primary, replica = cluster.nodes
     before = counters_of(primary)
+    writing_s: float = BEFORE_S + options.away
     with ThreadPoolExecutor(1) as pool:
         writing = pool.submit(client.write_steadily, writer.change, options.pace, TICK_S,
-                              lambda elapsed_s: elapsed_s >= BEFORE_S + options.away)
+                              lambda elapsed_s: elapsed_s >= writing_s)
         time.sleep(BEFORE_S)
         from_offset, writes_before = offset_of(replica), writer.writes
         say(f"{way}: the replica goes away at offset {from_offset:,}")

@@ -67,7 +67,8 @@ class Pair:
     def await_rest(self) -> None:
         """Waits until no node has anything to do with its trees, and neither compacts."""
         at_rest = {"merkle_ready": "1", "merkle_noted_changes": "0",
-                   "storage_rocksdb_running_compactions": "0", "storage_rocksdb_running_flushes": "0"}
+                   "storage_rocksdb_running_compactions": "0",
+                   "storage_rocksdb_running_flushes": "0"}
         deadline = time.monotonic() + SETTLE_S
         while time.monotonic() < deadline:
             if all(at_rest.items() <= one.info("everything").items() for one in self.clients):
