@@ -96,6 +96,7 @@ foreach(
   simulation
   races
   e2e
+  tools/bench_support
   fuzz
   lint
   planted

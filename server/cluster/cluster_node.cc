@@ -189,7 +189,7 @@ std::string ClusterNode::refusal_of(const NodeId& replica) const {
   if (const MemberRecordPtr* const member = membership_->members().find(replica)) {
     // A node that announces nothing may try, because its level is only inferred.
     const FormatLevel level = announced_formats(**member).value_or(kNewestFormatLevel);
-    if (level >= keyspace_.shared().formats.held()) return {};
+    if (level >= keyspace_.formats().held()) return {};
     return "its version can't read the data of this shard: upgrade it";
   }
   if (membership_->has_forgotten(replica)) {
@@ -441,7 +441,7 @@ void ClusterNode::limit_formats() {
   target_shard_ = mover_.target_shard();
   const NodeId shards[] = {membership_->shard(), target_shard_};
   const OldestReader oldest = oldest_reader(*membership_, shards, replication_.followers());
-  keyspace_.shared().formats.set_limit(oldest.level, node_name(*membership_, oldest.node));
+  keyspace_.formats().set_limit(oldest.level, node_name(*membership_, oldest.node));
 }
 
 void ClusterNode::publish() {

@@ -197,19 +197,19 @@ class KeyCommands {
 
 class CommitCommands {
  public:
-  CommitCommands(Tick& tick, CommandWriter& out) : tick_(tick), out_(out) {}
+  CommitCommands(const CommitView& commit, CommandWriter& out) : commit_(commit), out_(out) {}
 
   /// False: commands can't do it, or reading failed.
   bool write() {
     if (databases_.rearranged() && !write_databases()) return false;
-    store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+    commit_.for_each_written([&](const Overlay::Entry& entry) {
       if (is_library_row(entry.current->key())) return libraries_.push_back(&entry);
       WrittenKey& key = written(entry.current->key());
       if (has_subkey(entry.current->key())) return key.parts.push_back(&entry);
       key.first_row = &entry;
     });
-    for (const DueKey& due : store_.expiry().drained()) written(due.row_key).has_expired = true;
-    for (const DueKey& due : store_.expiry().recounted()) written(due.row_key).has_expired = true;
+    commit_.for_each_expired(
+        [&](std::string_view row_key) { written(row_key).has_expired = true; });
     write_libraries();
     for (const auto at : order_) write_key(at->first.first, at->first.second, at->second);
     return tick_.error().ok();
@@ -227,8 +227,7 @@ class CommitCommands {
 
   // Swaps come first, so that all else can go by the new numbers.
   bool write_databases() {
-    const auto& committed = store_.shared().databases.physical;
-    std::vector<uint16_t> physical(committed.begin(), committed.end());
+    std::vector<uint16_t> physical = commit_.mapping_before();
     for (size_t db = 0; db < physical.size(); ++db) {
       const uint16_t wanted = databases_.physical(static_cast<uint16_t>(db));
       if (physical[db] != wanted) {
@@ -272,9 +271,9 @@ class CommitCommands {
     const std::optional<uint16_t> db = databases_.logical(physical_db);
     if (!db) return;
     out_.use(*db);
-    const RowPlace at = store_.rows().find(physical_db, store_.first_row_key(physical_db, key));
-    const std::optional<RowView> after = checked(at.row);
-    const bool exists = after && store_.counts(*after, physical_db, at.row_key);
+    const RowRef counted = commit_.counted_row(physical_db, key);
+    const std::optional<RowView> after = row_above(bytes_of(counted));
+    const bool exists = after.has_value();
     const Overlay::Entry* const first = written.first_row;
     const bool existed =
         (first == nullptr ? exists : first->base_counted) && !databases_.flushed_here(physical_db);
@@ -290,9 +289,9 @@ class CommitCommands {
     commands.write_whole(existed || written.has_expired);
   }
 
-  Tick& tick_;
-  TickStore& store_ = tick_.store();
-  const TickDatabases& databases_ = store_.databases();
+  const CommitView& commit_;
+  Tick& tick_ = commit_.begin_reading();
+  const TickDatabases& databases_ = commit_.databases();
   CommandWriter& out_;
   Keys keys_;
   std::vector<Keys::const_iterator> order_;  // in which they were first written
@@ -301,11 +300,11 @@ class CommitCommands {
 
 }  // namespace
 
-std::optional<std::string> commands_of_commit(Tick& tick, std::optional<uint16_t>* selected,
+std::optional<std::string> commands_of_commit(const CommitView& commit,
+                                              std::optional<uint16_t>* selected,
                                               uint64_t most_bytes) {
-  tick.begin_command(tick.now_ms(), ReadTier::kDisk);
   CommandWriter out(selected, most_bytes);
-  return CommitCommands(tick, out).write() ? out.finish() : std::nullopt;
+  return CommitCommands(commit, out).write() ? out.finish() : std::nullopt;
 }
 
 }  // namespace syntropy

@@ -11,12 +11,13 @@
 #include <optional>
 #include <string>
 
-#include "storage/keyspace/tick.h"
+#include "storage/keyspace/commit/commit_view.h"
 
 namespace syntropy {
 
 /// A ReplicaFeed::Translator (server/services/replica_feed.h). Ends the tick's last command, and may read the disk.
-std::optional<std::string> commands_of_commit(Tick& tick, std::optional<uint16_t>* selected,
+std::optional<std::string> commands_of_commit(const CommitView& commit,
+                                              std::optional<uint16_t>* selected,
                                               uint64_t most_bytes);
 
 }  // namespace syntropy

@@ -88,8 +88,8 @@ Status UpstreamStore::begin_copy() {
     for (uint32_t db = 0; db < server_.keyspace.databases(); ++db) {
       tick_->flush_db(static_cast<uint16_t>(db));
     }
-    for (const StoredLibrary& library : read_libraries(tick_->store().rows())) {
-      (void)write_library(tick_->store_to_write(), library.name, std::nullopt);  // the tick fails
+    for (const StoredLibrary& library : read_libraries(*tick_)) {
+      (void)write_library(*tick_, library.name, std::nullopt);  // the tick fails
     }
   });
   return flushed.ok() ? commit() : flushed;

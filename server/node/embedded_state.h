@@ -7,11 +7,11 @@
 #include <thread>
 
 #include "server/cluster/redirect.h"
-#include "server/commands/keys/object.h"
 #include "server/execution/execution.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
 #include "storage/types/ordered_reader.h"
+#include "storage/types/types.h"
 
 namespace syntropy {
 namespace embedded {

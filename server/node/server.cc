@@ -224,11 +224,7 @@ void Server::make_services() {
       [this](ShutdownRequest request) { shutdown(request); },
       [this] { return threads_->active(); },
       [this](uint64_t micros) { stall_until_us_.store(clock_.monotonic_us() + micros); }});
-  feed_ = std::make_unique<ReplicaFeed>(
-      *keyspace_, config_, clock_,
-      [](const CommitView& commit, std::optional<uint16_t>* selected, uint64_t most_bytes) {
-        return commands_of_commit(commit.begin_reading(), selected, most_bytes);
-      });
+  feed_ = std::make_unique<ReplicaFeed>(*keyspace_, config_, clock_, commands_of_commit);
   context_->feed = feed_.get();
   context_->trees = trees_.get();
   // Only a node of a cluster has others that hold what it holds.

@@ -28,7 +28,7 @@ syntropy_library(
     clients/tracking.cc
     version.cc
     clients/waiters.cc
-  LINK syntropy_system syntropy_keyspace syntropy_protocol syntropy_lua syntropy_access fmt::fmt
+  LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)
 set_property(

@@ -89,7 +89,6 @@ inline void put_fixed16_be(std::string* out, uint16_t value) { put_be<uint16_t>(
 inline void put_fixed32_be(std::string* out, uint32_t value) { put_be<uint32_t>(out, value); }
 inline void put_fixed64_be(std::string* out, uint64_t value) { put_be<uint64_t>(out, value); }
 
-inline constexpr size_t kMaxVarint32Bytes = 5;
 inline constexpr size_t kMaxVarint64Bytes = 10;
 
 /// Writes a varint and returns its size: 1 to 10 bytes (at most 5 when value < 2^32).

@@ -21,7 +21,7 @@
 // say so, and expire_due() counts them again.
 //
 // Purging. Where other nodes hold copies, dead rows stay until the layer above has proved that all
-// replicas hold them; then RowMerger::purge_row() removes them for good. The *purge watermark* is a
+// replicas hold them; then RowPurger::purge_row() removes them for good. The *purge watermark* is a
 // stamp: rows that died at or before it may have been removed, here and by whoever holds the same
 // one.
 //
@@ -184,11 +184,6 @@ class Keyspace {
 
   /// For storage/ alone.
   SharedState& shared() { return shared_; }
-
-  // For callers that have yet to call storage/upkeep/ themselves.
-  Result<uint64_t> expire_due(uint64_t now_ms, uint64_t limit);
-  Result<uint64_t> listed_parts();
-  Status discard_rows();
 
  private:
   Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const KeyspaceOptions& options,

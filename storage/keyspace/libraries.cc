@@ -24,10 +24,6 @@ void walk_library_rows(Tick& tick, const TickRows::Visitor& visit) {
 std::vector<StoredLibrary> read_libraries(Tick& tick) {
   TickRows& rows = tick.store().rows();
   if (tick.has_writes()) rows.note_uncommitted();
-  return read_libraries(rows);
-}
-
-std::vector<StoredLibrary> read_libraries(TickRows& rows) {
   std::vector<StoredLibrary> libraries;
   walk_library_rows(rows, [&](std::string_view key, std::string_view value) {
     const std::string_view name = decode_row_key(key)->key.substr(kLibraryPrefix.size());
@@ -46,11 +42,6 @@ std::vector<StoredLibrary> read_libraries(TickRows& rows) {
 
 Status write_library(Tick& tick, std::string_view name, std::optional<std::string_view> code) {
   TickStore& store = tick.store_to_write();
-  return write_library(store, name, code);
-}
-
-Status write_library(TickStore& store, std::string_view name,
-                     std::optional<std::string_view> code) {
   if (store.shared().databases.count > kLibraryDb) {
     return Status::invalid_argument("functions need 'databases' to be at most " +
                                     std::to_string(kLibraryDb));

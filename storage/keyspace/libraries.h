@@ -31,8 +31,4 @@ void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit);
 /// have so many databases that none is left for libraries.
 Status write_library(Tick& tick, std::string_view name, std::optional<std::string_view> code);
 
-// For callers that have yet to pass their tick.
-std::vector<StoredLibrary> read_libraries(TickRows& rows);
-Status write_library(TickStore& store, std::string_view name, std::optional<std::string_view> code);
-
 }  // namespace syntropy

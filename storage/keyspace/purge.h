@@ -4,7 +4,7 @@
 // without peers has nobody to tell, so its dead rows may go at once (kImmediate). Of one with peers
 // (kNever) those rows alone may go that a flush has killed: no merge takes them in where the stamp
 // is known, and before it comes they are as good as any. The rest is removed by proof, through the
-// log (RowMerger::purge_row()). describe() says which, for the log and for INFO.
+// log (RowPurger::purge_row()). describe() says which, for the log and for INFO.
 //
 // What counts as dead:
 //   1. tombstones;

@@ -110,7 +110,6 @@ Status Tick::commit() {
   unlock();
   if (logged.ok() && *logged) {
     shared_.listeners.for_each([](CommitListener& listener) { listener.log_moved(); });
-    shared_.log.load()->notify();
   }
   return logged.status();
 }

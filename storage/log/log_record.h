@@ -8,7 +8,7 @@
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
 //
 // A purge watermark is raised to at least its stamp (Keyspace::purged_up_to()). A purge removes the
-// row at the key for good, if nothing of it is newer than the stamp (RowMerger::purge_row()).
+// row at the key for good, if nothing of it is newer than the stamp (RowPurger::purge_row()).
 //
 // Rows that a node takes from another one are made such records as well. A receiver merges the
 // items of a record in one commit. Items don't depend on their order, because a record has one of

@@ -41,7 +41,6 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -104,9 +103,6 @@ class ReplicationLog {
   uint64_t backlog_bytes() const;
   /// Bytes held in memory.
   uint64_t held_bytes() const;
-  /// `appended` is called after each commit that moved the log, by its thread, without locks of
-  /// this log. Set before the first commit.
-  void set_listener(std::function<void()> appended) { listener_ = std::move(appended); }
 
   /// While true, ticks that change rows are refused as if this node weren't the writer, and all
   /// else goes on: a manual failover. A change of roles ends it. Under the keyspace's lock.
@@ -135,9 +131,6 @@ class ReplicationLog {
   /// records don't begin where the log ends, or are too large.
   Status stage(const LogChange* change, uint64_t generation, EngineBatch& batch);
   void publish();
-  void notify() const {
-    if (listener_) listener_();
-  }
 
  private:
   friend class LogReader;
@@ -160,7 +153,6 @@ class ReplicationLog {
   void trim();
   uint64_t begin_locked() const;
 
-  std::function<void()> listener_;
   std::atomic<uint64_t> offset_{0};
   std::atomic<bool> writer_{false};
   std::atomic<bool> paused_{false};

@@ -5,7 +5,7 @@ syntropy_library(
           purge_scan.cc
           row_merger.cc
           row_merger_parts.cc
-          row_merger_purge.cc
+          row_purger.cc
           stream_merge.cc
           copy_version.cc
           element_merger.cc

@@ -6,6 +6,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 
 namespace syntropy {
 namespace {
@@ -39,10 +40,10 @@ Status apply_item(Tick& tick, const LogItem& item) {
     case LogItem::Kind::kFlush:
       return RowMerger(tick).merge_flush(item.db, item.stamp).status();
     case LogItem::Kind::kPurgeWatermark:
-      RowMerger(tick).raise_purge_watermark(item.stamp);
+      RowPurger(tick).raise_purge_watermark(item.stamp);
       return {};
     case LogItem::Kind::kPurge:
-      return RowMerger(tick).purge_row(item.row_key, item.stamp).status();
+      return RowPurger(tick).purge_row(item.row_key, item.stamp).status();
   }
   return {};
 }
@@ -50,8 +51,8 @@ Status apply_item(Tick& tick, const LogItem& item) {
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender) {
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
-    return RowMerger(tick)
-        .purge_row(item.row_key, item.stamp, RowMerger::LiveRow::kRemoveForeign)
+    return RowPurger(tick)
+        .purge_row(item.row_key, item.stamp, RowPurger::LiveRow::kRemoveForeign)
         .status();
   }
   if (purges(item) && !sender.same_shard) return {};
@@ -121,9 +122,9 @@ Status LogApplier::purge(HlcStamp watermark, std::span<const PurgedRow> rows) {
   return commit(std::nullopt, [&](Tick& tick) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;
-    RowMerger(tick).raise_purge_watermark(watermark);
+    RowPurger(tick).raise_purge_watermark(watermark);
     for (const PurgedRow& row : rows) {
-      const Result<bool> purged = RowMerger(tick).purge_row(row.row_key, row.stamp);
+      const Result<bool> purged = RowPurger(tick).purge_row(row.row_key, row.stamp);
       if (!purged.ok()) return purged.status();
     }
     return Status();
@@ -136,7 +137,7 @@ Status LogApplier::remove(std::span<const PurgedRow> rows) {
     if (!role.ok()) return role;
     for (const PurgedRow& row : rows) {
       const Result<bool> gone =
-          RowMerger(tick).purge_row(row.row_key, row.stamp, RowMerger::LiveRow::kRemove);
+          RowPurger(tick).purge_row(row.row_key, row.stamp, RowPurger::LiveRow::kRemove);
       if (!gone.ok()) return gone.status();
     }
     return Status();
@@ -150,7 +151,7 @@ Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
     if (!role.ok()) return role;
     RowMerger(tick).observe(floor);  // what is written from now on is above it as well
     for (; !rows.empty(); rows = rows.subspan(1)) {
-      const Result<bool> whole = RowMerger(tick).restamp_row(rows.front().row_key, floor);
+      const Result<bool> whole = RowPurger(tick).restamp_row(rows.front().row_key, floor);
       if (!whole.ok() || !*whole) return whole.status();
     }
     return Status();
@@ -270,7 +271,7 @@ Status LogApplier::drop(std::span<const std::string> row_keys, HlcStamp watermar
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
     for (const std::string& row_key : row_keys) {
-      const Result<bool> purged = RowMerger(tick).purge_row(row_key, watermark);
+      const Result<bool> purged = RowPurger(tick).purge_row(row_key, watermark);
       if (!purged.ok()) return purged.status();
     }
     return Status();
@@ -283,7 +284,7 @@ Status LogApplier::raise_watermark(HlcStamp watermark) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
-    RowMerger(tick).raise_purge_watermark(watermark);
+    RowPurger(tick).raise_purge_watermark(watermark);
     return Status();
   });
 }

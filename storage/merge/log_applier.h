@@ -73,10 +73,7 @@ class LogApplier {
   /// Merges the rows of whole records in ticks of this writer, which log what they change. Returns
   /// a point of the log that has them all. kUnavailable when this node isn't the writer.
   Result<LogPoint> take_over(std::string_view records, const RowSender& sender = {});
-  struct Purged {
-    static constexpr RowSender kTaken{false, RowSender::SlotOwner::kUnknown};
-  };
-  /// Raises the purge watermark and removes those of `rows` that RowMerger::purge_row() lets go, in one
+  /// Raises the purge watermark and removes those of `rows` that RowPurger::purge_row() lets go, in one
   /// record of the log. `watermark` has to be proved: every replica holds what died at or before
   /// it, and its clock has followed it. Not above the newest stamp of any row that all of them hold
   /// is enough. kUnavailable when this node isn't the writer; nothing has changed then, nor after
@@ -85,7 +82,7 @@ class LogApplier {
   /// Removes rows for good, dead or alive, as long as nothing of them is newer than it was: of slots
   /// that are another node's, who has them. Errors as purge().
   Status remove(std::span<const PurgedRow> rows);
-  /// Writes those of the rows that are alive anew, with versions above `floor` (RowMerger::restamp_row()),
+  /// Writes those of the rows that are alive anew, with versions above `floor` (RowPurger::restamp_row()),
   /// and has the clock follow that. A large collection takes several commits. Errors as purge().
   Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where

@@ -33,7 +33,7 @@ bool may_go(HlcStamp watermark, const RowCoverage& coverage, const RowKeyView& k
   return life != Life::kCounted || !coverage.has_elements(row, row_key, 0);
 }
 
-// Reads without the lock: RowMerger::purge_row() judges again.
+// Reads without the lock: RowPurger::purge_row() judges again.
 bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& store,
                  const RowKeyView& key, const RowView& part, HlcStamp newest) {
   if (part.version.stamp <= coverage.flush_stamp(key.db)) return true;

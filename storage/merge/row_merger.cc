@@ -7,6 +7,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/tick_scan.h"
+#include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"

@@ -12,7 +12,6 @@
 
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
-#include "storage/merge/row_purger.h"
 
 namespace syntropy {
 
@@ -51,19 +50,6 @@ class RowMerger {
   /// `stamp` is above all rows here, else it counts those that survive, holding the lock. Not in a
   /// tick that has drained. Errors as merge_row().
   Result<bool> merge_flush(uint16_t physical_db, HlcStamp stamp);
-
-  // The former names of RowPurger's calls.
-  using LiveRow = RowPurger::LiveRow;
-  Result<bool> purge_row(std::string_view row_key, HlcStamp stamp, LiveRow alive = LiveRow::kKeep) {
-    return RowPurger(store_).purge_row(row_key, stamp, alive);
-  }
-  Result<bool> remove_value(std::string_view row_key, HlcStamp stamp) {
-    return RowPurger(store_).remove_value(row_key, stamp);
-  }
-  Result<bool> restamp_row(std::string_view row_key, HlcStamp floor) {
-    return RowPurger(store_).restamp_row(row_key, floor);
-  }
-  void raise_purge_watermark(HlcStamp stamp) { RowPurger(store_).raise_purge_watermark(stamp); }
 
  private:
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,

@@ -85,7 +85,7 @@ struct PartSummary {
   uint64_t seed = 0;            // of the hash by which names are put on pages
   HlcStamp first = 0;           // no row's version is older
   HlcStamp restamp_floor =
-      0;  // RowMerger::restamp_row() has left no listed one that is as old as this...
+      0;  // RowPurger::restamp_row() has left no listed one that is as old as this...
   uint64_t restamped_to = 0;  // ...before this position of the directory
   Version newest;             // no row's version is newer
   Version oldest_listed;      // no listed one's version is older

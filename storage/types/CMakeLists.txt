@@ -19,6 +19,6 @@ syntropy_library(
           string_reader.cc
           string_value.cc
           types.cc
-  LINK syntropy_keyspace
+  LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

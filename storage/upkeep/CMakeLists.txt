@@ -8,11 +8,7 @@ syntropy_library(
           mending.cc
           part_sweeper.cc
           size_census.cc
-          keyspace_shims.cc
   LINK syntropy_merge
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_upkeep 12)
 target_compile_definitions(syntropy_upkeep PRIVATE XXH_INLINE_ALL)
-
-# For targets that have yet to name syntropy_upkeep themselves.
-target_link_libraries(syntropy_keyspace INTERFACE syntropy_upkeep)

@@ -6,9 +6,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
-#include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/sketch.h"
 
 namespace syntropy {
 namespace {
@@ -22,19 +20,13 @@ constexpr size_t kSettledPerStep = 1000;  // the writers' lock is held that long
 // new version wins over the row as it is, and loses against all later writes, here or elsewhere.
 void bury(TickStore& store, RowPlace& at, const RowView& row) {
   if (expiry_version_of(row).stamp >= kLastStamp) return;  // above it there is none
-  RowView dead{RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
+  RowView dead = row;
   std::string payload;
   const Version expiry_version{expiry_version_of(row).stamp + 1, 0};
-  if (const Result<Sketch> sketch = parse_sketch(row);
-      row.kind == RowKind::kSketch && sketch.ok()) {
-    return store.write_encoded(
-        at, encode_sketch({row.version, 1, std::max(sketch->changed, expiry_version),
-                           expiry_version, sketch->bytes}));
-  }
-  // Increments made elsewhere have its version: its expiry alone changes, to one long past.
-  if (row.kind == RowKind::kCounter && counter_set_expiry(row, expiry_version, &payload).ok()) {
-    dead = RowView{RowKind::kCounter, row.version, 1, payload};
-  }
+  // Changes made elsewhere have the version of a row that accumulates. So only its expiry changes, to
+  // one long past.
+  if (!accumulates(row.kind) || !set_row_expiry(&dead, expiry_version, 1, &payload).ok())
+    dead = {RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
   store.write_row(at, dead);
 }
 

@@ -40,4 +40,6 @@ syntropy_test(
           election/voter_test.cc
           forgotten_members_test.cc
           joining_test.cc
+    older_disk_test.cc
+    stale_lease_test.cc
   LINK syntropy_membership)

@@ -23,7 +23,8 @@ syntropy_lump(simulation 5)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)
 
-syntropy_test(simulation_tests SOURCES simulation_test.cc LINK simulation syntropy::jemalloc TIMEOUT 600)
+syntropy_test(simulation_tests SOURCES simulation_test.cc
+    ledger_test.cc LINK simulation syntropy::jemalloc TIMEOUT 600)
 
 # Nothing is wrong but the links.
 syntropy_test(upkeep_tests SOURCES upkeep_test.cc LINK simulation)

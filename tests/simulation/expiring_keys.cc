@@ -7,6 +7,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_records.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy::testing {
 namespace {
@@ -121,7 +122,7 @@ void ExpiringKeys::compare(SimNode& replica, SimNode& primary) {
   const auto drain = [](SimNode& node) {
     Result<uint64_t> drained = uint64_t{1};
     while (drained.ok() && *drained != 0) {
-      drained = node.keyspace().expire_due(node.clock().wall_ms(), kDrainStep);
+      drained = expire_due(node.keyspace(), node.clock().wall_ms(), kDrainStep);
     }
   };
   drain(replica);

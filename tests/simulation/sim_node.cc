@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "storage/row/local_keys.h"
+#include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/derived_records.h"
 
 namespace syntropy::testing {
@@ -117,7 +118,7 @@ void SimNode::start() {
 void SimNode::expire() {
   process_->in(kExpireMs, [this] { expire(); });
   work_->change([this] {
-    const Result<uint64_t> drained = keyspace_->expire_due(clock_.wall_ms(), kExpireStep);
+    const Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
     if (!drained.ok() && engine_->health().ok()) watch_.violation(name() + " can't expire keys");
   });
 }

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "server/cluster/trees/reconcile_conversation.h"
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/row/local_keys.h"
@@ -225,7 +226,7 @@ std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
   if (!miscounted.empty()) return "on " + node.name() + ", " + miscounted;
   for (SimNode* of : {&node, &primary}) {
     if (!of->trees().make_ready().ok()) return of->name() + " can't read its rows";
-    const auto verdict = of->trees().verify(SlotRange{0, kSlotCount - 1});
+    const auto verdict = TreeVerifier(of->trees()).verify(SlotRange{0, kSlotCount - 1});
     if (!verdict.ok() || !verdict->wrong_slots.empty()) {
       return of->name() + " has trees that aren't those of its rows";
     }

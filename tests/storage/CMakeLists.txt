@@ -43,6 +43,8 @@ syntropy_test(
           ../support/fault_file_system.cc
           ../support/page_cache.cc
           keyspace/stored_limits_test.cc
+          types/types_test.cc
+    merge/early_acknowledgement_test.cc
   LINK memory_engine syntropy_types syntropy_crc32c)
 # They have names that others have as well.
 set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc engine/memtable_list_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc

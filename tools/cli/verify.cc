@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <memory>
 
+#include "server/cluster/trees/tree_verifier.h"
 #include "storage/engine/rocks/rocks_inspection.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/compare/directory_store.h"
@@ -121,7 +122,7 @@ class Verification {
     for (const SlotRange& range : verify_steps()) {
       progress_.show("checking rows against trees", range.first, kSlotCount,
                      with_separators(found.rows()));
-      const Result<RowTrees::Verdict> verdict = trees.verify(range);
+      const Result<TreeVerdict> verdict = TreeVerifier(trees).verify(range);
       if (!verdict.ok()) return problem(std::string(verdict.status().message()));
       found.add(verdict->rows, verdict->wrong_slots.size(), verdict->rotten, verdict->lost.size(),
                 verdict->unnamed_leaves);

@@ -20,7 +20,7 @@
 //      it is safe there, nor while a node of this shard is away: what that one may have written
 //      unheard would come too late, and what has been deleted since would come back with it.
 //      Nor while one of the target's shard is: it would take old rows that it doesn't know for such
-//      as were purged there (storage/merge/row_merger_purge.cc).
+//      as were purged there (storage/merge/row_purger.h).
 //   2. Rows are removed only of slots that this node neither owns nor is about to get.
 //   3. Rows are on disk here before the target gets them. Should this shard lose them with the power
 //      and the move come to nothing, it would take them, when they come back, for purged.

@@ -6,9 +6,11 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/tick.h"
 #include "storage/merge/purge_scan.h"
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/part_sweeper.h"
 
 namespace syntropy {
 
@@ -65,9 +67,9 @@ bool Purger::has_dead_rows() const {
   for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   }
-  TickRows rows(keyspace_.engine(), keyspace_.shared().cache);
-  keys += read_libraries(rows).size();
-  const Result<uint64_t> parts = keyspace_.listed_parts();
+  Tick tick(keyspace_);
+  keys += read_libraries(tick).size();
+  const Result<uint64_t> parts = count_listed_parts(keyspace_);
   return !parts.ok() || trees_.stats().rows > keys + *parts;
 }
 

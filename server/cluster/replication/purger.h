@@ -1,5 +1,5 @@
 // Purger: has a primary remove dead rows for good, on all replicas of its shard, once all of them
-// are proved to hold them (storage/merge/row_merger_purge.cc has the rules).
+// are proved to hold them (storage/merge/row_purger.h has the rules).
 //
 //   proofs of the replicas ──> a watermark ──> a pass over all rows, some at a time
 //                                              └─> what is dead goes, through the log

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "storage/base/slot_ranges.h"
+#include "storage/upkeep/discard.h"
 
 namespace syntropy {
 namespace {
@@ -33,12 +34,14 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
                .leaving = events_.leaving,
                .done = [this] { events_.pumped(); }}) {
   purger_.set_options(options.purger);
-  log().set_listener([this] {
-    if (has_replicas_.load(std::memory_order_relaxed)) wake();
-  });
+  keyspace_.listeners().add(this);
 }
 
-ReplicationDriver::~ReplicationDriver() { log().set_listener({}); }
+ReplicationDriver::~ReplicationDriver() { keyspace_.listeners().remove(this); }
+
+void ReplicationDriver::log_moved() {
+  if (has_replicas_.load(std::memory_order_relaxed)) wake();
+}
 
 // From any thread.
 void ReplicationDriver::wake() {
@@ -102,7 +105,7 @@ void ReplicationDriver::change_role() {
     Status done;
     if (!lineage || empty)
       done = applier_.stop_writing(lineage ? LogApplier::Keep::kNothing : keep);
-    if (done.ok() && empty) done = keyspace_.discard_rows();
+    if (done.ok() && empty) done = discard_rows(keyspace_);
     if (done.ok() && lineage) done = applier_.begin_lineage(lineage, lost_clock);
     transport_.post([this, serial, done] { role_changed(serial, done); });
     if (done.ok()) work_.when_durable([](const Status&) {});

@@ -46,7 +46,7 @@ namespace syntropy {
 /// Purpose of the streams of replication (rpc/transport.h).
 inline constexpr uint8_t kReplicationStream = 1;
 
-class ReplicationDriver {
+class ReplicationDriver final : private CommitListener {
  public:
   struct Options {
     ReplicationSessionOptions primary;  // this node's sessions as one
@@ -73,7 +73,7 @@ class ReplicationDriver {
   /// be left when it goes.
   ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transport& transport, StoreWork& work,
                     Random& random, const Options& options, Events events);
-  ~ReplicationDriver();
+  ~ReplicationDriver() override;
   ReplicationDriver(const ReplicationDriver&) = delete;
   ReplicationDriver& operator=(const ReplicationDriver&) = delete;
 
@@ -200,6 +200,7 @@ class ReplicationDriver {
   };
 
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
+  void log_moved() override;
   void wake();
   void leave_role();
   void change_role();

@@ -123,7 +123,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
  public:
   Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots) : sessions_(sessions) {
     options_.slots = slots;
-    options_.tagged_fetches = sessions.keyspace_.shared().parts.any;
+    options_.tagged_fetches = sessions.keyspace_.may_have_parts();
     options_.pull = flow != RowFlow::kPush;
     options_.push = flow != RowFlow::kPull;
     if (flow == RowFlow::kPush) {

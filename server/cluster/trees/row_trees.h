@@ -58,7 +58,6 @@ struct RowTreesOptions {
   bool background = true;
   /// How often, in the background, slots whose rows have become far fewer give memory back.
   std::chrono::milliseconds shrink_interval = std::chrono::minutes(10);
-  bool forget_what_was = false;  // has no effect
 };
 
 struct RowTreesStats {
@@ -158,10 +157,6 @@ class RowTrees final : private CommitListener {
   /// Rebuilds the slots from their rows now. Adds to `more_keys`, if given, how many more keys they
   /// have than were counted. Errors are the engine's.
   Status read_slots(const SlotRange& range, int64_t* more_keys = nullptr);
-
-  // For callers that have yet to use TreeVerifier.
-  using Verdict = TreeVerdict;
-  Result<Verdict> verify(const SlotRange& range) { return TreeVerifier(*this).verify(range); }
 
  private:
   // What was committed and isn't in the tree yet.

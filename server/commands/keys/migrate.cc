@@ -15,7 +15,7 @@
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
 #include "server/protocol/client/node_connection.h"
-#include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 
@@ -216,7 +216,7 @@ class Migration {
     if (sent.empty()) return {};
     return run_alone(call_.server, {.now_ms = 0, .lock = RunLock::kExclusive}, [&](Tick& tick) {
       for (const Sent& one : sent) {
-        const Result<bool> gone = RowMerger(tick).remove_value(one.row_key, one.stamp);
+        const Result<bool> gone = RowPurger(tick).remove_value(one.row_key, one.stamp);
         if (!gone.ok()) return gone.status();
         if (!*gone) again->push_back(one.key);
         removed_ += *gone ? 1 : 0;

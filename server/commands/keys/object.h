@@ -6,7 +6,6 @@
 #include <span>
 
 #include "server/execution/command.h"
-#include "storage/types/types.h"
 
 namespace syntropy {
 

@@ -186,7 +186,7 @@ Status StoreDump::write(const Options& options, const Sink& sink) const {
   Tick tick(server_.keyspace);
   tick.read_from(*rows_.snapshot, now_ms_);
   if (options.with_functions) {
-    for (const auto& library : read_libraries(tick.store().rows())) dump.put_library(library.code);
+    for (const auto& library : read_libraries(tick)) dump.put_library(library.code);
   }
   Status written = tick.error();
   KeyDumper keys(tick, dump, options.dialect, sink);

@@ -105,7 +105,7 @@ class SlowSender {
 Status send_field_expiry(const ServerContext& server, const StoreDump::ExpiringFields::Hash& hash) {
   Tick tick(server.keyspace);
   const RunOutcome outcome = run_command(tick, {.now_ms = 0, .lock = RunLock::kExclusive}, [&] {
-    const std::optional<uint16_t> db = tick.store().databases().logical(hash.physical_db);
+    const std::optional<uint16_t> db = tick.logical_database(hash.physical_db);
     if (!db) return;
     std::string commands;
     ReplyWriter out(&commands, 2);

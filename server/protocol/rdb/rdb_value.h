@@ -39,8 +39,6 @@
 
 namespace syntropy {
 
-using RdbType = ValueShape;  // its former name, for rdb_import.cc
-
 /// Who can read what is written. They differ in how they take fields that expire.
 enum class RdbDialect : uint8_t {
   kRedis70,  // version 10, for all servers: the expiry of fields is left out

@@ -30,6 +30,8 @@
 
 namespace syntropy {
 
+class Tick;
+
 /// All that another thread needs to answer the request. Immutable after Waiters::add().
 struct Waiter {
   /// Whether the request would have an answer from the key now.

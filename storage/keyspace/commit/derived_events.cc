@@ -8,10 +8,7 @@
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/row/counter.h"
-#include "storage/row/list_place.h"
-#include "storage/row/long_string.h"
-#include "storage/row/sketch.h"
-#include "storage/row/stream_elements.h"
+#include "storage/row/joinable.h"
 
 namespace syntropy {
 namespace {
@@ -24,6 +21,26 @@ RowView row_of(const RowRef& block) {
 }
 
 bool is_dead(const RowView& row) { return row.kind == RowKind::kTombstone; }
+
+// Whether more of a live first row has changed than its expiry.
+bool was_written(const RowView& before, const RowView& after) {
+  switch (layout_of(after.kind)) {
+    case Layout::kPlain:
+      return before.kind != after.kind || before.payload != after.payload ||
+             before.expires_at_ms == after.expires_at_ms;
+    case Layout::kCounter: {
+      const Result<int64_t> was = counter_value_saturated(before);
+      return !was.ok() || *was != *counter_value_saturated(after);
+    }
+    case Layout::kJoinable:
+      return !before.payload.ends_with(parse_joinable(after)->state);
+    case Layout::kCollection:
+    case Layout::kLongString:
+    case Layout::kPiece:
+      break;  // its elements or pieces cause the events
+  }
+  return false;
+}
 
 std::map<std::string_view, RowView> elements_of(const RowView& row) {
   std::map<std::string_view, RowView> elements;
@@ -101,7 +118,8 @@ class Deriver {
 
   // Whether the tick has written over a field of a large hash between its time and the drain.
   bool replaces_due_field(const RowView& before, std::string_view row_key) {
-    return owner_of(key_).kind == RowKind::kHash && before.expired(store_.expiry().now_ms()) &&
+    return kind_entry(owner_of(key_).kind).elements_expire &&
+           before.expired(store_.expiry().now_ms()) &&
            Parts(store_, owner_of(key_)).life(before, row_key) == Life::kCounted;
   }
 
@@ -142,22 +160,15 @@ class Deriver {
     if (is_collection(after.kind)) {
       compare_collections(before, after);
     } else if (is_there) {
-      compare_strings(before, after);
+      compare_rows(before, after);
     }
     if (!is_there && existed(entry)) add(kGenericEvent, "del");
     if (is_there && !same_expiry) add(kGenericEvent, key_expiry(after) == 0 ? "persist" : "expire");
   }
 
-  void compare_strings(const RowView& before, const RowView& after) {
-    if (after.kind == RowKind::kCounter) {
-      const Result<int64_t> was = counter_value_saturated(before);
-      if (!was.ok() || *was != *counter_value_saturated(after)) add(kStringEvent, "incrby");
-    } else if (after.kind == RowKind::kSketch) {
-      if (!before.payload.ends_with(parse_sketch(after)->bytes)) add(kStringEvent, "pfadd");
-    } else if (after.kind == RowKind::kString) {
-      const bool is_same = before.kind == after.kind && before.payload == after.payload;
-      if (!is_same || before.expires_at_ms == after.expires_at_ms) add(kStringEvent, "set");
-    }
+  void compare_rows(const RowView& before, const RowView& after) {
+    const ChangeEvents& events = kind_entry(after.kind).events;
+    if (was_written(before, after)) add(events.type, events.written);
   }
 
   void compare_collections(const RowView& before, const RowView& after) {
@@ -174,24 +185,10 @@ class Deriver {
     const bool goes = is_dead(after);
     if (goes ? is_dead(before) : before.version == after.version && before.payload == after.payload)
       return;
-    if (kind == RowKind::kHash) return add(kHashEvent, goes ? "hdel" : "hset");
-    if (kind == RowKind::kSet) return add(kSetEvent, goes ? "srem" : "sadd");
-    if (kind == RowKind::kSortedSet) return add(kSortedSetEvent, goes ? "zrem" : "zadd");
-    if (kind == RowKind::kStream) return compare_stream_elements(name, is_dead(before), goes);
-    if (kind == RowKind::kLongString) return add(kStringEvent, "set");
-    if (!is_dead(before)) return add(kListEvent, goes ? "lrem" : "lset");
-    if (name.size() != kStepBytes) return add(kListEvent, "linsert");
-    add(kListEvent, static_cast<ListEnd>(name.front()) == ListEnd::kLeft ? "lpush" : "rpush");
-  }
-
-  void compare_stream_elements(std::string_view name, bool comes, bool goes) {
-    if (!comes && !goes) return;
-    const StreamSection section = StreamName(name).section;
-    if (section == StreamSection::kEntry) add(kStreamEvent, goes ? "xdel" : "xadd");
-    if (section == StreamSection::kGroup)
-      add(kStreamEvent, goes ? "xgroup-destroy" : "xgroup-create");
-    if (section == StreamSection::kConsumer)
-      add(kStreamEvent, goes ? "xgroup-delconsumer" : "xgroup-createconsumer");
+    const ChangeEvents& events = kind_entry(kind).events;
+    std::string_view event = goes ? events.removed : events.written;
+    if (events.of_element != nullptr) event = events.of_element(name, is_dead(before), goes);
+    if (!event.empty()) add(events.type, event);
   }
 
   TickStore& store_;

@@ -17,8 +17,6 @@
 
 namespace syntropy {
 
-class Tick;
-
 struct KeyEvent {
   EventClass type = kGenericEvent;
   std::string_view name;  // a literal, such as "lpush"

@@ -8,7 +8,7 @@
 //   3. Each part that has an expiry has an expiry record.
 //
 // Deleting a value raises the floor and empties the directory, in constant time. The rows go later: by
-// proof where there are peers, else by Keyspace::sweep_parts().
+// proof where there are peers, else by the PartSweeper.
 //
 // Thread safety: as the tick; the keyspace's lock is held, or a snapshot is read. Reads that fail are
 // reported to the TickRows. Of one owner, only one Parts may have unsaved changes at a time.

@@ -23,4 +23,5 @@ syntropy_test(
     replication_driver_test.cc
     rolling_upgrade_test.cc
     slot_mover_test.cc
+    given_slots_clock_test.cc
   LINK simulation)

@@ -118,9 +118,8 @@ TEST_F(RollingUpgradeTest, WriteWithoutAnOldFormIsRefusedAndNamesTheNode) {
   const Status refused = put_hash(0, keys_[0]);
   EXPECT_NE(refused.message().find(node(3).host()), std::string::npos) << refused.message();
   EXPECT_FALSE(write(0, [&](Tick& tick) { write_registers(tick, 0, keys_[1], {}); }).ok());
-  EXPECT_FALSE(write(0, [](Tick& tick) {
-                 EXPECT_FALSE(write_library(tick.store_to_write(), "name", "code").ok());
-               }).ok());
+  EXPECT_FALSE(
+      write(0, [](Tick& tick) { EXPECT_FALSE(write_library(tick, "name", "code").ok()); }).ok());
   EXPECT_EQ(level_in(0), FormatLevel::kStrings);
   EXPECT_TRUE(put_hash(1, keys_in({{6000, 7000}}, 1)[0]).ok()) << "other shards are not limited";
 }
@@ -150,7 +149,7 @@ TEST_F(RollingUpgradeTest, OldNodeThatJoinsLateIsRefusedAndTakesNoFormatAway) {
   ASSERT_TRUE(put_hash(0, keys_[0]).ok());
   ASSERT_TRUE(run_until([&] { return has_durable(node(3), keys_[0]); }, kSettleMs));
   restart_as(3, kNewestFormatLevel);
-  EXPECT_EQ(node(3).keyspace().shared().formats.held(), FormatLevel::kAllTypes);
+  EXPECT_EQ(node(3).keyspace().formats().held(), FormatLevel::kAllTypes);
   join_as_replica(FormatLevel::kStrings, 0);
   EXPECT_NE(node(6).cluster().replication().primary.refusal.find("upgrade it"), std::string::npos);
   EXPECT_FALSE(has_row(node(6), keys_[0]));
@@ -166,7 +165,7 @@ TEST_F(RollingUpgradeTest, NodeThatLeavesItsShardHoldsNoFormatOfIt) {
   ASSERT_TRUE(node(4).membership().replicate(node(0).id(), node(4).now()).ok());
   node(4).cluster().obey_membership();
   run(3000);
-  EXPECT_FALSE(node(4).keyspace().shared().formats.allows(FormatLevel::kAllTypes));
+  EXPECT_FALSE(node(4).keyspace().formats().allows(FormatLevel::kAllTypes));
 }
 
 TEST_F(RollingUpgradeTest, NewFormatsDoNotMoveToAShardWithAnOldNode) {

@@ -10,6 +10,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/counter.h"
 #include "storage/upkeep/active_expiry.h"
 #include "tests/support/manual_clock.h"
@@ -258,8 +259,8 @@ class KeyspaceRun {
 
   // Nothing changes for readers: what is alive stays, and what is dead they don't see.
   void purge_one(Tick& tick, const std::string& row_key) {
-    if (random_.one_in(3)) RowMerger(tick).raise_purge_watermark(tick.latest_stamp());
-    const Result<bool> purged = RowMerger(tick).purge_row(row_key, tick.latest_stamp());
+    if (random_.one_in(3)) RowPurger(tick).raise_purge_watermark(tick.latest_stamp());
+    const Result<bool> purged = RowPurger(tick).purge_row(row_key, tick.latest_stamp());
     // With a miss the command is rolled back.
     if (!purged.ok()) {
       ASSERT_FALSE(tick.misses().empty());

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "storage/merge/row_purger.h"
 #include "storage/row/long_string.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
@@ -318,7 +319,7 @@ TEST_F(PartsOfTwo, ANodeThatHasNotHeardOfTheSpreadingPurgesNoPart) {
   const Change spread = fill(b_, 3, 10);
   b_.run([&](Tick& tick) {
     for (const auto& [key, value] : spread.rows) {
-      EXPECT_FALSE(*RowMerger(tick).purge_row(key, watermark, RowMerger::LiveRow::kRemoveForeign));
+      EXPECT_FALSE(*RowPurger(tick).purge_row(key, watermark, RowPurger::LiveRow::kRemoveForeign));
     }
   });
 }

@@ -276,7 +276,8 @@ TEST_F(SetBackClockOfShard, WhatWasWrittenElsewhereMeanwhileWinsOverAnExpiryAhea
   primary_.be_ahead_for_a_moment(kDayMs);
   primary_.expire();
   ASSERT_TRUE(LogApplier(replica_.keyspace())
-                  .take_over(*primary_.log().read(common, SIZE_MAX), LogApplier::Purged::kTaken)
+                  .take_over(*primary_.log().read(common, SIZE_MAX),
+                             {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown})
                   .ok());
   EXPECT_TRUE(replica_.has("k"));
 }

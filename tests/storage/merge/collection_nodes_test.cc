@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
@@ -77,7 +78,7 @@ class CollectionNodes : public ::testing::Test {
       newest = std::max(newest, node->keyspace().latest_stamp());
     }
     for (MergingNode* node : {&a_, &b_, &c_}) {
-      node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
+      node->run([&](Tick& tick) { RowPurger(tick).raise_purge_watermark(newest); });
     }
   }
   void pile_up_tombstones(MergingNode& node) {
@@ -304,7 +305,7 @@ TEST(CollectionHistory, CopiesOfOneWriterAreLikeIt) {
         const HlcStamp newest = writer.keyspace().latest_stamp();
         late.merge(all_of(writer));
         for (MergingNode* node : {&writer, &follower, &late}) {
-          node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
+          node->run([&](Tick& tick) { RowPurger(tick).raise_purge_watermark(newest); });
         }
       }
     }

@@ -11,6 +11,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/base/random.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
@@ -354,8 +355,8 @@ TEST(ANewWriter, PurgesAsToldWhatItHasHandedOverBefore) {
   node.run([](Tick& tick) {
     tick.put(0, "new", RowKind::kString, "v", 0);
     for (const std::string_view key : {"old", "new"}) {
-      EXPECT_EQ(*RowMerger(tick).purge_row(row_key(0, key), tick.latest_stamp(),
-                                           RowMerger::LiveRow::kRemoveForeign),
+      EXPECT_EQ(*RowPurger(tick).purge_row(row_key(0, key), tick.latest_stamp(),
+                                           RowPurger::LiveRow::kRemoveForeign),
                 key == "old");
     }
   });

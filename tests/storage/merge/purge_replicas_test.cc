@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/row/counter.h"
+#include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/discard.h"
 #include "tests/storage/merge/purge_store.h"
 
 namespace syntropy {
@@ -108,7 +110,7 @@ TEST_F(PurgeReplicas, LossOfPowerTakesWatermarkAndRemovalsTogether) {
 
 TEST_F(PurgeReplicas, StoreThatForgetsItsRowsForgetsTheWatermark) {
   ASSERT_TRUE(purge(kill("k"), {}).ok());
-  ASSERT_TRUE(writer_.keyspace().discard_rows().ok());
+  ASSERT_TRUE(discard_rows(writer_.keyspace()).ok());
   EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u);
   writer_.open();
   EXPECT_EQ(writer_.keyspace().purged_up_to(), 0u);
@@ -120,7 +122,7 @@ TEST_F(PurgeReplicas, FollowerDoesAsTheLogSays) {
   writer_.put("timed", "v", writer_.clock.wall_ms() + 10);
   follower_.pull(writer_);
   writer_.clock.advance_ms(20);
-  ASSERT_EQ(*writer_.keyspace().expire_due(writer_.clock.wall_ms(), 10), 1u);
+  ASSERT_EQ(*expire_due(writer_.keyspace(), writer_.clock.wall_ms(), 10), 1u);
   const HlcStamp timed = stamp_of(*writer_.row("timed"));
   ASSERT_TRUE(purge(timed, {{row_key_of("k"), death}, {row_key_of("timed"), timed}}).ok());
   follower_.pull(writer_);  // its clock has not come to the expiry

@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
+#include "storage/upkeep/discard.h"
 #include "tests/storage/merge/purge_store.h"
 
 namespace syntropy {
@@ -51,7 +53,7 @@ TEST_F(PurgeRows, ExpiredRowThatIsDrainedInTheSameTickCountsOnce) {
                       if (drained_first) {
                         EXPECT_EQ(tick.drain_expired(10), 1u);
                       }
-                      EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
+                      EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
                       if (!drained_first) {
                         EXPECT_EQ(tick.drain_expired(10), 1u);
                       }
@@ -110,15 +112,15 @@ TEST_F(PurgeRows, RollbackUndoesIt) {
                   .run([&](Tick& tick) {
                     tick.put(0, "other", RowKind::kString, "v", 0);
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death));
-                    RowMerger(tick).raise_purge_watermark(death);
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), death));
+                    RowPurger(tick).raise_purge_watermark(death);
                     tick.rollback_command();
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death))
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), death))
                         << "it is there again";
                     tick.put(0, "k", RowKind::kString, "new", 0);
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
                     EXPECT_TRUE(tick.erase(0, "k"));
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
                     EXPECT_EQ(tick.get(0, "k"), std::nullopt);
                     tick.rollback_command();
                     EXPECT_TRUE(tick.get(0, "k"));
@@ -136,7 +138,7 @@ TEST_F(PurgeRows, RolledBackToARemovalItIsStillRemoved) {
   const HlcStamp death = kill("k");
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), death));
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), death));
                     tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
                     tick.put(0, "k", RowKind::kString, "v", 0);
                     tick.rollback_command();
@@ -153,8 +155,8 @@ TEST_F(PurgeRows, WhatTheTickWritesOverItStays) {
   follower_.pull(writer_);
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), stamp));
-                    EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("n"), stamp));
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), stamp));
+                    EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("n"), stamp));
                     tick.put(0, "k", RowKind::kString, "new", 0);
                     ASSERT_TRUE(tick.increment(0, "n", 3).ok());
                     EXPECT_EQ(tick.key_count(0), 2u);
@@ -175,7 +177,7 @@ TEST_F(PurgeRows, WhatTheTickWroteGoes) {
           .run([&](Tick& tick) {
             tick.put(0, "k", RowKind::kString, "v", 0);
             EXPECT_TRUE(tick.erase(0, "k"));
-            EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
+            EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("k"), tick.latest_stamp()));
             EXPECT_TRUE(tick.has_writes());
             int seen = 0;
             EXPECT_TRUE(
@@ -197,7 +199,7 @@ TEST_F(PurgeRows, ScanOfTheTickPassesOverThem) {
   ASSERT_TRUE(writer_
                   .run([&](Tick& tick) {
                     for (int i = 0; i < 20; ++i) {
-                      EXPECT_TRUE(*RowMerger(tick).purge_row(row_key_of("dead" + std::to_string(i)),
+                      EXPECT_TRUE(*RowPurger(tick).purge_row(row_key_of("dead" + std::to_string(i)),
                                                              deaths.back()));
                     }
                     uint64_t visited = 0;
@@ -217,7 +219,7 @@ TEST_F(PurgeRows, RefusesKeysThatAreNone) {
     StatusCode code = StatusCode::kOk;
     EXPECT_TRUE(writer_
                     .run([&](Tick& tick) {
-                      code = RowMerger(tick).purge_row(row_key, stamp).status().code();
+                      code = RowPurger(tick).purge_row(row_key, stamp).status().code();
                     })
                     .ok());
     return code;
@@ -236,7 +238,7 @@ TEST_F(PurgeRows, RowThatIsNotInMemoryIsAMiss) {
   tick.begin_command(writer_.clock.wall_ms(), ReadTier::kMemory);
   tick.begin_write();
   EXPECT_TRUE(
-      RowMerger(tick).purge_row(row_key_of("k"), death).status().is(StatusCode::kIncomplete));
+      RowPurger(tick).purge_row(row_key_of("k"), death).status().is(StatusCode::kIncomplete));
   EXPECT_EQ(tick.misses(), std::vector<std::string>{row_key_of("k")});
   EXPECT_FALSE(tick.has_writes());
 }
@@ -304,7 +306,7 @@ TEST_F(PurgeRows, StoreThatForgetsItsRowsLetsCompactionTakeNoneOfTheNextOnes) {
     if (settled) {
       ASSERT_TRUE(*writer_.keyspace().settle_purge());
     }
-    ASSERT_TRUE(writer_.keyspace().discard_rows().ok());
+    ASSERT_TRUE(discard_rows(writer_.keyspace()).ok());
     EXPECT_FALSE(*writer_.keyspace().settle_purge());
     ASSERT_TRUE(writer_.applier().take_over(record_of("k", old)).ok());
     ASSERT_TRUE(writer_.engine().compact({}, {}).ok());

@@ -7,6 +7,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/row/counter.h"
+#include "storage/upkeep/active_expiry.h"
 #include "tests/storage/merge/purge_store.h"
 
 namespace syntropy {
@@ -61,7 +62,7 @@ TEST_F(PurgeScanTest, FindsExpiredRowsOnceTheyAreDrained) {
   store_.clock.advance_ms(100);
   const HlcStamp watermark = hlc_stamp(store_.clock.wall_ms(), 0);
   EXPECT_TRUE(found(watermark).empty()) << "it still counts";
-  ASSERT_EQ(*store_.keyspace().expire_due(store_.clock.wall_ms(), 10), 1u);
+  ASSERT_EQ(*expire_due(store_.keyspace(), store_.clock.wall_ms(), 10), 1u);
   EXPECT_EQ(found(watermark), only("k"));
   EXPECT_TRUE(found(hlc_stamp(expiry, 0)).empty()) << "it died within that millisecond";
   EXPECT_EQ(found(hlc_stamp(expiry + 1, 0)), only("k"));
@@ -83,7 +84,7 @@ TEST_F(PurgeScanTest, CounterIsAsOldAsItsNewestIncrement) {
   const HlcStamp newest = *newest_stamp_of(*decode_row(row));
   ASSERT_GT(newest, base);
   store_.clock.advance_ms(100);
-  ASSERT_EQ(*store_.keyspace().expire_due(store_.clock.wall_ms(), 10), 1u);
+  ASSERT_EQ(*expire_due(store_.keyspace(), store_.clock.wall_ms(), 10), 1u);
   const std::vector<PurgedRow> wanted{{row_key_of("n"), newest}};
   EXPECT_EQ(found(hlc_stamp(store_.clock.wall_ms(), 0)), wanted);
 }

@@ -14,6 +14,7 @@
 #include "storage/keyspace/tick.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/local_keys.h"
 #include "tests/storage/keyspace/derived_records.h"
 #include "tests/support/engine_helpers.h"
@@ -142,7 +143,7 @@ class PurgeStore {
   bool purge(std::string_view key, HlcStamp stamp) {
     std::optional<Result<bool>> purged;
     EXPECT_TRUE(
-        run([&](Tick& tick) { purged = RowMerger(tick).purge_row(row_key_of(key), stamp); }).ok());
+        run([&](Tick& tick) { purged = RowPurger(tick).purge_row(row_key_of(key), stamp); }).ok());
     return **purged;
   }
   std::optional<std::string> get(std::string_view key) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/counter.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
@@ -97,7 +98,7 @@ class ModelRun {
     HlcStamp newest = 0;
     for (const auto& node : nodes_) newest = std::max(newest, node->keyspace().latest_stamp());
     for (const auto& node : nodes_) {
-      node->run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(newest); });
+      node->run([&](Tick& tick) { RowPurger(tick).raise_purge_watermark(newest); });
     }
   }
 

@@ -5,6 +5,7 @@
 #include "storage/base/random.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/merge.h"
 #include "storage/types/collection_reader.h"
@@ -128,11 +129,11 @@ void RepairNode::purge() {
   if (keyspace_->covers_dead_rows()) {
     const HlcStamp proved = keyspace_->latest_stamp();
     const std::map<std::string, std::string> all = rows();
-    run([&](Tick& tick) { RowMerger(tick).raise_purge_watermark(proved); });
+    run([&](Tick& tick) { RowPurger(tick).raise_purge_watermark(proved); });
     run([&](Tick& tick) {
       // Backwards, so that parts go before their first rows.
       for (auto row = all.rbegin(); row != all.rend(); ++row) {
-        EXPECT_TRUE(RowMerger(tick).purge_row(row->first, proved).ok());
+        EXPECT_TRUE(RowPurger(tick).purge_row(row->first, proved).ok());
       }
     });
   }
@@ -156,7 +157,7 @@ SeenValues RepairNode::values() {
     if (!at.subkey.empty() || at.db >= keyspace_->databases()) continue;
     Tick tick(*keyspace_);
     tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
-    const uint16_t db = *tick.store().databases().logical(at.db);
+    const uint16_t db = *tick.logical_database(at.db);
     if (const std::optional<StoredValue> stored = find_value(tick, db, at.key)) {
       values[std::to_string(db) + "/" + std::string(at.key)] = see_value(tick, *stored);
     }

@@ -227,9 +227,9 @@ TEST_P(ValueRepairTest, ADatabaseThatTheTargetLacksIsAFailure) {
 }
 
 TEST_P(ValueRepairTest, LibrariesAreCopied) {
-  a_.run([](Tick& tick) { (void)write_library(tick.store_to_write(), "lib", "code"); });
+  a_.run([](Tick& tick) { (void)write_library(tick, "lib", "code"); });
   EXPECT_EQ(repair(kPushPlan).repair.copied_to_b, 1u);
-  b_.run([](Tick& tick) { EXPECT_EQ(read_libraries(tick.store().rows()).at(0).code, "code"); });
+  b_.run([](Tick& tick) { EXPECT_EQ(read_libraries(tick).at(0).code, "code"); });
 }
 
 TEST_P(ValueRepairTest, ARequestThatIsCutShortOrGarbledChangesNothingOrIsSound) {

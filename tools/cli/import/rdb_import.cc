@@ -157,7 +157,7 @@ Result<RespReply> RdbImport::ask(uint32_t database, RespCommand command) {
 RespCommand RdbImport::write_command(const RdbReader::Entry& entry) const {
   const bool expires = entry.expires_at_ms && entry.is_last;
   const std::string expiry = std::to_string(expires ? *entry.expires_at_ms : 0);
-  if (entry.value.type == RdbType::kString) {
+  if (entry.value.type == ValueShape::kString) {
     RespCommand command = {"SET", entry.key, entry.value.text};
     if (expires) command.insert(command.end(), {"PXAT", expiry});
     if (!options_.replace) command.emplace_back("NX");

@@ -13,5 +13,6 @@ syntropy_test(
           slot_move_test.cc
           stream_test.cc
           unheard_rows_test.cc
+    equal_rows_test.cc
   LINK memory_engine syntropy_moves
   ALONE follow_plan_test.cc hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "storage/merge/purge_scan.h"
+#include "storage/upkeep/discard.h"
 #include "tests/server/cluster/replication/session_pair.h"
 
 namespace syntropy {
@@ -104,7 +105,7 @@ class RateOfChecks : public Check {
     }
     primary_session_.reset();
     EXPECT_TRUE(replica_.applier->stop_writing(LogApplier::Keep::kNothing).ok());
-    EXPECT_TRUE(replica_.keyspace->discard_rows().ok());
+    EXPECT_TRUE(discard_rows(*replica_.keyspace).ok());
     options_.stream = {.window_bytes = 1 << 20, .piece_bytes = 1 << 16, .retry_ms = 1000};
     options_.compare_rate = rate;
     options_.timeout_ms = 60'000;
@@ -229,7 +230,7 @@ TEST_F(Purge, OlderPrimaryHearsOfPurgesFromItsReplicaAndLosesNoRow) {
 
 TEST_F(Purge, NodeOfAnotherShardHandsOverRowsHoweverOldTheyAre) {
   ASSERT_TRUE(replica_.applier->stop_writing(LogApplier::Keep::kNothing).ok());
-  ASSERT_TRUE(replica_.keyspace->discard_rows().ok());
+  ASSERT_TRUE(discard_rows(*replica_.keyspace).ok());
   ASSERT_TRUE(replica_.applier->begin_lineage(id('c')).ok());
   ASSERT_TRUE(replica_.put("theirs", "1").ok());
   cut();

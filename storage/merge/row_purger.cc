@@ -1,10 +1,11 @@
+#include "storage/merge/row_purger.h"
+
 #include <algorithm>
 #include <cassert>
 
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/large/string_pieces.h"
-#include "storage/merge/row_purger.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
