@@ -92,7 +92,7 @@ syntropy_library(
     server/backup_session.cc
     server/store_dump.cc
   LINK syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
-       syntropy_membership syntropy_routing syntropy_rpc syntropy_trees syntropy::hiredis
+       syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto
   PRECOMPILED precompiled_logging)
 syntropy_lump(

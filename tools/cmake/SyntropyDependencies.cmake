@@ -8,7 +8,6 @@
 #   syntropy::protobuf  the run time of the messages between nodes; their compiler is SYNTROPY_PROTOC
 #   syntropy::lzf       <lzf.h>
 #   syntropy::lua       Lua 5.1, with the modules CJSON and BitOp
-#   syntropy::hiredis   a client's side of the protocol, for the command line tool and MIGRATE
 #   syntropy::jemalloc  the allocator of our programs; empty under a sanitizer, which brings its own,
 #                       and without the programs
 

@@ -24,12 +24,6 @@ if(NOT TARGET syntropy::rocksdb)
   endif()
 endif()
 
-pkg_check_modules(SYNTROPY_HIREDIS REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} hiredis>=0.14)
-if(NOT TARGET syntropy::hiredis)
-  add_library(syntropy::hiredis INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
-  target_link_libraries(syntropy::hiredis INTERFACE PkgConfig::SYNTROPY_HIREDIS)
-endif()
-
 pkg_check_modules(SYNTROPY_XXHASH REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} libxxhash>=0.8)
 if(NOT TARGET syntropy::xxhash)
   add_library(syntropy::xxhash INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})

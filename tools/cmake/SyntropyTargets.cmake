@@ -49,7 +49,7 @@ endif()
 add_library(syntropy_flags INTERFACE)
 target_compile_options(syntropy_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow)
 target_include_directories(syntropy_flags INTERFACE ${PROJECT_SOURCE_DIR})
-# As hiredis asks for it: all share precompiled headers, which must agree on it.
+# Files of more than 2 GiB on any machine.
 target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 
 if(SYNTROPY_SANITIZE)
