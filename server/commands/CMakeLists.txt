@@ -2,7 +2,6 @@ syntropy_library(
   syntropy_commands
   SOURCES
     server/about.cc
-    ../execution/access_checks.cc
     server/acl.cc
     common/arguments.cc
     strings/bitfield.cc
@@ -44,7 +43,6 @@ syntropy_library(
     server/info_data.cc
     server/info_server.cc
     common/key_events.cc
-    ../execution/key_spec_parts.cc
     keys/keys.cc
     server/latency.cc
     strings/lcs.cc
@@ -57,7 +55,6 @@ syntropy_library(
     connection/pubsub.cc
     cluster/reconcile.cc
     cluster/replication.cc
-    ../execution/requested_keys.cc
     keys/scan.cc
     common/scan_arguments.cc
     scripting/script_loading.cc
@@ -86,11 +83,12 @@ syntropy_library(
     server/syntax.cc
     table.cc
     connection/transactions.cc
-    unknown_command.cc
     common/values.cc
     server/backup.cc
     server/backup_session.cc
     server/store_dump.cc
+    server/health_facts.cc
+    server/memory_report.cc
   LINK syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto

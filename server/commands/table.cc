@@ -9,7 +9,7 @@
 #include <unordered_map>
 
 #include "server/commands/server/backup_session.h"
-#include "server/commands/unknown_command.h"
+#include "server/execution/unknown_command.h"
 #include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
 

@@ -1,6 +1,7 @@
 # The one way to run a command: admit, run, commit, wait until durable, reply.
 syntropy_library(
   syntropy_execution
-  SOURCES execution.cc
+  SOURCES access_checks.cc context.cc execution.cc key_positions.cc requested_keys.cc
+          unknown_command.cc
   LINK syntropy_services syntropy_routing syntropy_keyspace
   PRECOMPILED precompiled_logging)

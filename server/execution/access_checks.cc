@@ -4,9 +4,9 @@
 
 #include "server/commands/connection/client_commands.h"
 #include "server/commands/table.h"
-#include "server/commands/unknown_command.h"
 #include "server/config/config_store.h"
 #include "server/execution/requested_keys.h"
+#include "server/execution/unknown_command.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/scripts/script_attempt.h"
 #include "storage/base/clock.h"

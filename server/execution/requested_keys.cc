@@ -2,7 +2,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/table.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 
 namespace syntropy {
 namespace {

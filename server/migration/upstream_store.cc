@@ -10,7 +10,7 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/table.h"
 #include "server/execution/execution.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 #include "server/migration/upstream_commands.h"
 #include "server/protocol/resp/quoting.h"
 #include "storage/base/clock.h"

@@ -4,10 +4,10 @@
 
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster/cluster_view.h"
+#include "server/commands/server/health_facts.h"
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
 #include "server/services/health/health_board.h"
-#include "server/services/health/health_facts.h"
 #include "server/services/stats/stats.h"
 #include "storage/base/clock.h"
 

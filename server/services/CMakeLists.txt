@@ -3,18 +3,15 @@ syntropy_library(
   syntropy_services
   SOURCES
     clients/client.cc
-    ../execution/context.cc
     upkeep/descriptors.cc
     upkeep/evictor.cc
-    health/health_facts.cc
     scripts/interpreter_pool.cc
     clients/key_watch.cc
     stats/latency.cc
     stats/latency_report.cc
     scripts/library_set.cc
     upkeep/memory_keeper.cc
-    stats/memory_report.cc
-    stats/monitor.cc
+    monitor.cc
     clients/pubsub.cc
     stats/redaction.cc
     replica_feed.cc

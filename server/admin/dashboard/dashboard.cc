@@ -8,10 +8,10 @@
 #include "server/admin/dashboard/metrics.h"
 #include "server/admin/dashboard/page_files.h"
 #include "server/admin/dashboard/survey.h"
+#include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
-#include "server/services/health/health_facts.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

@@ -5,10 +5,10 @@
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/scripting/script_rules.h"
 #include "server/commands/table.h"
-#include "server/commands/unknown_command.h"
 #include "server/config/config.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/context.h"
+#include "server/execution/unknown_command.h"
 #include "server/services/scripts/script_attempt.h"
 #include "storage/base/clock.h"
 

@@ -5,7 +5,7 @@
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/scripting/script_run.h"
 #include "server/commands/scripting/script_specs.h"
-#include "server/services/stats/monitor.h"
+#include "server/services/monitor.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

@@ -13,7 +13,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/context.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 #include "server/services/access/user_files.h"
 
 namespace syntropy {

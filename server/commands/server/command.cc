@@ -11,7 +11,7 @@
 #include "server/commands/server/command_report.h"
 #include "server/commands/table.h"
 #include "server/config/glob.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 #include "server/execution/requested_keys.h"
 
 namespace syntropy {

@@ -6,7 +6,7 @@
 #include "server/commands/server/command_report.h"
 #include "server/commands/server/syntax.h"
 #include "server/commands/table.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 
 namespace syntropy {
 namespace {

@@ -9,9 +9,9 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/diagnosis.h"
-#include "server/commands/unknown_command.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
+#include "server/execution/unknown_command.h"
 
 namespace syntropy {
 namespace {

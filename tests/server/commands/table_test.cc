@@ -16,7 +16,7 @@
 #include <string>
 
 #include "server/commands/server/syntax.h"
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 
 namespace syntropy {
 namespace {

@@ -1,5 +1,5 @@
 // What a command that isn't here is answered: Redis' text first, then what Syntropy lacks.
-#include "server/commands/unknown_command.h"
+#include "server/execution/unknown_command.h"
 
 #include <gtest/gtest.h>
 

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "server/services/stats/monitor.h"
+#include "server/services/monitor.h"
 #include "tests/server/network/pool_peer.h"
 #include "tests/server/test_node.h"
 

@@ -12,4 +12,4 @@ syntropy_test(
     slowlog_test.cc
     snapshots_test.cc
     stats_test.cc
-  LINK memory_engine syntropy_services syntropy::jemalloc)
+  LINK memory_engine syntropy_execution syntropy::jemalloc)

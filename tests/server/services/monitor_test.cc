@@ -1,6 +1,6 @@
 // What MONITOR and the slow log may show.
 
-#include "server/services/stats/monitor.h"
+#include "server/services/monitor.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

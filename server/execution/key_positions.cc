@@ -1,4 +1,4 @@
-#include "server/execution/key_spec_parts.h"
+#include "server/execution/key_positions.h"
 
 namespace syntropy {
 

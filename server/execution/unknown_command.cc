@@ -1,4 +1,4 @@
-#include "server/commands/unknown_command.h"
+#include "server/execution/unknown_command.h"
 
 #include <algorithm>
 #include <array>

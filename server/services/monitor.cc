@@ -1,4 +1,4 @@
-#include "server/services/stats/monitor.h"
+#include "server/services/monitor.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "server/services/health/health_facts.h"
+#include "server/commands/server/health_facts.h"
 
 #include <sys/statvfs.h>
 

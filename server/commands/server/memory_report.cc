@@ -1,4 +1,4 @@
-#include "server/services/stats/memory_report.h"
+#include "server/commands/server/memory_report.h"
 
 #include <algorithm>
 
