@@ -4,14 +4,14 @@
 #include <array>
 #include <bit>
 #include <cassert>
-#include <functional>
 #include <string>
 #include <unordered_map>
 
 #include "server/commands/server/backup_session.h"
+#include "server/execution/access_checks.h"
 #include "server/execution/unknown_command.h"
 #include "storage/base/compare_short.h"
-#include "storage/row/counter.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -22,31 +22,14 @@ constexpr uint64_t kEveryByte = 0x0101010101010101;
 
 /// Lowers the ASCII letters among eight bytes at once: a byte's upper bit in `upper` says that it
 /// is one of 'A'..'Z', and shifted by two it is the bit that a lower-case letter has more.
-constexpr uint64_t to_lower(uint64_t word) {
+constexpr uint64_t lower_bytes(uint64_t word) {
   const uint64_t low_bits = word & (0x7f * kEveryByte);
   const uint64_t from_a = low_bits + (0x80 - 'A') * kEveryByte;
   const uint64_t beyond_z = low_bits + (0x80 - 'Z' - 1) * kEveryByte;
   const uint64_t upper = ~word & (from_a ^ beyond_z) & (0x80 * kEveryByte);
   return word | (upper >> 2);
 }
-static_assert(to_lower(0x5a41405b7a61c1da) == 0x7a61405b7a61c1da);  // Z A @ [ z a and two above 7f
-
-std::string lowered(std::string_view name) {
-  std::string lower(name);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-  }
-  return lower;
-}
-
-bool equals_lowered(std::string_view lower, std::string_view name) {
-  if (lower.size() != name.size()) return false;
-  for (size_t i = 0; i < name.size(); ++i) {
-    const char c = name[i];
-    if ((c >= 'A' && c <= 'Z' ? c + ('a' - 'A') : c) != lower[i]) return false;
-  }
-  return true;
-}
+static_assert(lower_bytes(0x5a41405b7a61c1da) == 0x7a61405b7a61c1da);  // Z A @ [ z a and two above 7f
 
 /// A name of up to 32 bytes, lowered and padded with zeros, ready to be hashed and compared.
 struct ShortName {
@@ -56,7 +39,7 @@ struct ShortName {
   explicit ShortName(std::string_view name) : size(name.size()) {
     assert(size <= kMaxShortName);
     for (size_t at = 0; at < size; at += kWord)
-      words[at / kWord] = to_lower(leading_word(name.data() + at, std::min(size - at, kWord)));
+      words[at / kWord] = lower_bytes(leading_word(name.data() + at, std::min(size - at, kWord)));
   }
 
   size_t used() const { return (size + kWord - 1) / kWord; }
@@ -77,7 +60,7 @@ class NameIndex {
   const CommandSpec* find(std::string_view name) const {
     if (name.size() > kMaxShortName) {
       if (long_names_.empty()) return nullptr;
-      const auto it = long_names_.find(lowered(name));
+      const auto it = long_names_.find(to_lower(name));
       return it == long_names_.end() ? nullptr : it->second;
     }
     const ShortName wanted(name);
@@ -90,7 +73,7 @@ class NameIndex {
   void add(std::string_view name, const CommandSpec* spec) {
     assert(find(name) == nullptr);
     if (name.size() > kMaxShortName) {
-      long_names_.emplace(lowered(name), spec);
+      long_names_.emplace(to_lower(name), spec);
       return;
     }
     // At least half of the entries stay empty, so that find() ends and ends soon.
@@ -188,6 +171,9 @@ class Table {
         assert(subcommand.subcommands.empty());
       }
     }
+    for (size_t i = 0; i < specs_.size(); ++i) {
+      specs_[i].derived = {full_names_[i], i, uniform_key_access(specs_[i])};
+    }
     publish();
   }
 
@@ -196,13 +182,6 @@ class Table {
   const CommandSpec& at(size_t index) const { return specs_[index]; }
   size_t size() const { return specs_.size(); }
   const CommandSpec* container(size_t i) const { return containers_[i]; }
-  std::string_view full_name(size_t i) const { return full_names_[i]; }
-
-  size_t index_of(const CommandSpec& spec) const {
-    const CommandSpec* const first = specs_.data();
-    assert(!std::less<>()(&spec, first) && std::less<>()(&spec, first + specs_.size()));
-    return static_cast<size_t>(&spec - first);
-  }
 
   bool rename(std::string_view from, std::string_view to) {
     const CommandSpec* const spec = index_.find(from);
@@ -212,7 +191,7 @@ class Table {
     if (to.empty()) {
       names_.erase(it);
     } else {
-      it->first = lowered(to);
+      it->first = to_lower(to);
     }
     publish();
     return true;
@@ -250,26 +229,27 @@ const CommandSpec* find_command(std::string_view name) { return table().index().
 
 const CommandSpec* find_subcommand(const CommandSpec& container, std::string_view name) {
   for (const CommandSpec& spec : container.subcommands) {
-    if (equals_lowered(spec.name, name)) return &spec;
+    if (equals_ignoring_case(name, spec.name)) return &spec;
   }
   return nullptr;
 }
 
+const CommandSpec* find_called(std::span<const std::string_view> args) {
+  const CommandSpec* const spec = find_command(args[0]);
+  if (spec == nullptr || spec->subcommands.empty() || args.size() < 2) return spec;
+  const CommandSpec* const subcommand = find_subcommand(*spec, args[1]);
+  return subcommand == nullptr && spec->handler != nullptr ? spec : subcommand;
+}
+
 const CommandSpec* container_of(const CommandSpec& spec) {
-  return table().container(table().index_of(spec));
+  return table().container(command_index(spec));
 }
 
 std::span<const CommandSpec* const> all_commands() { return table().by_name(); }
 
-size_t command_index(const CommandSpec& spec) { return table().index_of(spec); }
-
 const CommandSpec& command_at(size_t index) { return table().at(index); }
 
 size_t command_count() { return table().size(); }
-
-std::string_view full_name(const CommandSpec& spec) {
-  return table().full_name(table().index_of(spec));
-}
 
 bool rename_command(std::string_view from, std::string_view to) { return table().rename(from, to); }
 
@@ -286,29 +266,12 @@ Status rename_commands(std::span<const std::pair<std::string, std::string>> rena
   return wrong.empty() ? Status() : Status::invalid_argument(wrong);
 }
 
-std::vector<size_t> key_positions(const CommandSpec& spec, std::span<const std::string_view> args) {
-  std::vector<size_t> positions;
-  if (spec.find_keys != nullptr) {
-    if (!spec.find_keys(args, &positions)) positions.clear();
-    return positions;
-  }
-  const auto argc = static_cast<int64_t>(args.size());
-  if (spec.keys.count_at != 0 && arity_allows(spec, args.size())) {
-    const auto count_at = static_cast<size_t>(spec.keys.count_at);
-    const int64_t count = parse_integer(args[count_at]).value_or(0);
-    const int64_t step = spec.keys.count_step;
-    if (count < 1 || count > (argc - spec.keys.count_at - 1) / step) return positions;
-    if (spec.keys.first != 0) positions.push_back(static_cast<size_t>(spec.keys.first));
-    for (int64_t i = 0; i < count; ++i)
-      positions.push_back(count_at + 1 + static_cast<size_t>(i * step));
-    return positions;
-  }
-  if (spec.keys.first == 0 || !arity_allows(spec, args.size())) return positions;
-  const int64_t last = spec.keys.last < 0 ? argc + spec.keys.last : spec.keys.last;
-  for (int64_t at = spec.keys.first; at <= last && at < argc; at += spec.keys.step) {
-    positions.push_back(static_cast<size_t>(at));
-  }
-  return positions;
+CommandCatalog command_catalog() {
+  CommandCatalog catalog;
+  for (size_t i = 0; i < command_count(); ++i)
+    catalog.commands.push_back({full_name(command_at(i)), command_at(i).categories});
+  catalog.is_absent = [](std::string_view name) { return !lacking(name).empty(); };
+  return catalog;
 }
 
 }  // namespace syntropy

@@ -2,11 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "server/commands/connection/client_commands.h"
-#include "server/commands/table.h"
 #include "server/config/config_store.h"
-#include "server/execution/requested_keys.h"
-#include "server/execution/unknown_command.h"
+#include "server/execution/client_report.h"
+#include "server/execution/key_positions.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/scripts/script_attempt.h"
 #include "storage/base/clock.h"
@@ -19,18 +17,6 @@ uint8_t access_of_flags(std::string_view flags) {
   const auto has = [&](std::string_view flag) { return flags.find(flag) != flags.npos; };
   return (has("access") ? kReadsKey : 0) |
          (has("update") || has("insert") || has("delete") ? kWritesKey : 0);
-}
-
-// The same for all keys of a command, by its index; nullopt if it depends on the key or the request.
-std::vector<std::optional<uint8_t>> uniform_accesses() {
-  std::vector<std::optional<uint8_t>> accesses(command_count());
-  for (size_t i = 0; i < accesses.size(); ++i) {
-    const std::string_view flags = command_at(i).keys.flags;
-    if (command_at(i).find_keys == nullptr && flags.find('|') == flags.npos &&
-        flags.find("variable_flags") == flags.npos)
-      accesses[i] = access_of_flags(flags);
-  }
-  return accesses;
 }
 
 // Whether the command names one key, at `keys.first`, and nothing else that needs a right.
@@ -107,23 +93,22 @@ bool has_lost_channel(const ServerContext& server, const Client& client, const U
 
 }  // namespace
 
-CommandCatalog command_catalog() {
-  CommandCatalog catalog;
-  for (size_t i = 0; i < command_count(); ++i)
-    catalog.commands.push_back({full_name(command_at(i)), command_at(i).categories});
-  catalog.is_absent = [](std::string_view name) { return !lacking(name).empty(); };
-  return catalog;
+std::optional<uint8_t> uniform_key_access(const CommandSpec& spec) {
+  const std::string_view flags = spec.keys.flags;
+  const bool varies = spec.find_keys != nullptr || flags.find('|') != flags.npos ||
+                      flags.find("variable_flags") != flags.npos;
+  return varies ? std::nullopt : std::optional(access_of_flags(flags));
 }
 
 Denial check_access(const User& user, const CommandSpec& spec,
                     std::span<const std::string_view> args, bool reads_any_key) {
   if ((spec.flags & kNoAuth) != 0) return {};
-  static const std::vector<std::optional<uint8_t>> kUniform = uniform_accesses();
+  const std::optional<uint8_t> access = spec.derived.key_access;
   const size_t command = command_index(spec);
   // Most requests have one key, and are allowed.
   if (const auto at = static_cast<size_t>(spec.keys.first);
-      has_one_key(spec) && kUniform[command] && at < args.size() && !reads_any_key &&
-      user.selectors().front().allows(command, {args[at], *kUniform[command]}))
+      has_one_key(spec) && access && at < args.size() && !reads_any_key &&
+      user.selectors().front().allows(command, {args[at], *access}))
     return {};
   constexpr size_t kKeptKeys = 1024;
   thread_local AccessRequest request;
@@ -134,7 +119,7 @@ Denial check_access(const User& user, const CommandSpec& spec,
   request.channels = {};
   if ((spec.flags & kPubSub) != 0) {
     find_channels(full_name(spec), args, &request);
-  } else if (const std::optional<uint8_t> access = kUniform[request.command]) {
+  } else if (access) {
     for_each_key(spec, args, [&](std::string_view key) { request.keys.push_back({key, *access}); });
   } else {
     for (const RequestedKey& key : requested_keys(spec, args))

@@ -16,8 +16,8 @@ namespace syntropy {
 
 enum class AccessPath : uint8_t { kRequest, kExec, kScript };
 
-/// By command_index().
-CommandCatalog command_catalog();
+/// CommandSpec::Derived::key_access of the command.
+std::optional<uint8_t> uniform_key_access(const CommandSpec& spec);
 
 /// The result points into `args`.
 Denial check_access(const User& user, const CommandSpec& spec,

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -135,7 +136,27 @@ struct CommandSpec {
   /// For a write with one key: executes several requests together (server/execution/series.h).
   /// `call` has the arguments of the first.
   void (*series_handler)(Call& call, Series& series) = nullptr;
+
+  /// Filled in by the command table (server/commands/table.h).
+  struct Derived {
+    std::string_view full_name = {};
+    size_t index = 0;
+    /// What it does to each of its keys (kReadsKey, kWritesKey). Nullopt: that depends on the key or
+    /// on the request.
+    std::optional<uint8_t> key_access = std::nullopt;
+  } derived = {};
 };
+
+/// "get", or "client|list" for a subcommand: the names before any renaming, as in Redis.
+constexpr std::string_view full_name(const CommandSpec& spec) { return spec.derived.full_name; }
+/// A dense number of the command or subcommand, for statistics and rights.
+constexpr size_t command_index(const CommandSpec& spec) { return spec.derived.index; }
+
+/// Whether the command takes that many arguments, its name counted (the container's as well).
+constexpr bool arity_allows(const CommandSpec& spec, size_t argc) {
+  const auto count = static_cast<int64_t>(argc);
+  return spec.arity >= 0 ? count == spec.arity : count >= -spec.arity;
+}
 
 /// Whether requests of that command may name keys.
 constexpr bool takes_keys(const CommandSpec& spec) {

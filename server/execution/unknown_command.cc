@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -40,14 +41,6 @@ std::string_view quotable(std::string_view text, size_t most) {
   return text.substr(0, std::min(most, text.find('\0')));
 }
 
-std::string in_case(std::string_view text, int (*convert)(int)) {
-  std::string result(text);
-  std::transform(result.begin(), result.end(), result.begin(), [convert](char c) {
-    return static_cast<char>(convert(static_cast<unsigned char>(c)));
-  });
-  return result;
-}
-
 std::string with_lack(std::string error, std::string_view name) {
   const std::string_view lack = lacking(name);
   if (lack.empty()) return error;
@@ -59,7 +52,7 @@ std::string with_lack(std::string error, std::string_view name) {
 
 std::string_view lacking(std::string_view name) {
   if (name.size() > kLongestName || name.find(' ') != std::string_view::npos) return {};
-  const std::string word = " " + in_case(name, std::tolower) + " ";
+  const std::string word = " " + to_lower(name) + " ";
   const auto* const found = std::find_if(kLacks.begin(), kLacks.end(), [&](const Lack& lack) {
     return lack.commands.find(word) != std::string_view::npos;
   });
@@ -81,7 +74,7 @@ std::string unknown_command(std::span<const std::string_view> args) {
 std::string unknown_subcommand(std::string_view command, std::string_view subcommand) {
   std::string error = "ERR unknown subcommand '";
   error.append(quotable(subcommand, kMaxShownBytes)).append("'. Try ");
-  error.append(in_case(command, std::toupper)).append(" HELP.");
+  error.append(to_upper(command)).append(" HELP.");
   return with_lack(std::move(error), std::string(command) + "|" + std::string(subcommand));
 }
 

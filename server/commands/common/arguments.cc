@@ -92,16 +92,6 @@ std::string_view format_long_double(long double value, LongDoubleText* text) {
   return shown == "-0" ? "0" : shown;
 }
 
-bool equals_ignoring_case(std::string_view text, std::string_view lower_case) {
-  if (text.size() != lower_case.size()) return false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    const char lower = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
-    if (lower != lower_case[i]) return false;
-  }
-  return true;
-}
-
 std::optional<int64_t> int64_argument(Call& call, size_t index, std::string_view error) {
   const std::optional<int64_t> value = parse_int64(call.args[index]);
   if (!value) call.reply.error(error);

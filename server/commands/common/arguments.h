@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "server/execution/command.h"
+#include "storage/base/text.h"
 #include "storage/row/counter.h"
 #include "storage/types/string_reader.h"
 
@@ -32,9 +33,6 @@ std::optional<long double> parse_long_double(std::string_view text);
 using LongDoubleText = std::array<char, 5 * 1024>;
 /// Up to 17 digits behind the point, no exponent, no trailing zeros, no minus before a zero.
 std::string_view format_long_double(long double value, LongDoubleText* text);
-
-/// True when they differ at most in the case of ASCII letters.
-bool equals_ignoring_case(std::string_view text, std::string_view lower_case);
 
 /// If `word` is one of the names, which are in lower case, sets its flag and returns true.
 bool set_flag(std::string_view word,

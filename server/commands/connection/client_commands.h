@@ -1,6 +1,6 @@
 // What the files that implement CLIENT share.
 //
-// Thread safety: handlers run on the thread of call.client; describe_client() may run on any.
+// Thread safety: handlers run on the thread of call.client.
 #pragma once
 
 #include <optional>
@@ -21,10 +21,6 @@ enum class ClientType : uint8_t { kNormal, kMaster, kReplica, kPubSub };
 
 /// Nothing after replying that the type is unknown.
 std::optional<ClientType> client_type_argument(Call& call, std::string_view name);
-
-/// The connection as CLIENT LIST and CLIENT INFO show it: "id=1 addr=... resp=2 ...", no newline.
-/// `monotonic_ms` is now.
-std::string describe_client(Client& client, uint64_t monotonic_ms);
 
 inline constexpr std::string_view kNoTrackingByProxy =
     "ERR tracking doesn't work through the proxy: a node knows only the changes of its own keys";

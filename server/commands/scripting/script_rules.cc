@@ -48,13 +48,6 @@ bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
   return (known_flags(server, spec, args[1]) & kExempt) == 0;
 }
 
-const CommandSpec* find_called(std::span<const std::string_view> args) {
-  const CommandSpec* const spec = find_command(args[0]);
-  if (spec == nullptr || spec->subcommands.empty() || args.size() < 2) return spec;
-  const CommandSpec* const subcommand = find_subcommand(*spec, args[1]);
-  return subcommand == nullptr && spec->handler != nullptr ? spec : subcommand;
-}
-
 ScriptRules::ScriptRules(const Call& call, uint8_t flags, std::span<const std::string_view> keys)
     : call_(call), flags_(flags) {
   if (call.server.cluster == nullptr) return;

@@ -28,9 +28,6 @@ bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
 /// scripts, and holds it while writes are paused.
 bool counts_as_write(const CommandSpec& spec);
 
-/// The command, or its subcommand. Null if there is none.
-const CommandSpec* find_called(std::span<const std::string_view> args);
-
 class ScriptRules {
  public:
   /// `call` runs the script, within a ScriptAttempt, and outlives this. `flags`: ScriptFlag.

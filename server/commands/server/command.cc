@@ -12,7 +12,7 @@
 #include "server/commands/table.h"
 #include "server/config/glob.h"
 #include "server/execution/key_positions.h"
-#include "server/execution/requested_keys.h"
+#include "server/execution/key_positions.h"
 
 namespace syntropy {
 namespace {
