@@ -5,12 +5,7 @@
 namespace syntropy {
 namespace {
 
-constexpr std::string_view kDownForWrites =
-    "CLUSTERDOWN The cluster is down and only accepts read commands";
-constexpr std::string_view kNotServed = "CLUSTERDOWN Hash slot not served";
-constexpr std::string_view kCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
-constexpr std::string_view kOnItsWay = "TRYAGAIN The slot is being moved to another node";
-constexpr std::string_view kTryAgain = "TRYAGAIN Multiple keys request during rehashing of slot";
+using Kind = Redirect::Kind;
 
 std::string go_to(std::string_view how, uint16_t slot, const Routing::Node& node) {
   std::string error(how);
@@ -26,11 +21,11 @@ const Routing::Moving* find(const std::vector<Routing::Moving>& moving, uint16_t
 }
 
 // A request without keys reads what is here, such as DBSIZE.
-std::string redirect_keyless(const Routing& routing, const RequestTerms& terms) {
+Redirect redirect_keyless(const Routing& routing, const RequestTerms& terms) {
   if (!terms.writes) return {};
-  if (routing.primary) return std::string(kReadOnlyReplica);
-  if (!routing.held.empty()) return std::string(kOnItsWay);  // FLUSHALL is about those as well
-  return terms.may_serve ? std::string() : std::string(kClusterDown);
+  if (routing.primary) return {Kind::kReadOnlyReplica};
+  if (!routing.held.empty()) return {Kind::kSlotInTransit};  // FLUSHALL is about those as well
+  return {terms.may_serve ? Kind::kNone : Kind::kClusterDown};
 }
 
 }  // namespace
@@ -45,7 +40,36 @@ void RequestKeys::add(std::string_view key) {
   }
 }
 
-bool is_on_its_way(std::string_view error) { return error == kOnItsWay; }
+bool Redirect::is_temporary() const {
+  return kind == Kind::kSlotInTransit || kind == Kind::kKeysInTransit ||
+         kind == Kind::kSlotUnserved || kind == Kind::kClusterDown || kind == Kind::kDownForWrites;
+}
+
+std::string Redirect::text() const {
+  switch (kind) {
+    case Kind::kNone:
+      break;
+    case Kind::kMoved:
+      return go_to("MOVED", slot, *to);
+    case Kind::kAsk:
+      return go_to("ASK", slot, *to);
+    case Kind::kCrossSlot:
+      return "CROSSSLOT Keys in request don't hash to the same slot";
+    case Kind::kReadOnlyReplica:
+      return std::string(kReadOnlyReplica);
+    case Kind::kSlotInTransit:
+      return "TRYAGAIN The slot is being moved to another node";
+    case Kind::kKeysInTransit:
+      return "TRYAGAIN Multiple keys request during rehashing of slot";
+    case Kind::kSlotUnserved:
+      return "CLUSTERDOWN Hash slot not served";
+    case Kind::kClusterDown:
+      return std::string(kClusterDown);
+    case Kind::kDownForWrites:
+      return "CLUSTERDOWN The cluster is down and only accepts read commands";
+  }
+  return {};
+}
 
 bool moves_here(const Routing& routing, const RequestKeys& keys) {
   if (keys.empty() || (routing.migrating.empty() && routing.importing.empty())) return false;
@@ -53,31 +77,31 @@ bool moves_here(const Routing& routing, const RequestKeys& keys) {
          find(routing.importing, keys.slot()) != nullptr;
 }
 
-std::string redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms) {
+Redirect redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms) {
   if (keys.empty()) return redirect_keyless(routing, terms);
   const uint16_t slot = keys.slot();
   const Routing::Node* const owner = routing.owner_of(slot);
-  if (owner == nullptr) return std::string(kNotServed);
-  if (keys.crosses_slots()) return std::string(kCrossSlot);
+  if (owner == nullptr) return {Kind::kSlotUnserved};
+  if (keys.crosses_slots()) return {Kind::kCrossSlot};
   if (!terms.may_serve || !routing.covered) {
-    if (!terms.reads_when_down) return std::string(kClusterDown);
-    if (terms.writes) return std::string(kDownForWrites);
+    if (!terms.reads_when_down) return {Kind::kClusterDown};
+    if (terms.writes) return {Kind::kDownForWrites};
   }
   if (terms.stays && moves_here(routing, keys)) return {};
   const bool mine = owner->id == routing.self;
   const bool waits = routing.given.contains(slot) || (terms.writes && routing.held.contains(slot));
-  if (mine && waits) return std::string(kOnItsWay);
+  if (mine && waits) return {Kind::kSlotInTransit};
   if (const Routing::Moving* to = find(routing.migrating, slot); mine && to != nullptr) {
     if (keys.missing() == 0) return {};
-    if (keys.found() != 0) return std::string(kTryAgain);
-    return go_to("ASK", slot, routing.nodes[to->peer]);
+    if (keys.found() != 0) return {Kind::kKeysInTransit};
+    return {Kind::kAsk, slot, &routing.nodes[to->peer]};
   }
   if (find(routing.importing, slot) != nullptr && terms.asking) {
-    return keys.several() && keys.missing() != 0 ? std::string(kTryAgain) : std::string();
+    return {keys.several() && keys.missing() != 0 ? Kind::kKeysInTransit : Kind::kNone};
   }
   if (mine) return {};
   if (terms.readonly && !terms.writes && routing.primary && owner->id == routing.primary) return {};
-  return go_to("MOVED", slot, *owner);
+  return {Kind::kMoved, slot, owner};
 }
 
 }  // namespace syntropy

@@ -3,7 +3,7 @@
 // CLUSTERDOWN). Pure functions of what the node knows of the cluster (Routing) and of the request.
 //
 //   its keys ---------------> RequestKeys: one slot? several keys?
-//   Routing, may_serve -----> redirect(): empty (serve it here), or the error to reply
+//   Routing, may_serve -----> redirect(): serve it here, or why not
 //
 // A transaction is checked as one request: each command when it is queued, all their keys together
 // when it is executed, for the slot may have gone elsewhere in between.
@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -30,12 +31,17 @@ class RequestKeys {
   bool empty() const { return count_ == 0; }
   /// Of the first key. Not when empty.
   uint16_t slot() const { return slot_; }
+  /// Nullopt if there are no keys, or keys of several slots.
+  std::optional<uint16_t> only_slot() const {
+    return empty() || crosses_slots_ ? std::nullopt : std::optional(slot_);
+  }
   bool crosses_slots() const { return crosses_slots_; }
   /// Not all are the same key.
   bool several() const { return several_; }
 
   /// While the slot moves: a key of the request is here, or isn't.
   void note_lookup(bool found) { ++(found ? found_ : missing_); }
+  bool were_looked_up() const { return found_ + missing_ != 0; }
   uint32_t found() const { return found_; }
   uint32_t missing() const { return missing_; }
 
@@ -59,15 +65,38 @@ struct RequestTerms {
   bool reads_when_down = false;  // cluster-allow-reads-when-down
 };
 
-/// Of a redirect(): the slot is given away, or about to be; who takes it will be heard of in a moment.
-bool is_on_its_way(std::string_view error);
+/// False if this node serves the request.
+struct Redirect {
+  enum class Kind : uint8_t {
+    kNone,
+    kMoved,
+    kAsk,
+    kCrossSlot,
+    kReadOnlyReplica,
+    kSlotInTransit,  // it is given away, or about to be
+    kKeysInTransit,  // some of the keys have moved, and some have not
+    kSlotUnserved,
+    kClusterDown,
+    kDownForWrites,
+  };
+
+  Kind kind = Kind::kNone;
+  uint16_t slot = 0;                  // with kMoved and kAsk
+  const Routing::Node* to = nullptr;  // with kMoved and kAsk; points into the Routing
+
+  explicit operator bool() const { return kind != Kind::kNone; }
+  /// Whether the same request may succeed at this node in a moment.
+  bool is_temporary() const;
+  /// The error reply without its '-'. Empty for kNone.
+  std::string text() const;
+};
 
 /// The keys must be looked up, and note_lookup() called for each, before redirect() is asked.
 bool moves_here(const Routing& routing, const RequestKeys& keys);
 
-/// Empty: this node serves it. Else the error without its '-'. A request without keys is served
-/// unless it writes (FLUSHALL) and this node is a replica or may have been replaced.
-std::string redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms);
+/// A request without keys is served unless it writes (FLUSHALL) and this node is a replica or may
+/// have been replaced.
+Redirect redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms);
 
 inline constexpr std::string_view kClusterDown = "CLUSTERDOWN The cluster is down";
 inline constexpr std::string_view kReadOnlyReplica =

@@ -12,6 +12,7 @@
 
 #include "server/config/config.h"
 #include "storage/base/status.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -39,6 +40,5 @@ std::string format_memory(std::uint64_t bytes);
 
 /// ASCII letters compared without case.
 bool equal_ignoring_case(std::string_view a, std::string_view b);
-std::string to_lower(std::string_view text);
 
 }  // namespace syntropy

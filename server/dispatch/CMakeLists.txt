@@ -1,16 +1,17 @@
 # From what a client sends to its reply, without its socket.
 syntropy_library(
   syntropy_dispatch
-  SOURCES
-    dispatcher.cc
-    dispatcher_cluster.cc
-    dispatcher_eviction.cc
-    dispatcher_proxy.cc
-    dispatcher_scripts.cc
-    dispatcher_series.cc
-    dispatcher_waiters.cc
-    rehearsal.cc
-    session.cc
+  SOURCES dispatcher.cc
+          command_runner.cc
+          resolve.cc
+          pipeline.cc
+          session.cc
+          blocked_clients.cc
+          forwarder.cc
+          rehearsal.cc
+          script_runner.cc
+          series_runner.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
+# The first five files are the way of every request. In one lump, their calls are inlined.
 syntropy_lump(syntropy_dispatch 5)

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
-#include "server/commands/table.h"
 #include "server/execution/execution.h"
+#include "server/execution/key_positions.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {

@@ -1,160 +1,118 @@
-// Session: one client's conversation, without its socket. Bytes in, commands executed in the
-// current tick, bytes out.
+// Session: one client's conversation, without its socket: its requests, its replies, and what its
+// next request waits for. A Dispatcher executes the requests.
 //
-// A session stops in the midst of a pipeline when its next command has to wait: for a row that is
-// being fetched from the disk, for a worker thread, for replicas, for the end of a pause, or because
-// its address guesses passwords. It is *parked* until its I/O thread resumes it; others go on
-// meanwhile. A command that waits for a fetch, a pause or a login stays in the input and is executed
-// anew; nothing of its first try is kept.
+// A session stops in the midst of a pipeline when its next request has to wait. It is *parked* until
+// its I/O thread resumes it; other sessions go on meanwhile.
 //
-// Thread safety: belongs to one I/O thread. While it waits for a worker, the worker may use client.
+// Thread safety: belongs to one I/O thread. While it waits for a worker, the worker may use client().
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "server/protocol/resp/parser.h"
-#include "server/proxy/proxy_plan.h"
+#include "server/dispatch/forwarder.h"
+#include "server/dispatch/pipeline.h"
 #include "server/services/clients/client.h"
 
 namespace syntropy {
-
-class Dispatcher;
-class Tick;
-struct Turn;
 
 class Session {
  public:
   /// While a client has so many bytes of replies to read, none of its requests is executed.
   static constexpr size_t kMaxUnreadBytes = size_t{16} << 20;
 
+  /// park() moves it away from kNone, and resume() back.
+  enum class Wait : uint8_t {
+    kNone,
+    // The request stays in the pipeline and is executed anew. Nothing of its first try is kept.
+    kFetch,    // rows are being read from disk: misses() says which
+    kPause,    // for a pause, a long script or a slot's owner; it is looked at again now and then
+    kRoom,     // a round of eviction (server/services/upkeep/evictor.h)
+    kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
+    kForward,  // other nodes execute the forwarder's batch
+    // The request has left the pipeline, and ends elsewhere.
+    kWorker,    // a worker executes worker_args()
+    kReplicas,  // client().replica_wait says for how many
+    kElements,  // client().waiter says for which
+  };
+
+  /// What the request at hand has been through. It is reset when the request leaves the pipeline.
+  struct Tries {
+    int fetches = 0;
+    bool waited_for_room = false;
+    bool is_blocking = false;        // it would take an element or an entry
+    uint64_t unserved_since_ms = 0;  // wall; it waits for a slot's owner. 0: it doesn't
+
+    bool has_waited_for_owner(uint64_t timeout_ms, uint64_t now_ms) const {
+      return unserved_since_ms != 0 && now_ms >= unserved_since_ms + timeout_ms;
+    }
+  };
+
   /// A session of `client`, which must be authenticated already if it needs no password.
   Session(std::shared_ptr<Client> client, const RequestLimits& limits);
 
-  enum class Wait {
-    kNone,
-    kFetch,   // rows are being read from disk: misses() says which
-    kWorker,  // a worker executes worker_args()
-    kPause,
-    kRoom,      // a round of eviction (server/services/upkeep/evictor.h)
-    kLogin,     // its address has been wrong too often (login_throttle.h)
-    kReplicas,  // client().replica_wait says for how many
-    kElements,  // client().waiter says for which
-    kForward,   // other nodes execute what take_forwards() gives
-  };
-
-  /// Whether what waited for that is executed anew; nothing is kept of the first try.
-  static bool comes_again(Wait wait) {
-    return wait == Wait::kFetch || wait == Wait::kPause || wait == Wait::kLogin ||
-           wait == Wait::kRoom;
-  }
-
-  /// Tells the tick which rows the next commands are about (Tick::warm()): those kept from before, or,
-  /// if there are none, the first of `fresh`.
-  void warm(std::string_view fresh, Tick& tick);
-
-  /// Executes commands until the input is used up, the session has to wait, the turn is spent or
-  /// the connection must close. `fresh` are bytes just received; what is left of them is kept.
-  void run(std::string_view fresh, Dispatcher& dispatcher, Turn& turn);
-  /// Keeps bytes just received for the next run().
-  void keep_for_later(std::string_view fresh);
-
-  /// The wait is over: run() goes on with the command that waited, or with the one after it.
-  void resume();
-  /// Before resume(): puts the request that a worker did not execute back in front of the input.
-  void repeat_worker_request();
-  /// The same for the request that waits for elements.
-  void repeat_waiting_request();
-  Wait wait() const { return wait_; }
-  /// Whether the request that waits is a blocking command, which would take an element or an entry.
-  bool waits_to_take() const;
-  /// Whether the client is a node's proxy, for which refusals are marked (link_protocol.h).
-  bool is_link() const { return is_link_; }
-  const std::vector<std::string>& misses() const { return misses_; }
-  const std::vector<std::string>& worker_args() const { return worker_args_; }
-
-  /// Requests that are for other nodes, and what was answered behind the first of them, which must
-  /// not leave before.
-  struct Forwards {
-    struct Request {
-      size_t at;  // in `behind`: where its reply belongs
-      ProxyPlan plan;
-      bool silent;                       // its reply isn't wanted
-      std::vector<std::string> watched;  // if it is WATCH: the keys
-      const CommandSpec* spec;
-      std::string reply = {};
-    };
-    std::vector<Request> requests;
-    std::string behind;
-
-    size_t bytes() const;
-  };
-  Forwards take_forwards();
-  /// Bytes of output() that may leave: what was answered behind a request that is for another node
-  /// waits for that one's reply.
-  size_t sendable() const { return forwards_.empty() ? output_.size() : forwards_.front().at; }
-  /// All have their replies.
-  void append_forwarded(const Forwards& forwards);
-
-  /// False while there is something in the input that run() hasn't looked at. To read more would
-  /// only pile it up.
-  bool needs_input() const { return needs_input_; }
-  /// True when run() left commands in the input only because the turn was spent.
-  bool has_more() const { return wait_ == Wait::kNone && !needs_input_; }
-  /// Bytes of input held: an incomplete command, or commands behind one that waits.
-  size_t input_bytes() const { return unexecuted().size() + parser_.memory_usage(); }
-  /// Bytes held beside input and unsent replies: spare room of buffers, a worker's arguments.
-  size_t other_bytes() const;
-  /// At least so many more bytes must come for the next command.
-  uint64_t bytes_needed() const { return parser_.bytes_needed(); }
-
-  /// Replies for the socket. The I/O thread removes what the kernel took.
-  std::string& output() { return output_; }
   Client& client() { return *client_; }
   const std::shared_ptr<Client>& shared_client() const { return client_; }
-  void set_limits(const RequestLimits& limits) { parser_.set_limits(limits); }
+  Pipeline& pipeline() { return pipeline_; }
+  Forwarder& forwarder() { return forwarder_; }
+  Tries& tries() { return tries_; }
+  /// Replies for the socket. The I/O thread removes what the kernel took.
+  std::string& output() { return output_; }
+  /// Bytes of output() that may leave.
+  size_t sendable() const { return forwarder_.sendable(output_); }
 
-  /// Replaces the replies [begin, end) of a command whose write did not last by an error.
-  /// `undone`: nothing of the commands was applied.
-  struct Span {
-    size_t begin;
-    size_t end;
-  };
-  void replace_replies(const std::vector<Span>& spans, std::string_view error, bool undone = false);
+  /// Whether the client is a node's proxy, for which refusals are marked (link_protocol.h).
+  bool is_link() const { return is_link_; }
+  void become_link() { is_link_ = true; }
+
+  /// As Pipeline::warm(), if the session will execute something.
+  void warm(std::string_view fresh, Tick& tick);
+  /// Where the request at hand may read rows.
+  ReadTier read_tier() const;
+
+  Wait wait() const { return wait_; }
+  void park(Wait wait);
+  void resume();
+  /// The wait of the request at hand for the tick's misses, and for those of the requests behind it:
+  /// a pipeline of cold rows waits once.
+  Wait await_rows(Turn& turn);
+  /// The wait of that request for a worker.
+  Wait await_worker(std::span<const std::string_view> args);
+  const std::vector<std::string>& misses() const { return misses_; }
+  const std::vector<std::string>& worker_args() const { return worker_args_; }
+  /// Whether the request that waits is a blocking command.
+  bool waits_to_take() const;
+  /// True when requests are left in the pipeline only because the turn was spent.
+  bool has_more() const { return wait_ == Wait::kNone && !pipeline_.needs_input(); }
+  /// Bytes held beside input and unsent replies: spare room of buffers, a worker's arguments.
+  size_t other_bytes() const;
+
+  /// Replaces replies, in ascending order, by an error. `undone`: nothing of their commands was
+  /// applied.
+  void replace_replies(const std::vector<ReplySpan>& spans, std::string_view error,
+                       bool undone = false);
 
  private:
-  friend class Dispatcher;
-
-  std::string_view unexecuted() const { return std::string_view(input_).substr(executed_); }
-  void keep(std::string_view view, bool is_input, size_t used);
-  void repeat(const std::vector<std::string>& args);
-  void look_ahead(std::string_view view, const Dispatcher& dispatcher, Turn& turn);
-
   std::shared_ptr<Client> client_;
-  RequestParser parser_;
-  std::string input_;
-  size_t executed_ = 0;  // bytes at the front of input_; less than all, or 0
-  std::string output_;   // not yet taken by the kernel
-  std::vector<std::string_view> args_;
-  std::string_view following_;  // in run(): the input behind the request at hand, or its series
-
-  Wait wait_ = Wait::kNone;
-  bool needs_input_ = true;
+  Pipeline pipeline_;
+  Forwarder forwarder_;
+  std::string output_;
   bool is_link_ = false;
-  bool paused_blocking_ = false;    // with kPause: the request is a blocking command
-  bool awaited_room_ = false;       // the command at hand; it does so once
-  size_t warmed_ = 0;               // of the next commands, those that warm() has seen
-  size_t alone_ = 0;                // so many more requests that could begin a series don't try to
-  int fetches_ = 0;                 // in a row for the same command
-  uint64_t unserved_since_ms_ = 0;  // the command at hand has waited for an owner; 0: it hasn't
+  Wait wait_ = Wait::kNone;
+  Tries tries_;
   std::vector<std::string> misses_;
   std::vector<std::string> worker_args_;
-  std::vector<Forwards::Request> forwards_;  // `at` in output_
-  bool forwards_elsewhere_ = true;           // each of them is for a slot of another node, alone
-  size_t max_forwards_;                      // on their way at a time
 };
+
+/// Every request ends here, on whichever thread. Uses up ASKING and CLIENT CACHING, and applies
+/// CLIENT REPLY to the request's reply, which begins at `mark` in `output`.
+void end_request(Client& client, std::string* output, size_t mark);
+
+/// Replaces these replies by an error, as Session::replace_replies().
+void fail_dependents(std::vector<Turn::Dependent> dependents, std::string_view error, bool undone);
 
 }  // namespace syntropy

@@ -34,33 +34,10 @@ void find_channels(std::string_view command, std::span<const std::string_view> a
     request->channels = args.subspan(1);
 }
 
-std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path) {
-  const auto by_reason = [&](std::string_view of_command, std::string_view of_key,
-                             std::string_view of_channel) {
-    if (reason == Denial::Reason::kCommand) return std::string(of_command);
-    return std::string(reason == Denial::Reason::kKey ? of_key : of_channel);
-  };
-  constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
-  if (path == AccessPath::kScript) {
-    return "ERR The user executing the script can't " +
-           by_reason("run this command or subcommand",
-                     "access at least one of the keys mentioned in the command arguments",
-                     "publish to the channel mentioned in the command");
-  }
-  if (path == AccessPath::kExec) {
-    return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
-           "EXEC call. This command is no longer allowed for the following reason: no permission "
-           "to " +
-           by_reason("execute the command or subcommand", "touch the specified keys", kOfChannels);
-  }
-  return "NOPERM this user has no permissions to " +
-         by_reason(fmt::format("run the '{}' command", command),
-                   "access one of the keys used as arguments", kOfChannels);
-}
-
 void note_denial(const ServerContext& server, Client& client, const Denial& denial,
                  std::string_view user, bool in_script) {
-  const char* const context = client.in_multi || client.in_transaction ? "multi" : "toplevel";
+  const char* const context =
+      client.transaction.is_queueing() || client.in_transaction ? "multi" : "toplevel";
   const DenialLog::Entry entry{denial.reason,
                                in_script ? "lua" : context,
                                std::string(denial.object.substr(0, DenialLog::kMostTextBytes)),
@@ -154,6 +131,34 @@ Denial check_access(const ServerContext& server, const Client& client, const Com
   return user == nullptr || user->allows_everything()
              ? Denial()
              : check_access(*user, spec, args, reads_any_key);
+}
+
+std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path) {
+  const auto by_reason = [&](std::string_view of_command, std::string_view of_key,
+                             std::string_view of_channel) {
+    if (reason == Denial::Reason::kCommand) return std::string(of_command);
+    return std::string(reason == Denial::Reason::kKey ? of_key : of_channel);
+  };
+  constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
+  if (path == AccessPath::kScript) {
+    return "ERR The user executing the script can't " +
+           by_reason("run this command or subcommand",
+                     "access at least one of the keys mentioned in the command arguments",
+                     "publish to the channel mentioned in the command");
+  }
+  if (path == AccessPath::kExec) {
+    return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+           "EXEC call. This command is no longer allowed for the following reason: no permission "
+           "to " +
+           by_reason("execute the command or subcommand", "touch the specified keys", kOfChannels);
+  }
+  return "NOPERM this user has no permissions to " +
+         by_reason(fmt::format("run the '{}' command", command),
+                   "access one of the keys used as arguments", kOfChannels);
+}
+
+void log_denial(const ServerContext& server, Client& client, const Denial& denial) {
+  note_denial(server, client, denial, client.user->name(), /*in_script=*/false);
 }
 
 std::string access_refusal(const ServerContext& server, Client& client, const CommandSpec& spec,

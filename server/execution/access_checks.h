@@ -1,4 +1,4 @@
-// Holds requests against users (server/services/access). Every way to a command passes access_refusal(): the dispatcher before it
+// Holds requests against users (server/services/access). Every way to a command passes check_access(): the dispatcher before it
 // runs, queues or forwards a request, EXEC again for each queued one, and a script for each call.
 //
 // Thread safety: a client's own thread. Functions without a client, and close_revoked_clients(), from any thread.
@@ -28,7 +28,11 @@ Denial check_access(const ServerContext& server, const Client& client, const Com
 /// The client's user as it is now; null if it may do everything.
 const User* restricted_user(const ServerContext& server, const Client& client);
 
-/// Redis' error, which is noted for ACL LOG; empty if the request is allowed.
+/// Redis' error for a denial. `command` is its full_name().
+std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path);
+/// Notes for ACL LOG that a request of the client was denied.
+void log_denial(const ServerContext& server, Client& client, const Denial& denial);
+/// All three steps: the error, which is noted for ACL LOG; empty if the request is allowed.
 std::string access_refusal(const ServerContext& server, Client& client, const CommandSpec& spec,
                            std::span<const std::string_view> args, AccessPath path);
 

@@ -17,7 +17,7 @@ std::string flag_letters(const Client& client) {
   if (is_set(shared.monitor)) letters.push_back('O');
   if (is_set(shared.replica)) letters.push_back('S');
   if (is_listening(client)) letters.push_back('P');
-  if (shared.queued.load(std::memory_order_relaxed) >= 0) letters.push_back('x');
+  if (client.transaction.queued_count() >= 0) letters.push_back('x');
   if (is_set(shared.blocked)) letters.push_back('b');
   if (shared.tracking != TrackingMode::kOff) letters.push_back('t');
   if (is_set(shared.redirect_broken)) letters.push_back('R');
@@ -58,12 +58,12 @@ std::string describe_client(Client& client, uint64_t monotonic_ms) {
       seconds_since(client.connected_ms, monotonic_ms),
       seconds_since(value(shared.last_active_ms), monotonic_ms), flag_letters(client),
       value(shared.db), value(shared.listening[0]), value(shared.listening[1]),
-      value(shared.listening[2]), value(shared.queued), value(shared.watched),
-      value(shared.query_bytes), value(shared.transaction_bytes), output, output,
-      sizeof(Client) + held_bytes(client), output > 0 ? "rw" : "r",
-      command != nullptr ? full_name(*command) : "NULL", shared.copy_user(), value(shared.redirect),
-      value(shared.protocol), lib_name, lib_version, value(shared.total_in),
-      value(shared.total_out));
+      value(shared.listening[2]), client.transaction.queued_count(),
+      client.transaction.watched_count(), value(shared.query_bytes),
+      value(shared.transaction_bytes), output, output, sizeof(Client) + held_bytes(client),
+      output > 0 ? "rw" : "r", command != nullptr ? full_name(*command) : "NULL",
+      shared.copy_user(), value(shared.redirect), value(shared.protocol), lib_name, lib_version,
+      value(shared.total_in), value(shared.total_out));
 }
 
 }  // namespace syntropy

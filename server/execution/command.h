@@ -63,6 +63,9 @@ enum CommandFlag : uint32_t {
   kAsking = 1u << 18,
   kNoMandatoryKeys = 1u << 23,
   // Ours, not reported.
+  kExec = 1u << 20,           // EXEC, which the dispatcher executes itself
+  kNotQueued = 1u << 21,      // runs at once between MULTI and EXEC
+  kCountsAsWrite = 1u << 22,  // like kWrite: held by a pause of writes, refused in a read-only script
   kRunsScript = 1u << 31,  // calls other commands (server/services/scripts/script_attempt.h)
   kManyRows = 1u << 24,    // a read that must see several rows as of one moment
   kWorker = 1u << 25,      // may take long or touch the disk: runs on a worker thread

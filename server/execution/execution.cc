@@ -9,56 +9,93 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/replication/good_replicas.h"
 #include "server/config/config_store.h"
+#include "server/execution/access_checks.h"
+#include "server/execution/unknown_command.h"
 #include "server/services/follower.h"
 #include "server/services/upkeep/evictor.h"
+#include "storage/base/clock.h"
 #include "storage/base/stop_point.h"
 
 namespace syntropy {
-namespace {
 
-/// Calls `start(done)` and blocks until some thread has called `done(status)`.
-template <class Start>
-Status block_on(const Start& start) {
-  const auto promise = std::make_shared<std::promise<Status>>();
-  std::future<Status> result = promise->get_future();
-  start([promise](const Status& status) { promise->set_value(status); });
-  return result.get();
-}
-
-Status wait_for_copies(const ServerContext& server, WriteAcks acks) {
-  if (server.cluster == nullptr || acks == WriteAcks::kOne) return {};
-  const uint64_t timeout_ms = server.config.current()->cluster.write_acks_timeout_ms;
-  const Status held =
-      block_on([&](const auto& done) { server.cluster->await(acks, timeout_ms, done); });
-  return held.ok() ? held : Status::unavailable("NOREPLICAS " + std::string(held.message()));
-}
-
-}  // namespace
-
-std::string_view follower_refusal(const ServerContext& server, bool reads, bool writes) {
-  if (server.follower == nullptr) return {};
-  const Follower::Mode mode = server.follower->mode();
-  if (mode == Follower::Mode::kNone) return {};
-  if (writes) return "READONLY You can't write against a read only replica.";
-  if (reads && mode == Follower::Mode::kCopying) {
-    return "LOADING Redis is loading the dataset in memory";
+NodeState node_state(const ServerContext& server, const Config& config, const Request& request,
+                     uint64_t now_ms) {
+  NodeState node;
+  node.in_cluster = server.cluster != nullptr;
+  node.upstream = upstream_of(server);
+  if (request.writes) {
+    node.disk = server.engine.health();
+    node.lacks_replicas = lacks_replicas(config.replication, server.cluster);
   }
-  return {};
-}
-
-Status write_refusal(const ServerContext& server, const Config& config) {
-  Status refusal = server.engine.health();
-  if (refusal.ok() && lacks_replicas(config.replication, server.cluster)) {
-    refusal = Status::unavailable(std::string(kNoReplicas));
+  if (server.pause.holds(now_ms, /*is_write=*/true)) {
+    const bool holds_all = server.pause.holds(now_ms, /*is_write=*/false);
+    node.pause = holds_all ? NodeState::Pause::kAll : NodeState::Pause::kWrites;
   }
-  return refusal;
+  return node;
 }
 
-std::string disk_error(const Status& why) {
-  // Not the disk: another node has taken this one's place meanwhile, or the node is ending.
-  if (why.is(StatusCode::kUnavailable)) return "CLUSTERDOWN " + std::string(why.message());
-  return "MISCONF Errors writing to disk: " + std::string(why.message()) +
-         ". Writes are refused until the disk recovers; reads continue.";
+void add_routing(const ServerContext& server, const Config& config, const Request& request,
+                 const Routing* routing, uint64_t now_ms, Tick& tick, NodeState* node) {
+  if (routing != nullptr) tick.set_routing_generation(routing->generation);
+  node->routing = routing;
+  node->may_serve = server.cluster->gate().may_serve(server.clock.lease_ms(), now_ms);
+  node->reads_when_down = (request.flags & kPubSub) != 0
+                              ? config.cluster.allow_pubsubshard_when_down
+                              : config.cluster.allow_reads_when_down;
+}
+
+NodeState::Upstream upstream_of(const ServerContext& server) {
+  switch (server.follower != nullptr ? server.follower->mode() : Follower::Mode::kNone) {
+    case Follower::Mode::kNone:
+      break;
+    case Follower::Mode::kCopying:
+      return NodeState::Upstream::kCopying;
+    case Follower::Mode::kFollowing:
+      return NodeState::Upstream::kFollowing;
+  }
+  return NodeState::Upstream::kNone;
+}
+
+std::string admission_error(const Admission& admission, const Request& request,
+                            const NodeState& node) {
+  const std::string name(request.spec != nullptr ? full_name(*request.spec) : "");
+  switch (admission.refusal) {
+    case RefusalCode::kNone:
+      break;
+    case RefusalCode::kUnknownCommand:
+      return unknown_command(request.args);
+    case RefusalCode::kUnknownSubcommand:
+      return unknown_subcommand(name, request.args[1]);
+    case RefusalCode::kWrongArity:
+      return "ERR wrong number of arguments for '" + name + "' command";
+    case RefusalCode::kNotAuthenticated:
+      return "NOAUTH Authentication required.";
+    case RefusalCode::kNoPermission:
+      return denial_error(request.denial.reason, name, AccessPath::kRequest);
+    case RefusalCode::kTooManyClients:
+      return "ERR max number of clients reached";
+    case RefusalCode::kOnlyListens:
+      return "ERR Can't execute '" + name +
+             "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+             "context";
+    case RefusalCode::kNotInTransaction:
+      return "ERR Command not allowed inside a transaction";
+    case RefusalCode::kBusyScript:
+      return std::string(node.busy_error);
+    case RefusalCode::kReadOnly:
+      return std::string(kReadOnlyReplica);
+    case RefusalCode::kLoading:
+      return "LOADING Redis is loading the dataset in memory";
+    case RefusalCode::kMonitor:
+      return "ERR Replica can't interact with the keyspace";
+    case RefusalCode::kDiskFailed:
+      return disk_error(node.disk);
+    case RefusalCode::kNoReplicas:
+      return std::string(kNoReplicas);
+    case RefusalCode::kStoreFull:
+      return std::string(kStoreIsFull);
+  }
+  return admission.redirect.text();
 }
 
 std::string tick_error(const Status& why) {
@@ -85,13 +122,24 @@ Commit commit_tick(Tick& tick, Durability& durability) {
   return commit;
 }
 
-Status wait_until_durable(const Commit& commit, const ServerContext& server, WriteAcks acks) {
-  Status durable = commit.status;
-  if (commit.point != 0) {
-    durable = block_on([&](const auto& done) { server.durability.await(commit.point, 1, done); });
-  }
-  if (commit.applied && !commit.wrote) return {};
-  return durable.ok() ? wait_for_copies(server, acks) : durable;
+GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t replies) {
+  return {.copies =
+              [&server](WriteAcks acks, GateWaits::Done done) {
+                const uint64_t timeout_ms = server.config.current()->cluster.write_acks_timeout_ms;
+                server.cluster->await(acks, timeout_ms, std::move(done));
+              },
+          .sync = [&durability, replies](
+                      Durability::Point point,
+                      GateWaits::Done done) { durability.await(point, replies, std::move(done)); }};
+}
+
+ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server, WriteAcks acks) {
+  ReplyGate gate(commit, server.cluster != nullptr ? acks : WriteAcks::kOne);
+  if (!gate.is_waiting()) return gate;
+  const auto ended = std::make_shared<std::promise<ReplyGate>>();
+  await_gate(gate, gate_waits(server, server.durability, 1),
+             [ended](const ReplyGate& passed) { ended->set_value(passed); });
+  return ended->get_future().get();
 }
 
 Status run_alone(const ServerContext& server, const RunTerms& terms,
@@ -105,10 +153,10 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
   }
   // An error drops the writes. It still waits, because it may reveal what was read.
   if (!ran.ok()) tick.emplace(server.keyspace);
-  const Status durable = wait_until_durable(commit_tick(*tick, server.durability), server, acks);
+  const ReplyGate gate = wait_for_gate(commit_tick(*tick, server.durability), server, acks);
   if (terms.lock == RunLock::kExclusive && server.evictor->is_over_limit())
     server.evictor->run_round(eviction_admission(server));
-  return ran.ok() ? durable : ran;
+  return ran.ok() ? gate.status() : ran;
 }
 
 }  // namespace syntropy

@@ -1,10 +1,10 @@
 // The one way to run a command, for I/O threads, workers, REPLICAOF, MIGRATE and the embedded API.
 //
-//   1. admit    follower_refusal(), write_refusal(); in a cluster also server/cluster/redirect.h
+//   1. admit    admit() (admission.h), with node_state()
 //   2. run      run_command(), once for each command of the tick
 //   3. commit   commit_tick()
-//   4. wait     wait_until_durable(); an I/O thread must not block, so it holds the replies until
-//               Commit::point is synced (server/network/reply_sender.h)
+//   4. wait     a ReplyGate (reply_gate.h). wait_for_gate() blocks; an I/O thread must not block, so
+//               it holds the replies instead (server/network/reply_sender.h)
 //   5. reply    in the caller's own form: RESP, a Status, an offset
 //
 // run_alone() is steps 2 to 4 for a command that has a tick to itself. REPLICAOF skips step 1,
@@ -14,12 +14,12 @@
 //   1. No shared lock outlives run_command(), whoever took it. A transaction is one command.
 //   2. A command that missed a row or could not read one is rolled back.
 //   3. Nobody holds the keyspace's lock while waiting for a sync or a replica.
-//   4. No write is acknowledged before step 4 has succeeded.
+//   4. No write is acknowledged before its gate has opened.
 //
 // A client never waits inside a handler. It parks between steps 2 and 3: its command is rolled
-// back, Dispatcher::run() returns a Session::Wait, and the tick goes on with other clients. Later
-// the request starts again at step 1. RunOutcome::kMissed works like this. A blocking command
-// (BLPOP) parks at the same place, and runs again in the tick that fills its key (server/services/clients/waiters.h).
+// back, its session gets a Session::Wait, and the tick goes on with other clients. Later the request
+// starts again at step 1. RunOutcome::kMissed works like this. A blocking command (BLPOP) parks at
+// the same place, and runs again in the tick that fills its key (server/services/clients/waiters.h).
 //
 // Thread safety: any thread, each with its own tick.
 #pragma once
@@ -30,8 +30,10 @@
 #include <string_view>
 
 #include "server/config/config.h"
+#include "server/execution/admission.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
+#include "server/execution/reply_gate.h"
 #include "storage/base/status.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/tick.h"
@@ -40,17 +42,20 @@ namespace syntropy {
 
 // --- admit ---------------------------------------------------------------------------------------
 
-/// The error reply of a node that follows a redis-server, to a command that `reads` or `writes`
-/// rows. Empty if the command may run.
-std::string_view follower_refusal(const ServerContext& server, bool reads, bool writes);
+/// The node's state, as far as admit() needs it for the request, but for the cluster, long scripts
+/// and room. `now_ms` is wall time.
+NodeState node_state(const ServerContext& server, const Config& config, const Request& request,
+                     uint64_t now_ms);
+/// Adds the cluster's part, for a request that is_routed(). `routing` must outlive `node`. The tick's
+/// commit fails if the node gives up slots or its role before.
+void add_routing(const ServerContext& server, const Config& config, const Request& request,
+                 const Routing* routing, uint64_t now_ms, Tick& tick, NodeState* node);
+/// Whether the node follows a redis-server, and how far it is.
+NodeState::Upstream upstream_of(const ServerContext& server);
 
-/// Ok if the node takes writes. kUnavailable, with the message kNoReplicas, if it has too few
-/// replicas. Any other error is that of the failed disk.
-Status write_refusal(const ServerContext& server, const Config& config);
-
-/// The text in which a failed commit or sync is reported; kUnavailable is a commit that was
-/// refused.
-std::string disk_error(const Status& why);
+/// The error reply, without its '-', for a request that admit() has refused or redirected.
+std::string admission_error(const Admission& admission, const Request& request,
+                            const NodeState& node);
 
 /// The reply to a command that Tick::error() has failed.
 std::string tick_error(const Status& why);
@@ -101,25 +106,18 @@ template <class Body>
 
 // --- commit and wait -----------------------------------------------------------------------------
 
-struct [[nodiscard]] Commit {
-  Status status;                // an error: replies that depend on the tick's writes must fail
-  bool applied = false;         // the tick took effect, even if `status` says it may not be stored
-  bool wrote = false;           // it took effect and changed something
-  Durability::Point point = 0;  // the sync that its replies wait for; 0: none
-};
-
 /// Makes the tick's writes visible and releases its lock. Does not wait for a sync.
 Commit commit_tick(Tick& tick, Durability& durability);
 
-/// Blocks until what the tick read and wrote is as durable as `appendfsync` demands, and until
-/// `acks` nodes of a cluster hold what it wrote. Fails with the error of the commit or the sync, or
-/// with kUnavailable "NOREPLICAS ...". A tick without writes never fails: reads go on when the disk
-/// has failed.
-Status wait_until_durable(const Commit& commit, const ServerContext& server,
-                          WriteAcks acks = WriteAcks::kOne);
+/// What a gate waits for in the server. `replies`: how many clients a sync lets go on.
+GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t replies);
+
+/// Blocks until the gate of the commit has opened or failed. `acks` counts only in a cluster.
+ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
+                        WriteAcks acks = WriteAcks::kOne);
 
 /// Runs `body` in a tick of its own, commits and waits. If `body` or one of its reads fails,
-/// returns that error and writes nothing. Otherwise as wait_until_durable(). The tier must be
+/// returns that error and writes nothing. Otherwise as ReplyGate::status(). The tier must be
 /// kDisk, and the calling thread must not hold the keyspace's lock. A writer that leaves the
 /// store over its limit evicts before it returns.
 Status run_alone(const ServerContext& server, const RunTerms& terms,

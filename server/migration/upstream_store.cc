@@ -334,7 +334,7 @@ Status UpstreamStore::commit() {
   const Commit commit = commit_tick(*tick_, server_.durability);
   tick_.reset();
   if (commit.applied) committed_ = reached_;
-  return wait_until_durable(commit, server_);
+  return wait_for_gate(commit, server_).status();
 }
 
 void UpstreamStore::abandon() {

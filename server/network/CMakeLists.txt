@@ -5,7 +5,7 @@ syntropy_library(
     io_balance.cc
     io_pool.cc
     io_thread.cc
-    io_thread_waits.cc
+    parked_clients.cc
     listener.cc
     reply_sender.cc
   LINK syntropy_dispatch syntropy_system Boost::headers Threads::Threads

@@ -18,6 +18,8 @@ namespace syntropy {
 
 class IoThread;
 
+inline constexpr std::string_view kClientClosed = "the client closed the connection";
+
 struct Connection : std::enable_shared_from_this<Connection> {
   Connection(Descriptor connected, std::shared_ptr<Client> client, const RequestLimits& limits)
       : socket(std::move(connected)), session(std::move(client), limits) {}

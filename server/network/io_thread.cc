@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <ctime>
 
-#include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
 #include "server/network/io_pool.h"
 #include "server/proxy/proxy_pool.h"
@@ -15,8 +14,6 @@
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/scripts/scripting.h"
-#include "server/services/stats/latency.h"
-#include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/base/thread_role.h"
 #include "storage/keyspace/keyspace.h"
@@ -31,7 +28,13 @@ constexpr size_t kLargeRead = 256 * 1024;  // while a large argument is arriving
 constexpr size_t kMostTogether = 16;
 constexpr size_t kRowsTogether = 32;
 constexpr uint64_t kShortLoginMs = 10'000;
-constexpr auto kPauseInterval = std::chrono::milliseconds(2);
+// Reads of one connection before the others have a turn. They empty the buffers of both kernels.
+constexpr size_t kMaxReadsAhead = 64;
+
+bool may_wait_for_ever(const Connection& connection) {
+  return connection.waits_elsewhere || connection.session.waits_to_take() ||
+         connection.session.wait() == Session::Wait::kReplicas;
+}
 
 }  // namespace
 
@@ -40,7 +43,6 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
     : pool_(pool),
       server_(server),
       durability_(durability),
-      workers_(workers),
       stall_until_us_(stall_until_us),
       stats_(server.stats.slot(index)),
       dispatcher_(server),
@@ -51,7 +53,11 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
       sender_(server, durability, stats_, loop_,
               {.released = [this](const ConnectionPtr& c) { after_tick(c); },
                .served = [this](const Waiter& waiter,
-                                std::string reply) { deliver(waiter, std::move(reply)); },
+                                std::string reply) { parked_.deliver(waiter, std::move(reply)); },
+               .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
+      parked_({server, workers, loop_, dispatcher_, sender_, stats_},
+              {.ready = [this](const ConnectionPtr& c) { make_ready(c); },
+               .unblocked = [this](const ConnectionPtr& c) { relist(c); },
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
       buffer_(kLargeRead) {
   if (index == 0) server.watch->waiters().set_wake([this] { loop_.post([] {}); });
@@ -107,7 +113,7 @@ void IoThread::serve() {
       }
     }
     if (!ready_.empty() || (!stopping_ && server_.watch->waiters().has_ready())) run_tick();
-    if (!forwards_.empty()) server_.proxy->forward(std::exchange(forwards_, {}));
+    parked_.send_forwards();
   }
   durability_.idle();
 }
@@ -119,19 +125,20 @@ void IoThread::refresh_config() {
   config_ = server_.config.current();
   sender_.set_limits(config_->clients.output_limits);
   const RequestLimits limits{static_cast<int64_t>(config_->clients.proto_max_bulk_len)};
-  for (const auto& [id, connection] : connections_) connection->session.set_limits(limits);
+  for (const auto& [id, connection] : connections_)
+    connection->session.pipeline().parser().set_limits(limits);
 }
 
 void IoThread::run_tick() {
   refresh_config();
   ready_.begin_tick(&current_);
   tick_.set_routing_generation(UINT64_MAX);
-  Turn turn{tick_, stats_, *config_, server_.clock.wall_ms(), Turn::Clock::now(), 0, {}};
+  Turn turn{tick_, stats_, *config_, server_.clock.wall_ms(), Turn::Clock::now()};
   const ScriptGate::Pass pass(server_.scripting->gate);
   turn.shut_out = !pass.is_valid();
-  was_shut_out_ = was_shut_out_ || turn.shut_out;
+  if (turn.shut_out) parked_.note_long_script();
   TickBudget budget(current_.size(), turn.last);
-  if (!stopping_ && !turn.shut_out) dispatcher_.serve_waiters(turn);
+  if (!stopping_ && !turn.shut_out) dispatcher_.blocked_clients().serve(turn);
   size_t served = 0;
   while (served < current_.size() && !budget.spent(turn.last) && !turn.full()) {
     receive_together(served);
@@ -151,9 +158,9 @@ void IoThread::receive_together(size_t first) {
     // What the tick won't come to would be copied, to wait for the next.
     if (i > first && tick_.pending_bytes() + used > Turn::kMaxPendingBytes) break;
     Connection& connection = *current_[i];
-    const bool reads =
-        connection.readable && !connection.closed && connection.session.needs_input();
-    const size_t want = connection.session.bytes_needed() > kSmallRead ? kLargeRead : kSmallRead;
+    Pipeline& pipeline = connection.session.pipeline();
+    const bool reads = connection.readable && !connection.closed && pipeline.needs_input();
+    const size_t want = pipeline.parser().bytes_needed() > kSmallRead ? kLargeRead : kSmallRead;
     if (reads && used + want > buffer_.size()) break;
     Arrival& arrival = arrivals_.emplace_back();
     if (reads) {
@@ -184,7 +191,7 @@ size_t IoThread::execute_together(size_t first, TickBudget& budget, Turn& turn) 
   }
   for (size_t i = served; i < arrivals_.size(); ++i) {
     const ConnectionPtr& connection = current_[first + i];
-    connection->session.keep_for_later(arrivals_[i].fresh);
+    connection->session.pipeline().append(arrivals_[i].fresh);
     if (!arrivals_[i].open) connection->readable = true;  // its turn finds the end again
   }
   return served;
@@ -201,10 +208,10 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
   }
   client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
-  if (connection->is_backed_up()) return connection->session.keep_for_later(arrival.fresh);
-  connection->session.run(arrival.fresh, dispatcher_, turn);
+  if (connection->is_backed_up()) return connection->session.pipeline().append(arrival.fresh);
+  dispatcher_.run(connection->session, arrival.fresh, turn);
   // A push later in this tick must not serve a client that has left.
-  if (connection->ended && withdraw(*connection)) {
+  if (connection->ended && parked_.withdraw(*connection)) {
     client.close_after_reply = true;
     client.waiter.reset();
     connection->session.resume();
@@ -233,7 +240,7 @@ bool IoThread::receive(Connection& connection, std::span<char> room, std::string
 void IoThread::after_tick(const ConnectionPtr& connection) {
   if (connection->session.client().close_unanswered) return close(connection, "refused");
   Session& session = connection->session;
-  if (session.wait() == Session::Wait::kForward) start_forward(connection);
+  if (session.wait() == Session::Wait::kForward) parked_.forward(connection);
   sender_.flush(connection);
   if (connection->closed || !check_input(connection) || session.client().close_after_reply) return;
   connection->stalled = session.wait() == Session::Wait::kNone && connection->is_backed_up();
@@ -241,26 +248,7 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
   if (connection->closed || close_if_left(connection)) return;
   session.client().shared.blocked.store(session.wait() != Session::Wait::kNone,
                                         std::memory_order_relaxed);
-  switch (session.wait()) {
-    case Session::Wait::kFetch:
-      return start_fetch(connection);
-    case Session::Wait::kRoom:
-      return await_room(connection);
-    case Session::Wait::kWorker:
-      return start_worker(connection);
-    case Session::Wait::kReplicas:
-      return start_replica_wait(connection);
-    case Session::Wait::kElements:
-      return start_wait(connection);
-    case Session::Wait::kForward:
-      return;  // begun above
-    case Session::Wait::kPause:
-      return watch_pauses();
-    case Session::Wait::kLogin:
-      return logins_.push_back(connection);
-    case Session::Wait::kNone:
-      break;
-  }
+  if (session.wait() != Session::Wait::kNone) return parked_.park(connection);
   if (connection->stalled) return;
   if (session.has_more() || connection->readable) {
     if (!connection->queued) ready_.add_again(connection);
@@ -273,11 +261,12 @@ void IoThread::after_tick(const ConnectionPtr& connection) {
 bool IoThread::check_input(const ConnectionPtr& connection) {
   Session& session = connection->session;
   ClientShared& shared = session.client().shared;
-  shared.query_bytes.store(session.input_bytes(), std::memory_order_relaxed);
-  shared.transaction_bytes.store(session.client().held_bytes, std::memory_order_relaxed);
+  const size_t input_bytes = session.pipeline().input_bytes();
+  const size_t transaction_bytes = session.client().transaction.contents().bytes;
+  shared.query_bytes.store(input_bytes, std::memory_order_relaxed);
+  shared.transaction_bytes.store(transaction_bytes, std::memory_order_relaxed);
   shared.other_bytes.store(session.other_bytes(), std::memory_order_relaxed);
-  const size_t held = session.input_bytes() + session.client().held_bytes;
-  if (held <= config_->clients.query_buffer_limit) return true;
+  if (input_bytes + transaction_bytes <= config_->clients.query_buffer_limit) return true;
   stats_.add(kQueryLimitClosed);
   spdlog::warn("closing client {}: its query exceeds client-query-buffer-limit ({} bytes)",
                session.client().address, config_->clients.query_buffer_limit);
@@ -323,8 +312,7 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   server_.clients.set_monitor(client, false);
   server_.pubsub.forget(client);
   server_.watch->tracking().stop(client);
-  withdraw(*connection);
-  forget_wait(*connection);
+  parked_.forget(*connection);
   if (server_.proxy != nullptr) server_.proxy->leave(client.id);
   server_.logins->leave(client.network, &client.login_ticket);
   server_.clients.remove(client.id);
@@ -362,7 +350,7 @@ void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const Tl
     const ConnectionPtr alive = weak.lock();
     if (alive == nullptr) return;
     alive->home.load()->on_home(
-        alive, [alive, reply = std::move(reply)](IoThread& home) { home.end_wait(alive, reply); });
+        alive, [alive, reply = std::move(reply)](IoThread& home) { home.parked_.unblock(alive, reply); });
   };
   server_.clients.add(client);
   loop_.post([this, connection] { adopt(connection); });
@@ -415,97 +403,68 @@ double IoThread::cpu_seconds() {
   return static_cast<double>(used.tv_sec) + 1e-9 * static_cast<double>(used.tv_nsec);
 }
 
-void IoThread::start_fetch(const ConnectionPtr& connection) {
-  workers_.post([this, connection, keys = connection->session.misses()](ThreadStats&) {
-    const uint64_t started_us = server_.clock.monotonic_us();
-    // An error shows again, with its text, when the command is executed anew.
-    (void)server_.keyspace.fetch(keys);
-    server_.latency.record(kLatencyFetch, server_.clock.monotonic_us() - started_us,
-                           server_.clock.wall_ms() / 1000);
-    loop_.post([this, connection] { resume(connection); });
-  });
+// Between two ticks. Once the stream has ended, the kernel holds all of it, and the client can read.
+void IoThread::read_ahead(const ConnectionPtr& connection) {
+  if (connection->held || connection->closed) return;
+  if (!connection->stalled && !may_wait_for_ever(*connection)) return;
+  for (size_t reads = 0; connection->readable && !connection->ended; ++reads) {
+    if (reads == kMaxReadsAhead) {
+      return on_home(connection, [connection](IoThread& home) {
+        home.read_ahead(connection);
+        home.close_if_left(connection);
+      });
+    }
+    std::string_view fresh;
+    connection->ended = !receive(*connection, buffer_, &fresh);
+    // A read makes room for what the client's kernel holds back, so only an empty one is the last.
+    connection->readable = connection->ended || !fresh.empty();
+    connection->session.pipeline().append(fresh);
+    // A client that is still sending its pipeline is not idle.
+    connection->session.client().shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
+                                                             std::memory_order_relaxed);
+    if (!check_input(connection)) return;
+  }
 }
 
-void IoThread::await_room(const ConnectionPtr& connection) {
-  const auto done = [this, connection] { loop_.post([this, connection] { resume(connection); }); };
-  if (server_.evictor->await_round(done))
-    workers_.post(
-        [this](ThreadStats&) { server_.evictor->run_round(eviction_admission(server_)); });
+// No element must go to a client that has left, even in the next tick. One that has been served
+// already is closed when it has its reply.
+bool IoThread::close_if_left(const ConnectionPtr& connection) {
+  if (connection->closed || !connection->ended || !may_wait_for_ever(*connection)) return false;
+  if (connection->session.wait() == Session::Wait::kElements && !parked_.withdraw(*connection))
+    return false;
+  close(connection, kClientClosed);
+  return true;
 }
 
-void IoThread::start_worker(const ConnectionPtr& connection) {
-  workers_.post([this, connection, config = config_](ThreadStats& stats) {
-    Session& session = connection->session;
-    Tick tick(server_.keyspace);
-    Turn turn{tick, stats, *config, server_.clock.wall_ms(), Turn::Clock::now(), 1, {}};
-    auto reply = std::make_shared<std::optional<std::string>>(Dispatcher(server_).execute_on_worker(
-        session.client(), session.worker_args(), turn, session.is_link()));
-    loop_.post([this, connection, reply] {
-      resume_shut_out();  // before this client can start another long script
-      if (*reply) {
-        connection->session.output().append(**reply);
-      } else {
-        connection->session.repeat_worker_request();
-      }
-      resume(connection);
-    });
-  });
+// A connection that has waited for elements is in the timer's care again.
+void IoThread::relist(const ConnectionPtr& connection) {
+  if (!connections_.try_emplace(connection->session.client().id, connection).second) return;
+  connection_count_.store(connections_.size(), std::memory_order_relaxed);
+  connection->session.pipeline().parser().set_limits(
+      {static_cast<int64_t>(config_->clients.proto_max_bulk_len)});
 }
 
-void IoThread::resume(const ConnectionPtr& connection) {
-  if (connection->closed) return;
-  connection->session.resume();
-  make_ready(connection);
+// One that has been served stays until it has its element.
+void IoThread::stop_waits() {
+  connections_.insert(parked_.blocked().begin(), parked_.blocked().end());
+  const auto connections = connections_;
+  for (const auto& [id, connection] : connections) {
+    connection->session.client().close_after_reply = true;
+    if (connection->waits_elsewhere) close(connection, "shutdown");
+    if (parked_.withdraw(*connection)) parked_.unblock(connection, {});
+  }
 }
 
 void IoThread::start_timer() {
-  loop_.post_after(kTimerInterval, [this] {
+  loop_.post_after(ParkedClients::kTimerInterval, [this] {
     on_timer();
     start_timer();
   });
 }
 
-void IoThread::watch_pauses() {
-  if (std::exchange(watches_pauses_, true)) return;
-  paused_ = server_.pause.holds(server_.clock.wall_ms(), true);
-  routing_ = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
-  loop_.post_after(kPauseInterval, [this] { look_at_pauses(); });
-}
-
-// Resumes those that wait when a pause has ended or slots have gone; the timer looks after the rest.
-void IoThread::look_at_pauses() {
-  watches_pauses_ = false;
-  resume_shut_out();
-  const bool paused = server_.pause.holds(server_.clock.wall_ms(), true);
-  const auto routing = server_.cluster != nullptr ? server_.cluster->gate().routing() : nullptr;
-  const bool changed = paused != paused_ || routing != routing_;
-  bool waits = false;
-  const auto connections = connections_;
-  for (const auto& [id, connection] : connections) {
-    if (connection->session.wait() != Session::Wait::kPause || connection->held) continue;
-    waits = true;
-    if (changed) resume(connection);
-  }
-  if (waits) {
-    watch_pauses();
-  } else {
-    routing_.reset();
-  }
-}
-
-void IoThread::resume_shut_out() {
-  if (!was_shut_out_ || server_.scripting->gate.is_closed()) return;
-  was_shut_out_ = false;
-  for (const auto& [id, connection] : connections_) {
-    if (connection->session.wait() == Session::Wait::kPause && !connection->held)
-      resume(connection);
-  }
-}
-
 void IoThread::on_timer() {
   refresh_config();
-  resume_logins();
-  review_waits();
+  parked_.on_timer();
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
   const auto connections = connections_;
@@ -515,24 +474,9 @@ void IoThread::on_timer() {
     const std::string_view why = reason_to_close(*connection, login_ms, now_ms);
     if (!why.empty()) {
       close(connection, why);
-    } else if (waiting_.contains(id) && connection->unsent() == 0 && !stopping_) {
+    } else if (parked_.blocked().contains(id) && connection->unsent() == 0 && !stopping_) {
       forget(connection);
-    } else if (connection->session.wait() == Session::Wait::kPause && !connection->held) {
-      resume(connection);
     }
-  }
-}
-
-// In the order in which they began to wait. Who has just been wrong is behind the others again.
-void IoThread::resume_logins() {
-  std::vector<ConnectionPtr> logins = std::exchange(logins_, {});
-  std::sort(logins.begin(), logins.end(), [](const ConnectionPtr& a, const ConnectionPtr& b) {
-    return a->session.client().login_ticket < b->session.client().login_ticket;
-  });
-  for (const ConnectionPtr& connection : logins) {
-    // Who guesses and leaves must not hold up those behind.
-    if (connection->ended) close(connection, kClientClosed);
-    resume(connection);
   }
 }
 

@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -29,6 +28,7 @@
 
 #include "server/dispatch/dispatcher.h"
 #include "server/network/connection.h"
+#include "server/network/parked_clients.h"
 #include "server/network/reply_sender.h"
 #include "server/network/turn_order.h"
 #include "server/network/workers.h"
@@ -65,9 +65,6 @@ class IoThread {
   double cpu_seconds();
 
  private:
-  static constexpr std::chrono::milliseconds kTimerInterval{100};
-  static constexpr std::string_view kClientClosed = "the client closed the connection";
-
   // What a connection has sent.
   struct Arrival {
     std::string_view fresh;
@@ -92,42 +89,21 @@ class IoThread {
   bool receive(Connection& connection, std::span<char> room, std::string_view* fresh);
   void close(const ConnectionPtr& connection, std::string_view why);
 
-  // Clients that wait for elements, replicas or other nodes (io_thread_waits.cc).
   void read_ahead(const ConnectionPtr& connection);
   bool close_if_left(const ConnectionPtr& connection);
-  void start_forward(const ConnectionPtr& connection);
-  void start_replica_wait(const ConnectionPtr& connection);
-  void start_wait(const ConnectionPtr& connection);
-  void deliver(const Waiter& waiter, std::string reply);
-  void end_wait(const ConnectionPtr& connection, std::string_view reply);
-  /// True if nobody else has served it, or will.
-  bool withdraw(Connection& connection);
-  void forget_wait(Connection& connection);
-  void expire_waits();
-  void review_waits();
-  void review_wait(const ConnectionPtr& connection);
+  void relist(const ConnectionPtr& connection);
   void stop_waits();
 
-  void start_fetch(const ConnectionPtr& connection);
-  void await_room(const ConnectionPtr& connection);
-  void start_worker(const ConnectionPtr& connection);
-
-  void resume(const ConnectionPtr& connection);
-  void resume_logins();
   void start_timer();
   void on_timer();
   uint64_t login_time_ms() const;
   std::string_view reason_to_close(Connection& connection, uint64_t login_time_ms,
                                    uint64_t now_ms) const;
-  void watch_pauses();
-  void look_at_pauses();
-  void resume_shut_out();
   void refresh_config();
 
   IoPool& pool_;
   ServerContext& server_;
   Durability& durability_;
-  Workers& workers_;
   std::atomic<uint64_t>& stall_until_us_;  // monotonic; DEBUG SLEEP
   ThreadStats& stats_;
   Dispatcher dispatcher_;
@@ -137,24 +113,15 @@ class IoThread {
 
   EventLoop loop_;
   ReplySender sender_;
-  std::unordered_map<uint64_t, ConnectionPtr> connections_;  // by client id
-  // Those that wait for elements. The timer takes them out of connections_, so they cost it nothing.
-  std::unordered_map<uint64_t, ConnectionPtr> waiting_;
-  std::set<std::pair<uint64_t, uint64_t>> wait_ends_;  // monotonic ms, client id
-  std::weak_ptr<const Routing> reviewed_;              // by which they may wait here
+  ParkedClients parked_;
+  // By client id. The timer takes out those that wait for elements, so they cost it nothing.
+  std::unordered_map<uint64_t, ConnectionPtr> connections_;
   std::atomic<size_t> connection_count_{0};
   std::atomic<size_t> surplus_{0};
   TurnOrder<ConnectionPtr> ready_;
   std::vector<ConnectionPtr> current_;  // those of this tick
-  std::vector<ConnectionPtr> logins_;   // whose passwords have to wait
-  std::vector<ProxyRequest> forwards_;  // for other nodes, of this turn
   std::vector<char> buffer_;
   std::vector<Arrival> arrivals_;  // of current_, one after the other
-  // While sessions wait for the end of a pause: what they wait for, as it was.
-  bool watches_pauses_ = false;
-  bool paused_ = false;
-  bool was_shut_out_ = false;  // by a long script
-  std::shared_ptr<const Routing> routing_;
   bool stopping_ = false;
   std::chrono::steady_clock::time_point stop_deadline_;
   std::thread thread_;

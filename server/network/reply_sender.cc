@@ -9,8 +9,6 @@
 #include <optional>
 #include <utility>
 
-#include "server/cluster/cluster.h"
-#include "server/commands/table.h"
 #include "server/execution/execution.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/latency.h"
@@ -56,42 +54,43 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);
   }
-  Status ended = commit.status;
   Held tick{std::move(connections), std::move(turn.dependents), std::move(turn.served)};
-  tick.undone = !commit.applied;
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
-  if (ended.ok() && commit.wrote && server_.cluster != nullptr) {
-    hold_for_copies(tick, WriteAcks::kMajority, turn.config, commit.point);
-    hold_for_copies(tick, WriteAcks::kAll, turn.config, commit.point);
+  for (const WriteAcks acks : {WriteAcks::kMajority, WriteAcks::kAll}) {
+    if (server_.cluster == nullptr) break;
+    const ReplyGate copies(commit, acks);
+    if (copies.state() != ReplyGate::State::kAwaitsCopies) continue;
+    Held apart = split(tick, acks, turn.config);
+    if (!apart.connections.empty() || !apart.served.empty()) hold(std::move(apart), copies);
   }
-  if (ended.ok() && commit.point != 0) {
-    std::optional<Status> synced;
-    if (turn.executed <= kFewCommands) synced = durability_.sync_here(commit.point);
-    if (!synced) {
-      connections = {};
-      return hold(std::move(tick), commit.point);
-    }
-    ended = *synced;
+  ReplyGate gate(commit, WriteAcks::kOne);
+  if (gate.is_waiting() && turn.executed <= kFewCommands) {
+    if (const auto synced = durability_.sync_here(gate.sync_point())) gate.synced(*synced);
   }
-  release(tick, ended);
+  if (gate.is_waiting()) {
+    connections = {};
+    return hold(std::move(tick), gate);
+  }
+  release(tick, gate);
   tick.connections.clear();
   connections = std::move(tick.connections);  // with its memory
 }
 
-void ReplySender::hold(Held tick, Durability::Point point) {
-  for (const ConnectionPtr& connection : tick.connections) {
+void ReplySender::hold(Held replies, const ReplyGate& gate) {
+  const bool for_sync_alone = gate.state() == ReplyGate::State::kAwaitsSync;
+  for (const ConnectionPtr& connection : replies.connections) {
     connection->held = true;
     // A TLS session belongs to one thread.
-    connection->sendable = !connection->writing && !connection->stream.is_tls();
+    connection->sendable = for_sync_alone && !connection->writing && !connection->stream.is_tls();
   }
-  const size_t replies = tick.connections.size();
-  auto held = std::make_shared<Held>(std::move(tick));
-  durability_.await(point, replies, [this, held = std::move(held)](const Status& durable) {
-    if (durable.ok()) send_held(*held);
-    loop_.post([this, held, durable] { release(*held, durable); });
-  });
+  const size_t clients = for_sync_alone ? replies.connections.size() : 1;
+  await_gate(gate, gate_waits(server_, durability_, clients),
+             [this, held = std::make_shared<Held>(std::move(replies))](const ReplyGate& ended) {
+               if (ended.is_open()) send_held(*held);
+               loop_.post([this, held, ended] { release(*held, ended); });
+             });
 }
 
 // Takes out of the tick those connections whose clients want so many copies of what they wrote.
@@ -117,27 +116,6 @@ ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks, const Config& c
   return apart;
 }
 
-void ReplySender::hold_for_copies(Held& tick, WriteAcks acks, const Config& config,
-                                  Durability::Point point) {
-  auto held = std::make_shared<Held>(split(tick, acks, config));
-  if (held->connections.empty() && held->served.empty()) return;
-  for (const ConnectionPtr& connection : held->connections) {
-    connection->held = true;
-    connection->sendable = false;
-  }
-  const auto done = [this, held](std::string error) {
-    loop_.post([this, held, error = std::move(error)] { release(*held, error); });
-  };
-  const uint64_t timeout_ms = config.cluster.write_acks_timeout_ms;
-  server_.cluster->await(acks, timeout_ms, [this, point, done](const Status& copies) {
-    if (!copies.ok()) return done("NOREPLICAS " + std::string(copies.message()));
-    if (point == 0) return done({});
-    durability_.await(point, 1, [done](const Status& durable) {
-      done(durable.ok() ? std::string() : disk_error(durable));
-    });
-  });
-}
-
 // On the thread that syncs.
 void ReplySender::send_held(Held& held) {
   for (const ConnectionPtr& connection : held.connections) {
@@ -150,21 +128,19 @@ void ReplySender::send_held(Held& held) {
   }
 }
 
-void ReplySender::release(Held& held, const Status& ended) {
-  release(held, ended.ok() ? std::string() : disk_error(ended));
-}
-
-void ReplySender::release(Held& held, std::string_view error) {
-  if (!error.empty()) {
+void ReplySender::release(Held& held, const ReplyGate& gate) {
+  const std::string error = gate.is_open() ? "" : gate.error();
+  if (!gate.is_open()) {
     for (const Turn::Dependent& dependent : held.dependents) {
       const bool was_counted = dependent.session->output()[dependent.span.begin] == '-';
       if (!was_counted)
         server_.stats.record_late_error(stats_, command_index(*dependent.spec), error);
     }
-    Dispatcher::fail_dependents(held.dependents, error, held.undone);
+    fail_dependents(std::move(held.dependents), error,
+                    gate.state() == ReplyGate::State::kNotApplied);
   }
   for (auto& [waiter, reply] : held.served)
-    events_.served(*waiter, error.empty() ? std::move(reply) : waiter->refusal(error));
+    events_.served(*waiter, gate.is_open() ? std::move(reply) : waiter->refusal(error));
   stats_.add(kOutputBytes, held.bytes);
   stats_.add(kWrites, held.sends);
   for (const ConnectionPtr& connection : held.connections) {

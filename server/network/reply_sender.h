@@ -1,12 +1,13 @@
 // ReplySender: the last part of a tick's way, for one I/O thread: commit, wait until what was
 // answered is durable enough, send it.
 //
-// Replies that have to wait for a sync are *held*. The thread goes on with other connections; the
-// thread that syncs sends them, for it has nothing better to do while it waits for those whom they
-// release. Then the I/O thread *releases* them: it sends what the kernel did not take.
+// A ReplyGate says when replies may leave. Until then they are *held*. The thread goes on with other
+// connections; the thread that syncs sends them, for it has nothing better to do while it waits for
+// those whom they release.
+// Then the I/O thread *releases* them: it sends what the kernel did not take.
 //
 // In a cluster, replies may also have to wait for replicas (cluster-write-acks, or what the client
-// chose): those whose clients want that are held apart from the others of the tick.
+// chose): those whose clients want that have a gate of their own.
 //
 // Invariants: nothing that depends on a write leaves before that is as durable as the policy
 // demands, and on as many nodes as the client does; of one connection, bytes leave in the order in
@@ -22,7 +23,8 @@
 #include <vector>
 
 #include "server/config/config.h"
-#include "server/dispatch/dispatcher.h"
+#include "server/dispatch/turn.h"
+#include "server/execution/reply_gate.h"
 #include "server/network/connection.h"
 #include "server/system/event_loop.h"
 #include "storage/engine/durability.h"
@@ -67,16 +69,13 @@ class ReplySender {
     std::vector<Turn::Served> served = {};
     uint64_t bytes = 0;  // sent by the thread that syncs, in so many calls
     uint64_t sends = 0;
-    bool undone = false;  // the commit failed, and nothing of it was applied
   };
 
-  void hold(Held tick, Durability::Point point);
-  void hold_for_copies(Held& tick, WriteAcks acks, const Config& config, Durability::Point point);
+  /// Until its gate has opened or failed.
+  void hold(Held replies, const ReplyGate& gate);
   static Held split(Held& tick, WriteAcks acks, const Config& config);
   static void send_held(Held& held);
-  /// `error`: replaces what depends on the tick's writes; empty: all is well.
-  void release(Held& held, std::string_view error);
-  void release(Held& held, const Status& ended);
+  void release(Held& held, const ReplyGate& gate);
   const OutputLimit& limit_of(const ConnectionPtr& connection) const;
   void close_unread(const ConnectionPtr& connection, size_t unsent);
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <thread>
 
-#include "server/cluster/redirect.h"
+#include "server/config/config_store.h"
 #include "server/execution/execution.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
@@ -19,6 +19,10 @@ namespace embedded {
 inline constexpr uint16_t kDatabase = 0;
 
 inline Status closed() { return Status::unavailable("the node is closed"); }
+
+inline Status follows_redis() {
+  return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
+}
 
 inline Status other_type(RowKind wanted) {
   return Status::invalid_argument(
@@ -43,40 +47,33 @@ struct Node::State {
     return ended;
   }
 
-  /// Why a request for these keys isn't served.
+  /// Why a request for these keys isn't served. A call doesn't wait for a slot or a pause.
   template <class Keys>
   Status refusal(Tick& tick, const Keys& keys, bool writes) {
-    const Status elsewhere = this->elsewhere(tick, keys, writes);
-    if (!elsewhere.ok() || !writes || std::empty(keys)) return elsewhere;
     const ServerContext& context = server->context();
-    return write_refusal(context, *context.config.current());
-  }
-
-  /// Whether it is for another node to serve them.
-  template <class Keys>
-  Status elsewhere(Tick& tick, const Keys& keys, bool writes) {
-    if (!follower_refusal(server->context(), /*reads=*/true, writes).empty()) {
-      return Status::unavailable("this node follows a redis-server: REPLICAOF NO ONE ends that");
+    const std::shared_ptr<const Config> config = context.config.current();
+    const uint64_t now_ms = context.clock.wall_ms();
+    const bool changes = writes && !std::empty(keys);
+    Request request{.flags = kReadOnly, .writes = changes, .may_write = changes};
+    NodeState node = node_state(context, *config, request, now_ms);
+    if (node.upstream != NodeState::Upstream::kNone && writes) return embedded::follows_redis();
+    std::shared_ptr<const Routing> routing;
+    if (node.in_cluster) {
+      for (const std::string_view key : keys) request.keys.add(key);
+      routing = context.cluster->gate().routing();
+      add_routing(context, *config, request, routing.get(), now_ms, tick, &node);
     }
-    Cluster* const cluster = server->context().cluster;
-    if (cluster == nullptr) return Status();
-    const std::shared_ptr<const Routing> routing = cluster->gate().routing();
-    RequestKeys request;
-    for (const std::string_view key : keys) request.add(key);
-    if (request.empty()) return Status();
-    if (moves_here(*routing, request)) {
+    Admission admission = admit(request, own_client(), node);
+    if (admission.action == Admission::Action::kLookUp) {
       for (const std::string_view key : keys)
-        request.note_lookup(tick.get(embedded::kDatabase, key).has_value());
+        request.keys.note_lookup(tick.get(embedded::kDatabase, key).has_value());
       if (!tick.error().ok()) return tick.error();
+      admission = admit(request, own_client(), node);
     }
-    tick.set_routing_generation(routing->generation);
-    RequestTerms terms;
-    terms.writes = writes;
-    terms.may_serve = cluster->gate().may_serve(server->context().clock.lease_ms(),
-                                                server->context().clock.wall_ms());
-    terms.reads_when_down = server->context().config.current()->cluster.allow_reads_when_down;
-    const std::string error = redirect(*routing, request, terms);
-    return error.empty() ? Status() : Status::unavailable(error);
+    if (admission.refusal == RefusalCode::kNone && !admission.redirect) return Status();
+    if (admission.refusal == RefusalCode::kLoading) return embedded::follows_redis();
+    if (admission.refusal == RefusalCode::kDiskFailed) return node.disk;
+    return Status::unavailable(admission_error(admission, request, node));
   }
 
   /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.

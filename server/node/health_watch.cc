@@ -6,7 +6,6 @@
 #include "server/commands/cluster/cluster_view.h"
 #include "server/commands/server/health_facts.h"
 #include "server/config/config_store.h"
-#include "server/execution/execution.h"
 #include "server/services/health/health_board.h"
 #include "server/services/stats/stats.h"
 #include "storage/base/clock.h"
@@ -36,7 +35,7 @@ void watch_health(const ServerContext& server) {
       board->note_places(places_of(view_cluster(cluster->membership(), cluster->now())), wall_ms);
     });
   }
-  const HealthFacts facts = health_facts(server, write_refusal(server, *server.config.current()));
+  const HealthFacts facts = health_facts(server);
   for (const HealthEvent& event : server.health->note_problems(find_problems(facts), wall_ms)) {
     spdlog::log(event.level >= Severity::kNotice ? spdlog::level::info : spdlog::level::warn,
                 "health ({}): {}", severity_name(event.level), event.text);

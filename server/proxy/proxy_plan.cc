@@ -362,27 +362,28 @@ ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
 }
 
 ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
+  const Transaction::Contents& transaction = client.transaction.contents();
   RequestKeys keys;
   bool reads = true;
   bool watches_here = true;
   std::string requests = request_of(std::vector<std::string_view>{"MULTI"});
-  if (!client.watched.empty()) requests += watch_at(client.watched);
+  if (!transaction.watched.empty()) requests += watch_at(transaction.watched);
   std::vector<std::string_view> args;
-  for (const QueuedCommand& queued : client.queue) {
+  for (const QueuedCommand& queued : transaction.queue) {
     args.assign(queued.args.begin(), queued.args.end());
     for_each_key(*queued.spec, args, [&keys](std::string_view key) { keys.add(key); });
     reads = reads && is_read(*queued.spec);
     append_request(&requests, args);
   }
-  for (const WatchedKey& key : client.watched) {
+  for (const WatchedKey& key : transaction.watched) {
     watches_here = watches_here && is_here(routing, slot_of(key.key));
   }
   // Of its own node's keys a client may watch those of other slots.
   const bool here = keys.empty() || (!keys.crosses_slots() && is_here(routing, keys.slot()));
   if (here && watches_here) return local();
-  for (const WatchedKey& key : client.watched) keys.add(key.key);
+  for (const WatchedKey& key : transaction.watched) keys.add(key.key);
   if (keys.crosses_slots()) return refused(kCrossSlot);
-  for (const QueuedCommand& queued : client.queue) {
+  for (const QueuedCommand& queued : transaction.queue) {
     if (leaves_connection_unchanged(*queued.spec)) continue;
     return refused(fmt::format(
         "-ERR '{}' can't be part of a transaction for another node. Send it outside of MULTI\r\n",
@@ -391,10 +392,10 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   append_request(&requests, {"EXEC"});
   ProxyPlan plan = to_slot(routing, keys.slot(), std::move(requests), reads);
   if (plan.forwards()) {
-    const size_t before = client.watched.empty() ? 1 : 2;
+    const size_t before = transaction.watched.empty() ? 1 : 2;
     plan.parts[0].kind = ProxyPart::Kind::kTransaction;
-    plan.parts[0].replies = before + client.queue.size() + 1;
-    plan.parts[0].counts = before + client.queue.size();
+    plan.parts[0].replies = before + transaction.queue.size() + 1;
+    plan.parts[0].counts = before + transaction.queue.size();
   }
   return plan;
 }
@@ -406,12 +407,9 @@ std::string take_watched(const std::vector<std::string>& keys, std::string reply
     const std::optional<int64_t> fingerprint = integer_of((*numbers)[2 * i]);
     const std::optional<int64_t> since = integer_of((*numbers)[2 * i + 1]);
     if (!fingerprint || !since) return reply;
-    client->held_bytes += keys[i].size() + sizeof(WatchedKey);
-    client->watched.push_back(
+    client->transaction.watch(
         {0, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)});
   }
-  client->shared.watched.store(static_cast<uint32_t>(client->watched.size()),
-                               std::memory_order_relaxed);
   return "+OK\r\n";
 }
 

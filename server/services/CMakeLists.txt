@@ -25,6 +25,7 @@ syntropy_library(
     clients/tracking.cc
     version.cc
     clients/waiters.cc
+    clients/transaction.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)

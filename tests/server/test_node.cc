@@ -82,20 +82,20 @@ Session& TestNode::connect() {
 void TestNode::begin_tick(uint32_t max_commands) {
   turn_config_ = config.current();
   turn_.emplace(Turn{
-      tick_, stats.slot(0), *turn_config_, clock.wall_ms(), Turn::Clock::now(), max_commands, {}});
+      tick_, stats.slot(0), *turn_config_, clock.wall_ms(), Turn::Clock::now(), max_commands});
 }
 
 void TestNode::run(Session& session, std::string_view bytes) {
   session.warm(bytes, tick_);
   tick_.prefetch();
-  session.run(bytes, dispatcher_, *turn_);
+  dispatcher_.run(session, bytes, *turn_);
 }
 
 Status TestNode::end_tick(bool sync) {
   const bool wrote = tick_.has_writes();
   Status ended = tick_.commit();
   if (ended.ok() && wrote) ended = sync ? engine.sync() : engine.health();
-  if (!ended.ok()) Dispatcher::fail_dependents(turn_->dependents, disk_error(ended));
+  if (!ended.ok()) fail_dependents(turn_->dependents, disk_error(ended), /*undone=*/false);
   turn_.reset();
   return ended;
 }
@@ -112,12 +112,12 @@ void TestNode::serve_worker(Session& session) {
   ASSERT_EQ(session.wait(), Session::Wait::kWorker);
   Tick tick(*keyspace);
   const auto current = config.current();
-  Turn turn{tick, stats.slot(0), *current, clock.wall_ms(), Turn::Clock::now(), 1, {}};
-  const auto reply = dispatcher_.execute_on_worker(session.client(), session.worker_args(), turn);
+  Turn turn{tick, stats.slot(0), *current, clock.wall_ms(), Turn::Clock::now()};
+  const auto reply = dispatcher_.run_on_worker(session, turn);
   if (reply) {
     session.output() += *reply;
   } else {
-    session.repeat_worker_request();
+    session.pipeline().repeat(session.worker_args());
   }
   session.resume();
 }

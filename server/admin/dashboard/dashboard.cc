@@ -11,7 +11,6 @@
 #include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
 #include "server/config/config_store.h"
-#include "server/execution/execution.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -248,8 +247,7 @@ HttpResponse DashboardRoutes::act(const InfoFields& fields, const User& user) {
 
 // It needs no login, so it names no address and no path.
 HttpResponse DashboardRoutes::healthz() const {
-  const HealthFacts facts =
-      health_facts(server_, write_refusal(server_, *server_.config.current()));
+  const HealthFacts facts = health_facts(server_);
   if (facts.serving() && !facts.copying && facts.disk_error.empty()) return {200, "ok\n"};
   HttpResponse response{503, ""};
   for (const HealthProblem& problem : find_problems(facts)) {

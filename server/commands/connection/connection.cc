@@ -164,12 +164,7 @@ void reset_command(Call& call) {
   call.server.clients.set_monitor(client, false);
   call.server.pubsub.forget(client);
   call.server.watch->tracking().stop(client);
-  client.in_multi = false;
-  client.exec_aborted = false;
-  client.queue.clear();
-  client.watched.clear();
-  client.shared.queued.store(-1, std::memory_order_relaxed);
-  client.shared.watched.store(0, std::memory_order_relaxed);
+  client.transaction.take();
   client.shared.no_touch.store(false, std::memory_order_relaxed);
   client.shared.readonly.store(false, std::memory_order_relaxed);
   client.asking = 0;
@@ -251,7 +246,7 @@ const CommandSpec kConnectionSpecs[] = {
      .tips = "request_policy:all_shards response_policy:all_succeeded"},
     {.name = "quit",
      .arity = -1,
-     .flags = kSessionFlags,
+     .flags = kSessionFlags | kNotQueued,
      .keys = {},
      .handler = quit_command,
      .group = "connection",
@@ -262,7 +257,7 @@ const CommandSpec kConnectionSpecs[] = {
      .categories = "@fast @connection"},
     {.name = "reset",
      .arity = 1,
-     .flags = kSessionFlags,
+     .flags = kSessionFlags | kNotQueued,
      .keys = {},
      .handler = reset_command,
      .group = "connection",

@@ -204,7 +204,7 @@ constexpr CommandSpec publish(std::string_view name, CommandHandler handler, std
                               std::string_view summary, std::string_view complexity,
                               std::string_view syntax) {
   CommandSpec spec = subcommand(name, 3, handler, since, summary, complexity, syntax);
-  spec.flags |= kFast;
+  spec.flags |= kFast | kCountsAsWrite;
   spec.categories = "@pubsub @fast";
   return spec;
 }
@@ -260,14 +260,6 @@ constexpr CommandSpec kPubsubSpecs[] = {
 };
 
 }  // namespace
-
-bool only_listens(const Client& client) { return client.protocol == 2 && is_listening(client); }
-
-bool allowed_while_listening(const CommandSpec& spec) {
-  constexpr uint32_t kListens = kPubSub | kNoScript;
-  return (spec.flags & kListens) == kListens || spec.name == "ping" || spec.name == "quit" ||
-         spec.name == "reset";
-}
 
 void info_pubsub(const Call& call, InfoSection& out) {
   out.field("pubsub_channels", call.server.pubsub.count(Listening::kChannel));

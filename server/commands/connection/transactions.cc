@@ -1,6 +1,5 @@
 #include "server/commands/connection/transactions.h"
 
-#include <algorithm>
 #include <array>
 #include <cassert>
 #include <optional>
@@ -15,38 +14,33 @@ namespace syntropy {
 namespace {
 
 void multi(Call& call) {
-  if (call.client.in_multi) return call.reply.error("ERR MULTI calls can not be nested");
-  call.client.in_multi = true;
-  call.client.shared.queued.store(0, std::memory_order_relaxed);
+  if (call.client.transaction.is_queueing()) return call.reply.error("ERR MULTI calls can not be nested");
+  call.client.transaction.begin();
   call.reply.ok();
 }
 
 void exec(Call&) { assert(false && "the dispatcher executes EXEC"); }
 
 void discard(Call& call) {
-  if (!call.client.in_multi) return call.reply.error("ERR DISCARD without MULTI");
-  discard_transaction(call.client);
+  if (!call.client.transaction.is_queueing()) return call.reply.error("ERR DISCARD without MULTI");
+  call.client.transaction.take();
   call.reply.ok();
 }
 
 void add_watched(Call& call, std::vector<WatchedKey> added) {
-  Client& client = call.client;
   for (WatchedKey& key : added) {
     key.token = call.server.watch->watch_token();
-    client.held_bytes += key.key.size() + sizeof(WatchedKey);
-    client.watched.push_back(std::move(key));
+    call.client.transaction.watch(std::move(key));
   }
-  client.shared.watched.store(static_cast<uint32_t>(client.watched.size()),
-                              std::memory_order_relaxed);
 }
 
 void watch(Call& call) {
-  if (call.client.in_multi) return call.reply.error("ERR WATCH inside MULTI is not allowed");
+  if (call.client.transaction.is_queueing()) return call.reply.error("ERR WATCH inside MULTI is not allowed");
   std::vector<WatchedKey> added;
   const HlcStamp since = call.tick.latest_stamp();
   // One pass over each list: comparing every key with all others takes minutes for a long WATCH.
   std::set<std::string_view> fresh(call.args.begin() + 1, call.args.end());
-  for (const WatchedKey& watched : call.client.watched) {
+  for (const WatchedKey& watched : call.client.transaction.contents().watched) {
     if (watched.db == call.db()) fresh.erase(watched.key);
   }
   for (std::string_view key : call.args.subspan(1)) {
@@ -60,9 +54,7 @@ void watch(Call& call) {
 }
 
 void unwatch(Call& call) {
-  call.client.watched.clear();
-  call.client.held_bytes = 0;  // outside of MULTI nothing is queued
-  call.client.shared.watched.store(0, std::memory_order_relaxed);
+  call.client.transaction.take();  // UNWATCH is queued in MULTI, so there is no queue to lose
   call.reply.ok();
 }
 
@@ -71,7 +63,7 @@ constexpr uint32_t kFlags = kNoScript | kLoading | kStale | kFast | kAllowBusy;
 constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
     {"multi",
      1,
-     kFlags | kNoRows,
+     kFlags | kNoRows | kNotQueued,
      {},
      multi,
      "transactions",
@@ -82,7 +74,7 @@ constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
      "@fast @transaction"},
     {"exec",
      1,
-     kNoScript | kLoading | kStale | kSkipSlowlog,
+     kNoScript | kLoading | kStale | kSkipSlowlog | kExec | kNotQueued,
      {},
      exec,
      "transactions",
@@ -93,7 +85,7 @@ constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
      "@slow @transaction"},
     {"discard",
      1,
-     kFlags | kNoRows,
+     kFlags | kNoRows | kNotQueued,
      {},
      discard,
      "transactions",
@@ -104,7 +96,7 @@ constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
      "@fast @transaction"},
     {"watch",
      -2,
-     kFlags,
+     kFlags | kNotQueued,
      {1, -1, 1, "RO"},
      watch,
      "transactions",
@@ -143,7 +135,7 @@ void client_watch_state_command(Call& call) {
 
 // Inside MULTI, where an error ends the transaction: it must not be executed unwatched.
 void client_watch_at_command(Call& call) {
-  if (!call.client.in_multi) return call.reply.error("ERR CLIENT WATCH-AT without MULTI");
+  if (!call.client.transaction.is_queueing()) return call.reply.error("ERR CLIENT WATCH-AT without MULTI");
   std::vector<WatchedKey> added;
   for (size_t i = 2; i + 2 < call.argc(); i += 3) {
     const std::optional<int64_t> fingerprint = parse_int64(call.args[i + 1]);
@@ -153,7 +145,7 @@ void client_watch_at_command(Call& call) {
                      static_cast<uint64_t>(*since)});
   }
   if (added.size() * 3 + 2 != call.argc()) {
-    call.client.exec_aborted = true;
+    call.client.transaction.abort();
     return call.reply.error("ERR CLIENT WATCH-AT takes keys, with two integers each");
   }
   add_watched(call, std::move(added));
@@ -161,29 +153,5 @@ void client_watch_at_command(Call& call) {
 }
 
 std::span<const CommandSpec> transaction_commands() { return kTransactionsSpecs; }
-
-bool is_exec(const CommandSpec& spec) { return spec.handler == exec; }
-
-bool runs_inside_multi(const CommandSpec& spec) {
-  const CommandHandler handler = spec.handler;
-  return handler == exec || handler == discard || handler == multi || handler == watch ||
-         handler == client_watch_at_command || spec.name == "quit" || spec.name == "reset";
-}
-
-void discard_transaction(Client& client) {
-  client.in_multi = false;
-  client.exec_aborted = false;
-  client.held_bytes = 0;
-  client.queue.clear();
-  client.watched.clear();
-  client.shared.queued.store(-1, std::memory_order_relaxed);
-  client.shared.watched.store(0, std::memory_order_relaxed);
-}
-
-bool watched_keys_changed(const Client& client, Tick& tick) {
-  return std::any_of(client.watched.begin(), client.watched.end(), [&](const WatchedKey& watched) {
-    return tick.fingerprint(watched.db, watched.key, watched.since) != watched.fingerprint;
-  });
-}
 
 }  // namespace syntropy

@@ -25,7 +25,7 @@ namespace {
 constexpr int64_t kDefaultTimeoutMs = 1000;
 constexpr int kMostTries = 100;  // of a key that clients write to meanwhile
 
-struct Request {
+struct MigrateRequest {
   std::string host;
   uint16_t port = 0;
   int64_t db = 0;
@@ -37,7 +37,7 @@ struct Request {
 };
 
 /// False after replying with an error.
-bool parse(Call& call, Request* request) {
+bool parse(Call& call, MigrateRequest* request) {
   const std::optional<int64_t> timeout = int64_argument(call, 5);
   if (!timeout) return false;
   const std::optional<int64_t> db = int64_argument(call, 4);
@@ -89,7 +89,7 @@ struct Sent {
 
 class Migration {
  public:
-  Migration(Call& call, const Request& request) : call_(call), request_(request) {}
+  Migration(Call& call, const MigrateRequest& request) : call_(call), request_(request) {}
 
   void run() {
     std::vector<std::string> keys = request_.keys;
@@ -227,7 +227,7 @@ class Migration {
   }
 
   Call& call_;
-  const Request& request_;
+  const MigrateRequest& request_;
   std::optional<NodeConnection> target_;
   bool unreachable_ = false;
   bool auth_ = false;    // its reply has yet to come
@@ -237,7 +237,7 @@ class Migration {
 };
 
 void migrate_command(Call& call) {
-  Request request;
+  MigrateRequest request;
   if (!parse(call, &request)) return;
   Migration(call, request).run();
 }

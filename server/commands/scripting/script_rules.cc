@@ -2,7 +2,6 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/redirect.h"
-#include "server/cluster/replication/good_replicas.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/table.h"
 #include "server/execution/access_checks.h"
@@ -29,11 +28,6 @@ uint8_t known_flags(const ServerContext& server, const CommandSpec& spec, std::s
 
 }  // namespace
 
-bool counts_as_write(const CommandSpec& spec) {
-  return (spec.flags & kWrite) != 0 || spec.name == "publish" || spec.name == "spublish" ||
-         spec.name == "pfcount";
-}
-
 ScriptWrites script_writes(const ServerContext& server, const CommandSpec& spec,
                            std::span<const std::string_view> args) {
   if ((spec.flags & kReadOnly) != 0) return ScriptWrites::kNever;
@@ -58,7 +52,7 @@ ScriptRules::ScriptRules(const Call& call, uint8_t flags, std::span<const std::s
 bool ScriptRules::is_replica() const {
   const Routing* const routing = call_.client.attempt->routing;
   if (routing != nullptr) return static_cast<bool>(routing->primary);
-  return !follower_refusal(call_.server, /*reads=*/false, /*writes=*/true).empty();
+  return upstream_of(call_.server) != NodeState::Upstream::kNone;
 }
 
 bool ScriptRules::lacks_room() const {
@@ -67,9 +61,11 @@ bool ScriptRules::lacks_room() const {
 
 std::string ScriptRules::refuse_write() const {
   if (is_replica()) return std::string(kReadOnlyReplica);
-  const Status refused = write_refusal(call_.server, *call_.client.attempt->config);
-  if (refused.ok()) return {};
-  return refused.message() == kNoReplicas ? std::string(kNoReplicas) : disk_error(refused);
+  const Request write{.writes = true};
+  const NodeState node =
+      node_state(call_.server, *call_.client.attempt->config, write, call_.now_ms);
+  const RefusalCode refusal = check_write(node);
+  return refusal == RefusalCode::kNone ? "" : admission_error({.refusal = refusal}, write, node);
 }
 
 std::string ScriptRules::refuse_script() const {
@@ -99,7 +95,7 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
       !denied.empty())
     return denied;
   const bool read_only = (flags_ & kScriptNoWrites) != 0 || (call_.spec.flags & kReadOnly) != 0;
-  if (read_only && counts_as_write(spec)) {
+  if (read_only && (spec.flags & (kWrite | kCountsAsWrite)) != 0) {
     return "ERR Write commands are not allowed from read-only scripts.";
   }
   // Only the first write is refused, or half of the script would stay. The commit judges the rest.
@@ -134,12 +130,12 @@ std::string_view ScriptRules::refuse_keys(const CommandSpec& spec,
     });
     (void)call_.tick.take_lookups();
   }
-  const std::string elsewhere = redirect(*attempt.routing, keys, terms);
-  if (elsewhere == kClusterDown) return kDown;
-  if (elsewhere.starts_with(kClusterDown)) {
+  const Redirect elsewhere = redirect(*attempt.routing, keys, terms);
+  if (elsewhere.kind == Redirect::Kind::kClusterDown) return kDown;
+  if (elsewhere.kind == Redirect::Kind::kDownForWrites) {
     return "ERR Script attempted to execute a write command while the cluster is down and readonly";
   }
-  if (!elsewhere.empty()) return "ERR Script attempted to access a non local key in a cluster node";
+  if (elsewhere) return "ERR Script attempted to access a non local key in a cluster node";
   if (keys.empty() || (flags_ & kScriptAllowCrossSlot) != 0) return {};
   if (!slot_) slot_ = keys.slot();
   if (slot_ == keys.slot()) return {};

@@ -24,10 +24,6 @@ ScriptWrites script_writes(const ServerContext& server, const CommandSpec& spec,
 bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
                        std::span<const std::string_view> args);
 
-/// Whether Redis may send the command to its replicas. It keeps such a command out of read-only
-/// scripts, and holds it while writes are paused.
-bool counts_as_write(const CommandSpec& spec);
-
 class ScriptRules {
  public:
   /// `call` runs the script, within a ScriptAttempt, and outlives this. `flags`: ScriptFlag.

@@ -46,7 +46,7 @@ bool may_be_replaced(const ServerContext& server) {
 }
 
 bool is_copying_redis(const ServerContext& server) {
-  return !follower_refusal(server, /*reads=*/true, /*writes=*/false).empty();
+  return upstream_of(server) == NodeState::Upstream::kCopying;
 }
 
 void put_database_numbers(const std::vector<uint16_t>& physical, std::string* out) {

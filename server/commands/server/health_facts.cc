@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "server/cluster/cluster.h"
+#include "server/cluster/replication/good_replicas.h"
 #include "server/config/config_store.h"
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
@@ -84,7 +85,7 @@ std::optional<uint64_t> free_disk_bytes(const ServerContext& server) {
   return uint64_t{disk.f_bavail} * disk.f_frsize;
 }
 
-HealthFacts health_facts(const ServerContext& server, const Status& writes) {
+HealthFacts health_facts(const ServerContext& server) {
   const auto config = server.config.current();
   HealthFacts facts;
   add_store_facts(server, &facts);
@@ -96,7 +97,8 @@ HealthFacts health_facts(const ServerContext& server, const Status& writes) {
     const Follower::View view = server.follower->view();
     if (view.link != Follower::Link::kFollowing) facts.lost_primary = known_address(view);
   } else {
-    facts.lacks_replicas = writes.message().starts_with("NOREPLICAS");
+    facts.lacks_replicas =
+        facts.disk_error.empty() && lacks_replicas(config->replication, server.cluster);
   }
   if (server.cluster == nullptr) return facts;
   if (const auto routing = server.cluster->gate().routing())

@@ -12,8 +12,8 @@
 
 namespace syntropy {
 
-/// As of now. Who belongs to which shard is as of the last watch_health(). `writes`: what write_refusal() says.
-HealthFacts health_facts(const ServerContext& server, const Status& writes);
+/// As of now. Who belongs to which shard is as of the last watch_health().
+HealthFacts health_facts(const ServerContext& server);
 
 /// On the file system of the store. Nothing if the system doesn't tell.
 std::optional<uint64_t> free_disk_bytes(const ServerContext& server);

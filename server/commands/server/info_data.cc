@@ -15,7 +15,6 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
-#include "server/execution/execution.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
@@ -204,8 +203,7 @@ void info_keyspace(const Call& call, InfoSection& out) {
 }
 
 void info_problems(const Call& call, InfoSection& out) {
-  const HealthFacts facts =
-      health_facts(call.server, write_refusal(call.server, *call.server.config.current()));
+  const HealthFacts facts = health_facts(call.server);
   const std::vector<HealthProblem> problems = find_problems(facts);
   out.flag("serving", facts.serving());
   out.flag("healthy", problems.empty() || problems.front().level != Severity::kCritical);

@@ -193,7 +193,7 @@ Status send_dump(Call& call, Transfer transfer) {
 bool may_follow(Call& call) {
   if (call.client.shared.replica) return false;
   if (call.server.feed != nullptr &&
-      follower_refusal(call.server, /*reads=*/true, /*writes=*/false).empty())
+      upstream_of(call.server) != NodeState::Upstream::kCopying)
     return true;
   call.reply.error("NOMASTERLINK Can't SYNC while not connected with my master");
   return false;

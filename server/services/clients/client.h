@@ -1,7 +1,8 @@
 // Client: what the server knows of one connection, apart from its socket.
 //
 // Thread safety: a client belongs to the I/O thread that serves it. Other threads may only read
-// `shared` (atomics and strings under its mutex, for CLIENT LIST and INFO) and call request_close.
+// `shared` (atomics and strings under its mutex, for CLIENT LIST and INFO) and the counts of
+// `transaction`, and call request_close.
 #pragma once
 
 #include <array>
@@ -16,10 +17,10 @@
 #include <vector>
 
 #include "server/config/write_acks.h"
+#include "server/services/clients/transaction.h"
 
 namespace syntropy {
 
-struct CommandSpec;
 class User;
 struct Waiter;
 
@@ -30,8 +31,6 @@ enum class TrackingMode : uint8_t { kOff, kAllReads, kOptIn, kOptOut, kBroadcast
 struct ClientShared {
   std::atomic<uint32_t> db{0};
   std::atomic<int> protocol{2};
-  std::atomic<int> queued{-1};  // commands queued by MULTI; -1 outside
-  std::atomic<uint32_t> watched{0};
   std::atomic<uint64_t> last_active_ms{0};  // monotonic
   // What it makes the node hold, in bytes; all of it together is held_bytes().
   std::atomic<uint64_t> query_bytes{0};        // unparsed input
@@ -74,22 +73,8 @@ struct ClientShared {
   }
 };
 
-/// A key watched by WATCH and what it was then (Tick::fingerprint, latest_stamp).
-struct WatchedKey {
-  uint16_t db;
-  std::string key;
-  uint64_t fingerprint;
-  uint64_t since;
-  std::shared_ptr<const void> token = nullptr;  // KeyWatch::watch_token(), if the key is here
-};
-
 class ReconcileConversation;
 class ScriptAttempt;
-
-struct QueuedCommand {
-  const CommandSpec* spec;
-  std::vector<std::string> args;
-};
 
 struct Client {
   uint64_t id = 0;
@@ -116,13 +101,8 @@ struct Client {
   bool login_failed = false;       // its last password was wrong
   std::optional<WriteAcks> write_acks;  // unset: as cluster-write-acks says
 
-  // Transactions.
-  bool in_multi = false;
+  Transaction transaction;
   bool in_transaction = false;  // EXEC or a script is executing commands
-  bool exec_aborted = false;    // a queued command was refused: EXEC answers EXECABORT
-  size_t held_bytes = 0;        // by the queue and the watched keys, about
-  std::vector<QueuedCommand> queue;
-  std::vector<WatchedKey> watched;
   /// Not null while a script runs, or a transaction that has one.
   ScriptAttempt* attempt = nullptr;
 
@@ -192,6 +172,12 @@ inline bool is_listening(const Client& client) {
     if (count.load(std::memory_order_relaxed) != 0) return true;
   }
   return false;
+}
+
+/// In RESP2, what comes next may be a message. So such a client may ask nothing whose reply would
+/// be mistaken for one.
+inline bool only_listens(const Client& client) {
+  return client.protocol == 2 && is_listening(client);
 }
 
 /// Whether the command at hand gets no reply (CLIENT REPLY).

@@ -1,5 +1,5 @@
 // ScriptAttempt: one try at a request that runs scripts. It connects their handlers with the
-// dispatcher (server/dispatch/dispatcher_scripts.cc), and holds back what they do outside of the tick.
+// ScriptRunner (server/dispatch/script_runner.h), and holds back what they do outside of the tick.
 //
 // Invariant: however often a request is tried, only the last try has effects outside of the tick.
 //

@@ -55,6 +55,10 @@ RequestTerms write_terms() {
   return terms;
 }
 
+std::string error_of(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms) {
+  return redirect(routing, keys, terms).text();
+}
+
 // --- keys ----------------------------------------------------------------------------------------
 
 TEST(RequestKeys, KnowTheirSlotAndWhetherTheyAreSeveral) {
@@ -76,22 +80,22 @@ TEST(RequestKeys, KnowTheirSlotAndWhetherTheyAreSeveral) {
 // --- a cluster at rest ---------------------------------------------------------------------------
 
 TEST(Redirect, ServesItsOwnSlots) {
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"b"}), healthy()), "");
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"b", "{b}1"}), write_terms()), "");
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"b"}), healthy()), "");
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"b", "{b}1"}), write_terms()), "");
 }
 
 TEST(Redirect, SendsToTheOwnerOfTheSlot) {
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"a"}), healthy()), "MOVED 15495 10.0.0.2:7002");
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"a"}), healthy()), "MOVED 15495 10.0.0.2:7002");
 }
 
 TEST(Redirect, NamesNoHostWhenNoneIsKnown) {
   Routing routing = two_primaries();
   routing.nodes[1].host.clear();
-  EXPECT_EQ(redirect(routing, keys_of({"a"}), healthy()), "MOVED 15495 :7002");
+  EXPECT_EQ(error_of(routing, keys_of({"a"}), healthy()), "MOVED 15495 :7002");
 }
 
 TEST(Redirect, RefusesKeysOfDifferentSlots) {
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"b", "a"}), healthy()),
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"b", "a"}), healthy()),
             "CROSSSLOT Keys in request don't hash to the same slot");
 }
 
@@ -99,7 +103,7 @@ TEST(Redirect, ASlotWithoutOwnerComesBeforeAnythingElse) {
   Routing routing = two_primaries();
   routing.owner[kSlotOfB] = Routing::kNobody;
   routing.covered = false;
-  EXPECT_EQ(redirect(routing, keys_of({"b", "a"}), RequestTerms()),
+  EXPECT_EQ(error_of(routing, keys_of({"b", "a"}), RequestTerms()),
             "CLUSTERDOWN Hash slot not served");
 }
 
@@ -107,22 +111,22 @@ TEST(Redirect, ASlotWithoutOwnerComesBeforeAnythingElse) {
 
 TEST(Redirect, ServesNothingWhenItMayHaveBeenReplaced) {
   RequestTerms terms;
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"b"}), terms), kClusterDown);
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"a"}), terms), kClusterDown);
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"b"}), terms), kClusterDown);
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"a"}), terms), kClusterDown);
   terms.writes = true;
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"b"}), terms), kClusterDown);
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"b"}), terms), kClusterDown);
 }
 
 TEST(Redirect, ServesNothingWhenSlotsAreUncovered) {
   Routing routing = two_primaries();
   routing.covered = false;
-  EXPECT_EQ(redirect(routing, keys_of({"b"}), healthy()), kClusterDown);
+  EXPECT_EQ(error_of(routing, keys_of({"b"}), healthy()), kClusterDown);
 }
 
 TEST(Redirect, KeysOfDifferentSlotsAreToldBeforeTheStateOfTheCluster) {
   Routing routing = two_primaries();
   routing.covered = false;
-  EXPECT_TRUE(redirect(routing, keys_of({"b", "a"}), healthy()).starts_with("CROSSSLOT"));
+  EXPECT_TRUE(error_of(routing, keys_of({"b", "a"}), healthy()).starts_with("CROSSSLOT"));
 }
 
 TEST(Redirect, ReadsGoOnWhenDownWhereThatIsAllowed) {
@@ -130,51 +134,51 @@ TEST(Redirect, ReadsGoOnWhenDownWhereThatIsAllowed) {
   routing.covered = false;
   RequestTerms terms;
   terms.reads_when_down = true;
-  EXPECT_EQ(redirect(routing, keys_of({"b"}), terms), "");
-  EXPECT_TRUE(redirect(routing, keys_of({"a"}), terms).starts_with("MOVED"));
+  EXPECT_EQ(error_of(routing, keys_of({"b"}), terms), "");
+  EXPECT_TRUE(error_of(routing, keys_of({"a"}), terms).starts_with("MOVED"));
   terms.writes = true;
-  EXPECT_EQ(redirect(routing, keys_of({"b"}), terms), kDownForWrites);
+  EXPECT_EQ(error_of(routing, keys_of({"b"}), terms), kDownForWrites);
 }
 
 // --- replicas ------------------------------------------------------------------------------------
 
 TEST(Redirect, AReplicaSendsToItsPrimary) {
-  EXPECT_EQ(redirect(replica_of_first(), keys_of({"b"}), healthy()), "MOVED 3300 10.0.0.1:7001");
-  EXPECT_EQ(redirect(replica_of_first(), keys_of({"b"}), write_terms()),
+  EXPECT_EQ(error_of(replica_of_first(), keys_of({"b"}), healthy()), "MOVED 3300 10.0.0.1:7001");
+  EXPECT_EQ(error_of(replica_of_first(), keys_of({"b"}), write_terms()),
             "MOVED 3300 10.0.0.1:7001");
 }
 
 TEST(Redirect, AReplicaAnswersReadsOfItsPrimarysSlotsAfterReadonly) {
   RequestTerms terms = healthy();
   terms.readonly = true;
-  EXPECT_EQ(redirect(replica_of_first(), keys_of({"b"}), terms), "");
-  EXPECT_EQ(redirect(replica_of_first(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
+  EXPECT_EQ(error_of(replica_of_first(), keys_of({"b"}), terms), "");
+  EXPECT_EQ(error_of(replica_of_first(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
   terms.writes = true;
-  EXPECT_EQ(redirect(replica_of_first(), keys_of({"b"}), terms), "MOVED 3300 10.0.0.1:7001");
+  EXPECT_EQ(error_of(replica_of_first(), keys_of({"b"}), terms), "MOVED 3300 10.0.0.1:7001");
 }
 
 TEST(Redirect, ReadonlyChangesNothingAtAPrimary) {
   RequestTerms terms = healthy();
   terms.readonly = true;
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
 }
 
 // --- requests without keys -----------------------------------------------------------------------
 
 TEST(Redirect, ReadsWithoutKeysAreAnsweredAnywhere) {
-  EXPECT_EQ(redirect(two_primaries(), RequestKeys(), RequestTerms()), "");
-  EXPECT_EQ(redirect(replica_of_first(), RequestKeys(), RequestTerms()), "");
+  EXPECT_EQ(error_of(two_primaries(), RequestKeys(), RequestTerms()), "");
+  EXPECT_EQ(error_of(replica_of_first(), RequestKeys(), RequestTerms()), "");
 }
 
 TEST(Redirect, WritesWithoutKeysNeedAPrimaryThatMayServe) {
-  EXPECT_EQ(redirect(two_primaries(), RequestKeys(), write_terms()), "");
-  EXPECT_EQ(redirect(replica_of_first(), RequestKeys(), write_terms()), kReadOnlyReplica);
+  EXPECT_EQ(error_of(two_primaries(), RequestKeys(), write_terms()), "");
+  EXPECT_EQ(error_of(replica_of_first(), RequestKeys(), write_terms()), kReadOnlyReplica);
   RequestTerms cut_off;
   cut_off.writes = true;
-  EXPECT_EQ(redirect(two_primaries(), RequestKeys(), cut_off), kClusterDown);
+  EXPECT_EQ(error_of(two_primaries(), RequestKeys(), cut_off), kClusterDown);
   Routing uncovered = two_primaries();
   uncovered.covered = false;
-  EXPECT_EQ(redirect(uncovered, RequestKeys(), write_terms()), "");
+  EXPECT_EQ(error_of(uncovered, RequestKeys(), write_terms()), "");
 }
 
 // --- slots on their way --------------------------------------------------------------------------
@@ -201,18 +205,18 @@ Routing importing() {
 TEST(Redirect, WritesWaitForASlotThatIsAboutToGo) {
   Routing routing = two_primaries();
   routing.held = {{kSlotOfB, kSlotOfB}};
-  EXPECT_TRUE(is_on_its_way(redirect(routing, keys_of({"b"}), write_terms())));
-  EXPECT_EQ(redirect(routing, keys_of({"b"}), healthy()), "") << "reads don't";
-  EXPECT_EQ(redirect(routing, keys_of({"f"}), write_terms()), "") << "nor those of other slots";
-  EXPECT_TRUE(is_on_its_way(redirect(routing, RequestKeys(), write_terms()))) << "FLUSHALL";
-  EXPECT_EQ(redirect(routing, RequestKeys(), healthy()), "");
+  EXPECT_TRUE(redirect(routing, keys_of({"b"}), write_terms()).kind == Redirect::Kind::kSlotInTransit);
+  EXPECT_EQ(error_of(routing, keys_of({"b"}), healthy()), "") << "reads don't";
+  EXPECT_EQ(error_of(routing, keys_of({"f"}), write_terms()), "") << "nor those of other slots";
+  EXPECT_TRUE(redirect(routing, RequestKeys(), write_terms()).kind == Redirect::Kind::kSlotInTransit) << "FLUSHALL";
+  EXPECT_EQ(error_of(routing, RequestKeys(), healthy()), "");
 }
 
 TEST(Redirect, NothingIsServedOfASlotThatWasGivenAway) {
   Routing routing = two_primaries();
   routing.given = {{kSlotOfB, kSlotOfB}};
-  EXPECT_TRUE(is_on_its_way(redirect(routing, keys_of({"b"}), write_terms())));
-  EXPECT_TRUE(is_on_its_way(redirect(routing, keys_of({"b"}), healthy())));
+  EXPECT_TRUE(redirect(routing, keys_of({"b"}), write_terms()).kind == Redirect::Kind::kSlotInTransit);
+  EXPECT_TRUE(redirect(routing, keys_of({"b"}), healthy()).kind == Redirect::Kind::kSlotInTransit);
 }
 
 TEST(Redirect, KeysAreLookedUpOnlyInSlotsOnTheirWay) {
@@ -224,35 +228,35 @@ TEST(Redirect, KeysAreLookedUpOnlyInSlotsOnTheirWay) {
 }
 
 TEST(Redirect, AKeyThatHasLeftIsAskedForAtTheTarget) {
-  EXPECT_EQ(redirect(migrating(), looked_up(keys_of({"b"}), 1, 0), write_terms()), "");
-  EXPECT_EQ(redirect(migrating(), looked_up(keys_of({"b"}), 0, 1), healthy()),
+  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b"}), 1, 0), write_terms()), "");
+  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b"}), 0, 1), healthy()),
             "ASK 3300 10.0.0.2:7002");
-  EXPECT_EQ(redirect(migrating(), looked_up(keys_of({"b", "{b}1"}), 0, 2), healthy()),
+  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b", "{b}1"}), 0, 2), healthy()),
             "ASK 3300 10.0.0.2:7002");
 }
 
 TEST(Redirect, KeysOfWhichSomeHaveLeftAreTriedAgain) {
-  EXPECT_EQ(redirect(migrating(), looked_up(keys_of({"b", "{b}1"}), 1, 1), healthy()),
+  EXPECT_EQ(error_of(migrating(), looked_up(keys_of({"b", "{b}1"}), 1, 1), healthy()),
             "TRYAGAIN Multiple keys request during rehashing of slot");
 }
 
 TEST(Redirect, TheTargetServesThoseWhoSaidAsking) {
   RequestTerms terms = healthy();
-  EXPECT_EQ(redirect(importing(), looked_up(keys_of({"a"}), 0, 1), terms),
+  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a"}), 0, 1), terms),
             "MOVED 15495 10.0.0.2:7002");
   terms.asking = true;
-  EXPECT_EQ(redirect(importing(), looked_up(keys_of({"a"}), 0, 1), terms), "");
-  EXPECT_EQ(redirect(importing(), looked_up(keys_of({"a", "a"}), 0, 2), terms), "");
-  EXPECT_EQ(redirect(importing(), looked_up(keys_of({"a", "{a}1"}), 2, 0), terms), "");
-  EXPECT_EQ(redirect(importing(), looked_up(keys_of({"a", "{a}1"}), 1, 1), terms),
+  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a"}), 0, 1), terms), "");
+  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "a"}), 0, 2), terms), "");
+  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "{a}1"}), 2, 0), terms), "");
+  EXPECT_EQ(error_of(importing(), looked_up(keys_of({"a", "{a}1"}), 1, 1), terms),
             "TRYAGAIN Multiple keys request during rehashing of slot");
 }
 
 TEST(Redirect, AskingOpensNoOtherSlots) {
   RequestTerms terms = healthy();
   terms.asking = true;
-  EXPECT_EQ(redirect(two_primaries(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
-  EXPECT_EQ(redirect(importing(), keys_of({"foo"}), terms), "MOVED 12182 10.0.0.2:7002");
+  EXPECT_EQ(error_of(two_primaries(), keys_of({"a"}), terms), "MOVED 15495 10.0.0.2:7002");
+  EXPECT_EQ(error_of(importing(), keys_of({"foo"}), terms), "MOVED 12182 10.0.0.2:7002");
 }
 
 }  // namespace

@@ -132,16 +132,17 @@ TEST_F(ClientTest, ResetForgetsTheStateOfTheConnection) {
   run("CLIENT SETNAME me");
   run("MONITOR");
   run("CLIENT NO-EVICT on");
-  client_.in_multi = true;
-  client_.queue.push_back({});
-  client_.watched.push_back({});
+  client_.transaction.begin();
+  client_.transaction.add(nullptr, 0, {});
+  client_.transaction.watch({});
   client_.reply_mode = Client::ReplyMode::kOff;
   EXPECT_EQ(run("RESET"), "+RESET\r\n");
   EXPECT_EQ(client_.db, 0);
   EXPECT_EQ(client_.protocol, 2);
-  EXPECT_FALSE(client_.in_multi);
-  EXPECT_TRUE(client_.queue.empty());
-  EXPECT_TRUE(client_.watched.empty());
+  EXPECT_FALSE(client_.transaction.is_queueing());
+  EXPECT_TRUE(client_.transaction.contents().queue.empty());
+  EXPECT_TRUE(client_.transaction.contents().watched.empty());
+  EXPECT_EQ(client_.transaction.contents().bytes, 0u);
   EXPECT_EQ(client_.reply_mode, Client::ReplyMode::kOn);
   EXPECT_FALSE(server().clients.has_monitors());
   EXPECT_EQ(run("CLIENT GETNAME"), kNull);
@@ -199,7 +200,7 @@ TEST_F(ClientTest, InfoDescribesTheConnection) {
 
 TEST_F(ClientTest, FlagsAreRedisLetters) {
   client_.shared.unix_socket = true;
-  client_.shared.queued = 2;
+  client_.transaction.begin();
   client_.shared.blocked = true;
   client_.shared.closing = true;
   run("CLIENT NO-EVICT ON");

@@ -279,7 +279,7 @@ TEST_F(ClusterRoutingTest, WaitParksTheConnectionBehindWhatItWrote) {
   EXPECT_EQ(session_.wait(), Session::Wait::kReplicas);
   EXPECT_TRUE(node_.end_tick().ok());
   EXPECT_EQ(TestNode::take_output(session_), kOk);
-  Dispatcher::reply_replicas(session_, 1);
+  session_.output() += Dispatcher(node_.context).end_wait(session_, integer(1), node_.stats.slot(0));
   session_.resume();
   session_.client().replica_wait.reset();
   EXPECT_EQ(send(""), integer(1) + bulk("1"));
@@ -298,10 +298,10 @@ TEST_F(ClusterRoutingTest, WaitCountsNobodyForWhatIsNotCommittedYet) {
 
 TEST_F(ClusterRoutingTest, WaitIsSilentWhenRepliesAreOff) {
   session_.client().reply_mode = Client::ReplyMode::kOff;
-  Dispatcher::reply_replicas(session_, 1);
+  session_.output() += Dispatcher(node_.context).end_wait(session_, integer(1), node_.stats.slot(0));
   EXPECT_EQ(TestNode::take_output(session_), "");
   session_.client().reply_mode = Client::ReplyMode::kSkipThis;
-  Dispatcher::reply_replicas(session_, 1);
+  session_.output() += Dispatcher(node_.context).end_wait(session_, integer(1), node_.stats.slot(0));
   EXPECT_EQ(TestNode::take_output(session_), "");
   EXPECT_EQ(session_.client().reply_mode, Client::ReplyMode::kOn);
 }
@@ -331,10 +331,10 @@ TEST_F(ClusterRoutingTest, WhatIsForwardedKeepsItsPlaceWhenAReplyBecomesAnError)
   node_.run(session_, request({"SET", "b", "1"}) + request({"GET", "a"}) + request({"GET", "a"}));
   EXPECT_EQ(session_.wait(), Session::Wait::kForward);
   session_.replace_replies({{0, ok_.size()}}, "MISCONF no");
-  Session::Forwards forwards = session_.take_forwards();
+  Forwarder::Batch forwards = session_.forwarder().take(&session_.output());
   EXPECT_EQ(forwards.requests.size(), 2u);
-  for (Session::Forwards::Request& forward : forwards.requests) forward.reply = "$1\r\nx\r\n";
-  session_.append_forwarded(forwards);
+  for (Forwarder::Forward& forward : forwards.requests) forward.reply = "$1\r\nx\r\n";
+  session_.forwarder().append(forwards, Session::kMaxUnreadBytes, session_.client(), &session_.output());
   EXPECT_EQ(TestNode::take_output(session_), error("MISCONF no") + bulk("x") + bulk("x"));
   node_.context.proxy = nullptr;
 }
@@ -347,9 +347,9 @@ TEST_F(ClusterRoutingTest, FewRequestsAreForwardedAtATimeWhileTheirRepliesAreLar
   for (int i = 0; i < 1000; ++i) pipeline += "GET a\r\n";
   const auto forward = [&](size_t reply_bytes) {
     node_.exchange(session_, std::exchange(pipeline, {}));
-    Session::Forwards forwards = session_.take_forwards();
+    Forwarder::Batch forwards = session_.forwarder().take(&session_.output());
     forwards.requests.front().reply = bulk(std::string(reply_bytes, 'v'));
-    session_.append_forwarded(forwards);
+    session_.forwarder().append(forwards, Session::kMaxUnreadBytes, session_.client(), &session_.output());
     session_.output().clear();
     session_.resume();
     return forwards.requests.size();

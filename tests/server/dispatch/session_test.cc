@@ -39,17 +39,17 @@ TEST_F(SessionTest, SpentTurnLeavesTheRestForTheNext) {
   ASSERT_TRUE(node_.end_tick().ok());
   EXPECT_TRUE(session_.has_more());
   EXPECT_EQ(TestNode::take_output(session_), std::string(kOk) + std::string(kOk));
-  EXPECT_FALSE(session_.needs_input());  // more would only pile up
+  EXPECT_FALSE(session_.pipeline().needs_input());  // more would only pile up
   EXPECT_EQ(send({}), bulk("1"));
   EXPECT_FALSE(session_.has_more());
-  EXPECT_TRUE(session_.needs_input());
+  EXPECT_TRUE(session_.pipeline().needs_input());
 }
 
 TEST_F(SessionTest, WhatIsKeptForLaterIsExecutedThenWithNothingNew) {
-  session_.keep_for_later("SET a 1\r\nGE");
-  EXPECT_FALSE(session_.needs_input());
+  session_.pipeline().append("SET a 1\r\nGE");
+  EXPECT_FALSE(session_.pipeline().needs_input());
   EXPECT_EQ(send({}), kOk);
-  EXPECT_TRUE(session_.needs_input());
+  EXPECT_TRUE(session_.pipeline().needs_input());
   EXPECT_EQ(send("T a\r\n"), bulk("1"));
 }
 

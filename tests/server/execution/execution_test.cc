@@ -24,9 +24,10 @@ using ::testing::HasSubstr;
 std::string on_worker(TestNode& node, const std::vector<std::string>& args) {
   Tick tick(*node.keyspace);
   const auto config = node.config.current();
-  Turn turn{tick, node.stats.slot(2), *config, node.clock.wall_ms(), Turn::Clock::now(), 1, {}};
-  const auto reply =
-      Dispatcher(node.context).execute_on_worker(node.connect().client(), args, turn);
+  Turn turn{tick, node.stats.slot(2), *config, node.clock.wall_ms(), Turn::Clock::now()};
+  Session& session = node.connect();
+  session.await_worker(std::vector<std::string_view>(args.begin(), args.end()));
+  const auto reply = Dispatcher(node.context).run_on_worker(session, turn);
   EXPECT_FALSE(tick.holds_lock());
   return reply.value_or("no reply");
 }

@@ -42,6 +42,12 @@ std::vector<std::string> where(const ProxyPlan& plan) {
   return nodes;
 }
 
+void set_queue(Client& client, std::vector<QueuedCommand> queue) {
+  Transaction::Contents contents = client.transaction.take();
+  contents.queue = std::move(queue);
+  client.transaction.restore(std::move(contents));
+}
+
 TEST(ProxyPlan, AKeyGoesToItsOwner) {
   EXPECT_TRUE(plan({"GET", "b"}).local);
   const ProxyPlan get = plan({"GET", "a"});
@@ -122,9 +128,9 @@ TEST(ProxyPlan, WhatAnotherNodesKeyIsIsAskedForAndToldWithTheTransaction) {
   EXPECT_EQ(watch.parts[0].requests, request({"CLIENT", "WATCH-STATE", "a", "{a}2"}));
   Client client;
   EXPECT_EQ(take_watched(watch.watched, "-ERR no\r\n", &client), "-ERR no\r\n");
-  EXPECT_TRUE(client.watched.empty());
+  EXPECT_TRUE(client.transaction.contents().watched.empty());
   EXPECT_EQ(take_watched(watch.watched, "*4\r\n:7\r\n:100\r\n:-2\r\n:100\r\n", &client), "+OK\r\n");
-  client.queue = {{find_command("incr"), {"INCR", "a"}}};
+  set_queue(client, {{find_command("incr"), {"INCR", "a"}}});
   const ProxyPlan exec = plan_transaction(routing(), client);
   ASSERT_EQ(exec.parts.size(), 1u);
   EXPECT_EQ(exec.parts[0].requests,
@@ -133,7 +139,7 @@ TEST(ProxyPlan, WhatAnotherNodesKeyIsIsAskedForAndToldWithTheTransaction) {
                 request({"INCR", "a"}) + request({"EXEC"}));
   EXPECT_EQ(exec.parts[0].replies, 4u);
   EXPECT_EQ(exec.parts[0].counts, 3u);
-  client.queue = {{find_command("incr"), {"INCR", "b"}}};
+  set_queue(client, {{find_command("incr"), {"INCR", "b"}}});
   EXPECT_THAT(plan_transaction(routing(), client).error, StartsWith("-CROSSSLOT"));
 }
 
@@ -159,7 +165,7 @@ TEST(ProxyPlan, AScanWalksFromOwnerToOwner) {
 
 TEST(ProxyPlan, ATransactionGoesAsAWhole) {
   Client client;
-  client.queue = {{find_command("incr"), {"INCR", "a"}}, {find_command("get"), {"GET", "{a}2"}}};
+  set_queue(client, {{find_command("incr"), {"INCR", "a"}}, {find_command("get"), {"GET", "{a}2"}}});
   const ProxyPlan plan = plan_transaction(routing(), client);
   EXPECT_THAT(where(plan), ElementsAre("10.0.0.2:7002"));
   EXPECT_EQ(plan.parts[0].replies, 4u);
@@ -173,11 +179,11 @@ TEST(ProxyPlan, ATransactionGoesAsAWhole) {
   EXPECT_THAT(held.requests, HasSubstr("WRITE-ACKS\r\n$3\r\nALL"));
   EXPECT_EQ(held.replies, 6u);
   EXPECT_EQ(held.counts, 4u);
-  client.queue = {{find_command("incr"), {"INCR", "b"}}};
+  set_queue(client, {{find_command("incr"), {"INCR", "b"}}});
   EXPECT_TRUE(plan_transaction(routing(), client).local);
-  client.queue.push_back({find_command("incr"), {"INCR", "a"}});
+  set_queue(client, {{find_command("incr"), {"INCR", "b"}}, {find_command("incr"), {"INCR", "a"}}});
   EXPECT_THAT(plan_transaction(routing(), client).error, StartsWith("-CROSSSLOT "));
-  client.queue = {{find_command("ping"), {"PING"}}};
+  set_queue(client, {{find_command("ping"), {"PING"}}});
   EXPECT_TRUE(plan_transaction(routing(), client).local);
 }
 
@@ -202,7 +208,7 @@ TEST(ProxyPlan, ATransactionThatWouldChangeTheConnectionIsRefused) {
     const CommandSpec* spec = find_command(words[0]);
     if (!spec->subcommands.empty()) spec = find_subcommand(*spec, words[1]);
     Client client;
-    client.queue = {{find_command("get"), {"GET", "a"}}, {spec, words}};
+    set_queue(client, {{find_command("get"), {"GET", "a"}}, {spec, words}});
     const ProxyPlan refused = plan_transaction(routing(), client);
     EXPECT_FALSE(refused.forwards()) << words[0];
     EXPECT_THAT(refused.error, HasSubstr("'" + std::string(full_name(*spec)) + "' can't be part"));

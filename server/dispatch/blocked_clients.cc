@@ -1,17 +1,12 @@
-// The dispatcher for clients that wait for elements (server/services/clients/waiters.h).
-#include "server/dispatch/dispatcher.h"
+#include "server/dispatch/blocked_clients.h"
+
+#include "server/dispatch/resolve.h"
 #include "server/services/clients/key_watch.h"
 
 namespace syntropy {
 
-Session::Wait Dispatcher::begin_wait(Client& client) {
-  client.waiter->end = client.end_wait;
-  server_.watch->waiters().add(client.waiter);
-  return Session::Wait::kElements;
-}
-
 // BLMOVE fills another key, whose waiters come next.
-void Dispatcher::serve_waiters(Turn& turn) {
+void BlockedClients::serve(Turn& turn) {
   Waiters& waiters = server_.watch->waiters();
   std::vector<std::string>& filled = turn.tick.key_changes().filled;
   while (!filled.empty() || waiters.has_ready()) {
@@ -20,19 +15,19 @@ void Dispatcher::serve_waiters(Turn& turn) {
     filled.clear();
     const std::optional<std::string> key = waiters.take_ready();
     for (bool more = key.has_value(); std::exchange(more, false);) {
-      for (const WaiterPtr& waiter : waiters.first(*key)) more |= serve_waiter(waiter, *key, turn);
+      for (const WaiterPtr& waiter : waiters.first(*key)) more |= serve_one(waiter, *key, turn);
     }
     if (key) std::erase(filled, *key);
   }
 }
 
-void Dispatcher::retry_waiters() {
+void BlockedClients::retry() {
   for (const std::string& key : std::exchange(unserved_keys_, {}))
     server_.watch->waiters().signal({&key, 1}, /*wakes=*/false);
 }
 
-// True if it has left its queue. Its Client belongs to another thread, so a stand-in runs the request.
-bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, Turn& turn) {
+// The waiter's Client belongs to another thread, so a stand-in runs the request.
+bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, Turn& turn) {
   Tick& tick = turn.tick;
   tick.begin_command(turn.now_ms, ReadTier::kDisk);
   if (!waiter->has_answer(tick, waiter->db, key, waiter->wishes.at(key))) return false;
@@ -45,9 +40,9 @@ bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, T
   stand_in.shared.readonly = waiter->readonly;
   stand_in.served_key = key;
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
-  Request request{args, nullptr, ReadTier::kDisk};
-  if (!refusal(stand_in, request, turn).empty() ||
-      server_.pause.holds(turn.now_ms, waiter->writes)) {
+  Request request = resolve(server_, stand_in, args, turn);
+  std::string error;
+  if (admit_again(server_, stand_in, request, turn, &error).action != Admission::Action::kRun) {
     unserved_keys_.insert(key);
     return false;
   }
@@ -55,8 +50,9 @@ bool Dispatcher::serve_waiter(const WaiterPtr& waiter, const std::string& key, T
   std::string reply;
   ReplyWriter writer(&reply, waiter->protocol);
   tick.release_savepoints();
-  const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive},
-                                         [&] { call(stand_in, request, writer, turn); });
+  const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive}, [&] {
+    CommandRunner(server_).call(stand_in, {*request.spec, args}, writer, turn);
+  });
   if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());
   turn.served.push_back({waiter, std::move(reply)});

@@ -1,0 +1,211 @@
+#include "server/dispatch/command_runner.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "server/commands/common/key_events.h"
+#include "server/commands/scripting/script_run.h"
+#include "server/execution/access_checks.h"
+#include "server/execution/key_positions.h"
+#include "server/services/monitor.h"
+#include "server/services/scripts/script_attempt.h"
+#include "server/services/stats/latency.h"
+#include "server/services/stats/redaction.h"
+#include "server/services/stats/slowlog.h"
+#include "storage/base/clock.h"
+
+namespace syntropy {
+namespace {
+
+RunLock lock_of(const Request& request) {
+  if (!request.is_exec()) return lock_for(*request.spec);
+  if ((request.all_flags & kAsksLoop) != 0) return RunLock::kNone;
+  // A worker's command may take expired keys out of the counts (DBSIZE), which is a write.
+  const bool writes = request.writes || request.runs_scripts || (request.all_flags & kWorker) != 0;
+  return writes ? RunLock::kExclusive : RunLock::kShared;
+}
+
+// A transaction is executed only once, so all its rows are brought into memory first.
+bool load_rows(const Client& client, Tick& tick) {
+  for (const WatchedKey& key : client.transaction.contents().watched) {
+    (void)tick.get(key.db, key.key);
+  }
+  client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
+    for_each_key(spec, args, [&](std::string_view key) { (void)tick.get(client.db, key); });
+  });
+  return tick.misses().empty();
+}
+
+bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
+  return std::ranges::any_of(watched, [&](const WatchedKey& key) {
+    return tick.fingerprint(key.db, key.key, key.since) != key.fingerprint;
+  });
+}
+
+// As the client has sent it: "*3\r\n$3\r\nSET\r\n" and so on.
+size_t request_bytes(std::span<const std::string_view> args) {
+  const auto digits = [](size_t number) { return std::to_string(number).size(); };
+  size_t bytes = 3 + digits(args.size());
+  for (const std::string_view arg : args) bytes += 5 + digits(arg.size()) + arg.size();
+  return bytes;
+}
+
+}  // namespace
+
+Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
+                          std::string* output, Turn& turn) const {
+  ReplyWriter reply(output, client.protocol);
+  const size_t mark = reply.size();
+  // The commands of a transaction are counted for their slot, and EXEC itself is not.
+  const Command command{*request.spec, request.args,
+                        request.is_exec() ? std::nullopt : request.keys.only_slot()};
+  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, lock_of(request), tier}, [&] {
+    if (request.is_exec()) return call_transaction(client, request, tier, reply, turn);
+    call(client, command, reply, turn);
+  });
+  if (outcome != RunOutcome::kDone) {
+    reply.truncate(mark);
+    client.waiter.reset();
+    if (outcome == RunOutcome::kMissed) {
+      return turn.tick.is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
+    }
+    reply.error(tick_error(turn.tick.error()));
+  }
+  account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);
+  return Answer::kAnswered;
+}
+
+void CommandRunner::reject(Client& client, const Request& request, const Admission& admission,
+                           std::string_view error, std::string* output, Turn& turn) const {
+  if (request.spec != nullptr && admission.refusal != RefusalCode::kUnknownSubcommand) {
+    server_.stats.record_command(turn.stats, command_index(*request.spec), {}, Outcome::kRejected);
+  }
+  server_.stats.record_error(turn.stats, error);
+  if (admission.refusal == RefusalCode::kTooManyClients) client.close_after_reply = true;
+  ReplyWriter reply(output, client.protocol);
+  if (!request.is_exec()) {
+    client.transaction.abort();
+    return reply.error(error);
+  }
+  client.transaction.take();
+  if (admission.redirect) return reply.error(error);
+  if (error.starts_with("ERR ")) error.remove_prefix(4);
+  reply.error("EXECABORT Transaction discarded because of: " + std::string(error));
+}
+
+void CommandRunner::call(Client& client, const Command& command, ReplyWriter& reply,
+                         Turn& turn) const {
+  (void)turn.tick.take_changes();  // of a first try that was rolled back
+  Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
+  call_handler(call);
+}
+
+void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTier tier,
+                                     ReplyWriter& reply, Turn& turn) const {
+  if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
+  const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
+  if (!is_aborted && !load_rows(client, turn.tick)) return;
+  const Transaction::Contents transaction = client.transaction.take();
+  if (is_aborted) return reply.error("EXECABORT Transaction discarded because of previous errors.");
+  // What was loaded may have been evicted again; from here on only scripts are tried twice.
+  turn.tick.begin_command(turn.now_ms, exec.runs_scripts ? tier : ReadTier::kDisk);
+  if (has_changed(transaction.watched, turn.tick)) return reply.null_array();
+  // Reading the watched keys may have taken the lock.
+  if ((transaction.flags & kAsksLoop) != 0) turn.tick.end_shared();
+  client.in_transaction = true;
+  reply.array(transaction.queue.size());
+  std::vector<std::string_view> args;
+  for (const QueuedCommand& queued : transaction.queue) {
+    if (exec.runs_scripts && is_given_up(turn.tick)) break;
+    args.assign(queued.args.begin(), queued.args.end());
+    const Command command{*queued.spec, args, exec.keys.only_slot()};
+    std::string own_reply;
+    ReplyWriter writer(&own_reply, client.protocol);
+    turn.tick.next_in_command();
+    const std::string denied =
+        access_refusal(server_, client, command.spec, args, AccessPath::kExec);
+    denied.empty() ? call(client, command, writer, turn) : writer.error(denied);
+    account(client, command, own_reply, turn.lap(), turn);
+    reply.raw(own_reply);
+    reply.set_protocol(client.protocol);
+  }
+  client.in_transaction = false;
+}
+
+void CommandRunner::account(Client& client, const Command& command, std::string_view reply,
+                            std::chrono::nanoseconds elapsed, Turn& turn) const {
+  const CommandSpec& spec = command.spec;
+  count(client, spec, reply, elapsed, turn);
+  if (command.slot && turn.config.cluster.slot_stats) {
+    const auto nanos = static_cast<uint64_t>(std::max<int64_t>(elapsed.count(), 0));
+    server_.stats.record_slot(turn.stats, *command.slot,
+                              {nanos, request_bytes(command.args), reply.size()});
+  }
+  client.shared.last_command.store(&spec, std::memory_order_relaxed);
+  const auto micros =
+      static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
+  server_.latency.record((spec.flags & kFast) != 0 ? kLatencyFastCommand : kLatencyCommand, micros,
+                         turn.now_ms / 1000);
+  if (server_.slowlog.wants(micros) && (spec.flags & kSkipSlowlog) == 0) {
+    log_slow(client, command, micros, turn.now_ms / 1000);
+  }
+  if (server_.clients.has_monitors() && (spec.flags & (kSkipMonitor | kAdmin)) == 0) {
+    feed_monitors(server_.clients, server_.clock.wall_us(), client, full_name(spec), command.args);
+  }
+}
+
+void CommandRunner::count(Client& client, const CommandSpec& spec, std::string_view reply,
+                          std::chrono::nanoseconds elapsed, Turn& turn) const {
+  ServerStats& stats = server_.stats;
+  ScriptAttempt* const attempt = client.attempt;
+  const bool failed = reply.starts_with('-');
+  const Outcome outcome = failed ? Outcome::kFailed : Outcome::kOk;
+  const std::string_view error = failed ? reply.substr(1, reply.find('\r') - 1) : "";
+  if (attempt == nullptr) {
+    if (failed) stats.record_error(turn.stats, error);
+    stats.record_command(turn.stats, command_index(spec), elapsed, outcome);
+  } else {
+    attempt->count(stats, command_index(spec), elapsed, outcome);
+    if (!std::exchange(attempt->error_counted, false) && failed) {
+      attempt->once([&stats, &slot = turn.stats,
+                     text = std::string(error)] { stats.record_error(slot, text); },
+                    error.size());
+    }
+  }
+  const auto add = [&](Stat stat, uint64_t amount) {
+    if (amount == 0) return;
+    attempt == nullptr ? turn.stats.add(stat, amount) : attempt->count(stat, amount);
+  };
+  if ((spec.flags & kReadOnly) != 0) {
+    const Tick::Lookups lookups = turn.tick.take_lookups();
+    add(kKeyspaceHits, lookups.found);
+    add(kKeyspaceMisses, lookups.absent);
+  } else if ((spec.flags & kWrite) != 0) {
+    add(kChanges, turn.tick.take_changes());
+  }
+}
+
+void CommandRunner::log_slow(Client& client, const Command& command, uint64_t micros,
+                             uint64_t now_s) const {
+  std::vector<std::string_view> storage;
+  const std::span<const std::string_view> shown =
+      redact_arguments(full_name(command.spec), command.args, &storage);
+  const auto log = [&slowlog = server_.slowlog, &client, micros, now_s](const auto& words) {
+    slowlog.add(words, micros, now_s, client.address, client.shared.copy_name());
+  };
+  if (client.attempt == nullptr) return log(shown);
+  client.attempt->once(
+      [log, copy = std::vector<std::string>(shown.begin(), shown.end())] {
+        log(std::vector<std::string_view>(copy.begin(), copy.end()));
+      },
+      request_bytes(shown));
+}
+
+void count_late_reply(ServerStats& to, ThreadStats& stats, const CommandSpec* spec,
+                      std::string_view reply) {
+  if (spec != nullptr && reply.starts_with('-')) {
+    to.record_late_error(stats, command_index(*spec), reply.substr(1));
+  }
+}
+
+}  // namespace syntropy

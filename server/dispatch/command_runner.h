@@ -1,0 +1,66 @@
+// CommandRunner: runs an admitted request in the tick of the calling thread, writes its reply, and
+// accounts for it. It executes EXEC itself.
+//
+// Thread safety: it has no state of its own. Each call on the thread of its turn.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/dispatch/turn.h"
+#include "server/execution/execution.h"
+
+namespace syntropy {
+
+/// Unless it is kAnswered, the request has left no reply, no write and no statistics.
+enum class Answer : uint8_t {
+  kAnswered,
+  kMissedRows,  // fetch Tick::misses(), and run it again
+  kTooLong,     // for an I/O thread
+};
+
+class CommandRunner {
+ public:
+  /// One executed command: a request, or a part of a transaction, of a script or of a series.
+  struct Command {
+    const CommandSpec& spec;
+    std::span<const std::string_view> args;
+    std::optional<uint16_t> slot = std::nullopt;  // of its keys, in a cluster
+  };
+
+  explicit CommandRunner(ServerContext& server) : server_(server) {}
+
+  /// Appends the reply to `output`. With kDisk the result is always kAnswered.
+  Answer run(Client& client, const Request& request, ReadTier tier, std::string* output,
+             Turn& turn) const;
+  /// Appends `error`, the reply to a request that was not admitted, and counts it. That aborts the
+  /// client's transaction; a refused EXEC discards it.
+  void reject(Client& client, const Request& request, const Admission& admission,
+              std::string_view error, std::string* output, Turn& turn) const;
+
+  /// Calls the handler. The caller has begun a command of the tick.
+  void call(Client& client, const Command& command, ReplyWriter& reply, Turn& turn) const;
+  /// Statistics, the slow log, the latency monitor and MONITOR. Within a ScriptAttempt, the first two
+  /// count only if that try is the last one.
+  void account(Client& client, const Command& command, std::string_view reply,
+               std::chrono::nanoseconds elapsed, Turn& turn) const;
+
+ private:
+  void call_transaction(Client& client, const Request& exec, ReadTier tier, ReplyWriter& reply,
+                        Turn& turn) const;
+  void count(Client& client, const CommandSpec& spec, std::string_view reply,
+             std::chrono::nanoseconds elapsed, Turn& turn) const;
+  void log_slow(Client& client, const Command& command, uint64_t micros, uint64_t now_s) const;
+
+  ServerContext& server_;
+};
+
+/// If `reply` is an error, counts it for a command whose call has been counted already. `spec` may
+/// be null.
+void count_late_reply(ServerStats& to, ThreadStats& stats, const CommandSpec* spec,
+                      std::string_view reply);
+
+}  // namespace syntropy

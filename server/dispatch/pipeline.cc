@@ -1,0 +1,146 @@
+#include "server/dispatch/pipeline.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "server/commands/table.h"
+
+namespace syntropy {
+namespace {
+
+// Buffers that have grown larger give memory back when little is left in them.
+constexpr size_t kKeptBufferBytes = size_t{16} << 10;
+constexpr size_t kKeptArgs = 1024;
+// Requests, arguments of one request, and rows that look_ahead() takes on.
+constexpr size_t kMaxAhead = 256;
+// Requests, and arguments of one request, that warm() takes on.
+constexpr size_t kMaxWarm = 64;
+
+// Returns the request's command, or null if there is none.
+const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
+  const CommandSpec* const spec = find_command(args[0]);
+  if (spec == nullptr) return nullptr;
+  for_each_key(*spec, args, [&](std::string_view key) { tick.warm(db, key); });
+  if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size())) {
+    tick.warm_part(RowKind::kSortedSet, args.back());
+  }
+  return spec;
+}
+
+}  // namespace
+
+void Pipeline::begin(std::string_view fresh) {
+  if (!input_.empty()) input_.append(fresh);
+  rest_ = input_.empty() ? fresh : kept();
+  needs_input_ = false;
+}
+
+ParseResult Pipeline::next() {
+  size_t consumed = 0;
+  const ParseResult result = parser_.parse(rest_, &consumed, &args_);
+  if (result == ParseResult::kCommand) {
+    following_ = rest_.substr(consumed);
+    if (warmed_ != 0) --warmed_;
+  } else if (result == ParseResult::kNeedMore) {
+    rest_.remove_prefix(consumed);
+    needs_input_ = true;
+  }
+  return result;
+}
+
+void Pipeline::end(bool discard) {
+  needs_input_ = needs_input_ || rest_.empty();
+  if (discard) rest_ = {};
+  if (input_.empty()) {
+    input_.assign(rest_);
+  } else {
+    assert(rest_.size() <= kept().size());
+    executed_ = input_.size() - rest_.size();
+  }
+  rest_ = following_ = {};
+  // Moving the rest each time would take quadratic time for a long pipeline that was read ahead.
+  if (executed_ >= input_.size() - executed_) input_.erase(0, std::exchange(executed_, 0));
+  if (input_.capacity() > kKeptBufferBytes && input_.size() < input_.capacity() / 4) {
+    input_.shrink_to_fit();
+  }
+  if (args_.capacity() > kKeptArgs) std::vector<std::string_view>().swap(args_);
+}
+
+void Pipeline::append(std::string_view fresh) {
+  input_.append(fresh);
+  if (!fresh.empty()) needs_input_ = false;
+}
+
+void Pipeline::repeat(const std::vector<std::string>& args) {
+  std::string request;
+  ReplyWriter writer(&request, 2);
+  writer.array(args.size());
+  for (const std::string& arg : args) writer.bulk(arg);
+  const size_t reused = std::min(executed_, request.size());
+  executed_ -= reused;
+  input_.replace(executed_, reused, request);
+  needs_input_ = false;
+}
+
+void Pipeline::warm(std::string_view fresh, uint16_t db, Tick& tick) {
+  if (warmed_ != 0) return;
+  if (!input_.empty()) {
+    if (!fresh.empty()) return;  // a part of the first request was here before
+    fresh = kept();
+  }
+  RequestParser parser = parser_;
+  for (const CommandSpec* previous = nullptr; warmed_ < kMaxWarm; ++warmed_) {
+    const size_t rows = tick.warmed();
+    size_t consumed = 0;
+    if (parser.parse(fresh, &consumed, &args_) != ParseResult::kCommand) break;
+    if (args_.size() > kMaxWarm) break;
+    fresh.remove_prefix(consumed);
+    const CommandSpec* const spec = warm_rows(db, args_, tick);
+    // The requests behind the second one of a series are likely to be about the same row.
+    if (spec != nullptr && spec->series_handler != nullptr && spec == previous &&
+        tick.warmed() == rows) {
+      break;
+    }
+    previous = spec;
+  }
+}
+
+void Pipeline::look_ahead(uint16_t db, uint64_t now_ms, Tick& tick) const {
+  RequestParser parser = parser_;
+  std::string_view ahead = following_;
+  std::vector<std::string_view> args;
+  tick.begin_command(now_ms, ReadTier::kMemory);
+  for (size_t i = 0; i < kMaxAhead && tick.misses().size() < kMaxAhead; ++i) {
+    size_t consumed = 0;
+    if (parser.parse(ahead, &consumed, &args) != ParseResult::kCommand) break;
+    if (args.size() > kMaxAhead) break;
+    ahead.remove_prefix(consumed);
+    look_up_rows(db, args, tick);
+  }
+}
+
+bool Pipeline::offers_series() {
+  if (alone_ == 0) return !following_.empty();
+  --alone_;
+  return false;
+}
+
+void Pipeline::join(size_t requests, size_t bytes) {
+  assert(bytes <= following_.size());
+  following_.remove_prefix(bytes);
+  warmed_ -= std::min(warmed_, requests);
+}
+
+size_t Pipeline::spare_bytes() const {
+  return input_.capacity() - kept().size() + args_.capacity() * sizeof(std::string_view);
+}
+
+void look_up_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
+  const CommandSpec* const spec = find_command(args[0]);
+  if (spec == nullptr || !arity_allows(*spec, args.size())) return;
+  for_each_key(*spec, args, [&](std::string_view key) { (void)tick.get(db, key); });
+  tick.end_shared();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,143 @@
+#include "server/dispatch/resolve.h"
+
+#include "server/commands/scripting/script_loading.h"
+#include "server/commands/scripting/script_rules.h"
+#include "server/commands/table.h"
+#include "server/execution/access_checks.h"
+#include "server/proxy/proxy_plan.h"
+#include "server/services/scripts/scripting.h"
+#include "server/services/upkeep/evictor.h"
+#include "storage/base/clock.h"
+
+namespace syntropy {
+namespace {
+
+RefusalCode find_spec(Request& request) {
+  request.spec = find_command(request.args[0]);
+  if (request.spec == nullptr) return RefusalCode::kUnknownCommand;
+  if (!request.spec->subcommands.empty() && request.args.size() > 1) {
+    if (const CommandSpec* const subcommand = find_subcommand(*request.spec, request.args[1])) {
+      request.spec = subcommand;
+    } else if (request.spec->handler == nullptr) {
+      return RefusalCode::kUnknownSubcommand;
+    }
+  }
+  request.flags = request.spec->flags;
+  const bool fits =
+      request.spec->handler != nullptr && arity_allows(*request.spec, request.args.size());
+  return fits ? RefusalCode::kNone : RefusalCode::kWrongArity;
+}
+
+// A function's flags decide whether it is admitted. They are read again after a library has changed.
+void refresh_libraries(const ServerContext& server, Turn& turn) {
+  if (cached_libraries(server) != nullptr) return;
+  // An error shows again when the function is called.
+  (void)run_command(turn.tick, {turn.now_ms, RunLock::kShared},
+                    [&] { (void)current_libraries(server, turn.tick); });
+  (void)turn.tick.take_lookups();
+}
+
+void add_scripts(const ServerContext& server, const Client& client, Request& request, Turn& turn) {
+  request.runs_scripts = true;
+  for_each_command(request, client, [&](const CommandSpec& spec, const auto& args) {
+    if ((spec.flags & kRunsScript) == 0) return;
+    if (spec.name.starts_with("fcall")) refresh_libraries(server, turn);
+    const ScriptWrites writes = script_writes(server, spec, args);
+    request.writes |= writes == ScriptWrites::kDeclared;
+    request.may_write |= writes != ScriptWrites::kNever;
+    request.needs_room |= server.evictor->is_over_limit() && script_needs_room(server, spec, args);
+  });
+}
+
+template <class Visit>
+void for_each_key_of(const Request& request, const Client& client, const Visit& visit) {
+  for_each_command(request, client, [&](const CommandSpec& spec, const auto& args) {
+    for_each_key(spec, args, visit);
+  });
+}
+
+// Returns false if it missed rows.
+bool look_up_keys(const Client& client, Request& request, ReadTier tier, Turn& turn) {
+  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kNone, tier}, [&] {
+    for_each_key_of(request, client, [&](std::string_view key) {
+      request.keys.note_lookup(turn.tick.get(client.db, key).has_value());
+    });
+  });
+  (void)turn.tick.take_lookups();  // these are no hits or misses of the client
+  return outcome != RunOutcome::kMissed;
+}
+
+NodeState state_in_turn(const ServerContext& server, const Client& client, const Request& request,
+                        Turn& turn) {
+  NodeState node = node_state(server, turn.config, request, turn.now_ms);
+  node.has_too_many_clients =
+      client.is_extra && server.clients.size() > turn.config.clients.max_clients;
+  if (turn.shut_out) {
+    node.runs_long_script = true;
+    node.busy_error = server.scripting->gate.busy_error(
+        server.clock.monotonic_us(), turn.config.scripts.busy_reply_threshold_ms);
+  }
+  if (node.in_cluster && is_routed(request, client)) {
+    add_routing(server, turn.config, request, turn.routing(*server.cluster), turn.now_ms, turn.tick,
+                &node);
+  }
+  if (server.evictor->is_over_limit()) {
+    // The tick may hold deletions, which count once it is committed.
+    node.may_gain_room = server.evictor->has_candidates() || turn.tick.has_writes();
+    node.is_full = server.evictor->is_full();
+  }
+  return node;
+}
+
+}  // namespace
+
+Request resolve(const ServerContext& server, const Client& client,
+                std::span<const std::string_view> args, Turn& turn) {
+  Request request{.args = args};
+  request.malformed = find_spec(request);
+  if (request.malformed != RefusalCode::kNone) return request;
+  const Transaction::Contents& transaction = client.transaction.contents();
+  request.all_flags = request.flags | (request.is_exec() ? transaction.flags : 0);
+  // Nothing else is done for a client that will be refused.
+  if (!client.authenticated) return request;
+  request.denial = check_access(server, client, *request.spec, args);
+  if (request.denial) return request;
+
+  request.writes = request.may_write = (request.all_flags & kWrite) != 0;
+  request.needs_room = (request.all_flags & kDenyOom) != 0;
+  const bool is_aborted = request.is_exec() && transaction.state == Transaction::State::kAborted;
+  if ((request.all_flags & kRunsScript) != 0 && !is_aborted && !turn.shut_out) {
+    add_scripts(server, client, request, turn);
+  }
+  if (server.cluster == nullptr) return request;
+  for_each_key_of(request, client, [&](std::string_view key) { request.keys.add(key); });
+  // The proxy of an older version forwards such commands. A node has logged in by the secret.
+  request.changes_link = client.transaction.is_queueing() && !client.user &&
+                         !leaves_connection_unchanged(*request.spec) &&
+                         server.cluster->node_login() != nullptr;
+  return request;
+}
+
+Admission admit_now(const ServerContext& server, Client& client, Request& request, ReadTier tier,
+                    Turn& turn, std::string* error) {
+  using Action = Admission::Action;
+  const NodeState node = state_in_turn(server, client, request, turn);
+  Admission admission = admit(request, client, node);
+  if (admission.action == Action::kLookUp && look_up_keys(client, request, tier, turn)) {
+    admission = admit(request, client, node);
+  }
+  if (admission.refusal == RefusalCode::kNoPermission) log_denial(server, client, request.denial);
+  if (admission.refusal != RefusalCode::kNone || admission.redirect) {
+    *error = admission_error(admission, request, node);
+  }
+  return admission;
+}
+
+Admission admit_again(const ServerContext& server, Client& client, Request& request, Turn& turn,
+                      std::string* error) {
+  request.needs_room = false;
+  request.waited_for_room = true;
+  return admit_now(server, client, request, ReadTier::kDisk, turn, error);
+}
+
+}  // namespace syntropy

@@ -1,0 +1,78 @@
+// Turn: the tick that a thread is executing, and what the thread has to remember until the commit.
+//
+// Thread safety: that thread.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/cluster/cluster.h"
+#include "server/config/config.h"
+#include "server/execution/command.h"
+#include "server/services/stats/stats.h"
+
+namespace syntropy {
+
+class Session;
+
+/// Where a reply lies in a session's output: the bytes [begin, end).
+struct ReplySpan {
+  size_t begin;
+  size_t end;
+};
+
+struct Turn {
+  using Clock = std::chrono::steady_clock;
+
+  /// A reply that becomes an error if the commit fails.
+  struct Dependent {
+    Session* session;
+    ReplySpan span;
+    const CommandSpec* spec;
+  };
+  /// The reply to a client that waited for elements. It depends on the commit too.
+  struct Served {
+    std::shared_ptr<Waiter> waiter;
+    std::string reply;
+  };
+
+  /// The rows of a tick are read several times until it is committed, for the log and the caches.
+  /// So few bytes stay in a processor's cache. With 4 MiB, pipelined SETs took a fifth more time.
+  static constexpr size_t kMaxPendingBytes = size_t{128} << 10;
+
+  Tick& tick;
+  ThreadStats& stats;
+  const Config& config;
+  uint64_t now_ms = 0;     // wall time of the turn
+  Clock::time_point last;  // end of the last command executed
+  // The share of the client at hand. It is looked at between commands.
+  uint32_t commands_left = 0;
+  Clock::time_point until = Clock::time_point::max();
+  uint32_t executed = 0;  // commands of all clients so far
+  bool shut_out = false;  // a long script has the keyspace (ScriptGate): touch no rows
+
+  std::vector<Dependent> dependents = {};  // of each session in the order of its output
+  std::vector<Served> served = {};
+  std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
+
+  /// The same for the whole turn. Null until the node has one.
+  const Routing* routing(const Cluster& cluster) {
+    if (known_routing == nullptr) known_routing = cluster.gate().routing();
+    return known_routing.get();
+  }
+  /// The time since `last`, which moves to the present.
+  Clock::duration lap() {
+    const Clock::time_point began = std::exchange(last, Clock::now());
+    return last - began;
+  }
+  /// It is time to commit, whichever client is next.
+  bool full() const { return tick.pending_bytes() > kMaxPendingBytes; }
+  /// The client at hand has had its share.
+  bool spent() const { return commands_left == 0 || last >= until || full(); }
+};
+
+}  // namespace syntropy

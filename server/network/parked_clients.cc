@@ -1,0 +1,358 @@
+#include "server/network/parked_clients.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "server/config/config_store.h"
+#include "server/proxy/proxy_pool.h"
+#include "server/services/clients/key_watch.h"
+#include "server/services/replica_feed.h"
+#include "server/services/scripts/scripting.h"
+#include "server/services/stats/latency.h"
+#include "server/services/upkeep/evictor.h"
+#include "storage/base/clock.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+namespace {
+
+constexpr std::chrono::milliseconds kPauseInterval{2};
+constexpr std::string_view kSteppedDown =
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+
+bool may_serve(const ServerContext& server) {
+  return server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
+}
+
+// Whether the node has become a replica at which the client may not wait.
+bool has_stepped_down(const ServerContext& server, const Routing* routing, const Waiter& waiter) {
+  if (routing == nullptr) return waiter.writes && upstream_of(server) != NodeState::Upstream::kNone;
+  return routing->primary && (waiter.writes || !waiter.readonly);
+}
+
+// False if the client may go on waiting here.
+Redirect redirect_waiter(const ServerContext& server, const Routing* routing,
+                         const Waiter& waiter) {
+  if (routing == nullptr) return {};
+  RequestKeys keys;
+  keys.add(waiter.wishes.begin()->first);
+  const Redirect to = redirect(*routing, keys,
+                               {.writes = waiter.writes,
+                                .readonly = waiter.readonly,
+                                .asking = true,
+                                .may_serve = may_serve(server)});
+  return to.kind == Redirect::Kind::kSlotInTransit ? Redirect() : to;
+}
+
+// WAIT on a node alone. It looks at the replicas that follow by PSYNC, less and less often.
+struct FeedWait {
+  void operator()() {
+    constexpr uint64_t kMaxPauseMs = 100;
+    const uint64_t replicas = feed == nullptr ? 0 : feed->replicas_at(offset);
+    if (pause_ms != 0 && (replicas >= wanted || left_ms == 0)) return answer(replicas);
+    pause_ms = std::min({pause_ms + 1, kMaxPauseMs, left_ms});
+    left_ms -= pause_ms;
+    if (!connection.expired()) loop.post_after(std::chrono::milliseconds(pause_ms), *this);
+  }
+
+  ReplicaFeed* feed;
+  EventLoop& loop;
+  std::weak_ptr<Connection> connection;
+  std::function<void(uint64_t replicas)> answer;
+  uint64_t wanted;
+  uint64_t left_ms;
+  uint64_t offset = feed == nullptr ? 0 : feed->request_acknowledgements();
+  uint64_t pause_ms = 0;
+};
+
+}  // namespace
+
+void ParkedClients::park(const ConnectionPtr& connection) {
+  assert(!connection->held && !connection->closed);
+  switch (connection->session.wait()) {
+    case Session::Wait::kFetch:
+      return start_fetch(connection);
+    case Session::Wait::kRoom:
+      return start_eviction(connection);
+    case Session::Wait::kWorker:
+      return start_worker(connection);
+    case Session::Wait::kReplicas:
+      return start_replica_wait(connection);
+    case Session::Wait::kElements:
+      return block(connection);
+    case Session::Wait::kLogin:
+      return logins_.push_back(connection);
+    case Session::Wait::kPause:
+      paused_.emplace(connection->session.client().id, connection);
+      return watch_pauses();
+    case Session::Wait::kForward:
+    case Session::Wait::kNone:
+      break;
+  }
+}
+
+void ParkedClients::on_timer() {
+  resume_logins();
+  expire_blocked();
+  review_blocked();
+  resume_paused();
+}
+
+void ParkedClients::forget(Connection& connection) {
+  withdraw(connection);
+  unlist_blocked(connection);
+  paused_.erase(connection.session.client().id);
+}
+
+void ParkedClients::resume(const ConnectionPtr& connection) {
+  if (connection->closed) return;
+  connection->session.resume();
+  events_.ready(connection);
+}
+
+void ParkedClients::post_resume(const ConnectionPtr& connection) {
+  parts_.loop.post([this, connection] { resume(connection); });
+}
+
+std::shared_ptr<const Routing> ParkedClients::routing() const {
+  return parts_.server.cluster != nullptr ? parts_.server.cluster->gate().routing() : nullptr;
+}
+
+// --- work on other threads -----------------------------------------------------------------------
+
+void ParkedClients::start_fetch(const ConnectionPtr& connection) {
+  parts_.workers.post([this, connection, keys = connection->session.misses()](ThreadStats&) {
+    const ServerContext& server = parts_.server;
+    const uint64_t started_us = server.clock.monotonic_us();
+    // An error shows again, with its text, when the command is executed anew.
+    (void)server.keyspace.fetch(keys);
+    server.latency.record(kLatencyFetch, server.clock.monotonic_us() - started_us,
+                          server.clock.wall_ms() / 1000);
+    post_resume(connection);
+  });
+}
+
+void ParkedClients::start_eviction(const ConnectionPtr& connection) {
+  if (!parts_.server.evictor->await_round([this, connection] { post_resume(connection); })) return;
+  parts_.workers.post([&server = parts_.server](ThreadStats&) {
+    server.evictor->run_round(eviction_admission(server));
+  });
+}
+
+void ParkedClients::start_worker(const ConnectionPtr& connection) {
+  parts_.workers.post([this, connection](ThreadStats& stats) {
+    ServerContext& server = parts_.server;
+    const std::shared_ptr<const Config> config = server.config.current();
+    Tick tick(server.keyspace);
+    Turn turn{tick, stats, *config, server.clock.wall_ms(), Turn::Clock::now()};
+    const auto reply = std::make_shared<std::optional<std::string>>(
+        Dispatcher(server).run_on_worker(connection->session, turn));
+    parts_.loop.post([this, connection, reply] {
+      resume_after_script();  // before this client can start another long script
+      Session& session = connection->session;
+      if (*reply) {
+        session.output().append(**reply);
+      } else {
+        session.pipeline().repeat(session.worker_args());
+      }
+      resume(connection);
+    });
+  });
+}
+
+// --- other nodes ---------------------------------------------------------------------------------
+
+// Replies come in any order. They leave in the order of the requests, when all are there.
+void ParkedClients::forward(const ConnectionPtr& connection) {
+  Session& session = connection->session;
+  const auto batch =
+      std::make_shared<Forwarder::Batch>(session.forwarder().take(&session.output()));
+  const auto missing = std::make_shared<size_t>(batch->requests.size());
+  ClientShared& shared = session.client().shared;
+  shared.forwarded_bytes.store(batch->bytes(), std::memory_order_relaxed);
+  for (Forwarder::Forward& request : batch->requests) {
+    // On the pool's thread.
+    const auto answered = [this, connection, batch, missing, &request, &session,
+                           &shared](std::string reply) {
+      shared.forwarded_bytes.fetch_add(reply.size(), std::memory_order_relaxed);
+      if (!shared.closing.load(std::memory_order_relaxed)) request.reply = std::move(reply);
+      if (--*missing != 0) return;
+      parts_.loop.post([this, connection, batch, &session, &shared] {
+        shared.forwarded_bytes.store(0, std::memory_order_relaxed);
+        connection->waits_elsewhere = false;
+        for (const Forwarder::Forward& one : batch->requests) {
+          count_late_reply(parts_.server.stats, parts_.stats, one.spec, one.reply);
+        }
+        session.forwarder().append(*batch, Session::kMaxUnreadBytes, session.client(),
+                                   &session.output());
+        resume(connection);
+      });
+    };
+    connection->waits_elsewhere = request.plan.waits;
+    forwards_.push_back({std::move(request.plan), session.client().protocol, answered,
+                         connection->waits_elsewhere ? session.shared_client() : nullptr});
+  }
+}
+
+void ParkedClients::send_forwards() {
+  if (!forwards_.empty()) parts_.server.proxy->forward(std::exchange(forwards_, {}));
+}
+
+// What the connection wrote is committed by now.
+void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
+  const Client::ReplicaWait wait = *std::exchange(connection->session.client().replica_wait, {});
+  const auto answer = [this, wanted = wait.replicas,
+                       weak = std::weak_ptr<Connection>(connection)](uint64_t replicas) {
+    const ConnectionPtr alive = weak.lock();
+    if (alive == nullptr || alive->closed) return;
+    Session& session = alive->session;
+    std::string reply;
+    ReplyWriter writer(&reply, session.client().protocol);
+    // The routing names the new primary before the wait ends.
+    if (const auto now = routing(); replicas < wanted && now != nullptr && now->primary) {
+      writer.error(kSteppedDown);
+      session.client().close_after_reply = true;
+    } else {
+      writer.integer(static_cast<int64_t>(replicas));
+    }
+    session.output() += parts_.dispatcher.end_wait(session, std::move(reply), parts_.stats);
+    resume(alive);
+  };
+  if (Cluster* const cluster = parts_.server.cluster) {
+    return cluster->wait(wait.replicas, wait.timeout_ms, [this, answer](uint64_t replicas) {
+      parts_.loop.post([answer, replicas] { answer(replicas); });
+    });
+  }
+  const uint64_t left_ms = wait.timeout_ms == 0 ? UINT64_MAX : wait.timeout_ms;
+  FeedWait{parts_.server.feed, parts_.loop, connection, answer, wait.replicas, left_ms}();
+}
+
+// --- logins and pauses ---------------------------------------------------------------------------
+
+// In the order in which they began to wait. A client that has just been wrong is last again.
+void ParkedClients::resume_logins() {
+  std::vector<ConnectionPtr> logins = std::exchange(logins_, {});
+  std::ranges::sort(logins, {},
+                    [](const ConnectionPtr& one) { return one->session.client().login_ticket; });
+  for (const ConnectionPtr& connection : logins) {
+    // A client that guesses and leaves must not hold up those behind it.
+    if (connection->ended) events_.close(connection, kClientClosed);
+    resume(connection);
+  }
+}
+
+void ParkedClients::watch_pauses() {
+  if (std::exchange(watches_pauses_, true)) return;
+  writes_were_paused_ = parts_.server.pause.holds(parts_.server.clock.wall_ms(), true);
+  paused_routing_ = routing();
+  parts_.loop.post_after(kPauseInterval, [this] { check_pauses(); });
+}
+
+// Resumes the sessions when a pause has ended or slots have gone. The timer sees to other causes.
+void ParkedClients::check_pauses() {
+  watches_pauses_ = false;
+  resume_after_script();
+  const bool writes_are_paused = parts_.server.pause.holds(parts_.server.clock.wall_ms(), true);
+  const bool is_rerouted = std::exchange(paused_routing_, nullptr) != routing();
+  if (writes_are_paused != writes_were_paused_ || is_rerouted) resume_paused();
+  if (!paused_.empty()) watch_pauses();
+}
+
+// A connection that is held comes to park() again when it is released.
+void ParkedClients::resume_paused() {
+  for (const auto& [id, connection] : std::exchange(paused_, {})) {
+    if (!connection->held) resume(connection);
+  }
+}
+
+void ParkedClients::resume_after_script() {
+  if (!awaits_script_ || parts_.server.scripting->gate.is_closed()) return;
+  awaits_script_ = false;
+  resume_paused();
+}
+
+// --- elements ------------------------------------------------------------------------------------
+
+void ParkedClients::block(const ConnectionPtr& connection) {
+  const Client& client = connection->session.client();
+  if (!blocked_.emplace(client.id, connection).second) return;
+  if (const uint64_t timeout_ms = client.waiter->timeout_ms; timeout_ms != 0) {
+    connection->wait_ends_ms = parts_.server.clock.monotonic_us() / 1000 + timeout_ms + 1;
+    deadlines_.emplace(connection->wait_ends_ms, client.id);
+    const std::chrono::milliseconds delay(timeout_ms + 1);
+    if (delay <= kTimerInterval) parts_.loop.post_after(delay, [this] { expire_blocked(); });
+  }
+  review(connection);
+}
+
+bool ParkedClients::withdraw(Connection& connection) {
+  return connection.session.wait() == Session::Wait::kElements &&
+         parts_.server.watch->waiters().take(connection.session.client().id) != nullptr;
+}
+
+// A client of this thread has its element before the client that pushed it has its reply.
+void ParkedClients::deliver(const Waiter& waiter, std::string reply) {
+  const auto here = blocked_.find(waiter.client);
+  if (here == blocked_.end()) return waiter.end(std::move(reply));
+  unblock(ConnectionPtr(here->second), std::move(reply));
+}
+
+void ParkedClients::unblock(const ConnectionPtr& connection, std::string reply) {
+  if (connection->closed) return;
+  Session& session = connection->session;
+  Client& client = session.client();
+  unlist_blocked(*connection);
+  events_.unblocked(connection);
+  client.waiter.reset();
+  client.shared.blocked.store(false, std::memory_order_relaxed);
+  client.shared.last_active_ms.store(parts_.server.clock.monotonic_us() / 1000,
+                                     std::memory_order_relaxed);
+  session.resume();
+  parts_.sender.push(connection,
+                     parts_.dispatcher.end_wait(session, std::move(reply), parts_.stats));
+  if (!connection->held && (session.has_more() || connection->readable)) events_.ready(connection);
+}
+
+void ParkedClients::unlist_blocked(Connection& connection) {
+  const uint64_t id = connection.session.client().id;
+  deadlines_.erase({std::exchange(connection.wait_ends_ms, 0), id});
+  blocked_.erase(id);
+}
+
+void ParkedClients::expire_blocked() {
+  const uint64_t now_ms = parts_.server.clock.monotonic_us() / 1000;
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now_ms) {
+    const ConnectionPtr connection = blocked_.at(deadlines_.begin()->second);
+    deadlines_.erase(deadlines_.begin());
+    if (withdraw(*connection)) unblock(connection, connection->session.client().waiter->refusal());
+  }
+}
+
+// Looks at each client only when the node's role or slots may have changed.
+void ParkedClients::review_blocked() {
+  parts_.dispatcher.blocked_clients().retry();
+  const std::shared_ptr<const Routing> now = routing();
+  const bool is_same = std::exchange(reviewed_routing_, now).lock() == now;
+  const bool is_steady = parts_.server.cluster != nullptr
+                             ? is_same && may_serve(parts_.server)
+                             : upstream_of(parts_.server) == NodeState::Upstream::kNone;
+  if (is_steady) return;
+  const auto all = blocked_;
+  for (const auto& [id, connection] : all) review(connection);
+}
+
+void ParkedClients::review(const ConnectionPtr& connection) {
+  Client& client = connection->session.client();
+  const std::shared_ptr<const Routing> now = routing();
+  const bool stepped_down = has_stepped_down(parts_.server, now.get(), *client.waiter);
+  const Redirect to = redirect_waiter(parts_.server, now.get(), *client.waiter);
+  if ((!stepped_down && !to) || !withdraw(*connection)) return;
+  if (client.proxied) {
+    connection->session.pipeline().repeat(client.waiter->args);
+    return unblock(connection, {});
+  }
+  client.close_after_reply |= stepped_down;
+  unblock(connection, client.waiter->refusal(stepped_down ? std::string(kSteppedDown) : to.text()));
+}
+
+}  // namespace syntropy
