@@ -7,7 +7,7 @@
 #include <string>
 
 #include "server/cluster/cluster.h"
-#include "server/cluster/replication/good_replicas.h"
+#include "server/cluster/good_replicas.h"
 #include "server/config/config_store.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/unknown_command.h"

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "server/cluster/cluster.h"
-#include "server/cluster/replication/good_replicas.h"
+#include "server/cluster/good_replicas.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/info.h"
 #include "server/config/config_store.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "server/cluster/cluster.h"
-#include "server/cluster/replication/good_replicas.h"
+#include "server/cluster/good_replicas.h"
 #include "server/config/config_store.h"
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
