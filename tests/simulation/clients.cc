@@ -110,7 +110,7 @@ void Clients::client() {
           : kKinds[kind] + std::to_string(world_.random().below(keys_of(kind)));
   // In some runs most shards have no writes.
   if (world_.options().seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
-  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request) {
     ++world_.figures().refused;
     return;
@@ -127,7 +127,7 @@ void Clients::client_of_expiring_keys() {
   if (!world_.troubled() || world_.over()) return;
   world_.in(1 + world_.random().below(40), [this] { client_of_expiring_keys(); });
   const std::string key = expiring_keys_.choose_key();
-  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !expiring_keys_.request(*request, key)) return;
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
 }
@@ -137,7 +137,7 @@ void Clients::client_of_streams() {
   world_.in(1 + world_.random().below(80), [this] { client_of_streams(); });
   const std::string key =
       StreamClients::kKeys[world_.random().below(std::size(StreamClients::kKeys))];
-  const std::optional<Admitted> request = admit_anywhere(world_, slot_of(key));
+  const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !streams_.request(*request, key)) return;
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
 }
@@ -147,7 +147,7 @@ void Clients::client_of_streams() {
 void Clients::ask_at_once(SimNode& node) {
   for (int i = 0; i < kRequestsAtOnce && !world_.over(); ++i) {
     const std::string& key = keys_of_clients()[world_.random().below(keys_of_clients().size())];
-    if (const auto request = admit_at(node, slot_of(key))) return execute(*request, key);
+    if (const auto request = admit_at(node, key)) return execute(*request, key);
   }
 }
 
@@ -206,10 +206,10 @@ void Clients::execute(const Admitted& request, const std::string& key) {
   if (!trouble.empty()) return world_.fail(trouble);
   ++world_.figures().writes;
   const uint64_t guarantee = world_.random().below(4);
-  when_durable(node, [this, &node, number, guarantee] {
-    if (guarantee > 1) return acknowledge(number);
-    await_copies(node, number, guarantee == 0 ? WriteAcks::kMajority : WriteAcks::kAll);
-  });
+  if (guarantee < 2) {
+    return await_copies(node, number, guarantee == 0 ? WriteAcks::kMajority : WriteAcks::kAll);
+  }
+  when_released(node, /*wrote=*/true, WriteAcks::kOne, [this, number] { acknowledge(number); });
 }
 
 // Writes or removes an element. The first field of a hash is only ever incremented.
@@ -259,7 +259,7 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
 
 void Clients::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks) {
   const size_t asked = copies_needed(node, acks);
-  when_copied(node, acks, [this, &node, number, acks, asked] {
+  when_released(node, /*wrote=*/true, acks, [this, &node, number, acks, asked] {
     // A replica may have been forgotten meanwhile.
     const size_t needed = std::min(asked, copies_needed(node, acks));
     acknowledge(number);
@@ -296,13 +296,14 @@ void Clients::delete_key(Tick& tick, const std::string& key) {
 
 // The client is answered that there was no such key, and the node has written nothing.
 void Clients::found_nothing(SimNode& node, const Write& write) {
-  if (!admit_at(node, slot_of(write.key))) return;  // a read that came too late
+  if (!admit_at(node, write.key)) return;  // a read that came too late
   ++world_.figures().absent;
-  acknowledge_when_durable(node, {world_.ledger().add_rowless(write, Version())});
+  acknowledge_when_durable(node, /*wrote=*/false, {world_.ledger().add_rowless(write, Version())});
 }
 
-void Clients::acknowledge_when_durable(SimNode& node, std::vector<Ledger::Number> numbers) {
-  when_durable(node, [this, numbers = std::move(numbers)] {
+void Clients::acknowledge_when_durable(SimNode& node, bool wrote,
+                                       std::vector<Ledger::Number> numbers) {
+  when_released(node, wrote, WriteAcks::kOne, [this, numbers = std::move(numbers)] {
     for (const Ledger::Number number : numbers) world_.ledger().acknowledge(number, world_.now());
   });
 }
@@ -319,7 +320,7 @@ void Clients::flush(SimNode& node) {
   std::vector<std::string> keys;
   std::optional<Admitted> request;
   for (const std::string& key : keys_of_clients()) {
-    if (const std::optional<Admitted> admitted = admit_at(node, slot_of(key))) {
+    if (const std::optional<Admitted> admitted = admit_at(node, key)) {
       request = admitted;
       keys.push_back(key);
     }
@@ -338,7 +339,7 @@ void Clients::flush(SimNode& node) {
     write.kind = Write::Kind::kErase;
     numbers.push_back(world_.ledger().add_rowless(std::move(write), Version{*stamp, UINT64_MAX}));
   }
-  acknowledge_when_durable(node, std::move(numbers));
+  acknowledge_when_durable(node, /*wrote=*/true, std::move(numbers));
 }
 
 }  // namespace syntropy::testing

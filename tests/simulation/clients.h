@@ -43,7 +43,7 @@ class Clients {
 
   void delete_key(Tick& tick, const std::string& key);
   void found_nothing(SimNode& node, const Write& write);
-  void acknowledge_when_durable(SimNode& node, std::vector<Ledger::Number> numbers);
+  void acknowledge_when_durable(SimNode& node, bool wrote, std::vector<Ledger::Number> numbers);
   void flush_some();
   void flush(SimNode& node);
 

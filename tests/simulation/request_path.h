@@ -1,9 +1,9 @@
 // The path of a client's request through a simulated node. All clients take it, and decide none of
 // these steps themselves:
 //
-//   1. admit     may this node serve the slot now?
+//   1. admit     the server's admit() (server/execution/admission.h)
 //   2. execute   by the authority of the routing that admitted the request
-//   3. wait      for the sync, and then for copies on replicas, before the client is answered
+//   3. wait      the server's ReplyGate (server/execution/reply_gate.h)
 //
 // Thread safety: none.
 #pragma once
@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string_view>
 
 #include "server/config/write_acks.h"
 #include "tests/simulation/sim_node.h"
@@ -25,20 +26,18 @@ struct Admitted {
   TimeMs began = 0;         // SimNode::began() at that moment
 };
 
-/// Nullopt if the node would not execute a write to the slot now.
-std::optional<Admitted> admit_at(SimNode& node, uint16_t slot);
+/// Nullopt if the node would not execute a write to the key now.
+std::optional<Admitted> admit_at(SimNode& node, std::string_view key);
 /// At a random one of the nodes that admit it, be it an old primary. Nullopt if none does.
-std::optional<Admitted> admit_anywhere(World& world, uint16_t slot);
+std::optional<Admitted> admit_anywhere(World& world, std::string_view key);
 /// For a request that has waited since: the same process runs, and it has a lease.
 bool may_still_execute(const Admitted& request);
 
 /// Runs `command` in a tick of its own, and commits that.
 Status execute_admitted(const Admitted& request, const std::function<void(Tick&)>& command);
 
-/// Calls `reply` once what the node has committed is durable; never if the sync fails.
-void when_durable(SimNode& node, std::function<void()> reply);
-/// After when_durable(). Calls `reply` once enough replicas hold what the node has committed; never
-/// if they don't in time.
-void when_copied(SimNode& node, WriteAcks acks, std::function<void()> reply);
+/// After a commit that has succeeded: calls `reply` when its gate opens, and never if that fails.
+/// What a tick without writes has read is no promise on a failed disk, so there is no reply then.
+void when_released(SimNode& node, bool wrote, WriteAcks acks, std::function<void()> reply);
 
 }  // namespace syntropy::testing
