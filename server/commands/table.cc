@@ -4,6 +4,8 @@
 #include <array>
 #include <bit>
 #include <cassert>
+#include <deque>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -95,61 +97,93 @@ class NameIndex {
   std::unordered_map<std::string, const CommandSpec*> long_names_;
 };
 
+struct CommandList {
+  std::span<const CommandSpec> (*specs)();
+  std::string_view group;
+};
+
+constexpr auto kLists = std::to_array<CommandList>({
+    {string_commands, "string"},
+    {string_part_commands, "string"},
+    {number_commands, "string"},
+    {lcs_commands, "string"},
+    {bitmap_commands, "bitmap"},
+    {bitfield_commands, "bitmap"},
+    {hash_commands, "hash"},
+    {hash_expiry_commands, "hash"},
+    {set_commands, "set"},
+    {set_algebra_commands, "set"},
+    {list_commands, "list"},
+    {list_pop_commands, "list"},
+    {sorted_set_commands, "sorted-set"},
+    {sorted_set_range_commands, "sorted-set"},
+    {sorted_set_algebra_commands, "sorted-set"},
+    {geo_commands, "geo"},
+    {hyperloglog_commands, "hyperloglog"},
+    {sort_commands, "generic"},
+    {stream_commands, "stream"},
+    {stream_read_commands, "stream"},
+    {stream_group_commands, "stream"},
+    {stream_pending_commands, "stream"},
+    {stream_info_commands, "stream"},
+    {key_commands, "generic"},
+    {expiry_commands, "generic"},
+    {scan_commands, "generic"},
+    {dump_commands, "generic"},
+    {connection_commands, "connection"},
+    {client_commands, "connection"},
+    {command_commands, "server"},
+    {server_commands, "server"},
+    {config_commands, "server"},
+    {acl_commands, "server"},
+    {about_commands, "server"},
+    {diagnosis_commands, "server"},
+    {transaction_commands, "transactions"},
+    {cluster_commands, "cluster"},
+    {replication_commands, "server"},
+    {reconcile_commands, "server"},
+    {pubsub_commands, "pubsub"},
+    {sentinel_commands, "cluster"},
+    {sync_commands, "server"},
+    {backup_commands, "server"},
+    {function_commands, "scripting"},
+    {migrate_commands, "generic"},
+    {script_commands, "scripting"},
+});
+
+// As Redis derives them, and in its order.
+std::string derive_categories(const CommandSpec& spec) {
+  const auto has = [&](uint32_t flag) { return (spec.flags & flag) != 0; };
+  std::set<std::string_view> derived = {has(kFast) ? "fast" : "slow"};
+  if (has(kWrite)) derived.insert("write");
+  if (has(kReadOnly) && !has(kRunsScript)) derived.insert("read");
+  if (has(kAdmin)) derived.insert({"admin", "dangerous"});
+  if (has(kPubSub)) derived.insert("pubsub");
+  if (has(kBlocking)) derived.insert("blocking");
+  // Most groups are categories of the same name. A container has none of its group.
+  const std::string_view of_group = spec.group == "generic"        ? "keyspace"
+                                    : spec.group == "sorted-set"   ? "sortedset"
+                                    : spec.group == "transactions" ? "transaction"
+                                                                   : spec.group;
+  if (spec.subcommands.empty() && spec.group != "pubsub") derived.insert(of_group);
+  std::string categories;
+  for_each_word(kAclCategories, [&](std::string_view category) {
+    if (derived.contains(category)) categories.append(" @").append(category);
+  });
+  return categories.substr(1);
+}
+
 std::vector<CommandSpec> collect_specs() {
   std::vector<CommandSpec> specs;
-  for (const auto list : {string_commands(),
-                          string_part_commands(),
-                          number_commands(),
-                          lcs_commands(),
-                          bitmap_commands(),
-                          bitfield_commands(),
-                          hash_commands(),
-                          hash_expiry_commands(),
-                          set_commands(),
-                          set_algebra_commands(),
-                          list_commands(),
-                          list_pop_commands(),
-                          sorted_set_commands(),
-                          sorted_set_range_commands(),
-                          sorted_set_algebra_commands(),
-                          geo_commands(),
-                          hyperloglog_commands(),
-                          sort_commands(),
-                          stream_commands(),
-                          stream_read_commands(),
-                          stream_group_commands(),
-                          stream_pending_commands(),
-                          stream_info_commands(),
-                          key_commands(),
-                          expiry_commands(),
-                          scan_commands(),
-                          dump_commands(),
-                          connection_commands(),
-                          client_commands(),
-                          command_commands(),
-                          server_commands(),
-                          config_commands(),
-                          acl_commands(),
-                          about_commands(),
-                          diagnosis_commands(),
-                          transaction_commands(),
-                          cluster_commands(),
-                          replication_commands(),
-                          reconcile_commands(),
-                          pubsub_commands(),
-                          sentinel_commands(),
-                          sync_commands(),
-                          backup_commands(),
-                          function_commands(),
-                          migrate_commands(),
-                          script_commands()}) {
-    specs.insert(specs.end(), list.begin(), list.end());
-  }
+  const auto add = [&](std::span<const CommandSpec> list, std::string_view group) {
+    for (CommandSpec spec : list) {
+      if (spec.group.empty()) spec.group = group;
+      specs.push_back(spec);
+    }
+  };
+  for (const CommandList& list : kLists) add(list.specs(), list.group);
   const size_t top_level = specs.size();
-  for (size_t i = 0; i < top_level; ++i) {
-    const auto subcommands = specs[i].subcommands;
-    specs.insert(specs.end(), subcommands.begin(), subcommands.end());
-  }
+  for (size_t i = 0; i < top_level; ++i) add(specs[i].subcommands, specs[i].group);
   return specs;
 }
 
@@ -172,7 +206,9 @@ class Table {
       }
     }
     for (size_t i = 0; i < specs_.size(); ++i) {
-      specs_[i].derived = {full_names_[i], i, uniform_key_access(specs_[i])};
+      CommandSpec& spec = specs_[i];
+      spec.derived = {full_names_[i], i, uniform_key_access(spec)};
+      if (spec.categories.empty()) spec.categories = categories_.emplace_back(derive_categories(spec));
     }
     publish();
   }
@@ -213,6 +249,7 @@ class Table {
   std::vector<CommandSpec> specs_;  // the top level, then the subcommands of each container
   std::vector<const CommandSpec*> containers_;
   std::vector<std::string> full_names_;
+  std::deque<std::string> categories_;  // those that were derived
   std::vector<Named> names_;
   NameIndex index_;
   std::vector<const CommandSpec*> by_name_;

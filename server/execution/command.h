@@ -75,9 +75,8 @@ enum CommandFlag : uint32_t {
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
 };
 
-/// The flags and categories of most commands for administrators.
+/// The flags of most commands for administrators.
 inline constexpr uint32_t kAdminFlags = kAdmin | kNoScript | kLoading | kStale | kNoRows;
-inline constexpr std::string_view kDangerous = "@admin @slow @dangerous";
 
 /// Where a command's keys are, as COMMAND INFO reports it. first 0: no keys, or count_at says.
 struct KeySpec {
@@ -85,7 +84,7 @@ struct KeySpec {
   int last = 0;  // negative: counted from the end of the arguments
   int step = 0;
   /// Redis' key-spec flags for COMMAND INFO/DOCS, blank-separated, such as "RO ACCESS".
-  std::string_view flags;
+  std::string_view flags = {};
   /// The argument that says how many keys follow it; 0: none does.
   int count_at = 0;
   /// From this argument on comes the word STREAMS, and half of what follows it are keys; 0: it doesn't.
@@ -109,19 +108,19 @@ struct CommandSpec {
   std::string_view name;  // lower case; of a subcommand its own name only, such as "list"
   int arity;              // Redis' convention: counts the name; negative: at least
   uint32_t flags;
-  KeySpec keys;
-  CommandHandler handler;  // null for a container of subcommands
+  KeySpec keys = {};
+  CommandHandler handler = nullptr;  // null for a container of subcommands
 
   // Documentation, for COMMAND DOCS. `syntax` lists the arguments in Redis' notation, such as
   // "key value [NX|XX] [GET] [EX seconds|PX milliseconds|KEEPTTL]"; COMMAND DOCS parses it.
-  std::string_view
-      group;  // generic, string, transactions, connection, server, bitmap, cluster, pubsub
-  std::string_view since;    // the Redis version that introduced it
-  std::string_view summary;  // one sentence of our own
-  std::string_view complexity;
-  std::string_view syntax;
-  /// ACL categories, blank-separated, such as "@write @string @slow".
-  std::string_view categories;
+  std::string_view group = {};    // empty: that of its list in the command table
+  std::string_view since = {};    // the Redis version that introduced it
+  std::string_view summary = {};  // one sentence of our own
+  std::string_view complexity = {};
+  std::string_view syntax = {};
+  /// ACL categories, blank-separated, such as "@write @string @slow". Empty: the command table
+  /// derives them from flags and group.
+  std::string_view categories = {};
   /// Command tips for clients that spread requests over a cluster, blank-separated.
   std::string_view tips = {};
   std::string_view key_notes = {};         // beside the key specifications

@@ -100,8 +100,6 @@ void asking_command(Call& call) {
 
 constexpr uint32_t kAsk = kStale | kWorker | kAsksLoop | kNoRows;
 constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading | kWorker | kAsksLoop | kNoRows;
-constexpr std::string_view kPlain = "@slow";
-constexpr std::string_view kAdminOnly = "@admin @slow @dangerous";
 constexpr std::string_view kPerSlot = "O(N) where N is the total number of hash slot arguments";
 constexpr std::string_view kPerRange =
     "O(N) where N is the total number of the slots between the start slot and end slot arguments.";
@@ -116,12 +114,10 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, uint32_t flag
   spec.arity = arity;
   spec.flags = flags;
   spec.handler = handler;
-  spec.group = "cluster";
   spec.since = since;
   spec.summary = summary;
   spec.complexity = complexity;
   spec.syntax = syntax;
-  spec.categories = (flags & kAdmin) != 0 ? kAdminOnly : kPlain;
   return spec;
 }
 
@@ -230,47 +226,33 @@ constexpr CommandSpec kClusterSpecs[] = {
     {.name = "asking",
      .arity = 1,
      .flags = kFast | kNoRows,
-     .keys = {},
      .handler = asking_command,
-     .group = "cluster",
      .since = "3.0.0",
      .summary = "Lets the next command use a slot that this node is importing.",
      .complexity = "O(1)",
-     .syntax = "",
      .categories = "@fast @connection"},
     {.name = "cluster",
      .arity = -2,
      .flags = 0,
-     .keys = {},
-     .handler = nullptr,
-     .group = "cluster",
      .since = "3.0.0",
      .summary = "Cluster commands.",
      .complexity = "Depends on subcommand.",
-     .syntax = "",
-     .categories = "@slow",
      .subcommands = kClusterSubcommands},
     {.name = "readonly",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
-     .keys = {},
      .handler = readonly_command,
-     .group = "cluster",
      .since = "3.0.0",
      .summary = "Lets this connection read possibly stale data from a replica.",
      .complexity = "O(1)",
-     .syntax = "",
      .categories = "@fast @connection"},
     {.name = "readwrite",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
-     .keys = {},
      .handler = readwrite_command,
-     .group = "cluster",
      .since = "3.0.0",
      .summary = "Takes READONLY back.",
      .complexity = "O(1)",
-     .syntax = "",
      .categories = "@fast @connection"},
 };
 

@@ -245,12 +245,10 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   spec.arity = arity;
   spec.flags = kFlags;
   spec.handler = handler;
-  spec.group = "server";
   spec.since = "7.0.0";
   spec.summary = summary;
   spec.complexity = complexity;
   spec.syntax = syntax;
-  spec.categories = "@admin @slow @dangerous";
   spec.is_light = is_light;
   return spec;
 }
@@ -285,14 +283,9 @@ constexpr CommandSpec kReconcileSpecs[] = {
     {.name = "reconcile",
      .arity = -2,
      .flags = 0,
-     .keys = {},
-     .handler = nullptr,
-     .group = "server",
      .since = "7.0.0",
      .summary = "Finds and repairs the rows that differ between two nodes.",
      .complexity = "Depends on subcommand.",
-     .syntax = "",
-     .categories = "@slow",
      .subcommands = kReconcileSubcommands},
 };
 

@@ -341,14 +341,11 @@ constexpr CommandSpec kReplicaOf = {
     .name = "replicaof",
     .arity = 3,
     .flags = kAdmin | kNoScript | kStale | kNoAsyncLoading | kNoRows | kWorker,
-    .keys = {},
     .handler = replicaof_command,
-    .group = "server",
     .since = "5.0.0",
     .summary = "Starts or stops following a redis-server; in a cluster use CLUSTER REPLICATE.",
     .complexity = "O(1)",
-    .syntax = "<host port|NO ONE>",
-    .categories = "@admin @slow @dangerous"};
+    .syntax = "<host port|NO ONE>"};
 
 constexpr CommandSpec slaveof_spec() {
   CommandSpec spec = kReplicaOf;
@@ -362,19 +359,15 @@ constexpr CommandSpec kReplicationSpecs[] = {
     {.name = "role",
      .arity = 1,
      .flags = kNoScript | kLoading | kStale | kFast | kNoRows,
-     .keys = {},
      .handler = role_command,
-     .group = "server",
      .since = "2.8.12",
      .summary = "Returns the node's replication role.",
      .complexity = "O(1)",
-     .syntax = "",
      .categories = "@admin @fast @dangerous"},
     slaveof_spec(),
     {.name = "wait",
      .arity = 3,
      .flags = kNoScript | kNoRows,
-     .keys = {},
      .handler = wait_command,
      .group = "generic",
      .since = "3.0.0",

@@ -213,12 +213,10 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   spec.arity = arity;
   spec.flags = kLoading | kStale | kWorker | kAsksLoop | kNoRows;
   spec.handler = handler;
-  spec.group = "cluster";
   spec.since = since;
   spec.summary = summary;
   spec.complexity = "O(N) where N is the number of nodes";
   spec.syntax = syntax;
-  spec.categories = "@slow";
   return spec;
 }
 
@@ -244,11 +242,9 @@ constexpr CommandSpec container() {
   CommandSpec spec{};
   spec.name = "sentinel";
   spec.arity = -2;
-  spec.group = "cluster";
   spec.since = "2.8.4";
   spec.summary = "Finds primaries for clients of Redis Sentinel.";
   spec.complexity = "Depends on subcommand.";
-  spec.categories = "@slow";
   spec.subcommands = kSentinelSubcommands;
   return spec;
 }

@@ -156,12 +156,10 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
   spec.arity = arity;
   spec.flags = kFlags;
   spec.handler = handler;
-  spec.group = "pubsub";
   spec.since = since;
   spec.summary = summary;
   spec.complexity = complexity;
   spec.syntax = syntax;
-  spec.categories = "@pubsub @slow";
   return spec;
 }
 
@@ -169,7 +167,6 @@ constexpr CommandSpec help() {
   CommandSpec spec =
       subcommand("help", 2, help_command, "6.2.0", "Lists the subcommands.", "O(1)", "");
   spec.flags = kLoading | kStale | kNoRows;
-  spec.categories = "@slow";
   return spec;
 }
 
@@ -205,7 +202,6 @@ constexpr CommandSpec publish(std::string_view name, CommandHandler handler, std
                               std::string_view syntax) {
   CommandSpec spec = subcommand(name, 3, handler, since, summary, complexity, syntax);
   spec.flags |= kFast | kCountsAsWrite;
-  spec.categories = "@pubsub @fast";
   return spec;
 }
 
@@ -218,11 +214,9 @@ constexpr CommandSpec container() {
   CommandSpec spec{};
   spec.name = "pubsub";
   spec.arity = -2;
-  spec.group = "pubsub";
   spec.since = "2.8.0";
   spec.summary = "Inspects channels and subscriptions.";
   spec.complexity = "Depends on subcommand.";
-  spec.categories = "@slow";
   spec.subcommands = kPubSubSubcommands;
   return spec;
 }

@@ -373,12 +373,10 @@ constexpr CommandSpec expiring(std::string_view name, CommandHandler handler,
           .flags = kWrite | kDenyOom | kFast,
           .keys = {1, 1, 1, "RW update"},
           .handler = handler,
-          .group = "hash",
           .since = "7.4.0",
           .summary = summary,
           .complexity = kCost,
-          .syntax = syntax,
-          .categories = "@write @hash @fast"};
+          .syntax = syntax};
 }
 
 constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
@@ -388,12 +386,10 @@ constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
           .flags = kReadOnly | kFast,
           .keys = {1, 1, 1, "RO access"},
           .handler = handler,
-          .group = "hash",
           .since = "7.4.0",
           .summary = summary,
           .complexity = kCost,
-          .syntax = "key FIELDS numfields field [field ...]",
-          .categories = "@read @hash @fast"};
+          .syntax = "key FIELDS numfields field [field ...]"};
 }
 
 constexpr CommandSpec kHashExpirySpecs[] = {
@@ -408,35 +404,29 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .flags = kWrite | kFast,
      .keys = {1, 1, 1, "RW access delete"},
      .handler = hgetdel_command,
-     .group = "hash",
      .since = "8.0.0",
      .summary = "Returns the values of fields and removes them.",
      .complexity = kCost,
-     .syntax = "key FIELDS numfields field [field ...]",
-     .categories = "@write @hash @fast"},
+     .syntax = "key FIELDS numfields field [field ...]"},
     {.name = "hgetex",
      .arity = -5,
      .flags = kWrite | kFast,
      .keys = {1, 1, 1, "RW access update"},
      .handler = hgetex_command,
-     .group = "hash",
      .since = "8.0.0",
      .summary = "Returns the values of fields, and can set or remove their expiry.",
      .complexity = kCost,
      .syntax = "key [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
-               "PXAT unix-time-milliseconds|PERSIST] FIELDS numfields field [field ...]",
-     .categories = "@write @hash @fast"},
+               "PXAT unix-time-milliseconds|PERSIST] FIELDS numfields field [field ...]"},
     {.name = "hpersist",
      .arity = -5,
      .flags = kWrite | kFast,
      .keys = {1, 1, 1, "RW update"},
      .handler = hpersist_command,
-     .group = "hash",
      .since = "7.4.0",
      .summary = "Removes the expiry of fields.",
      .complexity = kCost,
-     .syntax = "key FIELDS numfields field [field ...]",
-     .categories = "@write @hash @fast"},
+     .syntax = "key FIELDS numfields field [field ...]"},
     expiring("hpexpire", hpexpire_command, "Sets the time to live of fields in milliseconds.",
              "key milliseconds [NX|XX|GT|LT] FIELDS numfields field [field ...]"),
     expiring("hpexpireat", hpexpireat_command,
@@ -450,14 +440,12 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .flags = kWrite | kDenyOom | kFast,
      .keys = {1, 1, 1, "RW update"},
      .handler = hsetex_command,
-     .group = "hash",
      .since = "8.0.0",
      .summary = "Sets fields atomically, with an optional expiry.",
      .complexity = kCost,
      .syntax = "key [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
                "PXAT unix-time-milliseconds|KEEPTTL] FIELDS numfields field value "
-               "[field value ...]",
-     .categories = "@write @hash @fast"},
+               "[field value ...]"},
     telling("httl", httl_command, "Returns the time to live of fields in seconds."),
 };
 

@@ -269,7 +269,6 @@ constexpr CommandSpec kMigrateSpecs[] = {
      .flags = kWrite | kMovableKeys | kWorker | kStaysWhereItMoves,
      .keys = {3, 3, 1, "RW access delete"},
      .handler = migrate_command,
-     .group = "generic",
      .since = "2.6.0",
      .summary = "Moves keys to another node.",
      .complexity = "O(N) where N is the size of the values",

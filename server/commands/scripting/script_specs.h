@@ -16,14 +16,11 @@ constexpr CommandSpec scripting_spec(std::string_view name, int arity, uint32_t 
   return {.name = name,
           .arity = arity,
           .flags = flags,
-          .keys = {},
           .handler = handler,
-          .group = "scripting",
           .since = since,
           .summary = summary,
           .complexity = complexity,
-          .syntax = syntax,
-          .categories = (flags & kWrite) != 0 ? "@write @slow @scripting" : "@slow @scripting"};
+          .syntax = syntax};
 }
 
 constexpr CommandSpec scripting_container(std::string_view name, std::string_view since,
@@ -31,7 +28,6 @@ constexpr CommandSpec scripting_container(std::string_view name, std::string_vie
                                           std::span<const CommandSpec> subcommands) {
   CommandSpec spec =
       scripting_spec(name, -2, 0, nullptr, since, summary, "Depends on subcommand.", "");
-  spec.categories = "@slow";
   spec.subcommands = subcommands;
   return spec;
 }

@@ -176,14 +176,11 @@ constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
   return {.name = name,
           .arity = arity,
           .flags = flags | kLoading | kStale | kNoRows,
-          .keys = {},
           .handler = handler,
-          .group = "server",
           .since = name == "dryrun" ? "7.0.0" : "6.0.0",
           .summary = summary,
           .complexity = "O(1)",
-          .syntax = syntax,
-          .categories = (flags & kAdmin) != 0 ? "@admin @slow @dangerous" : "@slow"};
+          .syntax = syntax};
 }
 
 constexpr CommandSpec kAclSubcommands[] = {
@@ -216,14 +213,9 @@ constexpr CommandSpec kAclCommands[] = {
     {.name = "acl",
      .arity = -2,
      .flags = 0,
-     .keys = {},
-     .handler = nullptr,
-     .group = "server",
      .since = "6.0.0",
      .summary = "Commands on users and what they may do.",
      .complexity = "Depends on subcommand.",
-     .syntax = "",
-     .categories = "@slow",
      .subcommands = kAclSubcommands},
 };
 

@@ -96,14 +96,11 @@ constexpr CommandSpec backup_step(std::string_view name, int arity, uint32_t fla
   return {.name = name,
           .arity = arity,
           .flags = flags | kAdmin | kNoScript | kNoMulti | kNoRows | kSkipMonitor | kSkipSlowlog,
-          .keys = {},
           .handler = handler,
-          .group = "server",
           .since = "7.0.0",
           .summary = summary,
           .complexity = complexity,
-          .syntax = syntax,
-          .categories = kDangerous};
+          .syntax = syntax};
 }
 
 constexpr CommandSpec kBackupSteps[] = {
@@ -124,14 +121,9 @@ constexpr CommandSpec kBackupSpecs[] = {
     {.name = "backup",
      .arity = -2,
      .flags = 0,
-     .keys = {},
-     .handler = nullptr,
-     .group = "server",
      .since = "7.0.0",
      .summary = "Sends rows and their changes to the backup tool.",
      .complexity = "Depends on subcommand.",
-     .syntax = "",
-     .categories = "@slow",
      .subcommands = kBackupSteps},
 };
 

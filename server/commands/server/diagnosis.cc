@@ -28,28 +28,21 @@ CommandSpec debug_spec() {
   return {.name = "debug",
           .arity = -2,
           .flags = kAdminFlags,
-          .keys = {},
           .handler = debug_command,
-          .group = "server",
           .since = "1.0.0",
           .summary = "Commands for testing the server.",
           .complexity = "Depends on subcommand.",
-          .syntax = "subcommand [argument ...]",
-          .categories = kDangerous};
+          .syntax = "subcommand [argument ...]"};
 }
 
 CommandSpec monitor_spec() {
   return {.name = "monitor",
           .arity = 1,
           .flags = kAdminFlags,
-          .keys = {},
           .handler = monitor_command,
-          .group = "server",
           .since = "1.0.0",
           .summary = "Shows every command that the server executes from now on.",
-          .complexity = "O(1) for each command executed",
-          .syntax = "",
-          .categories = kDangerous};
+          .complexity = "O(1) for each command executed"};
 }
 
 }  // namespace

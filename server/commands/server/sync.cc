@@ -317,12 +317,10 @@ constexpr CommandSpec command(std::string_view name, int arity, uint32_t flags,
   spec.arity = arity;
   spec.flags = flags;
   spec.handler = handler;
-  spec.group = "server";
   spec.since = since;
   spec.summary = summary;
   spec.complexity = complexity;
   spec.syntax = syntax;
-  spec.categories = "@admin @slow @dangerous";
   return spec;
 }
 

@@ -86,12 +86,10 @@ constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
           .flags = kReadOnly | kManyRows,
           .keys = {1, -1, 1, "RO access"},
           .handler = handler,
-          .group = "set",
           .since = "1.0.0",
           .summary = summary,
           .complexity = kCost,
           .syntax = "key [key ...]",
-          .categories = "@read @set @slow",
           .tips = "nondeterministic_output_order"};
 }
 
@@ -103,12 +101,10 @@ constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
           .flags = kWrite | kDenyOom,
           .keys = {1, -1, 1, key_flags},
           .handler = handler,
-          .group = "set",
           .since = "1.0.0",
           .summary = summary,
           .complexity = kCost,
-          .syntax = "destination key [key ...]",
-          .categories = "@write @set @slow"};
+          .syntax = "destination key [key ...]"};
 }
 
 constexpr CommandSpec kSetAlgebraSpecs[] = {
@@ -120,12 +116,10 @@ constexpr CommandSpec kSetAlgebraSpecs[] = {
      .flags = kReadOnly | kMovableKeys | kManyRows,
      .keys = {0, 0, 0, "RO access", 1},
      .handler = sintercard_command,
-     .group = "set",
      .since = "7.0.0",
      .summary = "Counts the members that all sets have.",
      .complexity = kCost,
-     .syntax = "numkeys key [key ...] [LIMIT limit]",
-     .categories = "@read @set @slow"},
+     .syntax = "numkeys key [key ...] [LIMIT limit]"},
     storing("sinterstore", sinterstore_command, "Stores the members that all sets have.",
             "RW update|RO access"),
     telling("sunion", sunion_command, "Returns the members that any of the sets has."),

@@ -234,25 +234,21 @@ constexpr CommandSpec kBitfieldSpecs[] = {
      .flags = kWrite | kDenyOom,
      .keys = {1, 1, 1, "RW access update variable_flags"},
      .handler = bitfield_command,
-     .group = "bitmap",
      .since = "3.2.0",
      .summary = "Reads, sets and increments integers of any width within a string.",
      .complexity = "O(1) for each subcommand; a write copies the string.",
      .syntax = "key [<GET encoding offset|[OVERFLOW <WRAP|SAT|FAIL>] "
                "<SET encoding offset value|INCRBY encoding offset increment>> ...]",
-     .categories = "@write @bitmap @slow",
      .key_notes = "The key is written only by SET and INCRBY"},
     {.name = "bitfield_ro",
      .arity = -2,
      .flags = kReadOnly | kFast,
      .keys = {1, 1, 1, "RO access"},
      .handler = bitfield_ro_command,
-     .group = "bitmap",
      .since = "6.0.0",
      .summary = "Reads integers of any width within a string.",
      .complexity = "O(1) for each subcommand.",
-     .syntax = "key [GET encoding offset [GET encoding offset ...]]",
-     .categories = "@read @bitmap @fast"},
+     .syntax = "key [GET encoding offset [GET encoding offset ...]]"},
 };
 
 }  // namespace

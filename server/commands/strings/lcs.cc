@@ -190,12 +190,10 @@ constexpr CommandSpec kLcsSpecs[] = {
      .flags = kReadOnly | kManyRows | kWorker,
      .keys = {1, 2, 1, "RO access"},
      .handler = lcs_command,
-     .group = "string",
      .since = "7.0.0",
      .summary = "Finds the longest common subsequence of two strings.",
      .complexity = "O(N*M) where N and M are the lengths of the two strings.",
-     .syntax = "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
-     .categories = "@read @string @slow"},
+     .syntax = "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]"},
 };
 
 }  // namespace
