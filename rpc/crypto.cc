@@ -14,6 +14,7 @@
 #include <string>
 
 #include "storage/base/coding.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -59,7 +60,7 @@ void secure_random(char* out, size_t size) {
 std::string secure_random_hex(size_t digits) {
   std::string text(digits, '\0');
   secure_random(text.data(), text.size());
-  for (char& digit : text) digit = "0123456789abcdef"[digit & 15];
+  for (char& digit : text) digit = kHexDigits[digit & 15];
   return text;
 }
 

@@ -6,6 +6,7 @@
 #include <cassert>
 
 #include "storage/base/coding.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -14,10 +15,7 @@ constexpr std::string_view kMagic = "Sy";
 constexpr size_t kCheckAt = 8;  // the check covers what is before it and what follows it
 constexpr size_t kKeptBytes = 64 * 1024;
 
-std::string hex_byte(uint8_t byte) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  return {kDigits[byte >> 4], kDigits[byte & 15]};
-}
+std::string hex_byte(uint8_t byte) { return {kHexDigits[byte >> 4], kHexDigits[byte & 15]}; }
 
 }  // namespace
 

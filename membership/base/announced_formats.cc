@@ -1,9 +1,9 @@
 #include "membership/base/announced_formats.h"
 
-#include <charconv>
 #include <cstdint>
 
 #include "membership/base/facts.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -24,8 +24,7 @@ std::optional<FormatLevel> announced_formats(const MemberRecord& member) {
   const std::string& text = software->version;
   const size_t mark = text.rfind(kFormatsMark);
   if (mark == std::string::npos) return std::nullopt;
-  uint32_t level = 0;
-  std::from_chars(text.data() + mark + kFormatsMark.size(), text.data() + text.size(), level);
+  const auto level = leading_number<uint32_t>(text.substr(mark + kFormatsMark.size()));
   return level == 0 ? std::nullopt : std::optional(static_cast<FormatLevel>(level));
 }
 

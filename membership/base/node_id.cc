@@ -1,16 +1,8 @@
 #include "membership/base/node_id.h"
 
+#include "storage/base/text.h"
+
 namespace syntropy {
-namespace {
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-}  // namespace
 
 NodeId NodeId::random(Random& random) {
   NodeId id;
@@ -28,8 +20,8 @@ Result<NodeId> NodeId::parse(std::string_view hex) {
   }
   NodeId id;
   for (size_t i = 0; i < kBytes; ++i) {
-    const int high = hex_digit(hex[2 * i]);
-    const int low = hex_digit(hex[2 * i + 1]);
+    const int high = hex_digit_value(hex[2 * i]);
+    const int low = hex_digit_value(hex[2 * i + 1]);
     if (high < 0 || low < 0) {
       return Status::invalid_argument("a node id consists of hex digits: '" + std::string(hex) +
                                       "'");
@@ -48,15 +40,6 @@ Result<NodeId> NodeId::from_bytes(std::string_view bytes) {
   return id;
 }
 
-std::string NodeId::hex() const {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  text.reserve(2 * kBytes);
-  for (const uint8_t byte : bytes_) {
-    text.push_back(kDigits[byte >> 4]);
-    text.push_back(kDigits[byte & 15]);
-  }
-  return text;
-}
+std::string NodeId::hex() const { return to_hex(bytes_); }
 
 }  // namespace syntropy

@@ -1,11 +1,11 @@
 #include "server/cluster/cluster_plan.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <utility>
 
 #include "server/cluster/moves/slot_choice.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -18,12 +18,6 @@ std::vector<std::string_view> split(std::string_view text, char separator) {
     if (at == std::string_view::npos) return parts;
     text.remove_prefix(at + 1);
   }
-}
-
-template <class Number>
-bool parse_number(std::string_view text, Number* number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *number);
-  return error == std::errc() && end == text.data() + text.size();
 }
 
 bool has_flag(const std::vector<std::string_view>& flags, std::string_view flag) {

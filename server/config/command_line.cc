@@ -40,7 +40,7 @@ Status collect_flags(const std::vector<std::string>& arguments, std::size_t begi
   for (std::size_t i = begin; i < end; ++i) {
     const std::string& argument = arguments[i];
     const bool wants_value = !line.flags.empty() && line.flags.back().values.empty();
-    const bool save_alone = wants_value && equal_ignoring_case(line.flags.back().name, "save") &&
+    const bool save_alone = wants_value && equals_ignoring_case(line.flags.back().name, "save") &&
                             argument.starts_with("--");
     if (save_alone) line.flags.back().values.emplace_back();
     if (argument.starts_with("--") && (!wants_value || save_alone)) {
@@ -63,7 +63,7 @@ Status collect_flags(const std::vector<std::string>& arguments, std::size_t begi
     }
   }
   if (!line.flags.empty() && line.flags.back().values.empty() &&
-      equal_ignoring_case(line.flags.back().name, "save")) {
+      equals_ignoring_case(line.flags.back().name, "save")) {
     line.flags.back().values.emplace_back();
   }
   return {};

@@ -5,13 +5,13 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 namespace {
 
 unsigned char fold(char c, bool nocase) {
-  const auto byte = static_cast<unsigned char>(c);
-  return nocase && byte >= 'A' && byte <= 'Z' ? static_cast<unsigned char>(byte + ('a' - 'A'))
-                                              : byte;
+  return static_cast<unsigned char>(nocase ? to_lower(c) : c);
 }
 
 /// Matches `byte` against the class whose '[' is at `*at`, and moves `*at` behind the class.

@@ -77,9 +77,9 @@ Option::Arguments bind_words(const Config& config) {
 
 /// The class of that name, or kClientClassCount.
 std::size_t client_class_index(std::string_view name) {
-  if (equal_ignoring_case(name, "normal")) return 0;
-  if (equal_ignoring_case(name, "replica") || equal_ignoring_case(name, "slave")) return 1;
-  if (equal_ignoring_case(name, "pubsub")) return 2;
+  if (equals_ignoring_case(name, "normal")) return 0;
+  if (equals_ignoring_case(name, "replica") || equals_ignoring_case(name, "slave")) return 1;
+  if (equals_ignoring_case(name, "pubsub")) return 2;
   return kClientClassCount;
 }
 
@@ -161,7 +161,7 @@ Option integer_or_auto_option(Field<std::int64_t> field, std::string_view unit, 
   Option option = scalar(
       std::move(field),
       [max](std::string_view text) -> Result<std::int64_t> {
-        if (equal_ignoring_case(text, kAuto)) return std::int64_t{0};
+        if (equals_ignoring_case(text, kAuto)) return std::int64_t{0};
         return parse_integer(text, 0, max);
       },
       [](std::int64_t value) {
@@ -187,7 +187,7 @@ Option memory_or_auto_option(Field<std::optional<std::uint64_t>> field, std::uin
   Option option = scalar(
       std::move(field),
       [min, max](std::string_view text) -> Result<Value> {
-        if (equal_ignoring_case(text, kAuto)) return Value();
+        if (equals_ignoring_case(text, kAuto)) return Value();
         const auto bytes = parse_memory(text, min, max);
         if (!bytes.ok()) return bytes.status();
         return Value(*bytes);
@@ -280,7 +280,7 @@ Option enum_option(Field<int> field, std::vector<EnumName> names) {
   for (const EnumName& known : names) words.push_back(known.name);
   const auto parse = [names, words](std::string_view text) -> Result<int> {
     for (const EnumName& known : names) {
-      if (equal_ignoring_case(text, known.name)) return known.value;
+      if (equals_ignoring_case(text, known.name)) return known.value;
     }
     return Status::invalid_argument(
         fmt::format("argument(s) must be one of the following: {}", fmt::join(words, ", ")));

@@ -60,8 +60,8 @@ std::span<const Option> all_options() {
 
 const Option* find_option(std::string_view name) {
   for (const Option& option : all_options()) {
-    if (equal_ignoring_case(name, option.name)) return &option;
-    if (!option.alias.empty() && equal_ignoring_case(name, option.alias)) return &option;
+    if (equals_ignoring_case(name, option.name)) return &option;
+    if (!option.alias.empty() && equals_ignoring_case(name, option.alias)) return &option;
   }
   return nullptr;
 }

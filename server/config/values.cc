@@ -8,19 +8,12 @@
 #include <limits>
 #include <system_error>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 namespace {
 
 constexpr std::uint64_t kMaxBytes = std::numeric_limits<std::int64_t>::max();
-
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
-
-/// Parses all of `text` as an unsigned number of the base; false when it is anything else.
-bool parse_unsigned(std::string_view text, int base, std::uint64_t* value) {
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, *value, base);
-  return error == std::errc() && stop == end;
-}
 
 Status out_of_bounds(std::int64_t min, std::int64_t max) {
   return Status::invalid_argument(
@@ -36,7 +29,7 @@ std::uint64_t unit_bytes(std::string_view unit) {
   constexpr Unit kUnits[] = {{"", 1},        {"b", 1},     {"k", 1000},       {"kb", kKiB},
                              {"m", 1000000}, {"mb", kMiB}, {"g", 1000000000}, {"gb", kGiB}};
   for (const Unit& known : kUnits) {
-    if (equal_ignoring_case(unit, known.name)) return known.bytes;
+    if (equals_ignoring_case(unit, known.name)) return known.bytes;
   }
   return 0;
 }
@@ -46,7 +39,7 @@ bool read_memory(std::string_view text, std::uint64_t* bytes) {
   const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
   std::uint64_t number = 0;
   const std::uint64_t unit = unit_bytes(text.substr(digits));
-  if (digits == 0 || unit == 0 || !parse_unsigned(text.substr(0, digits), 10, &number)) {
+  if (digits == 0 || unit == 0 || !parse_number(text.substr(0, digits), &number)) {
     return false;
   }
   if (number > kMaxBytes / unit) return false;
@@ -100,14 +93,14 @@ Result<MemoryLimit> parse_memory_limit(std::string_view text) {
 }
 
 Result<bool> parse_bool(std::string_view text) {
-  if (equal_ignoring_case(text, "yes")) return true;
-  if (equal_ignoring_case(text, "no")) return false;
+  if (equals_ignoring_case(text, "yes")) return true;
+  if (equals_ignoring_case(text, "no")) return false;
   return Status::invalid_argument("argument must be 'yes' or 'no'");
 }
 
 Result<unsigned> parse_octal(std::string_view text) {
   std::uint64_t bits = 0;
-  if (!parse_unsigned(text, 8, &bits)) {
+  if (!parse_number(text, &bits, 8)) {
     return Status::invalid_argument("argument couldn't be parsed as an octal number");
   }
   if (bits > 0777) {
@@ -135,11 +128,6 @@ std::string format_memory(std::uint64_t bytes) {
   if (bytes != 0 && bytes % kMiB == 0) return fmt::format("{}mb", bytes / kMiB);
   if (bytes != 0 && bytes % kKiB == 0) return fmt::format("{}kb", bytes / kKiB);
   return fmt::format("{}", bytes);
-}
-
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return lower(x) == lower(y); });
 }
 
 }  // namespace syntropy

@@ -38,7 +38,4 @@ Result<double> parse_percentile(std::string_view text, std::string_view option);
 /// The shortest form that parse_memory reads back: "64mb", "1gb", "1000".
 std::string format_memory(std::uint64_t bytes);
 
-/// ASCII letters compared without case.
-bool equal_ignoring_case(std::string_view a, std::string_view b);
-
 }  // namespace syntropy

@@ -4,13 +4,13 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "server/config/config_store.h"
 #include "server/migration/redis_files.h"
 #include "server/migration/upstream_store.h"
 #include "server/protocol/client/client_socket.h"
+#include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/row/local_keys.h"
 
@@ -80,10 +80,7 @@ Status RedisFollower::resume() {
   if (!read.ok()) return read;
   const size_t blank = std::min(record.rfind(' '), record.size());
   uint16_t port = 0;
-  const char* const end = record.data() + record.size();
-  const char* const digits = record.data() + std::min(blank + 1, record.size());
-  const auto [parsed, error] = std::from_chars(digits, end, port);
-  if (error != std::errc() || parsed != end) {
+  if (!parse_number(record.substr(std::min(blank + 1, record.size())), &port)) {
     return Status::corruption("the record redis/upstream is ill-formed");
   }
   const std::lock_guard lock(control_);

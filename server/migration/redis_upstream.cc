@@ -1,11 +1,11 @@
 #include "server/migration/redis_upstream.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "server/commands/common/arguments.h"
 #include "server/protocol/resp/request_writer.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -14,16 +14,9 @@ constexpr size_t kMostLine = 64 * 1024;
 constexpr size_t kIdDigits = 40;
 constexpr size_t kMarkBytes = 40;
 
-std::optional<uint64_t> parse_number(std::string_view text) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  return number;
-}
-
 bool is_id(std::string_view text) {
   return text.size() == kIdDigits &&
-         text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+         text.find_first_not_of(kHexDigits) == std::string_view::npos;
 }
 
 /// The word before the first blank; `*text` is what comes behind.
@@ -141,7 +134,7 @@ Result<RedisUpstream::Event> RedisUpstream::hear_psync(std::string_view line) {
     return Event::kContinues;
   }
   const std::string_view id = take_word(&rest);
-  const std::optional<uint64_t> offset = parse_number(rest);
+  const std::optional<uint64_t> offset = parse_number<uint64_t>(rest);
   if (verb != "+FULLRESYNC" || !is_id(id) || !offset) return not_the_protocol(line);
   place_ = {std::string(id), *offset};
   state_ = State::kSize;
@@ -159,7 +152,7 @@ Result<RedisUpstream::Event> RedisUpstream::hear_size(std::string_view line) {
     mark_ = std::string(line.substr(kMarked.size()));
     if (mark_.size() != kMarkBytes) return not_the_protocol(line);
   } else {
-    dump_bytes_ = line.front() == '$' ? parse_number(line.substr(1)) : std::nullopt;
+    dump_bytes_ = line.front() == '$' ? parse_number<uint64_t>(line.substr(1)) : std::nullopt;
     if (!dump_bytes_) return not_the_protocol(line);
   }
   dump_.emplace(options_.most_bytes);

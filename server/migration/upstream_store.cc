@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/table.h"
@@ -14,6 +13,7 @@
 #include "server/migration/upstream_commands.h"
 #include "server/protocol/resp/quoting.h"
 #include "storage/base/clock.h"
+#include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/libraries.h"
 #include "storage/types/types.h"
@@ -28,13 +28,6 @@ constexpr size_t kMaxShown = 64;  // bytes of a key in a message
 
 bool is(std::span<const std::string_view> command, std::string_view name) {
   return equals_ignoring_case(command[0], name);
-}
-
-std::string lower(std::string_view text) {
-  std::string result(text);
-  std::transform(result.begin(), result.end(), result.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return result;
 }
 
 bool is_script(std::span<const std::string_view> command) {
@@ -202,18 +195,18 @@ Status UpstreamStore::execute(std::span<const std::string_view> command) {
       ((spec->flags & (kWrite | kPubSub)) == 0 && !is_script(command)))
     return execute_unknown(command);
   if (!arity_allows(*spec, command.size())) {
-    return Status::corruption("it sent '" + lower(command[0]) + "' with " +
+    return Status::corruption("it sent '" + to_lower(command[0]) + "' with " +
                               std::to_string(command.size() - 1) + " arguments");
   }
   if (is_about_incomplete(*spec, command)) {
-    ++counts_.left_out[lower(command[0])];
+    ++counts_.left_out[to_lower(command[0])];
     return leave_out_keys(*spec, command);
   }
   return execute_write(*spec, command);
 }
 
 Status UpstreamStore::execute_unknown(std::span<const std::string_view> command) {
-  const std::string name = lower(command[0]);
+  const std::string name = to_lower(command[0]);
   const std::string_view key = command.size() > 1 ? command[1] : "";
   const std::string text = fmt::format("'{}' {}", name, quote_arg(key.substr(0, kMaxShown)));
   ++counts_.left_out[name];
@@ -298,9 +291,7 @@ Status UpstreamStore::leave_out_keys(const CommandSpec& spec,
 
 Status UpstreamStore::select(std::string_view database) {
   uint64_t number = 0;
-  const char* const end = database.data() + database.size();
-  const auto [read, error] = std::from_chars(database.data(), end, number);
-  if (error != std::errc() || read != end) {
+  if (!parse_number(database, &number)) {
     return Status::corruption("it selected the database '" + std::string(database) + "'");
   }
   return set_database(number);

@@ -3,7 +3,6 @@
 #include <sched.h>
 
 #include <algorithm>
-#include <charconv>
 #include <fstream>
 #include <limits>
 #include <optional>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "server/system/process_stats.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -88,12 +88,7 @@ std::string first_word(const std::string& path) {
 }
 
 /// nullopt for "max", -1, and what isn't there.
-std::optional<uint64_t> to_limit(std::string_view text) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  return value;
-}
+std::optional<uint64_t> to_limit(std::string_view text) { return parse_number<uint64_t>(text); }
 
 std::optional<uint64_t> memory_limit(const std::string& group, bool unified) {
   return to_limit(first_word(group + (unified ? "/memory.max" : "/memory.limit_in_bytes")));

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
@@ -22,6 +21,8 @@ void malloc_stats_print(void (*write)(void*, const char*), void* opaque, const c
 // A sanitizer's allocator, whose figures mallinfo2() doesn't know.
 size_t __sanitizer_get_current_allocated_bytes() __attribute__((weak));
 }
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -69,17 +70,11 @@ std::vector<std::string_view> split_blanks(std::string_view text) {
   return fields;
 }
 
-uint64_t to_number(std::string_view text) {
-  uint64_t value = 0;
-  std::from_chars(text.data(), text.data() + text.size(), value);
-  return value;
-}
-
 uint64_t resident_bytes() {
   const std::string statm = read_proc("/proc/self/statm");
   const std::vector<std::string_view> fields = split_blanks(statm);
   if (fields.size() < 2) return 0;
-  return to_number(fields[1]) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  return leading_number<uint64_t>(fields[1]) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
 CpuSeconds usage_of(int who) {
@@ -167,7 +162,7 @@ std::optional<double> machine_idle_seconds() {
   const std::vector<std::string_view> fields = split_blanks(stat);
   constexpr size_t kIdle = 5;  // two blanks follow the name
   if (fields.size() < kIdle + 2 || fields.front() != "cpu") return std::nullopt;
-  const uint64_t ticks = to_number(fields[kIdle]) + to_number(fields[kIdle + 1]);
+  const uint64_t ticks = leading_number<uint64_t>(fields[kIdle]) + leading_number<uint64_t>(fields[kIdle + 1]);
   return static_cast<double>(ticks) / static_cast<double>(sysconf(_SC_CLK_TCK));
 }
 
@@ -185,8 +180,8 @@ CpuSeconds main_thread_cpu() {
   constexpr size_t kUserTime = 14 - 3;
   if (fields.size() < kUserTime + 2) return {};
   const double ticks_per_second = static_cast<double>(sysconf(_SC_CLK_TCK));
-  return {static_cast<double>(to_number(fields[kUserTime])) / ticks_per_second,
-          static_cast<double>(to_number(fields[kUserTime + 1])) / ticks_per_second};
+  return {static_cast<double>(leading_number<uint64_t>(fields[kUserTime])) / ticks_per_second,
+          static_cast<double>(leading_number<uint64_t>(fields[kUserTime + 1])) / ticks_per_second};
 }
 
 }  // namespace syntropy

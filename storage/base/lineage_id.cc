@@ -2,6 +2,8 @@
 
 #include <cstring>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 
 LineageId LineageId::random(Random& random) {
@@ -19,14 +21,6 @@ std::optional<LineageId> LineageId::from_bytes(std::string_view bytes) {
   return id;
 }
 
-std::string LineageId::hex() const {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  for (const uint8_t byte : bytes_) {
-    text.push_back(kDigits[byte >> 4]);
-    text.push_back(kDigits[byte & 15]);
-  }
-  return text;
-}
+std::string LineageId::hex() const { return to_hex(bytes_); }
 
 }  // namespace syntropy

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -10,8 +11,7 @@ namespace {
 constexpr uint32_t kMaxRanges = kSlotCount / 2;
 
 bool read_slot(std::string_view text, uint16_t* slot) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *slot);
-  return error == std::errc() && end == text.data() + text.size() && *slot < kSlotCount;
+  return parse_number(text, slot) && *slot < kSlotCount;
 }
 
 // The first range that ends at `slot` or above.

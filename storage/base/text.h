@@ -26,10 +26,9 @@ inline std::string to_upper(std::string_view text) {
   return upper;
 }
 
-/// Whether `text` is `lower_case` in any case.
-constexpr bool equals_ignoring_case(std::string_view text, std::string_view lower_case) {
-  return std::equal(text.begin(), text.end(), lower_case.begin(), lower_case.end(),
-                    [](char c, char lower) { return to_lower(c) == lower; });
+constexpr bool equals_ignoring_case(std::string_view a, std::string_view b) {
+  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
+                    [](char x, char y) { return to_lower(x) == to_lower(y); });
 }
 
 inline constexpr std::string_view kHexDigits = "0123456789abcdef";
@@ -51,14 +50,20 @@ std::string to_hex(const Bytes& bytes) {
   return text;
 }
 
-/// The integer that all of `text` is. Nullopt if it has anything else, such as '+' or a blank, or if
-/// the integer doesn't fit. Leading zeros are allowed.
+/// Reads the integer that all of `text` is. False if it has anything else, such as '+' or a blank, or
+/// if the integer doesn't fit. Leading zeros are allowed.
+template <class Integer>
+bool parse_number(std::string_view text, Integer* number, int base = 10) {
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, *number, base);
+  return error == std::errc() && stop == end;
+}
+
+/// That integer, or nullopt.
 template <class Integer>
 std::optional<Integer> parse_number(std::string_view text, int base = 10) {
   Integer number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
-  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
+  return parse_number(text, &number, base) ? std::optional(number) : std::nullopt;
 }
 
 /// The decimal integer with which `text` begins. 0 if there is none, or if it doesn't fit.

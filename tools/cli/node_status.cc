@@ -1,7 +1,8 @@
 #include "tools/cli/node_status.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -15,20 +16,13 @@ class Reader {
     const auto found = info_.find(name);
     return found == info_.end() ? std::string() : found->second;
   }
-  uint64_t number(std::string_view name) const { return parse<uint64_t>(text(name)); }
-  double decimal(std::string_view name) const { return parse<double>(text(name)); }
+  uint64_t number(std::string_view name) const { return leading_number<uint64_t>(text(name)); }
+  double decimal(std::string_view name) const { return leading_number<double>(text(name)); }
   bool flag(std::string_view name) const { return number(name) != 0; }
   /// False only when the field is there and says something else.
   bool ok(std::string_view name) const {
     const std::string value = text(name);
     return value.empty() || value == "ok";
-  }
-
-  template <class Number>
-  static Number parse(std::string_view text) {
-    Number value{};
-    std::from_chars(text.data(), text.data() + text.size(), value);
-    return value;
   }
 
  private:
@@ -38,14 +32,14 @@ class Reader {
 /// The number behind `name=` in "keys=3,expires=1,avg_ttl=0".
 uint64_t part_of(std::string_view line, std::string_view name) {
   const size_t at = line.find(name);
-  return at == line.npos ? 0 : Reader::parse<uint64_t>(line.substr(at + name.size()));
+  return at == line.npos ? 0 : leading_number<uint64_t>(line.substr(at + name.size()));
 }
 
 std::vector<NodeStatus::Database> read_databases(const InfoFields& info) {
   std::vector<NodeStatus::Database> databases;
   for (const auto& [name, value] : info) {
     if (!name.starts_with("db") || !value.starts_with("keys=")) continue;
-    databases.push_back({Reader::parse<uint32_t>(std::string_view(name).substr(2)),
+    databases.push_back({leading_number<uint32_t>(std::string_view(name).substr(2)),
                          part_of(value, "keys="), part_of(value, "expires=")});
   }
   std::sort(databases.begin(), databases.end(),

@@ -3,17 +3,13 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
 
 constexpr double kBalancedPercent = 2;
-
-bool read_uint16(std::string_view text, uint16_t* number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *number);
-  return error == std::errc() && end == text.data() + text.size();
-}
 
 Result<ActionPlan> plan_of(Result<OperationSteps> steps, std::string confirm = {}) {
   if (!steps.ok()) return steps.status();
@@ -81,7 +77,7 @@ Result<ClusterMember> empty_node_at(const ActionInput& input, const std::string&
   in6_addr ip{};
   const int family = node.host.find(':') == address.npos ? AF_INET : AF_INET6;
   if (colon == address.npos || address.find('\0') != address.npos ||
-      !read_uint16(address.substr(colon + 1), &node.port) ||
+      !parse_number(address.substr(colon + 1), &node.port) ||
       ::inet_pton(family, node.host.c_str(), &ip) != 1) {
     return Status::invalid_argument("'" + address + "' is not an IP address with a port.");
   }

@@ -3,7 +3,8 @@
 
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
-#include <cctype>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -42,9 +43,7 @@ HttpRequest HttpParser::request() const {
   request.path = std::string(message.target().substr(0, message.target().find('?')));
   request.body = message.body();
   for (const auto& field : message) {
-    std::string name(field.name_string());
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    request.headers.emplace(name, std::string(field.value()));
+    request.headers.emplace(to_lower(std::string(field.name_string())), std::string(field.value()));
   }
   return request;
 }

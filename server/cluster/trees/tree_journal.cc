@@ -7,13 +7,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
 #include <optional>
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -115,11 +115,8 @@ std::vector<TreeJournal::File> TreeJournal::find_files() const {
   for (const auto& entry : std::filesystem::directory_iterator(dir_, error)) {
     const std::string name = entry.path().filename().string();
     if (!name.starts_with(kPrefix)) continue;
-    uint64_t first = 0;
-    const char* end = name.data() + name.size();
-    const auto parsed = std::from_chars(name.data() + kPrefix.size(), end, first, 16);
-    if (parsed.ec == std::errc() && parsed.ptr == end) {
-      found.push_back({first, entry.path().string(), 0});
+    if (const auto first = parse_number<uint64_t>(name.substr(kPrefix.size()), 16)) {
+      found.push_back({*first, entry.path().string(), 0});
     }
   }
   std::sort(found.begin(), found.end(),

@@ -1,9 +1,8 @@
 #include "server/commands/common/scan_arguments.h"
 
-#include <charconv>
-
 #include "server/commands/common/arguments.h"
 #include "server/config/glob.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -11,10 +10,8 @@ std::optional<uint64_t> parse_cursor(std::string_view text) {
   if (text.empty()) return 0;
   const bool negative = text.front() == '-';
   if (negative || text.front() == '+') text.remove_prefix(1);
-  uint64_t value = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || stop != text.data() + text.size()) return std::nullopt;
-  return negative ? 0 - value : value;
+  const std::optional<uint64_t> value = parse_number<uint64_t>(text);
+  return value && negative ? 0 - *value : value;
 }
 
 bool ScanArguments::matches(std::string_view name) const {

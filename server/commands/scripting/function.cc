@@ -11,6 +11,7 @@
 #include "server/protocol/rdb/rdb_functions.h"
 #include "server/protocol/rdb/rdb_string.h"
 #include "storage/base/clock.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -76,7 +77,7 @@ void dump_command(Call& call) {
 
 void restore_command(Call& call) {
   if (call.argc() > 4) return reply_bad_subcommand(call);
-  const std::string policy = call.argc() == 4 ? folded(call.args[3]) : "append";
+  const std::string policy = call.argc() == 4 ? to_lower(call.args[3]) : "append";
   if (policy != "append" && policy != "replace" && policy != "flush") {
     return call.reply.error(
         "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");

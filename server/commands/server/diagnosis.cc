@@ -8,6 +8,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/execution/context.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -48,10 +49,7 @@ CommandSpec monitor_spec() {
 }  // namespace
 
 void reply_bad_subcommand(Call& call) {
-  std::string command(call.args[0]);
-  std::transform(command.begin(), command.end(), command.begin(), [](char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - ('a' - 'A')) : c;
-  });
+  const std::string command = to_upper(call.args[0]);
   call.reply.error("ERR unknown subcommand or wrong number of arguments for '" +
                    std::string(call.args[1].substr(0, kMaxShownName)) + "'. Try " + command +
                    " HELP.");

@@ -3,13 +3,13 @@
 #include <openssl/evp.h>
 
 #include <array>
-#include <cstdio>
 #include <string>
 #include <vector>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/diagnosis.h"
 #include "server/execution/context.h"
+#include "storage/base/text.h"
 #include "storage/row/stream_elements.h"
 #include "storage/types/types.h"
 
@@ -33,15 +33,7 @@ class Digest {
   std::string_view raw() const {
     return {reinterpret_cast<const char*>(bytes_.data()), kSha1Bytes};
   }
-  std::string hex() const {
-    std::string text;
-    for (const unsigned char byte : bytes_) {
-      std::array<char, 3> digits{};
-      std::snprintf(digits.data(), digits.size(), "%02x", byte);
-      text.append(digits.data(), 2);
-    }
-    return text;
-  }
+  std::string hex() const { return to_hex(bytes_); }
 
  private:
   using Bytes = std::array<unsigned char, kSha1Bytes>;

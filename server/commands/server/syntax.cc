@@ -5,6 +5,8 @@
 #include <cassert>
 #include <utility>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 namespace {
 
@@ -46,17 +48,9 @@ bool is_token(std::string_view word) {
          std::none_of(word.begin(), word.end(), is_lower);
 }
 
-std::string lower(std::string_view word) {
-  std::string result(word);
-  for (char& c : result) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-  }
-  return result;
-}
-
 SyntaxArgument word_argument(std::string_view word) {
   SyntaxArgument argument;
-  argument.name = lower(word);
+  argument.name = to_lower(word);
   if (is_token(word)) {
     argument.type = ArgumentType::kPureToken;
     argument.token = word;

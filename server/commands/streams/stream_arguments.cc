@@ -9,6 +9,7 @@
 #include "server/commands/common/key_events.h"
 #include "server/execution/context.h"
 #include "storage/base/clock.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -17,9 +18,7 @@ namespace {
 std::optional<uint64_t> parse_id_part(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   if (text.starts_with('+')) text.remove_prefix(1);
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
-  return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
+  return parse_number<uint64_t>(text);
 }
 
 std::optional<EntryId> range_end_argument(Call& call, std::string_view text, bool is_last) {

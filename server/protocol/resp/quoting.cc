@@ -2,21 +2,14 @@
 
 #include <cstddef>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 namespace {
-
-constexpr char kHexDigits[] = "0123456789abcdef";
 
 // isspace() of the C locale, whatever locale an embedding program has set.
 bool is_blank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 bool ends_plain_arg(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 char control_of(char c) {
   switch (c) {
@@ -76,8 +69,8 @@ class LineReader {
   // xHH behind a backslash.
   bool read_hex(std::string* arg) {
     if (line_.size() - at_ < 3 || line_[at_] != 'x') return false;
-    const int high = hex_value(line_[at_ + 1]);
-    const int low = hex_value(line_[at_ + 2]);
+    const int high = hex_digit_value(line_[at_ + 1]);
+    const int low = hex_digit_value(line_[at_ + 2]);
     if (high < 0 || low < 0) return false;
     arg->push_back(static_cast<char>(high * 16 + low));
     at_ += 3;

@@ -1,9 +1,9 @@
 #include "server/protocol/resp/reply_reader.h"
 
-#include <charconv>
 #include <utility>
 
 #include "server/protocol/resp/quoting.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -24,8 +24,7 @@ bool take_reply(std::string_view* bytes, int depth, RespReply* reply) {
     return true;
   }
   int64_t number = 0;
-  const auto [parsed, error] = std::from_chars(line.data(), line.data() + line.size(), number);
-  if (error != std::errc() || parsed != line.data() + line.size()) return false;
+  if (!parse_number(line, &number)) return false;
   if (type == ':') {
     reply->type = RespReply::Type::kInteger;
     reply->integer = number;

@@ -141,7 +141,7 @@ bool Selector::allows_command(const AccessRequest& request) const {
   if (allowed_.empty()) return begins_with_all_;
   return allowed_[request.command] || std::ranges::any_of(first_arguments_, [&](const auto& first) {
            return first.first == request.command &&
-                  equal_ignoring_case(first.second, request.first_argument);
+                  equals_ignoring_case(first.second, request.first_argument);
          });
 }
 

@@ -9,13 +9,14 @@
 
 #include "rpc/crypto.h"
 #include "server/config/values.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 
 std::string sha256_hex(std::string_view text) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
   ::SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
-  return fmt::format("{:02x}", fmt::join(digest, ""));
+  return to_hex(digest);
 }
 
 User User::open_default() {
@@ -83,7 +84,7 @@ Status User::apply_to_passwords(std::string_view rule) {
   const std::string hash =
       rule[0] == '>' || rule[0] == '<' ? sha256_hex(rule.substr(1)) : std::string(rule.substr(1));
   if (hash.size() != size_t{2} * SHA256_DIGEST_LENGTH ||
-      hash.find_first_not_of("0123456789abcdef") != hash.npos) {
+      hash.find_first_not_of(kHexDigits) != hash.npos) {
     return Status::invalid_argument(
         "The password hash must be exactly 64 characters and contain only lowercase hexadecimal "
         "characters");

@@ -1,7 +1,8 @@
 #include "server/services/health/info_fields.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -31,10 +32,7 @@ std::string field_text(const InfoFields& fields, std::string_view name) {
 }
 
 int64_t field_number(const InfoFields& fields, std::string_view name) {
-  const std::string text = field_text(fields, name);
-  int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return leading_number<int64_t>(field_text(fields, name));
 }
 
 }  // namespace syntropy

@@ -1,6 +1,7 @@
 // redis.register_function(name, callback), or with a table of function_name, callback, flags and
 // description.
 #include "server/services/lua/modules.h"
+#include "storage/base/text.h"
 
 namespace syntropy::lua {
 namespace {
@@ -19,7 +20,7 @@ uint8_t take_flags(lua_State* lua) {
   uint8_t flags = 0;
   for (int i = 1; lua_rawgeti(lua, -1, i), !lua_isnil(lua, -1); ++i) {
     const std::string_view name = view_at(lua, -1);
-    const uint8_t flag = find_script_flag(folded(name));
+    const uint8_t flag = find_script_flag(to_lower(name));
     require(lua, flag != 0, "unknown flag given");
     flags |= flag;
     lua_pop(lua, 1);
@@ -41,7 +42,9 @@ uint8_t spread_named_arguments(lua_State* lua) {
   for (lua_pushnil(lua); lua_next(lua, kNamed) != 0;) {
     require(lua, lua_isstring(lua, -2) != 0,
             "named argument key given to redis.register_function is not a string");
-    const auto is = [key = view_at(lua, -2)](std::string_view name) { return folded(key) == name; };
+    const auto is = [key = view_at(lua, -2)](std::string_view name) {
+      return to_lower(key) == name;
+    };
     if (is("function_name")) {
       require(lua, lua_isstring(lua, -1) != 0,
               "function_name argument given to redis.register_function must be a string");

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
 #include <cstdlib>
+
+#include "storage/base/text.h"
 
 namespace syntropy::lua {
 namespace {
@@ -180,9 +181,7 @@ void push_reply(lua_State* lua, std::string_view* rest) {
       lua_pushnumber(lua, std::strtod(line.data(), nullptr));  // ends at the CR
       return wrap_in_table(lua, "double");
     default:
-      int64_t number = 0;
-      std::from_chars(line.data(), line.data() + line.size(), number);
-      return push_counted(lua, type, number, rest);
+      return push_counted(lua, type, leading_number<int64_t>(line), rest);
   }
 }
 

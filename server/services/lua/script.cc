@@ -6,11 +6,10 @@
 
 #include "server/protocol/resp/quoting.h"
 #include "server/services/lua/modules.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
-
-char fold(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
 
 // Before the code is copied, or its first line is split into words.
 Status check_source_size(std::string_view code) {
@@ -41,13 +40,12 @@ Status add_flags(std::string_view list, uint8_t* flags) {
 }  // namespace
 
 ScriptSha sha1_hex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::array<unsigned char, SHA_DIGEST_LENGTH> digest{};
   SHA1(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), digest.data());
   ScriptSha sha;
   for (size_t i = 0; i < digest.size(); ++i) {
-    sha[2 * i] = kDigits[digest[i] >> 4];
-    sha[2 * i + 1] = kDigits[digest[i] & 15];
+    sha[2 * i] = kHexDigits[digest[i] >> 4];
+    sha[2 * i + 1] = kHexDigits[digest[i] & 15];
   }
   return sha;
 }
@@ -55,7 +53,7 @@ ScriptSha sha1_hex(std::string_view bytes) {
 std::optional<ScriptSha> parse_sha(std::string_view text) {
   ScriptSha sha;
   if (text.size() != sha.size()) return std::nullopt;
-  for (size_t i = 0; i < sha.size(); ++i) sha[i] = fold(text[i]);
+  for (size_t i = 0; i < sha.size(); ++i) sha[i] = to_lower(text[i]);
   return sha;
 }
 
@@ -101,7 +99,7 @@ Result<std::string> parse_library_name(std::string_view code) {
   constexpr std::string_view kOption = "name=";
   std::optional<std::string> name;
   for (size_t i = 1; i < words.size(); ++i) {
-    if (!folded(words[i]).starts_with(kOption)) {
+    if (!to_lower(words[i]).starts_with(kOption)) {
       return Status::invalid_argument("Invalid metadata value given: " + words[i]);
     }
     if (name) {
@@ -112,7 +110,7 @@ Result<std::string> parse_library_name(std::string_view code) {
   }
   if (!name) return Status::invalid_argument("Library name was not given");
   if (!is_function_name(*name)) return Status::invalid_argument(std::string(kBadFunctionName));
-  if (folded(words[0]) != "#!lua") {
+  if (to_lower(words[0]) != "#!lua") {
     return Status::invalid_argument("Engine '" + words[0].substr(2) + "' not found");
   }
   return *name;
@@ -124,14 +122,8 @@ std::string_view without_shebang(std::string_view code) {
 
 bool is_function_name(std::string_view name) {
   return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) {
-    return (fold(c) >= 'a' && fold(c) <= 'z') || (c >= '0' && c <= '9') || c == '_';
+    return (to_lower(c) >= 'a' && to_lower(c) <= 'z') || (c >= '0' && c <= '9') || c == '_';
   });
-}
-
-std::string folded(std::string_view text) {
-  std::string lower(text);
-  std::transform(lower.begin(), lower.end(), lower.begin(), fold);
-  return lower;
 }
 
 }  // namespace syntropy

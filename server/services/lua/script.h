@@ -77,7 +77,4 @@ inline constexpr std::string_view kBadFunctionName =
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one "
     "character long";
 
-/// With ASCII letters in lower case.
-std::string folded(std::string_view text);
-
 }  // namespace syntropy

@@ -2,6 +2,8 @@
 
 #include <cassert>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 
 size_t LibrarySet::code_bytes() const {
@@ -16,7 +18,7 @@ std::shared_ptr<const Library> LibrarySet::find_library(std::string_view name) c
 }
 
 const LibrarySet::Entry* LibrarySet::find_function(std::string_view name) const {
-  const auto found = functions_.find(folded(name));
+  const auto found = functions_.find(to_lower(name));
   return found == functions_.end() ? nullptr : &found->second;
 }
 
@@ -25,7 +27,7 @@ Status LibrarySet::add(const std::shared_ptr<const Library>& library) {
   libraries_.emplace(library->name, library);
   Status added;
   for (const Library::Function& function : library->functions) {
-    if (!functions_.insert_or_assign(folded(function.name), Entry{library, &function}).second) {
+    if (!functions_.insert_or_assign(to_lower(function.name), Entry{library, &function}).second) {
       added = Status::already_exists("Function " + function.name + " already exists");
     }
   }

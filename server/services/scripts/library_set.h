@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "server/services/lua/script.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -41,7 +42,7 @@ class LibrarySet {
 
  private:
   Libraries libraries_;
-  std::map<std::string, Entry> functions_;  // by folded() name
+  std::map<std::string, Entry> functions_;  // by name in lower case
 };
 
 }  // namespace syntropy

@@ -22,9 +22,9 @@ template <class Hide>
 void find_in_hello(std::span<const std::string_view> args, const Hide& hide) {
   for (size_t i = 2; i < args.size(); ++i) {
     const size_t rest = args.size() - 1 - i;
-    if (equal_ignoring_case(args[i], "setname") && rest >= 1) {
+    if (equals_ignoring_case(args[i], "setname") && rest >= 1) {
       ++i;
-    } else if (equal_ignoring_case(args[i], "auth") && rest >= 2) {
+    } else if (equals_ignoring_case(args[i], "auth") && rest >= 2) {
       hide(++i);
       hide(++i);
     } else {
@@ -38,11 +38,11 @@ template <class Hide>
 void find_in_migrate(std::span<const std::string_view> args, const Hide& hide) {
   for (size_t i = 6; i < args.size(); ++i) {
     const size_t rest = args.size() - 1 - i;
-    if (equal_ignoring_case(args[i], "keys")) return;
-    if (equal_ignoring_case(args[i], "copy") || equal_ignoring_case(args[i], "replace")) continue;
-    if (equal_ignoring_case(args[i], "auth") && rest >= 1) {
+    if (equals_ignoring_case(args[i], "keys")) return;
+    if (equals_ignoring_case(args[i], "copy") || equals_ignoring_case(args[i], "replace")) continue;
+    if (equals_ignoring_case(args[i], "auth") && rest >= 1) {
       hide(++i);
-    } else if (equal_ignoring_case(args[i], "auth2") && rest >= 2) {
+    } else if (equals_ignoring_case(args[i], "auth2") && rest >= 2) {
       hide(++i);
       hide(++i);
     } else {

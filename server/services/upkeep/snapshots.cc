@@ -7,10 +7,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <ctime>
 #include <system_error>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 
@@ -31,10 +32,7 @@ uint64_t number_of(std::string_view name) {
     const bool digit = name[i] >= '0' && name[i] <= '9';
     if (kShape[i] == 'd' ? !digit : name[i] != kShape[i]) return 0;
   }
-  uint64_t number = 0;
-  const char* const end = name.data() + name.size();
-  const auto parsed = std::from_chars(name.data() + kShape.size(), end, number);
-  return parsed.ec == std::errc() && parsed.ptr == end ? number : 0;
+  return parse_number<uint64_t>(name.substr(kShape.size())).value_or(0);
 }
 
 Status io_error(std::string_view what, const fs::path& path, const std::error_code& error) {

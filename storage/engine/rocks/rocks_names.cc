@@ -1,7 +1,8 @@
 #include "storage/engine/rocks/rocks_names.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -13,9 +14,7 @@ uint64_t number_before(std::string_view suffix, std::string_view name) {
   if (!name.ends_with(suffix)) return 0;
   name.remove_suffix(suffix.size());
   if (name.size() < kLeastDigits || (name.size() > kLeastDigits && name.front() == '0')) return 0;
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
-  return error == std::errc() && end == name.data() + name.size() ? number : 0;
+  return parse_number<uint64_t>(name).value_or(0);
 }
 
 // Whether RocksDB would take it for a file of its own, though it names none so.

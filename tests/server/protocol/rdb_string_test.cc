@@ -6,6 +6,7 @@
 #include <random>
 
 #include "server/protocol/rdb/rdb_value.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -63,15 +64,6 @@ std::string from_hex(std::string_view hex) {
     bytes.push_back(static_cast<char>(digit(hex[i]) * 16 + digit(hex[i + 1])));
   }
   return bytes;
-}
-
-std::string to_hex(std::string_view bytes) {
-  std::string hex;
-  for (const char c : bytes) {
-    hex.push_back("0123456789abcdef"[static_cast<unsigned char>(c) >> 4]);
-    hex.push_back("0123456789abcdef"[c & 15]);
-  }
-  return hex;
 }
 
 // `body` (type and string) with a footer that is right.

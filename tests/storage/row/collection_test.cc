@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "storage/base/text.h"
 #include "storage/row/collection_edit.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
@@ -16,15 +17,6 @@ namespace {
 using What = ElementChange::What;
 
 constexpr uint64_t kNowMs = 1'000;
-
-std::string to_hex(std::string_view bytes) {
-  std::string hex;
-  for (const char c : bytes) {
-    hex.push_back("0123456789abcdef"[static_cast<unsigned char>(c) >> 4]);
-    hex.push_back("0123456789abcdef"[c & 15]);
-  }
-  return hex;
-}
 
 ElementChange put(std::string_view name, std::string_view value, uint64_t expires_at_ms = 0) {
   ElementChange change;

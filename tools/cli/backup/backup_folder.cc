@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 
 #include <cerrno>
-#include <charconv>
 #include <filesystem>
 
+#include "storage/base/text.h"
 #include "tools/cli/backup/archive_reach.h"
 #include "tools/cli/backup/backup_file.h"
 
@@ -62,8 +62,7 @@ Status BackupFolder::read_catalog() {
        at.increment(error)) {
     const std::string name = at->path().filename();
     if (!name.starts_with(kBackupFilePrefix)) continue;
-    uint32_t number = 0;
-    std::from_chars(name.data() + kBackupFilePrefix.size(), name.data() + name.size(), number);
+    const auto number = leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
     if (at->path() != file(number, "manifest")) continue;
     Result<Backup> read = read_backup(number);
     Backup& backup = catalog_[number];

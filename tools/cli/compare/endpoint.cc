@@ -1,6 +1,6 @@
 #include "tools/cli/compare/endpoint.h"
 
-#include <charconv>
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -14,14 +14,6 @@ Status malformed(std::string_view what) {
   return Status::invalid_argument(std::string(what) + ": " + std::string(kForms));
 }
 
-template <class T>
-std::optional<T> parse_number(std::string_view text) {
-  T value{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 std::optional<std::string> percent_decoded(std::string_view text) {
   std::string decoded;
   for (size_t i = 0; i < text.size(); ++i) {
@@ -31,9 +23,7 @@ std::optional<std::string> percent_decoded(std::string_view text) {
     }
     uint8_t byte = 0;
     const std::string_view digits = text.substr(i + 1, 2);
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16);
-    if (error != std::errc() || digits.size() != 2 || end != digits.data() + 2) return std::nullopt;
+    if (digits.size() != 2 || !parse_number(digits, &byte, 16)) return std::nullopt;
     decoded += static_cast<char>(byte);
     i += 2;
   }

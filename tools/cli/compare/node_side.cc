@@ -1,10 +1,10 @@
 #include "tools/cli/compare/node_side.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <sstream>
 
+#include "storage/base/text.h"
 #include "tools/cli/compare.h"
 
 namespace syntropy {
@@ -17,11 +17,7 @@ constexpr size_t kArgumentBytes = size_t{1} << 20;
 
 uint64_t number_of(const InfoFields& fields, std::string_view name) {
   const auto field = fields.find(name);
-  uint64_t number = 0;
-  if (field == fields.end()) return number;
-  const std::string& text = field->second;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return field == fields.end() ? 0 : leading_number<uint64_t>(field->second);
 }
 
 std::string text_of(const InfoFields& fields, std::string_view name) {

@@ -1,8 +1,8 @@
 #include "tools/cli/compare/resp_key_server.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "storage/base/text.h"
 #include "tools/cli/compare/resp_collection.h"
 #include "tools/cli/compare/server_survey.h"
 
@@ -105,7 +105,7 @@ Result<KeyPage> RespKeyServer::scan(const std::string& from) {
   std::string cursor = "0";
   if (!from.empty()) {
     const size_t colon = from.find(':');
-    std::from_chars(from.data(), from.data() + colon, node);
+    node = leading_number<size_t>(from);
     cursor = from.substr(colon + 1);
   }
   RespCommand command = {"SCAN", cursor, "COUNT", std::to_string(scan_.batch)};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "storage/base/text.h"
 #include "tools/cli/node_status.h"
 
 namespace syntropy {
@@ -40,8 +41,7 @@ Result<DatabaseSurvey> survey_databases(RespRouter& router) {
     if (!keyspace->is_text()) return DatabaseSurvey{std::nullopt, survey.ignores_select};
     for (const auto& [name, value] : parse_info(keyspace->text)) {
       uint32_t db = 0;
-      const char* const end = name.data() + name.size();
-      if (name.starts_with("db") && std::from_chars(name.data() + 2, end, db).ptr == end) {
+      if (name.starts_with("db") && parse_number(name.substr(2), &db)) {
         survey.used->insert(db);
       }
     }

@@ -8,6 +8,7 @@
 #include "server/protocol/resp/quoting.h"
 #include "storage/base/coding.h"
 #include "storage/base/slot.h"
+#include "storage/base/text.h"
 #include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/merge/value_image.h"
@@ -35,11 +36,7 @@ std::string shown(const RowKeyView& at) { return fmt::format("db{} key {}", at.d
 
 /// Bytes that may be anything, in hexadecimal.
 std::string shown_bytes(std::string_view bytes) {
-  std::string text;
-  for (const char byte : bytes.substr(0, kShownKeyBytes)) {
-    text += fmt::format("{:02x}", static_cast<uint8_t>(byte));
-  }
-  return text;
+  return to_hex(bytes.substr(0, kShownKeyBytes));
 }
 
 uint64_t index_hash(uint64_t expires_at_ms, HlcStamp stamp, std::string_view row_key) {
