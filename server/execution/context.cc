@@ -9,6 +9,7 @@
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/upkeep/evictor.h"
+#include "server/services/upkeep/store_rewriter.h"
 #include "storage/base/clock.h"
 #include "storage/engine/engine.h"
 #include "storage/upkeep/eviction.h"
@@ -54,6 +55,10 @@ std::shared_ptr<Scripting> make_scripting() { return std::make_shared<Scripting>
 
 std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock) {
   return std::make_shared<AccessControl>(config, clock);
+}
+
+std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock) {
+  return std::make_shared<StoreRewriter>(engine, clock);
 }
 
 std::shared_ptr<HealthBoard> make_health_board() { return std::make_shared<HealthBoard>(); }

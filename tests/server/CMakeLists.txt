@@ -29,6 +29,8 @@ syntropy_test(
     ../support/fake_cluster.cc
     ../support/test_services.cc
     commands/backup_session_test.cc
+    execution/admit_test.cc
+    execution/reply_gate_test.cc
   LINK memory_engine syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.

@@ -2,13 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
-#include "server/execution/context.h"
-
 namespace syntropy {
-
-std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock) {
-  return std::make_shared<StoreRewriter>(engine, clock);
-}
 
 StoreRewriter::~StoreRewriter() {
   cancelled_ = true;

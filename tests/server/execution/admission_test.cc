@@ -11,6 +11,13 @@
 namespace syntropy::testing {
 namespace {
 
+TEST(Queueing, OnlyResetItselfRunsAtOnce) {
+  TestNode node;
+  Session& session = node.connect();
+  EXPECT_EQ(node.exchange(session, "MULTI\r\nSLOWLOG RESET\r\nRESET\r\nEXEC\r\n"),
+            "+OK\r\n+QUEUED\r\n+RESET\r\n" + error("ERR EXEC without MULTI"));
+}
+
 class LinkMarks : public ::testing::Test {
  protected:
   LinkMarks() {
