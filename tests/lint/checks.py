@@ -1,15 +1,18 @@
 """The rules of the tree that a compiler doesn't check. Each check yields (line, complaint)."""
 
 import ast
+import collections
 import posixpath
 import re
 from collections.abc import Iterator
 
-from source import functions
+from source import blank, functions
 
 MAX_FILE_LINES = 800
 MAX_FUNCTION_LINES = 70
 MAX_README_LINES = 30
+MAX_FILES_OF_A_CLASS = 2
+MAX_SOURCES_IN_A_FOLDER = 40
 
 # From the lowest to the highest: a layer includes itself and those before it. A folder that is not
 # named here belongs to the layer of its parent.
@@ -70,6 +73,11 @@ MACHINE_PATH = re.compile(r"(?<![\w.])/(?:work|home|root|Users)/\w")
 LINK = re.compile(r"\]\(([^)#:\s]+)[^):\s]*\)")
 EXAMPLE = re.compile(r"```cpp\n(.*?)```", re.S)
 CODE_NAME = re.compile(r"`(?:\w+::)?(\w+(?=\(\)`)|k[A-Z]\w*(?=`))")
+# The definition of a member function begins at the left margin, with at most its type before it.
+MEMBER = re.compile(r"^(?:\w[^(){};=]*?[\s*&])??(\w+)::(?:~?\w+|operator[^(\s]+)\(", re.M)
+STORAGE_INSIDES = re.compile(r"\b(?:tick|keyspace)\w*(?:\(\))?(?:\.|->)"
+                             r"(?:store|store_to_write|shared)\(\)"
+                             r"|\b(?:TickStore|TickRows|SharedState)\b")
 UNFINISHED = re.compile(r"\b(?:TO[D]O|FIX[M]E)\b")
 
 
@@ -136,6 +144,15 @@ def no_sleeps(path, text):
             yield number, "no sleeps in tests: pass the time in, or wait for the event"
 
 
+def storage_insides(path, text):
+    """Outside storage/, Keyspace, Tick and CommitView are the only ways to the rows."""
+    if not is_cpp(path) or path.startswith(("storage/", "tests/")):
+        return
+    for number, line in enumerate(blank(text).splitlines(), 1):
+        if STORAGE_INSIDES.search(line):
+            yield number, "this is private to storage/: add a narrow call to Keyspace or Tick"
+
+
 def loose_ends(path, text):
     for number, line in enumerate(text.splitlines(), 1):
         if MACHINE_PATH.search(line):
@@ -154,6 +171,29 @@ def readmes(files, top_folders):
             yield path, "every top folder has a README"
         elif files[path].count("\n") > MAX_README_LINES:
             yield path, f"a folder's README has at most {MAX_README_LINES} lines"
+
+
+def scattered_classes(files: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """(path, complaint) for classes whose functions lie in too many files."""
+    homes = collections.defaultdict(set)
+    for path, text in files.items():
+        if path.endswith(".cc"):
+            for name in MEMBER.findall(blank(text)):
+                homes[name].add(path)
+    for name, paths in sorted(homes.items()):
+        if len(paths) > MAX_FILES_OF_A_CLASS:
+            yield min(paths), (f"{name} has functions in {', '.join(sorted(paths))}: "
+                               "split the class, not its file")
+
+
+def crowded_folders(files: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """(folder, complaint) for folders of the product with too many source files."""
+    counts = collections.Counter(posixpath.dirname(path) for path in files
+                                 if path.endswith((".cc", ".h", ".py"))
+                                 and path.startswith(("storage/", "membership/", "server/", "tools/")))
+    for folder, count in sorted(counts.items()):
+        if count > MAX_SOURCES_IN_A_FOLDER:
+            yield folder, f"{count} source files; a folder stops at {MAX_SOURCES_IN_A_FOLDER}"
 
 
 def linked_place(path: str, target: str) -> str:
@@ -183,5 +223,5 @@ def links(files):
                 yield path, f"a link to {target}, which does not exist"
 
 
-FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps)
+FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides)
 EVERY_CHECK = FILE_CHECKS + (loose_ends,)

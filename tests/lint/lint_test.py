@@ -67,11 +67,14 @@ class Rules(unittest.TestCase):
                 ("storage/engine/a.cc", "storage/log/lineage.h"),
                 ("storage/log/a.cc", "storage/keyspace/tick.h"),
                 ("storage/keyspace/a.cc", "server/execution/context.h"),
+                ("storage/keyspace/large/a.cc", "storage/merge/log_applier.h"),
+                ("membership/gossip/a.cc", "membership/membership.h"),
+                ("server/cluster/trees/a.cc", "server/cluster/cluster.h"),
                 ("merkle/a.cc", "storage/row/row.h"),
                 ("membership/a.cc", "merkle/tree.h"),
                 ("rpc/a.cc", "storage/row/row.h"),
-                ("server/resp/a.cc", "server/execution/context.h"),
-                ("server/resp/a.cc", "storage/row/row.h"),
+                ("server/protocol/resp/a.cc", "server/execution/context.h"),
+                ("server/protocol/resp/a.cc", "storage/row/row.h"),
                 ("server/public/syntropy/a.cc", "storage/base/hlc.h"),
                 ("server/services/a.cc", "server/commands/table.h"),
                 ("server/dispatch/a.cc", "server/network/connection.h"),
@@ -88,7 +91,7 @@ class Rules(unittest.TestCase):
                 ("storage/base/a.cc", "storage/base/status.h"),
                 ("storage/keyspace/a.cc", "storage/base/status.h"),
                 ("merkle/a.cc", "merkle/tree.h"),
-                ("server/resp/a.cc", "storage/base/status.h"),
+                ("server/protocol/resp/a.cc", "storage/base/status.h"),
                 ("server/services/a.cc", "storage/row/row.h"),
                 ("server/node/a.cc", "server/network/io_thread.h"),
                 ("tests/a.cc", "tests/fake.h")):
@@ -106,8 +109,27 @@ class Rules(unittest.TestCase):
         self.assert_fine("storage/keyspace/a.cc", "#include <rocksdb/db.h>\n")
 
     def test_file_length(self):
-        self.assert_bites("storage/keyspace/a.cc", "\n" * 601, "601 lines")
-        self.assert_fine("storage/keyspace/a.cc", "\n" * 600)
+        self.assert_bites("storage/keyspace/a.cc", "\n" * 801, "801 lines")
+        self.assert_fine("storage/keyspace/a.cc", "\n" * 800)
+
+    def test_a_class_has_its_functions_in_two_files_at_most(self):
+        files = {"server/node/a.cc": "Big::Big() {\n}\n", "server/node/b.cc": "void Big::b() {\n}\n",
+                 "server/node/c.cc": "// Big::c()\nint c() {\n  return Big::c();\n}\n"}
+        self.assertEqual(list(checks.scattered_classes(files)), [])
+        files["server/node/d.cc"] = "std::pair<int, Big::Id>\nBig::d() const {\n}\n"
+        (path, complaint), = checks.scattered_classes(files)
+        self.assertEqual(path, "server/node/a.cc")
+        self.assertIn("Big has functions in", complaint)
+
+    def test_a_folder_has_forty_source_files_at_most(self):
+        files = {f"server/node/{number}.cc": "" for number in range(40)}
+        self.assertEqual(list(checks.crowded_folders({**files, "server/node/README.md": ""})), [])
+        self.assertEqual(len(list(checks.crowded_folders({**files, "server/node/a.h": ""}))), 1)
+
+    def test_the_insides_of_storage_stay_there(self):
+        for code in ("call.tick.store().get(key);\n", "keyspace_->shared();\n"):
+            self.assert_bites("server/node/a.cc", code, "private to storage/")
+            self.assert_fine("storage/types/a.cc", code)
 
     def test_function_length(self):
         self.assert_bites("storage/keyspace/a.cc", "void f() {\n" + lines(69) + "}\n", "71 lines")
