@@ -89,8 +89,8 @@ void ProxyPool::probe_and_start(ProxyRequest request) {
   }
   probe.done = [this, request = std::move(request)](std::string reply) mutable {
     // Any other error comes from a node that serves, and only lacks PING.
-    if (reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-BUSY "))
-      return request.done(std::move(reply));
+    const std::string code = reply.substr(0, reply.find(' '));
+    if (code == "-CLUSTERDOWN" || code == "-BUSY") return request.done(std::move(reply));
     start(std::move(request));
   };
   start(std::move(probe));
