@@ -12,6 +12,7 @@
 #include "server/cluster/trees/tree_verifier.h"
 #include "server/cluster/trees/value_exchange.h"
 #include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
 #include "server/commands/server/info.h"
 #include "server/commands/table.h"
 #include "server/execution/context.h"
@@ -240,15 +241,8 @@ constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandle
                                  std::string_view summary, std::string_view complexity,
                                  std::string_view syntax,
                                  decltype(CommandSpec::is_light) is_light = nullptr) {
-  CommandSpec spec{};
-  spec.name = name;
-  spec.arity = arity;
-  spec.flags = kFlags;
-  spec.handler = handler;
-  spec.since = "7.0.0";
-  spec.summary = summary;
-  spec.complexity = complexity;
-  spec.syntax = syntax;
+  CommandSpec spec =
+      keyless_spec(name, arity, kFlags, handler, "7.0.0", summary, complexity, syntax);
   spec.is_light = is_light;
   return spec;
 }
@@ -280,13 +274,9 @@ constexpr CommandSpec kReconcileSubcommands[] = {
 };
 
 constexpr CommandSpec kReconcileSpecs[] = {
-    {.name = "reconcile",
-     .arity = -2,
-     .flags = 0,
-     .since = "7.0.0",
-     .summary = "Finds and repairs the rows that differ between two nodes.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kReconcileSubcommands},
+    container_spec("reconcile", "7.0.0",
+                   "Finds and repairs the rows that differ between two nodes.",
+                   kReconcileSubcommands),
 };
 
 }  // namespace

@@ -208,16 +208,8 @@ void if_named(Call& call) {
 constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandler handler,
                                  std::string_view since, std::string_view summary,
                                  std::string_view syntax) {
-  CommandSpec spec{};
-  spec.name = name;
-  spec.arity = arity;
-  spec.flags = kLoading | kStale | kWorker | kAsksLoop | kNoRows;
-  spec.handler = handler;
-  spec.since = since;
-  spec.summary = summary;
-  spec.complexity = "O(N) where N is the number of nodes";
-  spec.syntax = syntax;
-  return spec;
+  return keyless_spec(name, arity, kLoading | kStale | kWorker | kAsksLoop | kNoRows, handler,
+                      since, summary, "O(N) where N is the number of nodes", syntax);
 }
 
 constexpr CommandSpec kSentinelSubcommands[] = {
@@ -238,18 +230,8 @@ constexpr CommandSpec kSentinelSubcommands[] = {
                "master-name"),
 };
 
-constexpr CommandSpec container() {
-  CommandSpec spec{};
-  spec.name = "sentinel";
-  spec.arity = -2;
-  spec.since = "2.8.4";
-  spec.summary = "Finds primaries for clients of Redis Sentinel.";
-  spec.complexity = "Depends on subcommand.";
-  spec.subcommands = kSentinelSubcommands;
-  return spec;
-}
-
-constexpr CommandSpec kSentinelSpecs[] = {container()};
+constexpr CommandSpec kSentinelSpecs[] = {container_spec(
+    "sentinel", "2.8.4", "Finds primaries for clients of Redis Sentinel.", kSentinelSubcommands)};
 
 }  // namespace
 

@@ -136,13 +136,7 @@ const CommandSpec kClientSubcommands[] = {
      .since = "6.0.0",
      .summary = "Returns the id of the connection that receives this one's invalidations.",
      .complexity = "O(1)"},
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "5.0.0",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("5.0.0"),
     {.name = "id",
      .arity = 2,
      .flags = kPlainFlags,
@@ -310,13 +304,7 @@ const CommandSpec kClientSubcommands[] = {
 };
 
 const CommandSpec kClientSpecs[] = {
-    {.name = "client",
-     .arity = -2,
-     .flags = 0,
-     .since = "2.4.0",
-     .summary = "Connection commands.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kClientSubcommands},
+    container_spec("client", "2.4.0", "Connection commands.", kClientSubcommands),
 };
 
 }  // namespace

@@ -151,30 +151,14 @@ constexpr uint32_t kFlags = kPubSub | kLoading | kStale | kNoRows;
 constexpr CommandSpec subcommand(std::string_view name, int arity, CommandHandler handler,
                                  std::string_view since, std::string_view summary,
                                  std::string_view complexity, std::string_view syntax) {
-  CommandSpec spec{};
-  spec.name = name;
-  spec.arity = arity;
-  spec.flags = kFlags;
-  spec.handler = handler;
-  spec.since = since;
-  spec.summary = summary;
-  spec.complexity = complexity;
-  spec.syntax = syntax;
-  return spec;
-}
-
-constexpr CommandSpec help() {
-  CommandSpec spec =
-      subcommand("help", 2, help_command, "6.2.0", "Lists the subcommands.", "O(1)", "");
-  spec.flags = kLoading | kStale | kNoRows;
-  return spec;
+  return keyless_spec(name, arity, kFlags, handler, since, summary, complexity, syntax);
 }
 
 constexpr CommandSpec kPubSubSubcommands[] = {
     subcommand("channels", -2, channels_command<Listening::kChannel>, "2.8.0",
                "Lists the channels that have subscribers.",
                "O(N) where N is the number of channels", "[pattern]"),
-    help(),
+    help_spec("6.2.0"),
     subcommand("numpat", 2, numpat_command, "2.8.0",
                "Counts the distinct patterns that have subscribers.", "O(1)", ""),
     subcommand("numsub", -2, numsub_command<Listening::kChannel>, "2.8.0",
@@ -210,24 +194,13 @@ constexpr CommandSpec of_slot(CommandSpec spec, int last) {
   return spec;
 }
 
-constexpr CommandSpec container() {
-  CommandSpec spec{};
-  spec.name = "pubsub";
-  spec.arity = -2;
-  spec.since = "2.8.0";
-  spec.summary = "Inspects channels and subscriptions.";
-  spec.complexity = "Depends on subcommand.";
-  spec.subcommands = kPubSubSubcommands;
-  return spec;
-}
-
 constexpr CommandSpec kPubsubSpecs[] = {
     listen("psubscribe", -2, subscribe_command<Listening::kPattern>, "2.0.0",
            "Subscribes to all channels whose names match patterns.",
            "O(N) where N is the number of patterns", "pattern [pattern ...]"),
     publish("publish", publish_command, "2.0.0", "Sends a message to the subscribers of a channel.",
             "O(N+M) where N is the number of listeners and M that of patterns", "channel message"),
-    container(),
+    container_spec("pubsub", "2.8.0", "Inspects channels and subscriptions.", kPubSubSubcommands),
     listen("punsubscribe", -1, unsubscribe_command<Listening::kPattern>, "2.0.0",
            "Unsubscribes from some or all patterns.", "O(N) where N is the number of patterns",
            "[pattern [pattern ...]]"),

@@ -198,37 +198,37 @@ constexpr std::string_view kLinear = "O(N) where N is the size of all libraries"
 constexpr std::string_view kAllShards = "request_policy:all_shards response_policy:all_succeeded";
 
 constexpr CommandSpec kFunctionSubcommands[] = {
-    to_all(scripting_spec("delete", 3, kWrite | kNoScript, delete_command, kSince,
-                          "Deletes a library.", kLinear, "library-name"),
+    to_all(keyless_spec("delete", 3, kWrite | kNoScript, delete_command, kSince,
+                        "Deletes a library.", kLinear, "library-name"),
            ReplyJoin::kAllOk, kAllShards),
-    scripting_spec("dump", 2, kNoScript, dump_command, kSince, "Serializes all libraries.", kLinear,
-                   ""),
-    to_all(scripting_spec("flush", -2, kWrite | kNoScript, flush_command, kSince,
-                          "Deletes all libraries.", kLinear, "[ASYNC|SYNC]"),
+    keyless_spec("dump", 2, kNoScript, dump_command, kSince, "Serializes all libraries.", kLinear,
+                 ""),
+    to_all(keyless_spec("flush", -2, kWrite | kNoScript, flush_command, kSince,
+                        "Deletes all libraries.", kLinear, "[ASYNC|SYNC]"),
            ReplyJoin::kAllOk, kAllShards),
-    scripting_spec("help", 2, kLoading | kStale | kNoRows, help_command, kSince,
-                   "Lists the subcommands.", "O(1)", ""),
-    tipped(scripting_spec("kill", 2, kNoScript | kAllowBusy | kNoRows, kill_script_command<true>,
-                          kSince, "Stops the running function, unless it has written.", "O(1)", ""),
+    keyless_spec("help", 2, kLoading | kStale | kNoRows, help_command, kSince,
+                 "Lists the subcommands.", "O(1)", ""),
+    tipped(keyless_spec("kill", 2, kNoScript | kAllowBusy | kNoRows, kill_script_command<true>,
+                        kSince, "Stops the running function, unless it has written.", "O(1)", ""),
            "request_policy:all_shards response_policy:one_succeeded"),
-    tipped(scripting_spec("list", -2, kNoScript, list_command, kSince,
-                          "Lists the libraries and their functions.", kLinear,
-                          "[LIBRARYNAME library-name-pattern] [WITHCODE]"),
+    tipped(keyless_spec("list", -2, kNoScript, list_command, kSince,
+                        "Lists the libraries and their functions.", kLinear,
+                        "[LIBRARYNAME library-name-pattern] [WITHCODE]"),
            "nondeterministic_output_order"),
-    to_all(scripting_spec("load", -3, kWrite | kDenyOom | kNoScript, load_command, kSince,
-                          "Stores a library.", kLinear, "[REPLACE] function-code"),
+    to_all(keyless_spec("load", -3, kWrite | kDenyOom | kNoScript, load_command, kSince,
+                        "Stores a library.", kLinear, "[REPLACE] function-code"),
            ReplyJoin::kAny, kAllShards),
-    to_all(scripting_spec("restore", -3, kWrite | kDenyOom | kNoScript, restore_command, kSince,
-                          "Stores serialized libraries.", kLinear,
-                          "serialized-value [FLUSH|APPEND|REPLACE]"),
+    to_all(keyless_spec("restore", -3, kWrite | kDenyOom | kNoScript, restore_command, kSince,
+                        "Stores serialized libraries.", kLinear,
+                        "serialized-value [FLUSH|APPEND|REPLACE]"),
            ReplyJoin::kAllOk, kAllShards),
-    tipped(scripting_spec("stats", 2, kNoScript | kAllowBusy, stats_command, kSince,
-                          "Shows the running function, and counts the functions.", "O(1)", ""),
+    tipped(keyless_spec("stats", 2, kNoScript | kAllowBusy, stats_command, kSince,
+                        "Shows the running function, and counts the functions.", "O(1)", ""),
            "nondeterministic_output request_policy:all_shards response_policy:special"),
 };
 
-constexpr CommandSpec kFunctionSpecs[] = {scripting_container(
-    "function", kSince, "Manages libraries of functions.", kFunctionSubcommands)};
+constexpr CommandSpec kFunctionSpecs[] = {
+    container_spec("function", kSince, "Manages libraries of functions.", kFunctionSubcommands)};
 
 }  // namespace
 

@@ -9,29 +9,6 @@
 
 namespace syntropy {
 
-constexpr CommandSpec scripting_spec(std::string_view name, int arity, uint32_t flags,
-                                     CommandHandler handler, std::string_view since,
-                                     std::string_view summary, std::string_view complexity,
-                                     std::string_view syntax) {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags,
-          .handler = handler,
-          .since = since,
-          .summary = summary,
-          .complexity = complexity,
-          .syntax = syntax};
-}
-
-constexpr CommandSpec scripting_container(std::string_view name, std::string_view since,
-                                          std::string_view summary,
-                                          std::span<const CommandSpec> subcommands) {
-  CommandSpec spec =
-      scripting_spec(name, -2, 0, nullptr, since, summary, "Depends on subcommand.", "");
-  spec.subcommands = subcommands;
-  return spec;
-}
-
 /// A proxy sends it to all primaries.
 constexpr CommandSpec to_all(CommandSpec spec, ReplyJoin join, std::string_view tips) {
   spec.join = join;

@@ -98,24 +98,24 @@ constexpr uint32_t kCacheFlags = kNoScript | kNoRows;
 constexpr std::string_view kAllNodes = "request_policy:all_nodes response_policy:all_succeeded";
 
 constexpr CommandSpec kScriptsSubcommands[] = {
-    scripting_spec("debug", 3, kCacheFlags, script_debug_command, "3.2.0",
-                   "Accepts only NO, because there is no debugger.", "O(1)", "YES|SYNC|NO"),
-    to_all(scripting_spec("exists", -3, kCacheFlags, script_exists_command, "2.6.0",
-                          "Returns which of the scripts are in the cache.",
-                          "O(N) where N is the number of arguments", "sha1 [sha1 ...]"),
+    keyless_spec("debug", 3, kCacheFlags, script_debug_command, "3.2.0",
+                 "Accepts only NO, because there is no debugger.", "O(1)", "YES|SYNC|NO"),
+    to_all(keyless_spec("exists", -3, kCacheFlags, script_exists_command, "2.6.0",
+                        "Returns which of the scripts are in the cache.",
+                        "O(N) where N is the number of arguments", "sha1 [sha1 ...]"),
            ReplyJoin::kAllTrue, "request_policy:all_shards response_policy:agg_logical_and"),
-    to_all(scripting_spec("flush", -2, kCacheFlags, script_flush_command, "2.6.0",
-                          "Empties the cache of scripts.", "O(N) where N is the number of scripts",
-                          "[ASYNC|SYNC]"),
+    to_all(keyless_spec("flush", -2, kCacheFlags, script_flush_command, "2.6.0",
+                        "Empties the cache of scripts.", "O(N) where N is the number of scripts",
+                        "[ASYNC|SYNC]"),
            ReplyJoin::kAllOk, kAllNodes),
-    scripting_spec("help", 2, kLoading | kStale | kNoRows, help_command, "5.0.0",
-                   "Lists the subcommands.", "O(1)", ""),
-    tipped(scripting_spec("kill", 2, kCacheFlags | kAllowBusy, kill_script_command<false>, "2.6.0",
-                          "Stops the running script, unless it has written.", "O(1)", ""),
+    keyless_spec("help", 2, kLoading | kStale | kNoRows, help_command, "5.0.0",
+                 "Lists the subcommands.", "O(1)", ""),
+    tipped(keyless_spec("kill", 2, kCacheFlags | kAllowBusy, kill_script_command<false>, "2.6.0",
+                        "Stops the running script, unless it has written.", "O(1)", ""),
            "request_policy:all_shards response_policy:one_succeeded"),
-    to_all(scripting_spec("load", 3, kCacheFlags | kStale, script_load_command, "2.6.0",
-                          "Puts a script into the cache and returns its SHA-1.",
-                          "O(N) where N is the length of the script", "script"),
+    to_all(keyless_spec("load", 3, kCacheFlags | kStale, script_load_command, "2.6.0",
+                        "Puts a script into the cache and returns its SHA-1.",
+                        "O(N) where N is the length of the script", "script"),
            ReplyJoin::kAny, kAllNodes),
 };
 
@@ -124,8 +124,8 @@ constexpr CommandSpec runner(std::string_view name, CommandHandler handler, std:
   constexpr uint32_t kFlags =
       kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys | kRunsScript;
   const bool read_only = name.ends_with("_ro");
-  CommandSpec spec = scripting_spec(name, -3, read_only ? kFlags | kReadOnly : kFlags, handler,
-                                    since, summary, "Depends on the script.", syntax);
+  CommandSpec spec = keyless_spec(name, -3, read_only ? kFlags | kReadOnly : kFlags, handler, since,
+                                  summary, "Depends on the script.", syntax);
   spec.keys = {.flags = read_only ? "RO access" : "RW access update", .count_at = 2};
   return spec;
 }
@@ -142,7 +142,7 @@ constexpr CommandSpec kScriptsSpecs[] = {
            kShaSyntax),
     runner("fcall", fcall_command, "7.0.0", "Calls a function.", kCallSyntax),
     runner("fcall_ro", fcall_command, "7.0.0", "Calls a function that only reads.", kCallSyntax),
-    scripting_container("script", "2.6.0", "Manages the cache of scripts.", kScriptsSubcommands),
+    container_spec("script", "2.6.0", "Manages the cache of scripts.", kScriptsSubcommands),
 };
 
 }  // namespace

@@ -19,13 +19,7 @@ void lolwut_command(Call& call) {
 void module_list_command(Call& call) { call.reply.array(0); }
 
 constexpr CommandSpec kModuleSubcommands[] = {
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "5.0.0",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("5.0.0"),
     {.name = "list",
      .arity = 2,
      .flags = kAdmin | kNoScript | kNoRows,
@@ -45,13 +39,7 @@ constexpr CommandSpec kAboutCommands[] = {
      .summary = "Returns the version of the server.",
      .complexity = "O(1)",
      .syntax = "[VERSION version]"},
-    {.name = "module",
-     .arity = -2,
-     .flags = 0,
-     .since = "4.0.0",
-     .summary = "Module commands.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kModuleSubcommands},
+    container_spec("module", "4.0.0", "Module commands.", kModuleSubcommands),
 };
 
 }  // namespace

@@ -210,13 +210,7 @@ constexpr CommandSpec kAclSubcommands[] = {
 };
 
 constexpr CommandSpec kAclCommands[] = {
-    {.name = "acl",
-     .arity = -2,
-     .flags = 0,
-     .since = "6.0.0",
-     .summary = "Commands on users and what they may do.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kAclSubcommands},
+    container_spec("acl", "6.0.0", "Commands on users and what they may do.", kAclSubcommands),
 };
 
 }  // namespace

@@ -118,13 +118,8 @@ constexpr CommandSpec kBackupSteps[] = {
 };
 
 constexpr CommandSpec kBackupSpecs[] = {
-    {.name = "backup",
-     .arity = -2,
-     .flags = 0,
-     .since = "7.0.0",
-     .summary = "Sends rows and their changes to the backup tool.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kBackupSteps},
+    container_spec("backup", "7.0.0", "Sends rows and their changes to the backup tool.",
+                   kBackupSteps),
 };
 
 }  // namespace

@@ -88,13 +88,7 @@ const CommandSpec kConfigSubcommands[] = {
      .summary = "Returns the options whose names match the patterns, and their values.",
      .complexity = "O(N) when N is the number of configuration parameters provided",
      .syntax = "parameter [parameter ...]"},
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "5.0.0",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("5.0.0"),
     {.name = "resetstat",
      .arity = 2,
      .flags = kAdminFlags,
@@ -121,13 +115,7 @@ const CommandSpec kConfigSubcommands[] = {
 };
 
 const CommandSpec kConfigSpecs[] = {
-    {.name = "config",
-     .arity = -2,
-     .flags = 0,
-     .since = "2.0.0",
-     .summary = "Configuration commands.",
-     .complexity = "Depends on subcommand.",
-     .subcommands = kConfigSubcommands},
+    container_spec("config", "2.0.0", "Configuration commands.", kConfigSubcommands),
 };
 
 }  // namespace

@@ -133,13 +133,7 @@ const CommandSpec kLatencySubcommands[] = {
      .complexity = "O(1)",
      .syntax = "event",
      .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "2.8.13",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("2.8.13"),
     {.name = "histogram",
      .arity = -2,
      .flags = kAdminFlags,
@@ -181,13 +175,7 @@ const CommandSpec kLatencySubcommands[] = {
 }  // namespace
 
 CommandSpec latency_spec() {
-  return {.name = "latency",
-          .arity = -2,
-          .flags = 0,
-          .since = "2.8.13",
-          .summary = "Latency monitoring commands.",
-          .complexity = "Depends on subcommand.",
-          .subcommands = kLatencySubcommands};
+  return container_spec("latency", "2.8.13", "Latency monitoring commands.", kLatencySubcommands);
 }
 
 }  // namespace syntropy

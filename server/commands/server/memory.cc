@@ -193,13 +193,7 @@ const CommandSpec kMemorySubcommands[] = {
      .summary = "Reports anything unusual about memory use.",
      .complexity = "O(1)",
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "4.0.0",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("4.0.0"),
     {.name = "malloc-stats",
      .arity = 2,
      .flags = kNoRows | kWorker,
@@ -238,13 +232,7 @@ const CommandSpec kMemorySubcommands[] = {
 }  // namespace
 
 CommandSpec memory_spec() {
-  return {.name = "memory",
-          .arity = -2,
-          .flags = 0,
-          .since = "4.0.0",
-          .summary = "Memory commands.",
-          .complexity = "Depends on subcommand.",
-          .subcommands = kMemorySubcommands};
+  return container_spec("memory", "4.0.0", "Memory commands.", kMemorySubcommands);
 }
 
 }  // namespace syntropy

@@ -60,13 +60,7 @@ const CommandSpec kSlowlogSubcommands[] = {
      .complexity = "O(N) where N is the number of entries returned",
      .syntax = "[count]",
      .tips = "request_policy:all_nodes nondeterministic_output"},
-    {.name = "help",
-     .arity = 2,
-     .flags = kLoading | kStale | kNoRows,
-     .handler = help_command,
-     .since = "6.2.0",
-     .summary = "Lists the subcommands.",
-     .complexity = "O(1)"},
+    help_spec("6.2.0"),
     {.name = "len",
      .arity = 2,
      .flags = kSlowlogAdminFlags,
@@ -88,13 +82,7 @@ const CommandSpec kSlowlogSubcommands[] = {
 }  // namespace
 
 CommandSpec slowlog_spec() {
-  return {.name = "slowlog",
-          .arity = -2,
-          .flags = 0,
-          .since = "2.2.12",
-          .summary = "Slow log commands.",
-          .complexity = "Depends on subcommand.",
-          .subcommands = kSlowlogSubcommands};
+  return container_spec("slowlog", "2.2.12", "Slow log commands.", kSlowlogSubcommands);
 }
 
 }  // namespace syntropy

@@ -27,6 +27,7 @@
 
 #include "rpc/crypto.h"
 #include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
 #include "server/commands/server/store_dump.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
@@ -308,32 +309,17 @@ void replconf_command(Call& call) {
 
 constexpr uint32_t kDumpFlags = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti | kNoRows;
 
-constexpr CommandSpec command(std::string_view name, int arity, uint32_t flags,
-                              CommandHandler handler, std::string_view since,
-                              std::string_view summary, std::string_view complexity,
-                              std::string_view syntax) {
-  CommandSpec spec{};
-  spec.name = name;
-  spec.arity = arity;
-  spec.flags = flags;
-  spec.handler = handler;
-  spec.since = since;
-  spec.summary = summary;
-  spec.complexity = complexity;
-  spec.syntax = syntax;
-  return spec;
-}
-
 constexpr CommandSpec kSyncSpecs[] = {
-    command("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
-            "Sends a replica what it has missed, or a dump, and then all writes.",
-            "O(N) where N is the number of keys", "replicationid offset"),
-    command("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
-            replconf_command, "3.0.0", "Sets replication options, or reports a replica's offset.",
-            "O(1)", "[option value [option value ...]]"),
-    command("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
-            "Sends a dump of all keys, and to a replica all later writes.",
-            "O(N) where N is the number of keys", ""),
+    keyless_spec("psync", -3, kDumpFlags | kWorker, psync_command, "2.8.0",
+                 "Sends a replica what it has missed, or a dump, and then all writes.",
+                 "O(N) where N is the number of keys", "replicationid offset"),
+    keyless_spec("replconf", -1, kAdmin | kNoScript | kLoading | kStale | kAllowBusy | kNoRows,
+                 replconf_command, "3.0.0",
+                 "Sets replication options, or reports a replica's offset.", "O(1)",
+                 "[option value [option value ...]]"),
+    keyless_spec("sync", 1, kDumpFlags | kWorker, sync_command, "1.0.0",
+                 "Sends a dump of all keys, and to a replica all later writes.",
+                 "O(N) where N is the number of keys", ""),
 };
 
 }  // namespace
