@@ -87,10 +87,10 @@ void ProxyPool::probe_and_start(ProxyRequest request) {
                                 .repeatable = true,
                                 .places = {}});
   }
-  probe.done = [this, request = std::move(request)](std::string reply) mutable {
+  probe.done = [this, request = std::move(request)](const std::string& reply) mutable {
     // Any other error comes from a node that serves, and only lacks PING.
-    const std::string code = reply.substr(0, reply.find(' '));
-    if (code == "-CLUSTERDOWN" || code == "-BUSY") return request.done(std::move(reply));
+    if (reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-BUSY "))
+      return request.done(reply);
     start(std::move(request));
   };
   start(std::move(probe));
