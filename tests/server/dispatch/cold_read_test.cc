@@ -110,7 +110,7 @@ TEST_F(ColdReadTest, OthersGoOnMeanwhileAndTheRetrySeesWhatTheyWrote) {
 
 TEST_F(ColdReadTest, WatchIsRegisteredOnceItsRowIsKnown) {
   EXPECT_EQ(node_.exchange(session_, "WATCH a\r\n"), kOk);
-  EXPECT_EQ(session_.client().watched.size(), 1u);
+  EXPECT_EQ(session_.client().transaction.contents().watched.size(), 1u);
   EXPECT_EQ(node_.exchange(session_, "MULTI\r\nGET b\r\nEXEC\r\n"),
             std::string(kOk) + std::string(kQueued) + array({bulk("2")}));
 }

@@ -32,7 +32,7 @@ class Interleaving {
 
   struct Peer {
     Session* session;
-    std::deque<Request> sent;       // not seen to be executed yet
+    std::deque<ModelRequest> sent;       // not seen to be executed yet
     std::vector<std::string> due;   // replies that the model expects and the client hasn't taken
     std::vector<size_t> dependent;  // of them, by index, those of this tick that depend on it
   };
@@ -40,7 +40,7 @@ class Interleaving {
   bool chance(uint64_t percent) { return random_.below(100) < percent; }
   std::string key() { return "k" + std::to_string(random_.below(6)); }
 
-  Request random_request() {
+  ModelRequest random_request() {
     switch (random_.below(16)) {
       case 0:
       case 1:

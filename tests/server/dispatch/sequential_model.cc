@@ -8,12 +8,12 @@
 
 namespace syntropy::testing {
 
-bool SequentialModel::writes(const Request& request) {
+bool SequentialModel::writes(const ModelRequest& request) {
   const std::string& name = request[0];
   return name == "SET" || name == "DEL" || name == "INCR" || name == "APPEND" || name == "MSET";
 }
 
-SequentialModel::Answer SequentialModel::execute(size_t number, const Request& request) {
+SequentialModel::Answer SequentialModel::execute(size_t number, const ModelRequest& request) {
   Client& client = clients_[number];
   touched_ = false;
   const bool is_exec = request[0] == "EXEC";
@@ -39,7 +39,7 @@ SequentialModel::Answer SequentialModel::execute(size_t number, const Request& r
   return {std::move(reply), touched_};
 }
 
-SequentialModel::Answer SequentialModel::control(Client& client, const Request& request) {
+SequentialModel::Answer SequentialModel::control(Client& client, const ModelRequest& request) {
   const std::string& name = request[0];
   if (name == "EXEC") return exec(client);
   if (name == "MULTI") {
@@ -71,13 +71,13 @@ SequentialModel::Answer SequentialModel::exec(Client& client) {
     if (changed_since(watched)) return {std::string(kNullArray), touched_};
   }
   std::vector<std::string> replies;
-  for (const Request& request : transaction.queue) {
+  for (const ModelRequest& request : transaction.queue) {
     replies.push_back(request[0] == "UNWATCH" ? std::string(kOk) : apply(request));
   }
   return {array(replies), touched_};
 }
 
-std::string SequentialModel::apply(const Request& request) {
+std::string SequentialModel::apply(const ModelRequest& request) {
   const std::string& name = request[0];
   const auto value = [this](const std::string& key) {
     const std::string* const found = find(key);

@@ -15,7 +15,7 @@
 
 namespace syntropy::testing {
 
-using Request = std::vector<std::string>;
+using ModelRequest = std::vector<std::string>;
 
 class SequentialModel {
  public:
@@ -24,7 +24,7 @@ class SequentialModel {
     bool dependent = false;  // becomes an error when the commit of its tick fails
   };
 
-  Answer execute(size_t client, const Request& request);
+  Answer execute(size_t client, const ModelRequest& request);
 
   /// While not empty, writes are refused with this error.
   void set_refusal(std::string error) { refusal_ = std::move(error); }
@@ -42,14 +42,14 @@ class SequentialModel {
   struct Client {
     bool in_multi = false;
     bool aborted = false;
-    std::vector<Request> queue;
+    std::vector<ModelRequest> queue;
     std::vector<Watched> watched;
   };
 
-  static bool writes(const Request& request);
-  Answer control(Client& client, const Request& request);
+  static bool writes(const ModelRequest& request);
+  Answer control(Client& client, const ModelRequest& request);
   Answer exec(Client& client);
-  std::string apply(const Request& request);
+  std::string apply(const ModelRequest& request);
   std::string increment(const std::string& key);
   const std::string* find(const std::string& key);
   Watched watch(const std::string& key);

@@ -19,13 +19,11 @@ class Admit : public ::testing::Test {
     routing_.covered = true;
   }
 
-  Action action(const syntropy::Request& request) { return admit(request, client_, node_).action; }
-  RefusalCode refusal(const syntropy::Request& request) {
-    return admit(request, client_, node_).refusal;
-  }
+  Action action(const Request& request) { return admit(request, client_, node_).action; }
+  RefusalCode refusal(const Request& request) { return admit(request, client_, node_).refusal; }
 
-  syntropy::Request read_{.flags = kReadOnly, .all_flags = kReadOnly};
-  syntropy::Request write_{
+  Request read_{.flags = kReadOnly, .all_flags = kReadOnly};
+  Request write_{
       .flags = kWrite, .all_flags = kWrite, .writes = true, .may_write = true, .needs_room = true};
   Client client_;
   Routing routing_;
