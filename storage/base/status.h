@@ -37,6 +37,7 @@ class [[nodiscard]] Status {
                     ? nullptr
                     : std::make_shared<Detail>(Detail{code, std::move(message)})) {}
 
+  static Status ok_status() { return {}; }
   static Status not_found(std::string m) { return {StatusCode::kNotFound, std::move(m)}; }
   static Status invalid_argument(std::string m) {
     return {StatusCode::kInvalidArgument, std::move(m)};

@@ -9,7 +9,8 @@ import subprocess
 from harness.case import E2ETest, main
 from harness.server import free_port, wait_until
 
-DEBIAN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "config", "redis-7.0.conf")
+DEBIAN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "server", "config",
+                      "redis-7.0.conf")
 
 
 def read(path):

@@ -31,7 +31,7 @@ SOURCE = "void g() {\n  keep(x, y);\n}\nvoid f() {\n    keep(x, y);\n}\n"
 
 
 def texts(pattern):
-    for path in glob.glob(os.path.join(TOP, "tests", "*", pattern)):
+    for path in glob.glob(os.path.join(TOP, "tests", "**", pattern), recursive=True):
         with open(path, encoding="utf-8") as file:
             yield file.read()
 
