@@ -104,6 +104,16 @@ TEST_F(LostDataTest, PrimaryWithAnEmptyDiskIsToldHowFarItsShardsClocksHaveCome) 
   EXPECT_LT(cluster.node(0).lost_clock(), first + hlc_stamp(90'000, 0));
 }
 
+TEST_F(LostDataTest, AClockOfItsShardThatIsHeardDuringTheLossCounts) {
+  const HlcStamp reached = hlc_stamp(1'700'000'000'000, 3);
+  cluster.kill(0);
+  cluster.restart_empty(0);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(0).has_lost_data(); }));
+  cluster.set_clock(3, reached);
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(0).has_lost_data(); }));
+  EXPECT_GT(cluster.node(0).lost_clock(), reached);
+}
+
 // No offset shows that the disk is old if the log has begun a lineage since.
 TEST_F(LostDataTest, PrimaryWithAnOldDiskIsToldHowFarItsOwnClockHadCome) {
   MembershipState old = cluster.stored(0);
