@@ -1,5 +1,5 @@
 # For 'promtool test rules'. tests/e2e/dashboard_browser_test.py runs it.
-rule_files: [../../docs/monitoring/alerts.yml]
+rule_files: [../../../../docs/monitoring/alerts.yml]
 evaluation_interval: 10s
 tests:
 - name: a failover wakes nobody, a lasting outage does
