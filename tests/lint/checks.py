@@ -52,9 +52,9 @@ MAY_INCLUDE = {
     "rpc/": (BASE, "merkle/", *MEMBERSHIP, "rpc/"),
     "server/": (),  # all is in its layers
     **layers(SERVER, BELOW_SERVER),
-    "server/system/": (BASE, "rpc/", "server/system/"),
+    "server/system/": (BASE, "rpc/tls_context.h", "server/system/"),
     **layers(PROTOCOL[:-1], (BASE,)),
-    "server/protocol/client/": (BASE, "rpc/", "server/system/", *PROTOCOL),
+    "server/protocol/client/": (BASE, "server/system/", *PROTOCOL),
     "server/services/lua/": (BASE, *PROTOCOL[:-1], "server/services/lua/"),
     "server/node/": (*PRODUCT, "server/public/"),
     "server/public/": ("syntropy/", "storage/base/status.h"),
