@@ -166,7 +166,6 @@ std::optional<Session::Wait> Dispatcher::forward(Session& session, const Request
 }
 
 bool Dispatcher::login_must_wait(Client& client, const Request& request) const {
-  if ((request.all_flags & kNoAuth) == 0) return false;
   // A client that may do everything has no reason to guess.
   if (client.authenticated && !client.login_failed && restricted_user(server_, client) == nullptr) {
     return false;
@@ -179,17 +178,22 @@ bool Dispatcher::login_must_wait(Client& client, const Request& request) const {
                                            server_.clock.monotonic_us() / 1000);
 }
 
-bool Dispatcher::needs_worker(const Client& client, const Request& request,
-                              const Turn& turn) const {
+inline bool Dispatcher::needs_worker(const Client& client, const Request& request,
+                                     const Turn& turn) const {
   if (request.is_exec()) return (request.all_flags & kAsksLoop) != 0;
   if ((request.flags & kWorker) == 0) return false;
   return request.spec->is_light == nullptr || turn.tick.holds_lock() ||
          !request.spec->is_light(request.args, client, server_);
 }
 
-Session::Wait Dispatcher::run_admitted(Session& session, const Request& request, Turn& turn) {
+// Compiled into its one caller, which saves every request a call.
+[[gnu::always_inline]] inline Session::Wait Dispatcher::run_admitted(Session& session,
+                                                                     const Request& request,
+                                                                     Turn& turn) {
   Client& client = session.client();
-  if (login_must_wait(client, request)) return Wait::kLogin;
+  if ((request.all_flags & kNoAuth) != 0 && login_must_wait(client, request)) {
+    return Wait::kLogin;
+  }
   if (needs_worker(client, request, turn)) return session.await_worker(request.args);
   std::optional<Answer> answer;
   if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);

@@ -100,8 +100,10 @@ Request resolve(const ServerContext& server, const Client& client,
   request.all_flags = request.flags | (request.is_exec() ? transaction.flags : 0);
   // Nothing else is done for a client that will be refused.
   if (!client.authenticated) return request;
-  request.denial = check_access(server, client, *request.spec, args);
-  if (request.denial) return request;
+  if (const User* const user = restricted_user(server, client)) {
+    request.denial = check_access(*user, *request.spec, args);
+    if (request.denial) return request;
+  }
 
   request.writes = request.may_write = (request.all_flags & kWrite) != 0;
   request.needs_room = (request.all_flags & kDenyOom) != 0;

@@ -14,6 +14,7 @@
 namespace syntropy {
 
 /// `args` must not be empty. The result points into them, and into the client's transaction.
+/// Not for a command that a script calls.
 Request resolve(const ServerContext& server, const Client& client,
                 std::span<const std::string_view> args, Turn& turn);
 

@@ -8,6 +8,16 @@
 #include "server/services/clients/waiters.h"
 
 namespace syntropy {
+namespace {
+
+// CLIENT REPLY OFF or SKIP: of what stands behind `mark`, only the pushes are sent.
+// Not inlined, so that other requests save no registers for it.
+[[gnu::noinline]] void withhold_reply(Client& client, std::string* output, size_t mark) {
+  output->replace(mark, std::string::npos, std::exchange(client.pushes, {}));
+  if (client.reply_mode == Client::ReplyMode::kSkipThis) client.reply_mode = Client::ReplyMode::kOn;
+}
+
+}  // namespace
 
 Session::Session(std::shared_ptr<Client> client, const RequestLimits& limits)
     : client_(std::move(client)), pipeline_(limits) {
@@ -82,9 +92,7 @@ void end_request(Client& client, std::string* output, size_t mark) {
   // Each goes for one command, or for one transaction.
   if (client.asking != 0 && !client.transaction.is_queueing()) --client.asking;
   if (client.caching != 0 && !client.transaction.is_queueing()) --client.caching;
-  if (!is_silent(client)) return;
-  output->replace(mark, std::string::npos, std::exchange(client.pushes, {}));
-  if (client.reply_mode == Client::ReplyMode::kSkipThis) client.reply_mode = Client::ReplyMode::kOn;
+  if (is_silent(client)) withhold_reply(client, output, mark);
 }
 
 void fail_dependents(std::vector<Turn::Dependent> dependents, std::string_view error, bool undone) {

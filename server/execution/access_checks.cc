@@ -108,15 +108,10 @@ Denial check_access(const User& user, const CommandSpec& spec,
   return denial;
 }
 
-const User* restricted_user(const ServerContext& server, const Client& client) {
-  if (!client.user) return nullptr;
-  if (const uint64_t generation = server.access->generation();
-      generation != client.user_generation) {
-    client.user_generation = generation;
-    const UserPtr user = server.access->find(client.user->name());
-    client.user = user ? user : std::make_shared<User>(client.user->name());
-  }
-  return client.user->allows_everything() ? nullptr : client.user.get();
+void refresh_user(const ServerContext& server, const Client& client) {
+  client.user_generation = server.access->generation();
+  const UserPtr user = server.access->find(client.user->name());
+  client.user = user ? user : std::make_shared<User>(client.user->name());
 }
 
 Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,

@@ -25,8 +25,15 @@ Denial check_access(const User& user, const CommandSpec& spec,
 Denial check_access(const ServerContext& server, const Client& client, const CommandSpec& spec,
                     std::span<const std::string_view> args, bool reads_any_key = false);
 
-/// The client's user as it is now; null if it may do everything.
-const User* restricted_user(const ServerContext& server, const Client& client);
+/// Looks the client's user up again. A user that was deleted has no rights.
+void refresh_user(const ServerContext& server, const Client& client);
+
+/// The client's user as it is now; null if it may do everything. Every request asks.
+inline const User* restricted_user(const ServerContext& server, const Client& client) {
+  if (!client.user) return nullptr;
+  if (client.user_generation != server.access->generation()) refresh_user(server, client);
+  return client.user->allows_everything() ? nullptr : client.user.get();
+}
 
 /// Redis' error for a denial. `command` is its full_name().
 std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path);

@@ -105,7 +105,9 @@ bool is_routed(const Request& request, const Client& client) {
   return !request.keys.empty() || request.may_write;
 }
 
-Admission admit(const Request& request, const Client& client, const NodeState& node) {
+// Every request passes here, so the checks are compiled into it.
+[[gnu::flatten]] Admission admit(const Request& request, const Client& client,
+                                 const NodeState& node) {
   if (const RefusalCode refusal = check_client(request, client); refusal != RefusalCode::kNone) {
     return {Action::kRefuse, refusal};
   }
