@@ -33,8 +33,6 @@ namespace syntropy {
 
 /// Requests that go to one node, one behind the other, of whose replies one counts.
 struct ProxyPart {
-  static constexpr uint16_t kEveryPrimary = UINT16_MAX;
-
   /// Says who can choose the text of an error (reply_matcher.h).
   enum class Kind : uint8_t {
     kPlain,

@@ -60,29 +60,6 @@ ServerStats::ServerStats(size_t threads, size_t commands)
   }
 }
 
-ServerStats::WorkerSlot ServerStats::borrow_worker_slot() {
-  std::lock_guard lock(worker_mutex_);
-  if (idle_worker_slots_.empty()) {
-    worker_slots_.push_back(std::make_unique<ThreadStats>(command_count_));
-    idle_worker_slots_.push_back(worker_slots_.back().get());
-  }
-  ThreadStats* const slot = idle_worker_slots_.back();
-  idle_worker_slots_.pop_back();
-  return {*this, slot};
-}
-
-void ServerStats::give_back(ThreadStats* slot) {
-  std::lock_guard lock(worker_mutex_);
-  idle_worker_slots_.push_back(slot);
-}
-
-template <class Visit>
-void ServerStats::for_each_slot(Visit visit) const {
-  for (const auto& slot : slots_) visit(*slot);
-  std::lock_guard lock(worker_mutex_);
-  for (const auto& slot : worker_slots_) visit(*slot);
-}
-
 ServerStats::CommandSlot& ServerStats::command_slot(ThreadStats& slot, size_t command) {
   assert(command < command_count_);
   CommandSlot* found = slot.commands_[command].load(std::memory_order_relaxed);
@@ -169,33 +146,33 @@ uint64_t ServerStats::memory_peak(uint64_t allocated_now) const {
 
 ServerStats::Totals ServerStats::sum_counters() const {
   Totals sums{};
-  for_each_slot([&](const ThreadStats& slot) {
-    for (size_t s = 0; s < kStatCount; ++s) sums[s] += slot.counters_[s].value();
-  });
+  for (const auto& thread : slots_) {
+    for (size_t s = 0; s < kStatCount; ++s) sums[s] += thread->counters_[s].value();
+  }
   return sums;
 }
 
 ServerStats::CommandTotals ServerStats::sum_command(size_t command) const {
   CommandTotals sum;
-  for_each_slot([&](const ThreadStats& thread) {
-    const CommandSlot* slot = thread.commands_[command].load(std::memory_order_acquire);
-    if (slot == nullptr) return;
+  for (const auto& thread : slots_) {
+    const CommandSlot* slot = thread->commands_[command].load(std::memory_order_acquire);
+    if (slot == nullptr) continue;
     sum.calls += slot->calls.value();
     sum.nanos += slot->nanos.value();
     sum.rejected += slot->rejected.value();
     sum.failed += slot->failed.value();
-  });
+  }
   return sum;
 }
 
 std::vector<uint64_t> ServerStats::sum_buckets(size_t command) const {
   std::vector<uint64_t> sums;
-  for_each_slot([&](const ThreadStats& thread) {
-    const CommandSlot* slot = thread.commands_[command].load(std::memory_order_acquire);
-    if (slot == nullptr) return;
+  for (const auto& thread : slots_) {
+    const CommandSlot* slot = thread->commands_[command].load(std::memory_order_acquire);
+    if (slot == nullptr) continue;
     sums.resize(LatencyHistogram::kBuckets);
     slot->histogram.add_to(&sums);
-  });
+  }
   return sums;
 }
 
@@ -230,16 +207,16 @@ LatencyCounts ServerStats::latency(size_t command) const {
 
 std::vector<SlotTotals> ServerStats::sum_slots() const {
   std::vector<SlotTotals> sums;
-  for_each_slot([&](const ThreadStats& thread) {
-    const SlotTable* table = thread.slots_.load(std::memory_order_acquire);
-    if (table == nullptr) return;
+  for (const auto& thread : slots_) {
+    const SlotTable* table = thread->slots_.load(std::memory_order_acquire);
+    if (table == nullptr) continue;
     sums.resize(kSlotCount);
     for (size_t slot = 0; slot < kSlotCount; ++slot) {
       sums[slot].nanos += (*table)[slot].nanos.value();
       sums[slot].bytes_in += (*table)[slot].bytes_in.value();
       sums[slot].bytes_out += (*table)[slot].bytes_out.value();
     }
-  });
+  }
   return sums;
 }
 
@@ -256,10 +233,10 @@ std::vector<SlotTotals> ServerStats::slots() const {
 
 std::map<std::string, uint64_t, std::less<>> ServerStats::errors() const {
   std::map<std::string, uint64_t, std::less<>> sums;
-  for_each_slot([&](ThreadStats& slot) {
-    std::lock_guard lock(slot.errors_mutex_);
-    for (const auto& [prefix, count] : slot.errors_) sums[prefix] += count;
-  });
+  for (const auto& thread : slots_) {
+    std::lock_guard lock(thread->errors_mutex_);
+    for (const auto& [prefix, count] : thread->errors_) sums[prefix] += count;
+  }
   return sums;
 }
 
@@ -276,10 +253,10 @@ void ServerStats::reset(uint64_t expired_keys) {
   for (size_t c = 0; c < command_count_; ++c) {
     command_baselines_[c] = {sum_command(c), sum_buckets(c)};
   }
-  for_each_slot([](ThreadStats& slot) {
-    std::lock_guard errors_lock(slot.errors_mutex_);
-    slot.errors_.clear();
-  });
+  for (const auto& thread : slots_) {
+    std::lock_guard errors_lock(thread->errors_mutex_);
+    thread->errors_.clear();
+  }
   // Rates count from the next sample on.
   sample_count_ = 0;
 }

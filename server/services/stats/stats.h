@@ -114,20 +114,6 @@ class ServerStats {
     std::map<std::string, uint64_t, std::less<>> errors_;
   };
 
-  /// Lends a slot to a worker thread for as long as the handle lives.
-  class WorkerSlot {
-   public:
-    WorkerSlot(ServerStats& stats, ThreadStats* slot) : stats_(stats), slot_(slot) {}
-    ~WorkerSlot() { stats_.give_back(slot_); }
-    WorkerSlot(const WorkerSlot&) = delete;
-    WorkerSlot& operator=(const WorkerSlot&) = delete;
-    ThreadStats& operator*() const { return *slot_; }
-
-   private:
-    ServerStats& stats_;
-    ThreadStats* const slot_;
-  };
-
   /// `threads`: the number of slots; `commands`: command_count().
   ServerStats(size_t threads, size_t commands);
   ServerStats(const ServerStats&) = delete;
@@ -136,8 +122,6 @@ class ServerStats {
   // --- counting, by the slot's thread ------------------------------------------------------------
 
   ThreadStats& slot(size_t thread) { return *slots_[thread]; }
-  /// For threads without a slot of their own; as many at a time as there are such threads.
-  WorkerSlot borrow_worker_slot();
   /// `command` is the command_index() of the command (of the subcommand, where there is one).
   /// `elapsed` is ignored for a rejected one.
   void record_command(ThreadStats& slot, size_t command, std::chrono::nanoseconds elapsed,
@@ -201,10 +185,6 @@ class ServerStats {
   static constexpr size_t kSamples = 16;
 
   CommandSlot& command_slot(ThreadStats& slot, size_t command);
-  void give_back(ThreadStats* slot);
-  // Calls `visit` with every slot, those of workers included.
-  template <class Visit>
-  void for_each_slot(Visit visit) const;
   Totals sum_counters() const;
   CommandTotals sum_command(size_t command) const;
   /// Empty when no thread has called the command.
@@ -214,9 +194,6 @@ class ServerStats {
   const size_t command_count_;
   const uint64_t startup_bytes_;
   std::vector<std::unique_ptr<ThreadStats>> slots_;  // never changed after construction
-  mutable std::mutex worker_mutex_;                  // guards the two lists
-  std::vector<std::unique_ptr<ThreadStats>> worker_slots_;
-  std::vector<ThreadStats*> idle_worker_slots_;
   std::atomic<bool> latency_tracking_{true};
   mutable std::atomic<uint64_t> memory_peak_{0};
 

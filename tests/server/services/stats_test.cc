@@ -113,20 +113,6 @@ TEST(ServerStatsTest, MemoryPeakNeverFalls) {
   EXPECT_EQ(stats.memory_peak(200), 200u);
 }
 
-TEST(ServerStatsTest, WorkersBorrowSlotsOfTheirOwn) {
-  ServerStats stats(1, 8);
-  {
-    auto first = stats.borrow_worker_slot();
-    auto second = stats.borrow_worker_slot();
-    EXPECT_NE(&*first, &*second);
-    stats.record_command(*first, kSet, microseconds(1), Outcome::kOk);
-    stats.record_command(*second, kSet, microseconds(1), Outcome::kOk);
-  }
-  auto again = stats.borrow_worker_slot();
-  stats.record_command(*again, kSet, microseconds(1), Outcome::kOk);
-  EXPECT_EQ(stats.command(kSet).calls, 3u);
-}
-
 TEST(ServerStatsTest, ReadersAndResetsMayRunWhileThreadsCount) {
   constexpr uint64_t kCalls = 20'000;
   ServerStats stats(2, 8);
