@@ -87,14 +87,8 @@ void reply_migration(ReplyWriter& reply, const SlotMigration& migration) {
       {"rounds", migration.rounds},
   };
   reply.map(std::size(texts) + std::size(numbers));
-  for (const auto& [name, text] : texts) {
-    reply.bulk(name);
-    reply.bulk(text);
-  }
-  for (const auto& [name, number] : numbers) {
-    reply.bulk(name);
-    reply.integer(static_cast<int64_t>(number));
-  }
+  for (const auto& [name, text] : texts) reply.field(name, text);
+  for (const auto& [name, number] : numbers) reply.field(name, number);
 }
 
 }  // namespace

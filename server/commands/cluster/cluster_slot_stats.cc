@@ -72,10 +72,8 @@ std::optional<std::vector<SlotStats>> gather(Call& call, const SlotRanges& asked
 
 void reply_slot_rate(Call& call, uint16_t slot) {
   const SlotRates::Rate rate = call.server.health->slot_rates().rate(slot);
-  call.reply.bulk("network-bytes-per-hour");
-  call.reply.integer(static_cast<int64_t>(rate.bytes_per_s * 3600));
-  call.reply.bulk("observed-seconds");
-  call.reply.integer(static_cast<int64_t>(rate.observed_s));
+  call.reply.field("network-bytes-per-hour", static_cast<int64_t>(rate.bytes_per_s * 3600));
+  call.reply.field("observed-seconds", static_cast<int64_t>(rate.observed_s));
 }
 
 void reply_stats(Call& call, const std::vector<SlotStats>& all, bool recent = false) {
@@ -92,8 +90,7 @@ void reply_stats(Call& call, const std::vector<SlotStats>& all, bool recent = fa
         (rates ? 2 : 0));
     for (const Metric& metric : kMetrics) {
       if (!told(metric)) continue;
-      call.reply.bulk(metric.name);
-      call.reply.integer(static_cast<int64_t>(metric.value(stats)));
+      call.reply.field(metric.name, metric.value(stats));
     }
     if (rates) reply_slot_rate(call, stats.slot);
   }

@@ -229,8 +229,7 @@ void cluster_getkeysinslot_command(Call& call) {
     return keys.size() < wanted;
   };
   if (wanted != 0 && !visit_keys(call, static_cast<uint16_t>(*slot), collect)) return;
-  call.reply.array(keys.size());
-  for (const std::string& key : keys) call.reply.bulk(key);
+  call.reply.bulk_array(keys);
 }
 
 }  // namespace syntropy

@@ -156,8 +156,7 @@ std::string_view reason_of(const ClusterView& view) {
 void reply_hostname(const AddressFact& address, ReplyWriter& reply) {
   reply.map(address.hostname.empty() ? 0 : 1);
   if (address.hostname.empty()) return;
-  reply.bulk("hostname");
-  reply.bulk(address.hostname);
+  reply.field("hostname", address.hostname);
 }
 
 void reply_slots_node(const ClusterView::Member& member, ReplyWriter& reply) {
@@ -176,24 +175,16 @@ std::string_view shard_health(const ClusterView::Member& member) {
 void reply_shard_node(const ClusterView::Member& member, ReplyWriter& reply) {
   const bool named = !member.address.hostname.empty();
   reply.map(named ? 8 : 7);
-  reply.bulk("id");
-  reply.bulk(member.id.hex());
-  reply.bulk("port");
-  reply.integer(member.address.port);
-  reply.bulk("ip");
-  reply.bulk(member.address.host);
-  reply.bulk("endpoint");
-  reply.bulk(member.address.host);
+  reply.field("id", member.id.hex());
+  reply.field("port", member.address.port);
+  reply.field("ip", member.address.host);
+  reply.field("endpoint", member.address.host);
   if (named) {
-    reply.bulk("hostname");
-    reply.bulk(member.address.hostname);
+    reply.field("hostname", member.address.hostname);
   }
-  reply.bulk("role");
-  reply.bulk(member.primary ? "replica" : "master");
-  reply.bulk("replication-offset");
-  reply.integer(static_cast<int64_t>(member.offset));
-  reply.bulk("health");
-  reply.bulk(shard_health(member));
+  reply.field("role", member.primary ? "replica" : "master");
+  reply.field("replication-offset", member.offset);
+  reply.field("health", shard_health(member));
 }
 
 }  // namespace
@@ -367,18 +358,12 @@ void reply_links(const std::vector<LinkInfo>& links, ReplyWriter& reply) {
   for (const LinkInfo& link : links) {
     if (!ready(link)) continue;
     reply.map(6);
-    reply.bulk("direction");
-    reply.bulk(link.outbound ? "to" : "from");
-    reply.bulk("node");
-    reply.bulk(link.peer.hex());
-    reply.bulk("create-time");
-    reply.integer(static_cast<int64_t>(link.created_ms));
-    reply.bulk("events");
-    reply.bulk(link.writing ? "rw" : "r");
-    reply.bulk("send-buffer-allocated");
-    reply.integer(static_cast<int64_t>(link.send_buffer_allocated));
-    reply.bulk("send-buffer-used");
-    reply.integer(static_cast<int64_t>(link.send_buffer_used));
+    reply.field("direction", link.outbound ? "to" : "from");
+    reply.field("node", link.peer.hex());
+    reply.field("create-time", link.created_ms);
+    reply.field("events", link.writing ? "rw" : "r");
+    reply.field("send-buffer-allocated", link.send_buffer_allocated);
+    reply.field("send-buffer-used", link.send_buffer_used);
   }
 }
 

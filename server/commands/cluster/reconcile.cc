@@ -72,8 +72,7 @@ void reply_step(Call& call, const Result<ReconcileConversation::Step>& step) {
   reply.array(5);
   reply.simple_string(step->done ? "done" : "more");
   reply.integer(step->begun_anew ? 1 : 0);
-  reply.array(step->requests.size());
-  for (const std::string& request : step->requests) reply.bulk(request);
+  reply.bulk_array(step->requests);
   reply.array(2 * step->differences.size());
   for (const auto& difference : step->differences) {
     reply.bulk(name_of(difference.kind));
@@ -95,10 +94,7 @@ void reply_step(Call& call, const Result<ReconcileConversation::Step>& step) {
       {"passes", summary.passes},
   }};
   reply.array(2 * figures.size());
-  for (const auto& [name, figure] : figures) {
-    reply.bulk(name);
-    reply.integer(static_cast<int64_t>(figure));
-  }
+  for (const auto& [name, figure] : figures) reply.field(name, figure);
 }
 
 void reconcile_answer_command(Call& call) {
@@ -156,8 +152,7 @@ void reconcile_verify_command(Call& call) {
   call.reply.integer(static_cast<int64_t>(verdict->rows));
   call.reply.array(verdict->wrong_slots.size());
   for (const uint16_t slot : verdict->wrong_slots) call.reply.integer(slot);
-  call.reply.array(verdict->rotten.size());
-  for (const std::string& row_key : verdict->rotten) call.reply.bulk(row_key);
+  call.reply.bulk_array(verdict->rotten);
   call.reply.array(verdict->lost.size());
   for (const uint64_t position : verdict->lost) {
     call.reply.integer(static_cast<int64_t>(position));
@@ -168,8 +163,7 @@ void reconcile_verify_command(Call& call) {
     call.reply.integer(leaf.level);
     call.reply.integer(static_cast<int64_t>(leaf.index));
   }
-  call.reply.array(broken.size());
-  for (const std::string& row_key : broken) call.reply.bulk(row_key);
+  call.reply.bulk_array(broken);
 }
 
 // RECONCILE VALUES request [more-of-it ...]: a request may be longer than one argument can be.

@@ -124,10 +124,7 @@ Fields sentinel_fields(const Member& node) {
 
 void reply_fields(ReplyWriter& reply, const Fields& fields) {
   reply.map(fields.size());
-  for (const auto& [name, value] : fields) {
-    reply.bulk(name);
-    reply.bulk(value);
-  }
+  for (const auto& [name, value] : fields) reply.field(name, value);
 }
 
 void reply_all(ReplyWriter& reply, const std::vector<Fields>& all) {

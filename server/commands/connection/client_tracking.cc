@@ -153,8 +153,7 @@ void client_trackinginfo_command(Call& call) {
   call.reply.bulk("redirect");
   client_getredir_command(call);
   call.reply.bulk("prefixes");
-  call.reply.array(options.prefixes.size());
-  for (const std::string& prefix : options.prefixes) call.reply.bulk(prefix);
+  call.reply.bulk_array(options.prefixes);
 }
 
 }  // namespace syntropy

@@ -85,18 +85,12 @@ bool follows_another(const Call& call) {
 void reply_hello(Call& call) {
   ReplyWriter& reply = call.reply;
   reply.map(7);
-  reply.bulk("server");
-  reply.bulk("redis");
-  reply.bulk("version");
-  reply.bulk(kRedisVersion);
-  reply.bulk("proto");
-  reply.integer(call.client.protocol);
-  reply.bulk("id");
-  reply.integer(static_cast<int64_t>(call.client.id));
-  reply.bulk("mode");
-  reply.bulk(call.server.cluster == nullptr ? "standalone" : "cluster");
-  reply.bulk("role");
-  reply.bulk(follows_another(call) ? "replica" : "master");
+  reply.field("server", "redis");
+  reply.field("version", kRedisVersion);
+  reply.field("proto", call.client.protocol);
+  reply.field("id", call.client.id);
+  reply.field("mode", call.server.cluster == nullptr ? "standalone" : "cluster");
+  reply.field("role", follows_another(call) ? "replica" : "master");
   reply.bulk("modules");
   reply.array(0);
 }

@@ -129,16 +129,14 @@ void channels_command(Call& call) {
     std::erase_if(channels,
                   [&](const std::string& name) { return !glob_match(call.args[2], name); });
   }
-  call.reply.array(channels.size());
-  for (const std::string& name : channels) call.reply.bulk(name);
+  call.reply.bulk_array(channels);
 }
 
 template <Listening kind>
 void numsub_command(Call& call) {
   call.reply.array(2 * (call.argc() - 2));
   for (const std::string_view name : call.args.subspan(2)) {
-    call.reply.bulk(name);
-    call.reply.integer(static_cast<int64_t>(call.server.pubsub.listeners(kind, name)));
+    call.reply.field(name, call.server.pubsub.listeners(kind, name));
   }
 }
 

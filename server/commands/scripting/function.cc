@@ -104,25 +104,15 @@ void restore_command(Call& call) {
   if (change_libraries(call, join)) call.reply.ok();
 }
 
-void reply_pair(ReplyWriter& reply, std::string_view name, std::string_view text) {
-  reply.bulk(name);
-  reply.bulk(text);
-}
-
-void reply_pair(ReplyWriter& reply, std::string_view name, uint64_t number) {
-  reply.bulk(name);
-  reply.integer(static_cast<int64_t>(number));
-}
-
 void reply_library(ReplyWriter& reply, const Library& library, bool with_code) {
   reply.map(with_code ? 4 : 3);
-  reply_pair(reply, "library_name", library.name);
-  reply_pair(reply, "engine", "LUA");
+  reply.field("library_name", library.name);
+  reply.field("engine", "LUA");
   reply.bulk("functions");
   reply.array(library.functions.size());
   for (const Library::Function& function : library.functions) {
     reply.map(3);
-    reply_pair(reply, "name", function.name);
+    reply.field("name", function.name);
     reply.bulk("description");
     if (function.description) {
       reply.bulk(*function.description);
@@ -135,7 +125,7 @@ void reply_library(ReplyWriter& reply, const Library& library, bool with_code) {
       if ((function.flags & flag) != 0) reply.simple_string(name);
     }
   }
-  if (with_code) reply_pair(reply, "library_code", library.code);
+  if (with_code) reply.field("library_code", library.code);
 }
 
 // Each option may be given once.
@@ -176,11 +166,10 @@ void stats_command(Call& call) {
   reply.bulk("running_script");
   if (running && running->is_function) {
     reply.map(3);
-    reply_pair(reply, "name", running->name);
+    reply.field("name", running->name);
     reply.bulk("command");
-    reply.array(running->command.size());
-    for (const std::string& argument : running->command) reply.bulk(argument);
-    reply_pair(reply, "duration_ms", (now_us - running->since_us) / 1000);
+    reply.bulk_array(running->command);
+    reply.field("duration_ms", (now_us - running->since_us) / 1000);
   } else {
     reply.null();
   }
@@ -189,8 +178,8 @@ void stats_command(Call& call) {
   reply.map(1);
   reply.bulk("LUA");
   reply.map(2);
-  reply_pair(reply, "libraries_count", all->libraries().size());
-  reply_pair(reply, "functions_count", all->function_count());
+  reply.field("libraries_count", all->libraries().size());
+  reply.field("functions_count", all->function_count());
 }
 
 constexpr std::string_view kSince = "7.0.0";

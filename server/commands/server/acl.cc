@@ -97,12 +97,9 @@ void acl_genpass_command(Call& call) {
 }
 
 void reply_selector(ReplyWriter& reply, const Selector& selector) {
-  reply.bulk("commands");
-  reply.bulk(selector.commands_text());
-  reply.bulk("keys");
-  reply.bulk(selector.keys_text());
-  reply.bulk("channels");
-  reply.bulk(selector.channels_text());
+  reply.field("commands", selector.commands_text());
+  reply.field("keys", selector.keys_text());
+  reply.field("channels", selector.channels_text());
 }
 
 void acl_getuser_command(Call& call) {
@@ -113,8 +110,7 @@ void acl_getuser_command(Call& call) {
   call.reply.set(user->flags().size());
   for (const std::string_view flag : user->flags()) call.reply.bulk(flag);
   call.reply.bulk("passwords");
-  call.reply.array(user->password_hashes().size());
-  for (const std::string& hash : user->password_hashes()) call.reply.bulk(hash);
+  call.reply.bulk_array(user->password_hashes());
   reply_selector(call.reply, user->selectors().front());
   call.reply.bulk("selectors");
   call.reply.array(user->selectors().size() - 1);
@@ -150,16 +146,15 @@ void acl_log_command(Call& call) {
   call.reply.array(entries.size());
   for (const DenialLog::Entry& entry : entries) {
     call.reply.map(7);
-    call.reply.bulk("count");
-    call.reply.integer(static_cast<int64_t>(entry.count));
-    for (const auto text : std::initializer_list<std::string_view>{
-             "reason", reason_name(entry.reason), "context", entry.context, "object", entry.object,
-             "username", entry.user, "age-seconds"})
-      call.reply.bulk(text);
+    call.reply.field("count", entry.count);
+    call.reply.field("reason", reason_name(entry.reason));
+    call.reply.field("context", entry.context);
+    call.reply.field("object", entry.object);
+    call.reply.field("username", entry.user);
+    call.reply.bulk("age-seconds");
     call.reply.double_value(static_cast<double>(std::max(call.now_ms, entry.at_ms) - entry.at_ms) /
                             1000);
-    call.reply.bulk("client-info");
-    call.reply.bulk(entry.client);
+    call.reply.field("client-info", entry.client);
   }
 }
 

@@ -130,8 +130,7 @@ void list_command(Call& call) {
     list(*spec);
     for (const CommandSpec& subcommand : spec->subcommands) list(subcommand);
   }
-  call.reply.array(names.size());
-  for (const std::string_view name : names) call.reply.bulk(name);
+  call.reply.bulk_array(names);
 }
 
 // --- GETKEYS
@@ -167,7 +166,7 @@ void get_keys(Call& call, bool with_flags) {
   for (const RequestedKey& key : keys) {
     if (with_flags) call.reply.array(2);
     call.reply.bulk(key.name);
-    if (with_flags) reply_key_flags(call.reply, key.flags);
+    if (with_flags) reply_word_set(call.reply, key.flags);
   }
 }
 

@@ -11,11 +11,6 @@
 namespace syntropy {
 namespace {
 
-void reply_text(ReplyWriter& reply, std::string_view name, std::string_view text) {
-  reply.bulk(name);
-  reply.bulk(text);
-}
-
 void reply_arguments(ReplyWriter& reply, const std::vector<SyntaxArgument>& arguments,
                      int key_specs);
 
@@ -24,13 +19,12 @@ void reply_argument(ReplyWriter& reply, const SyntaxArgument& argument, int key_
   const bool has_flags = argument.optional || argument.multiple || argument.multiple_token;
   const bool has_arguments = !argument.arguments.empty();
   reply.map(size_t{2} + is_key + !argument.token.empty() + has_flags + has_arguments);
-  reply_text(reply, "name", argument.name);
-  reply_text(reply, "type", argument_type_name(argument.type));
+  reply.field("name", argument.name);
+  reply.field("type", argument_type_name(argument.type));
   if (is_key) {
-    reply.bulk("key_spec_index");
-    reply.integer(std::min(argument.key_spec, key_specs - 1));
+    reply.field("key_spec_index", std::min(argument.key_spec, key_specs - 1));
   }
-  if (!argument.token.empty()) reply_text(reply, "token", argument.token);
+  if (!argument.token.empty()) reply.field("token", argument.token);
   if (has_flags) {
     reply.bulk("flags");
     reply.set(size_t{argument.optional} + argument.multiple + argument.multiple_token);
@@ -54,8 +48,8 @@ void reply_deprecation(ReplyWriter& reply, const CommandSpec& spec) {
   reply.bulk("doc_flags");
   reply.set(1);
   reply.simple_string("deprecated");
-  reply_text(reply, "deprecated_since", spec.deprecated_since);
-  reply_text(reply, "replaced_by", spec.replaced_by);
+  reply.field("deprecated_since", spec.deprecated_since);
+  reply.field("replaced_by", spec.replaced_by);
 }
 
 // The name of an argument gives its type. Only "increment" has two: see INCRBY and INCRBYFLOAT.
@@ -78,10 +72,10 @@ void reply_command_docs(ReplyWriter& reply, const CommandSpec& spec) {
 
   reply.bulk(full_name(spec));
   reply.map(size_t{4} + (deprecated ? 3 : 0) + has_arguments + has_subcommands);
-  reply_text(reply, "summary", spec.summary);
-  reply_text(reply, "since", spec.since);
-  reply_text(reply, "group", spec.group);
-  reply_text(reply, "complexity", spec.complexity);
+  reply.field("summary", spec.summary);
+  reply.field("since", spec.since);
+  reply.field("group", spec.group);
+  reply.field("complexity", spec.complexity);
   if (deprecated) reply_deprecation(reply, spec);
   if (has_arguments) {
     reply.bulk("arguments");

@@ -43,61 +43,47 @@ void reply_flags(ReplyWriter& reply, uint32_t flags) {
   }
 }
 
-void reply_categories(ReplyWriter& reply, std::string_view categories) {
-  reply.set(count_words(categories));
-  for_each_word(categories, [&](std::string_view category) { reply.simple_string(category); });
-}
-
 void reply_tips(ReplyWriter& reply, std::string_view tips) {
   reply.set(count_words(tips));
   for_each_word(tips, [&](std::string_view tip) { reply.bulk(tip); });
 }
 
-void reply_number(ReplyWriter& reply, std::string_view name, int value) {
-  reply.bulk(name);
-  reply.integer(value);
-}
-
 void reply_key_spec(ReplyWriter& reply, const KeySpecPart& part, std::string_view notes) {
   reply.map(notes.empty() ? 3 : 4);
   if (!notes.empty()) {
-    reply.bulk("notes");
-    reply.bulk(notes);
+    reply.field("notes", notes);
   }
   reply.bulk("flags");
-  reply_key_flags(reply, part.flags);
+  reply_word_set(reply, part.flags);
   reply.bulk("begin_search");
   reply.map(2);
-  reply.bulk("type");
-  reply.bulk(part.of_streams ? "keyword" : "index");
+  reply.field("type", part.of_streams ? "keyword" : "index");
   reply.bulk("spec");
   reply.map(part.of_streams ? 2 : 1);
   if (part.of_streams) {
-    reply.bulk("keyword");
-    reply.bulk("STREAMS");
+    reply.field("keyword", "STREAMS");
   }
-  reply_number(reply, part.of_streams ? "startfrom" : "index", part.index);
+  reply.field(part.of_streams ? "startfrom" : "index", part.index);
   reply.bulk("find_keys");
   reply.map(2);
-  reply.bulk("type");
-  reply.bulk(part.counted ? "keynum" : "range");
+  reply.field("type", part.counted ? "keynum" : "range");
   reply.bulk("spec");
   reply.map(3);
   if (part.counted) {
-    reply_number(reply, "keynumidx", 0);
-    reply_number(reply, "firstkey", 1);
-    return reply_number(reply, "keystep", part.step);
+    reply.field("keynumidx", 0);
+    reply.field("firstkey", 1);
+    return reply.field("keystep", part.step);
   }
-  reply_number(reply, "lastkey", part.last);
-  reply_number(reply, "keystep", part.step);
-  reply_number(reply, "limit", part.of_streams ? 2 : 0);
+  reply.field("lastkey", part.last);
+  reply.field("keystep", part.step);
+  reply.field("limit", part.of_streams ? 2 : 0);
 }
 
 }  // namespace
 
-void reply_key_flags(ReplyWriter& reply, std::string_view flags) {
-  reply.set(count_words(flags));
-  for_each_word(flags, [&](std::string_view flag) { reply.simple_string(flag); });
+void reply_word_set(ReplyWriter& reply, std::string_view words) {
+  reply.set(count_words(words));
+  for_each_word(words, [&](std::string_view word) { reply.simple_string(word); });
 }
 
 void reply_command_info(ReplyWriter& reply, const CommandSpec& spec) {
@@ -108,7 +94,7 @@ void reply_command_info(ReplyWriter& reply, const CommandSpec& spec) {
   reply.integer(spec.keys.first);
   reply.integer(spec.keys.last);
   reply.integer(spec.keys.step);
-  reply_categories(reply, spec.categories);
+  reply_word_set(reply, spec.categories);
   reply_tips(reply, spec.tips);
   const std::vector<KeySpecPart> parts = key_spec_parts(spec.keys);
   reply.set(parts.size());

@@ -16,7 +16,7 @@ void reply_command_info(ReplyWriter& reply, const CommandSpec& spec);
 /// COMMAND DOCS' pair of the full name and the map of the documentation.
 void reply_command_docs(ReplyWriter& reply, const CommandSpec& spec);
 
-/// A key's flags, blank-separated, as COMMAND GETKEYSANDFLAGS shows them, as a set.
-void reply_key_flags(ReplyWriter& reply, std::string_view flags);
+/// Blank-separated words as a set of simple strings: a key's flags, or a command's categories.
+void reply_word_set(ReplyWriter& reply, std::string_view words);
 
 }  // namespace syntropy

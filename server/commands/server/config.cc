@@ -42,10 +42,7 @@ void config_get_command(Call& call) {
   std::vector<ConfigStore::Pair> pairs = call.server.config.get(patterns);
   put_followed(call, patterns, &pairs);
   call.reply.map(pairs.size());
-  for (const auto& [name, value] : pairs) {
-    call.reply.bulk(name);
-    call.reply.bulk(value);
-  }
+  for (const auto& [name, value] : pairs) call.reply.field(name, value);
 }
 
 /// OK, or the failure as an error reply.

@@ -90,8 +90,7 @@ void debug_protocol(Call& call) {
   if (is("push")) {
     if (!reply.is_resp3()) return reply.error("ERR RESP2 is not supported by this command");
     reply.push(2);
-    reply.bulk("server-cpu-usage");
-    reply.integer(42);
+    reply.field("server-cpu-usage", 42);
     return reply.bulk("Some real reply following the push reply");
   }
   if (is("array")) {

@@ -76,8 +76,7 @@ bool reply_histogram(Call& call, const CommandSpec& spec) {
   const std::vector<LatencyCounts::Point> points = counts.cumulative();
   call.reply.bulk(full_name(spec));
   call.reply.map(2);
-  call.reply.bulk("calls");
-  call.reply.integer(static_cast<int64_t>(counts.total));
+  call.reply.field("calls", counts.total);
   call.reply.bulk("histogram_usec");
   call.reply.map(points.size());
   for (const LatencyCounts::Point& point : points) {

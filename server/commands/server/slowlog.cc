@@ -32,8 +32,7 @@ void slowlog_get_command(Call& call) {
     call.reply.integer(static_cast<int64_t>(entry.id));
     call.reply.integer(static_cast<int64_t>(entry.unix_time_s));
     call.reply.integer(static_cast<int64_t>(entry.micros));
-    call.reply.array(entry.args.size());
-    for (const std::string& arg : entry.args) call.reply.bulk(arg);
+    call.reply.bulk_array(entry.args);
     call.reply.bulk(entry.client_address);
     call.reply.bulk(entry.client_name);
   }

@@ -32,6 +32,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
+#include "server/protocol/resp/request_writer.h"
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/types/collection_reader.h"
@@ -109,16 +110,12 @@ Status send_field_expiry(const ServerContext& server, const StoreDump::ExpiringF
     const std::optional<uint16_t> db = tick.logical_database(hash.physical_db);
     if (!db) return;
     std::string commands;
-    ReplyWriter out(&commands, 2);
-    const auto add = [&](std::initializer_list<std::string_view> words) {
-      out.array(words.size());
-      for (const std::string_view word : words) out.bulk(word);
-    };
-    add({"SELECT", std::to_string(*db)});
+    append_request(&commands, {"SELECT", std::to_string(*db)});
     CollectionReader(tick, *db, hash.key, RowKind::kHash)
         .for_each([&](std::string_view name, const RowView& field) {
           if (field.expires_at_ms != 0)
-            add({"HPEXPIREAT", hash.key, std::to_string(field.expires_at_ms), "FIELDS", "1", name});
+            append_request(&commands, {"HPEXPIREAT", hash.key, std::to_string(field.expires_at_ms),
+                                       "FIELDS", "1", name});
         });
     server.feed->send_between_commits(commands);
   });

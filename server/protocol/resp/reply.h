@@ -17,6 +17,7 @@
 #include <cassert>
 #include <charconv>
 #include <cmath>
+#include <concepts>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -94,6 +95,22 @@ class ReplyWriter {
   void set(size_t n) { number_line(resp3_ ? '~' : '*', static_cast<int64_t>(n)); }
   /// A message out of band; in RESP2 an array (as for Pub/Sub).
   void push(size_t n) { number_line(resp3_ ? '>' : '*', static_cast<int64_t>(n)); }
+
+  /// A pair of a map, or of an array that alternates names and values.
+  void field(std::string_view name, std::string_view text) {
+    bulk(name);
+    bulk(text);
+  }
+  void field(std::string_view name, std::integral auto number) {
+    bulk(name);
+    integer(static_cast<int64_t>(number));
+  }
+  /// A whole array: its header, and a bulk for each of the texts.
+  template <class Texts>
+  void bulk_array(const Texts& texts) {
+    array(texts.size());
+    for (const std::string_view text : texts) bulk(text);
+  }
 
   /// Puts an array's header in front of what was appended since `mark`, for elements whose number
   /// is known only afterwards. Moves those bytes once.
