@@ -21,8 +21,7 @@ Cluster* cluster_of(Call& call) {
 std::optional<uint16_t> slot_argument(Call& call, std::string_view text, std::string_view error) {
   const std::optional<int64_t> slot = parse_int64(text);
   if (slot && *slot >= 0 && *slot < kSlotCount) return static_cast<uint16_t>(*slot);
-  call.reply.error(error);
-  return std::nullopt;
+  return refuse(call, error);
 }
 
 std::optional<SlotRange> slot_range_argument(Call& call, std::string_view first,
@@ -32,9 +31,8 @@ std::optional<SlotRange> slot_range_argument(Call& call, std::string_view first,
   const std::optional<uint16_t> to = slot_argument(call, last);
   if (!to) return std::nullopt;
   if (*from <= *to) return SlotRange{*from, *to};
-  call.reply.error("ERR start slot number " + std::to_string(*from) +
-                   " is greater than end slot number " + std::to_string(*to));
-  return std::nullopt;
+  return refuse(call, "ERR start slot number " + std::to_string(*from) +
+                          " is greater than end slot number " + std::to_string(*to));
 }
 
 bool add_slots_once(Call& call, SlotRange range, SlotRanges* slots) {
@@ -49,8 +47,6 @@ bool add_slots_once(Call& call, SlotRange range, SlotRanges* slots) {
 }
 
 bool holds_keys(const Call& call) { return call.server.keyspace.key_count(0) != 0; }
-
-std::string error_text(const Status& status) { return "ERR " + std::string(status.message()); }
 
 NodeId known_node(const Membership& membership, std::string_view id) {
   const Result<NodeId> node = NodeId::parse(id);
@@ -87,7 +83,7 @@ void cluster_secret_command(Call& call) {
     return call.reply.error("ERR This instance has cluster support disabled");
   const Result<std::string> secret =
       call.server.cluster_secret(call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt);
-  if (!secret.ok()) return call.reply.error("ERR " + std::string(secret.status().message()));
+  if (!secret.ok()) return call.reply.error(error_text(secret.status()));
   if (call.argc() == 3) return call.reply.ok();
   call.reply.bulk(*secret);
 }

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "server/cluster/cluster.h"
+#include "server/commands/common/arguments.h"
 #include "server/execution/command.h"
 
 namespace syntropy {
@@ -34,9 +35,6 @@ bool add_slots_once(Call& call, SlotRange range, SlotRanges* slots);
 /// Keys that this node holds; the exact number doesn't matter to those who ask.
 bool holds_keys(const Call& call);
 
-/// The error text of a Status that the handler has no text of its own for.
-std::string error_text(const Status& status);
-
 /// Changes the membership on the loop. `change(Membership&, TimeMs now)` returns the error to
 /// reply, empty for OK; nothing is settled after an error.
 template <class Change>
@@ -46,11 +44,10 @@ void change_membership(Call& call, Change change) {
   const std::string error = cluster->call([&change](Cluster& on_loop) {
     std::string refused = change(on_loop.membership(), on_loop.now());
     const Status stored = on_loop.commit_membership();
-    if (refused.empty() && !stored.ok()) refused = error_text(stored);
+    if (refused.empty()) refused = error_text(stored);
     return refused;
   });
-  if (error.empty()) return call.reply.ok();
-  call.reply.error(error);
+  reply_ok_or_error(call, error);
 }
 
 /// The node that an argument names; no node when it isn't an id of a known one.

@@ -33,17 +33,13 @@ std::optional<std::vector<Wanted>> parse_moves(Call& call) {
     }
     if (wanted.slots.empty() || i + 1 >= call.argc() ||
         !equals_ignoring_case(call.args[i], "node")) {
-      reply_syntax_error(call);
-      return std::nullopt;
+      return refuse(call, kSyntaxError);
     }
     wanted.node = call.args[i + 1];
     i += 2;
     moves.push_back(std::move(wanted));
   }
-  if (moves.empty() || i < call.argc()) {
-    reply_syntax_error(call);
-    return std::nullopt;
-  }
+  if (moves.empty() || i < call.argc()) return refuse(call, kSyntaxError);
   return moves;
 }
 
@@ -109,8 +105,7 @@ void cluster_migrateslots_command(Call& call) {
     on_loop.obey_membership();
     return std::string();
   });
-  if (error.empty()) return call.reply.ok();
-  call.reply.error(error);
+  reply_ok_or_error(call, error);
 }
 
 void cluster_getslotmigrations_command(Call& call) {

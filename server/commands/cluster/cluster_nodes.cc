@@ -45,7 +45,7 @@ std::string start_failover(Membership& membership, FailoverMode mode, TimeMs now
   if (started.is(StatusCode::kUnavailable)) {
     return "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE";
   }
-  return started.ok() ? std::string() : error_text(started);
+  return error_text(started);
 }
 
 }  // namespace
@@ -72,9 +72,8 @@ void cluster_meet_command(Call& call) {
                             std::string(call.args[3]));
   }
   change_membership(call, [&](Membership& membership, TimeMs now) -> std::string {
-    const Status met =
-        membership.meet(*ip, static_cast<uint16_t>(bus_port), now, static_cast<uint16_t>(*port));
-    return met.ok() ? std::string() : error_text(met);
+    return error_text(
+        membership.meet(*ip, static_cast<uint16_t>(bus_port), now, static_cast<uint16_t>(*port)));
   });
 }
 
@@ -90,8 +89,7 @@ void cluster_forget_command(Call& call) {
     }
     if (node == membership.self()) return "ERR I tried hard but I can't forget myself...";
     if (node == membership.primary()) return "ERR Can't forget my master!";
-    const Status forgotten = membership.forget(node, now);
-    return forgotten.ok() ? std::string() : error_text(forgotten);
+    return error_text(membership.forget(node, now));
   });
 }
 
@@ -106,8 +104,7 @@ void cluster_replicate_command(Call& call) {
     if (!membership.primary() && (keys || !membership.epochs().slots.empty())) {
       return "ERR To set a master the node must be empty and without assigned slots.";
     }
-    const Status replicates = membership.replicate(node, now);
-    return replicates.ok() ? std::string() : error_text(replicates);
+    return error_text(membership.replicate(node, now));
   });
 }
 
@@ -142,11 +139,9 @@ void cluster_reset_command(Call& call) {
     if (keys && !on_loop.membership().primary()) {
       return "ERR CLUSTER RESET can't be called with master nodes containing keys";
     }
-    const Status reset = on_loop.reset(hard);
-    return reset.ok() ? std::string() : error_text(reset);
+    return error_text(on_loop.reset(hard));
   });
-  if (error.empty()) return call.reply.ok();
-  call.reply.error(error);
+  reply_ok_or_error(call, error);
 }
 
 void cluster_saveconfig_command(Call& call) {
@@ -173,8 +168,7 @@ void cluster_set_config_epoch_command(Call& call) {
       return "ERR Node config epoch is already non-zero";
     }
     if (*epoch == 0) return {};  // it is 0
-    const Status set = membership.set_config_epoch(static_cast<uint64_t>(*epoch), now);
-    return set.ok() ? std::string() : error_text(set);
+    return error_text(membership.set_config_epoch(static_cast<uint64_t>(*epoch), now));
   });
 }
 

@@ -102,7 +102,7 @@ void cluster_bumpepoch_command(Call& call) {
     if (const Status stored = on_loop.commit_membership(); !stored.ok()) raised = stored;
     return std::pair(raised, on_loop.membership().epochs().config_epoch);
   });
-  if (!bumped.ok()) return call.reply.error("ERR " + std::string(bumped.status().message()));
+  if (!bumped.ok()) return call.reply.error(error_text(bumped.status()));
   call.reply.simple_string((*bumped ? "BUMPED " : "STILL ") + std::to_string(epoch));
 }
 

@@ -121,8 +121,7 @@ std::optional<Order> parse_order(Call& call) {
     return equals_ignoring_case(m.name, call.args[3]) && (counts_slots(call) || !m.counted);
   });
   if (metric == std::end(kMetrics)) {
-    call.reply.error("ERR Unrecognized sort metric for ORDERBY.");
-    return std::nullopt;
+    return refuse(call, "ERR Unrecognized sort metric for ORDERBY.");
   }
   order.metric = metric;
   int limits = 0;
@@ -133,8 +132,8 @@ std::optional<Order> parse_order(Call& call) {
       const std::optional<int64_t> limit = int64_argument(call, ++i);
       if (!limit) return std::nullopt;
       if (*limit < 1 || *limit > kSlotCount) {
-        call.reply.error("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).");
-        return std::nullopt;
+        return refuse(call,
+                      "ERR Limit has to lie in between 1 and 16384 (maximum number of slots).");
       }
       order.limit = *limit;
       ++limits;
@@ -142,12 +141,10 @@ std::optional<Order> parse_order(Call& call) {
       order.descending = equals_ignoring_case(word, "desc");
       ++directions;
     } else {
-      reply_syntax_error(call);
-      return std::nullopt;
+      return refuse(call, kSyntaxError);
     }
     if (limits > 1 || directions > 1) {
-      call.reply.error("ERR Multiple filters of the same type are disallowed.");
-      return std::nullopt;
+      return refuse(call, "ERR Multiple filters of the same type are disallowed.");
     }
   }
   return order;

@@ -60,8 +60,7 @@ void add_slots(Call& call, const SlotRanges& slots) {
     if (membership.primary()) {
       return "ERR A replica can't own slots: send CLUSTER ADDSLOTS to a primary";
     }
-    const Status added = membership.add_slots(slots, now);
-    return added.ok() ? std::string() : error_text(added);
+    return error_text(membership.add_slots(slots, now));
   });
 }
 
@@ -70,8 +69,7 @@ void del_slots(Call& call, const SlotRanges& slots) {
     if (const auto unowned = membership.slots().first_with_owner(slots, false)) {
       return "ERR Slot " + std::to_string(*unowned) + " is already unassigned";
     }
-    const Status deleted = membership.del_slots(slots, now);
-    return deleted.ok() ? std::string() : error_text(deleted);
+    return error_text(membership.del_slots(slots, now));
   });
 }
 
@@ -101,8 +99,7 @@ std::string set_migrating(Membership& membership, uint16_t slot, std::string_vie
   const NodeId to = known_node(membership, id);
   if (!to) return stranger(id);
   if (is_replica(membership, to)) return std::string(kNotAPrimary);
-  const Status set = membership.set_slot_migrating(slot, to, now);
-  return set.ok() ? std::string() : error_text(set);
+  return error_text(membership.set_slot_migrating(slot, to, now));
 }
 
 std::string set_importing(Membership& membership, uint16_t slot, std::string_view id, TimeMs now) {
@@ -112,8 +109,7 @@ std::string set_importing(Membership& membership, uint16_t slot, std::string_vie
   const NodeId from = known_node(membership, id);
   if (!from) return stranger(id);
   if (is_replica(membership, from)) return std::string(kNotAPrimary);
-  const Status set = membership.set_slot_importing(slot, from, now);
-  return set.ok() ? std::string() : error_text(set);
+  return error_text(membership.set_slot_importing(slot, from, now));
 }
 
 std::string set_owner(Membership& membership, uint16_t slot, std::string_view id, bool holds_keys,
@@ -126,8 +122,7 @@ std::string set_owner(Membership& membership, uint16_t slot, std::string_view id
     return "ERR Can't assign hashslot " + std::to_string(slot) +
            " to a different node while I still hold keys for this hash slot.";
   }
-  const Status set = membership.set_slot_owner(slot, node, now);
-  return set.ok() ? std::string() : error_text(set);
+  return error_text(membership.set_slot_owner(slot, node, now));
 }
 
 }  // namespace

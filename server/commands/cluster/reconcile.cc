@@ -43,8 +43,7 @@ std::optional<SlotRange> parse_range(Call& call, std::string_view first, std::st
   const std::optional<int64_t> from = parse_int64(first);
   const std::optional<int64_t> to = parse_int64(last);
   if (!from || !to || *from < 0 || *to < *from || *to >= int64_t{kSlotCount}) {
-    call.reply.error("ERR Invalid or out of range slot");
-    return std::nullopt;
+    return refuse(call, "ERR Invalid or out of range slot");
   }
   return SlotRange{static_cast<uint16_t>(*from), static_cast<uint16_t>(*to)};
 }

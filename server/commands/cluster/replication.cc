@@ -202,7 +202,7 @@ void wait_command(Call& call) {
 
 void follow_nobody(Call& call, Follower& follower) {
   const Result<bool> whole = follower.stop();
-  if (!whole.ok()) return call.reply.error("ERR " + std::string(whole.status().message()));
+  if (!whole.ok()) return call.reply.error(error_text(whole.status()));
   if (*whole) return call.reply.ok();
   uint64_t keys = 0;
   for (uint32_t db = 0; db < call.server.keyspace.databases(); ++db) {
@@ -233,8 +233,7 @@ void replicaof_command(Call& call) {
   if (followed.is(StatusCode::kAlreadyExists)) {
     return call.reply.simple_string("OK " + std::string(followed.message()));
   }
-  if (!followed.ok()) return call.reply.error("ERR " + std::string(followed.message()));
-  call.reply.ok();
+  reply_ok_or_error(call, error_text(followed));
 }
 
 // --- INFO ----------------------------------------------------------------------------------------

@@ -107,6 +107,14 @@ bool set_flag(std::string_view word,
   return named != flags.end();
 }
 
+std::string error_text(const Status& status) {
+  return status.ok() ? std::string() : "ERR " + std::string(status.message());
+}
+
+void reply_ok_or_error(Call& call, std::string_view error) {
+  error.empty() ? call.reply.ok() : call.reply.error(error);
+}
+
 void reply_syntax_error(Call& call) { call.reply.error(kSyntaxError); }
 
 void reply_wrong_arity(Call& call) {
@@ -118,10 +126,7 @@ void reply_wrong_arity(Call& call) {
 std::optional<uint64_t> parse_expiry(Call& call, std::string_view text, TimeUnit unit,
                                      TimeBase base) {
   const std::optional<int64_t> number = parse_int64(text);
-  if (!number) {
-    call.reply.error(kNotInteger);
-    return std::nullopt;
-  }
+  if (!number) return refuse(call, kNotInteger);
   int64_t unix_ms = 0;
   if (*number <= 0 || !to_unix_ms(*number, unit, base, call.now_ms, &unix_ms)) {
     reply_bad_expiry(call);
@@ -133,10 +138,7 @@ std::optional<uint64_t> parse_expiry(Call& call, std::string_view text, TimeUnit
 std::optional<uint64_t> parse_expire_time(Call& call, std::string_view text, TimeUnit unit,
                                           TimeBase base) {
   const std::optional<int64_t> number = parse_int64(text);
-  if (!number) {
-    call.reply.error(kNotInteger);
-    return std::nullopt;
-  }
+  if (!number) return refuse(call, kNotInteger);
   int64_t unix_ms = 0;
   if (!to_unix_ms(*number, unit, base, call.now_ms, &unix_ms)) {
     reply_bad_expiry(call);
@@ -228,8 +230,7 @@ std::optional<uint64_t> parse_bit_offset(Call& call, std::string_view text, unsi
   const int64_t scale = scaled ? static_cast<int64_t>(width) : 1;
   if (offset < 0 || __builtin_mul_overflow(offset, scale, &offset) ||
       !string_size_allowed(call, static_cast<uint64_t>(offset) / 8 + 1)) {
-    call.reply.error(kBadBitOffset);
-    return std::nullopt;
+    return refuse(call, kBadBitOffset);
   }
   return static_cast<uint64_t>(offset);
 }

@@ -50,6 +50,10 @@ inline std::nullopt_t refuse(Call& call, std::string_view error) {
 inline void reply_count(Call& call, uint64_t count) {
   call.reply.integer(static_cast<int64_t>(count));
 }
+/// "ERR " and the message of a failure; empty if the status is ok.
+std::string error_text(const Status& status);
+/// Replies with the error, or with OK if `error` is empty.
+void reply_ok_or_error(Call& call, std::string_view error);
 void reply_syntax_error(Call& call);
 /// "ERR wrong number of arguments for '...' command".
 void reply_wrong_arity(Call& call);

@@ -36,10 +36,7 @@ std::optional<std::vector<NamedValue>> draw_elements(Call& call, const Collectio
     bytes += one.name.size() + (with_values ? one.value.size() : 0);
     return bytes <= kMaxRepeatedBytes;
   });
-  if (bytes > kMaxRepeatedBytes) {
-    call.reply.error("ERR value is out of range");
-    return std::nullopt;
-  }
+  if (bytes > kMaxRepeatedBytes) return refuse(call, "ERR value is out of range");
   SeededRandom copying(seed);
   std::vector<NamedValue> chosen;
   elements.draw(count, copying, [&](const NamedValue& one) {
@@ -54,8 +51,7 @@ std::optional<std::vector<NamedValue>> draw_elements(Call& call, const Collectio
 std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind) {
   std::optional<CollectionReader> elements(std::in_place, call.tick, call.db(), key, kind);
   if (!elements->is_other_type()) return elements;
-  call.reply.error(kWrongType);
-  return std::nullopt;
+  return refuse(call, kWrongType);
 }
 
 bool check_kind(Call& call, std::string_view key, RowKind kind) {
@@ -158,15 +154,11 @@ std::optional<int64_t> random_count(Call& call, size_t index) {
   const std::optional<int64_t> count = int64_argument(call, index);
   if (!count) return std::nullopt;
   if (*count == std::numeric_limits<int64_t>::min()) {
-    call.reply.error(
-        "ERR value is out of range, value must between -9223372036854775807 and "
-        "9223372036854775807");
-    return std::nullopt;
+    return refuse(call,
+                  "ERR value is out of range, value must between -9223372036854775807 and "
+                  "9223372036854775807");
   }
-  if (*count < -kMostRepeated) {
-    call.reply.error("ERR value is out of range");
-    return std::nullopt;
-  }
+  if (*count < -kMostRepeated) return refuse(call, "ERR value is out of range");
   return count;
 }
 

@@ -23,11 +23,7 @@ bool is_printable_word(std::string_view text) {
 void client_id_command(Call& call) { call.reply.integer(static_cast<int64_t>(call.client.id)); }
 
 void client_getname_command(Call& call) {
-  std::string name;
-  {
-    std::lock_guard lock(call.client.shared.mutex);
-    name = call.client.shared.name;
-  }
+  const std::string name = call.client.shared.copy_name();
   if (name.empty()) return call.reply.null();
   call.reply.bulk(name);
 }

@@ -114,8 +114,7 @@ std::optional<ClientType> client_type_argument(Call& call, std::string_view name
     return ClientType::kReplica;
   }
   if (equals_ignoring_case(name, "pubsub")) return ClientType::kPubSub;
-  call.reply.error(fmt::format("ERR Unknown client type '{}'", name));
-  return std::nullopt;
+  return refuse(call, fmt::format("ERR Unknown client type '{}'", name));
 }
 
 void client_info_command(Call& call) {

@@ -21,7 +21,7 @@ void client_node_login_command(Call& call) {
   const Result<NodeLogin::Step> step =
       login->answer(cluster->gate().routing()->self, call.client.id, call.args[2],
                     call.argc() > 3 ? call.args[3] : std::string_view());
-  if (!step.ok()) return call.reply.error("ERR " + std::string(step.status().message()));
+  if (!step.ok()) return call.reply.error(error_text(step.status()));
   if (step->known) {
     call.client.authenticated = true;
     call.client.user.reset();
@@ -42,8 +42,7 @@ void client_script_user_command(Call& call) {
   const Result<User> user = nobody.with(split_words(call.args[3].substr(0, User::kMostBytes + 1)),
                                         call.server.access->catalog());
   limit = std::make_shared<User>(user.ok() ? *user : nobody);
-  if (user.ok()) return call.reply.ok();
-  call.reply.error("ERR " + std::string(user.status().message()));
+  reply_ok_or_error(call, error_text(user.status()));
 }
 
 }  // namespace syntropy

@@ -1,6 +1,7 @@
 // EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT.
 #include <cassert>
 
+#include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/commands/scripting/script_run.h"
@@ -26,9 +27,8 @@ std::optional<size_t> key_count(Call& call, std::string_view not_integer = kNotI
   const std::optional<int64_t> count = int64_argument(call, 2, not_integer);
   if (!count) return std::nullopt;
   if (*count >= 0 && static_cast<size_t>(*count) <= call.argc() - 3) return *count;
-  call.reply.error(*count < 0 ? "ERR Number of keys can't be negative"
-                              : "ERR Number of keys can't be greater than number of args");
-  return std::nullopt;
+  return refuse(call, *count < 0 ? "ERR Number of keys can't be negative"
+                                 : "ERR Number of keys can't be greater than number of args");
 }
 
 void eval_command(Call& call) {

@@ -20,7 +20,7 @@ namespace syntropy {
 namespace {
 
 void reply_acl_change(Call& call, const Status& changed) {
-  if (!changed.ok()) return call.reply.error(fmt::format("ERR {}", changed.message()));
+  if (!changed.ok()) return call.reply.error(error_text(changed));
   close_revoked_clients(call.server, &call.client);
   call.reply.ok();
 }

@@ -45,12 +45,6 @@ void config_get_command(Call& call) {
   for (const auto& [name, value] : pairs) call.reply.field(name, value);
 }
 
-/// OK, or the failure as an error reply.
-void reply_status(Call& call, const Status& status) {
-  if (status.ok()) return call.reply.ok();
-  call.reply.error("ERR " + std::string(status.message()));
-}
-
 void config_set_command(Call& call) {
   if (call.argc() % 2 != 0) return reply_syntax_error(call);
   std::vector<ConfigStore::Pair> pairs;
@@ -63,11 +57,11 @@ void config_set_command(Call& call) {
                        std::ranges::any_of(pairs, [](const auto& pair) {
                          return glob_match("tls-*", pair.first, /*nocase=*/true);
                        });
-  reply_status(call, reloads ? call.server.reload_certificates() : set);
+  reply_ok_or_error(call, error_text(reloads ? call.server.reload_certificates() : set));
 }
 
 void config_rewrite_command(Call& call) {
-  reply_status(call, call.server.access->rewrite_config());
+  reply_ok_or_error(call, error_text(call.server.access->rewrite_config()));
 }
 
 void config_resetstat_command(Call& call) {

@@ -63,7 +63,7 @@ void debug_set_active_expire(Call& call) {
 
 void debug_reload(Call& call) {
   const Status flushed = call.server.engine.flush();
-  if (!flushed.ok()) return call.reply.error("ERR " + std::string(flushed.message()));
+  if (!flushed.ok()) return call.reply.error(error_text(flushed));
   Keyspace& keyspace = call.server.keyspace;
   const size_t capacity = keyspace.stats().row_cache.capacity;
   keyspace.set_row_cache_bytes(0);

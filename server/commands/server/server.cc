@@ -26,11 +26,7 @@ void lastsave_command(Call& call) {
   call.reply.integer(static_cast<int64_t>(call.server.snapshots.info().last_save_s));
 }
 
-void save_command(Call& call) {
-  const Status saved = call.server.snapshots.save();
-  if (saved.ok()) return call.reply.ok();
-  call.reply.error("ERR " + std::string(saved.message()));
-}
+void save_command(Call& call) { reply_ok_or_error(call, error_text(call.server.snapshots.save())); }
 
 /// SCHEDULE is for a Redis whose log is being rewritten at that moment; here it changes nothing.
 void bgsave_command(Call& call) {
@@ -39,7 +35,7 @@ void bgsave_command(Call& call) {
   }
   const Status started = call.server.snapshots.save_in_background();
   if (started.ok()) return call.reply.simple_string("Background saving started");
-  call.reply.error("ERR " + std::string(started.message()));
+  call.reply.error(error_text(started));
 }
 
 void bgrewriteaof_command(Call& call) {
@@ -52,17 +48,11 @@ void bgrewriteaof_command(Call& call) {
 void shutdown_command(Call& call) {
   bool save = false, no_save = false, now = false, force = false, abort = false;
   for (const std::string_view arg : call.args.subspan(1)) {
-    if (equals_ignoring_case(arg, "nosave")) {
-      no_save = true;
-    } else if (equals_ignoring_case(arg, "save")) {
-      save = true;
-    } else if (equals_ignoring_case(arg, "now")) {
-      now = true;
-    } else if (equals_ignoring_case(arg, "force")) {
-      force = true;
-    } else if (equals_ignoring_case(arg, "abort")) {
-      abort = true;
-    } else {
+    if (!set_flag(arg, {{"nosave", &no_save},
+                        {"save", &save},
+                        {"now", &now},
+                        {"force", &force},
+                        {"abort", &abort}})) {
       return reply_syntax_error(call);
     }
   }
