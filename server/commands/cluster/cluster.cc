@@ -59,28 +59,24 @@ bool is_replica(const Membership& membership, const NodeId& node) {
   return member && !member->role.is_primary();
 }
 
-void cluster_help_command(Call& call) {
-  if (cluster_of(call) != nullptr) help_command(call);
-}
-
 namespace {
 
-void readonly_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
-  call.client.shared.readonly.store(true, std::memory_order_relaxed);
-  call.reply.ok();
+// `handler`, or an error outside of cluster mode.
+template <CommandHandler handler>
+void in_cluster(Call& call) {
+  if (cluster_of(call) != nullptr) handler(call);
 }
 
-void readwrite_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
-  call.client.shared.readonly.store(false, std::memory_order_relaxed);
+// READONLY and READWRITE.
+template <bool readonly>
+void set_readonly_command(Call& call) {
+  call.client.shared.readonly.store(readonly, std::memory_order_relaxed);
   call.reply.ok();
 }
 
 void cluster_secret_command(Call& call) {
   if (call.argc() > 3) return reply_wrong_arity(call);
-  if (!call.server.cluster_secret)
-    return call.reply.error("ERR This instance has cluster support disabled");
+  if (!call.server.cluster_secret) return call.reply.error(kClusterDisabled);
   const Result<std::string> secret =
       call.server.cluster_secret(call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt);
   if (!secret.ok()) return call.reply.error(error_text(secret.status()));
@@ -89,7 +85,6 @@ void cluster_secret_command(Call& call) {
 }
 
 void asking_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   call.client.asking = 2;
   call.reply.ok();
 }
@@ -102,104 +97,111 @@ constexpr std::string_view kPerRange =
 constexpr std::string_view kPerNode = "O(N) where N is the total number of Cluster nodes";
 
 constexpr CommandSpec kClusterSubcommands[] = {
-    keyless_spec("addslots", -3, kChange, cluster_addslots_command, "3.0.0",
+    keyless_spec("addslots", -3, kChange, in_cluster<cluster_addslots_command>, "3.0.0",
                  "Assigns unowned slots to this node.", kPerSlot, "slot [slot ...]"),
-    keyless_spec("addslotsrange", -4, kChange, cluster_addslotsrange_command, "7.0.0",
+    keyless_spec("addslotsrange", -4, kChange, in_cluster<cluster_addslotsrange_command>, "7.0.0",
                  "Assigns ranges of unowned slots to this node.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
-    tipped(keyless_spec("bumpepoch", 2, kChange, cluster_bumpepoch_command, "3.0.0",
+    tipped(keyless_spec("bumpepoch", 2, kChange, in_cluster<cluster_bumpepoch_command>, "3.0.0",
                         "Gives this node a config epoch above all others.", "O(1)"),
            "nondeterministic_output"),
-    keyless_spec("cancelmigration", 2, kChange, cluster_cancelslotmigrations_command, "9.0.0",
-                 "As CANCELSLOTMIGRATIONS.", "O(N) where N is the number of slot migrations"),
-    keyless_spec("cancelslotmigrations", 2, kChange, cluster_cancelslotmigrations_command, "9.0.0",
+    keyless_spec("cancelmigration", 2, kChange, in_cluster<cluster_cancelslotmigrations_command>,
+                 "9.0.0", "As CANCELSLOTMIGRATIONS.",
+                 "O(N) where N is the number of slot migrations"),
+    keyless_spec("cancelslotmigrations", 2, kChange,
+                 in_cluster<cluster_cancelslotmigrations_command>, "9.0.0",
                  "Cancels outgoing slot moves that have not transferred ownership yet.",
                  "O(N) where N is the number of slot migrations"),
     tipped(keyless_spec("count-failure-reports", 3, kAdmin | kAsk,
-                        cluster_count_failure_reports_command, "3.0.0",
+                        in_cluster<cluster_count_failure_reports_command>, "3.0.0",
                         "Counts the nodes that suspect a node to be down.",
                         "O(N) where N is the number of failure reports", "node-id"),
            "nondeterministic_output"),
     keyless_spec("countkeysinslot", 3, kStale | kWorker | kAsksLoop,
-                 cluster_countkeysinslot_command, "3.0.0", "Counts this node's keys in a slot.",
-                 "O(1)", "slot"),
-    keyless_spec("delslots", -3, kChange, cluster_delslots_command, "3.0.0",
+                 in_cluster<cluster_countkeysinslot_command>, "3.0.0",
+                 "Counts this node's keys in a slot.", "O(1)", "slot"),
+    keyless_spec("delslots", -3, kChange, in_cluster<cluster_delslots_command>, "3.0.0",
                  "Marks slots as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
-    keyless_spec("delslotsrange", -4, kChange, cluster_delslotsrange_command, "7.0.0",
+    keyless_spec("delslotsrange", -4, kChange, in_cluster<cluster_delslotsrange_command>, "7.0.0",
                  "Marks slot ranges as unowned in this node's view.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
-    keyless_spec("failover", -2, kChange, cluster_failover_command, "3.0.0",
+    keyless_spec("failover", -2, kChange, in_cluster<cluster_failover_command>, "3.0.0",
                  "Promotes this replica to primary.", "O(1)", "[FORCE|TAKEOVER]"),
-    keyless_spec("flushslots", 2, kChange, cluster_flushslots_command, "3.0.0",
+    keyless_spec("flushslots", 2, kChange, in_cluster<cluster_flushslots_command>, "3.0.0",
                  "Makes this node give up all its slots.", "O(1)"),
-    keyless_spec("forget", 3, kChange, cluster_forget_command, "3.0.0",
+    keyless_spec("forget", 3, kChange, in_cluster<cluster_forget_command>, "3.0.0",
                  "Removes a node from the cluster, in all nodes' views.", "O(1)", "node-id"),
     tipped(keyless_spec("getkeysinslot", 4, kStale | kWorker | kAsksLoop,
-                        cluster_getkeysinslot_command, "3.0.0", "Lists this node's keys in a slot.",
+                        in_cluster<cluster_getkeysinslot_command>, "3.0.0",
+                        "Lists this node's keys in a slot.",
                         "O(log(N)) where N is the number of requested keys", "slot count"),
            "nondeterministic_output"),
-    keyless_spec("getslotmigrations", 2, kAdmin | kAsk, cluster_getslotmigrations_command, "9.0.0",
+    keyless_spec("getslotmigrations", 2, kAdmin | kAsk,
+                 in_cluster<cluster_getslotmigrations_command>, "9.0.0",
                  "Lists slot moves to and from this node, newest first.",
                  "O(N) where N is the number of slot migrations"),
-    keyless_spec("help", 2, kLoading | kStale | kNoRows, cluster_help_command, "5.0.0",
+    keyless_spec("help", 2, kLoading | kStale | kNoRows, in_cluster<help_command>, "5.0.0",
                  "Lists the subcommands.", "O(1)"),
-    tipped(keyless_spec("info", 2, kAsk, cluster_info_command, "3.0.0",
+    tipped(keyless_spec("info", 2, kAsk, in_cluster<cluster_info_command>, "3.0.0",
                         "Returns the cluster state and statistics as this node sees them.", "O(1)"),
            "nondeterministic_output"),
-    keyless_spec("keyslot", 3, kStale | kNoRows, cluster_keyslot_command, "3.0.0",
+    keyless_spec("keyslot", 3, kStale | kNoRows, in_cluster<cluster_keyslot_command>, "3.0.0",
                  "Returns the slot of a key.", "O(N) where N is the number of bytes in the key",
                  "key-name"),
-    tipped(keyless_spec("links", 2, kStale | kNoRows, cluster_links_command, "7.0.0",
+    tipped(keyless_spec("links", 2, kStale | kNoRows, in_cluster<cluster_links_command>, "7.0.0",
                         "Lists the connections between this node and others.", kPerNode),
            "nondeterministic_output"),
-    keyless_spec("meet", -4, kChange, cluster_meet_command, "3.0.0",
+    keyless_spec("meet", -4, kChange, in_cluster<cluster_meet_command>, "3.0.0",
                  "Introduces a node to this one, and so to its cluster.", "O(1)",
                  "ip port [cluster-bus-port]"),
-    keyless_spec("migrateslots", -7, kChange, cluster_migrateslots_command, "9.0.0",
+    keyless_spec("migrateslots", -7, kChange, in_cluster<cluster_migrateslots_command>, "9.0.0",
                  "Moves slots and their keys from this node to another primary.", kPerRange,
                  "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id"),
-    keyless_spec("myid", 2, kAsk, cluster_myid_command, "3.0.0", "Returns this node's id.", "O(1)"),
-    keyless_spec("myshardid", 2, kAsk, cluster_myshardid_command, "7.2.0",
+    keyless_spec("myid", 2, kAsk, in_cluster<cluster_myid_command>, "3.0.0",
+                 "Returns this node's id.", "O(1)"),
+    keyless_spec("myshardid", 2, kAsk, in_cluster<cluster_myshardid_command>, "7.2.0",
                  "Returns the id of this node's shard.", "O(1)"),
-    tipped(keyless_spec("nodes", 2, kAsk, cluster_nodes_command, "3.0.0",
+    tipped(keyless_spec("nodes", 2, kAsk, in_cluster<cluster_nodes_command>, "3.0.0",
                         "Lists the nodes of the cluster, one per line.", kPerNode),
            "nondeterministic_output"),
-    tipped(keyless_spec("replicas", 3, kAdmin | kAsk, cluster_replicas_command, "5.0.0",
+    tipped(keyless_spec("replicas", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "5.0.0",
                         "Describes the replicas of a primary in the form of CLUSTER NODES.", "O(1)",
                         "node-id"),
            "nondeterministic_output"),
-    keyless_spec("replicate", 3, kChange, cluster_replicate_command, "3.0.0",
+    keyless_spec("replicate", 3, kChange, in_cluster<cluster_replicate_command>, "3.0.0",
                  "Makes this node a replica of a primary.", "O(1)", "node-id"),
     keyless_spec("reset", -2, kAdmin | kNoScript | kStale | kWorker | kAsksLoop | kNoRows,
-                 cluster_reset_command, "3.0.0", "Makes this node leave its cluster.",
+                 in_cluster<cluster_reset_command>, "3.0.0", "Makes this node leave its cluster.",
                  "O(N) where N is the number of known nodes", "[HARD|SOFT]"),
-    keyless_spec("saveconfig", 2, kChange, cluster_saveconfig_command, "3.0.0",
+    keyless_spec("saveconfig", 2, kChange, in_cluster<cluster_saveconfig_command>, "3.0.0",
                  "Saves this node's cluster state.", "O(1)"),
     keyless_spec(
         "secret", -2, kChange, cluster_secret_command, "7.0.0",
         "Returns the stored secret of the cluster, or sets it on a node that knows no others.",
         "O(1)", "[secret]"),
-    keyless_spec("set-config-epoch", 3, kChange, cluster_set_config_epoch_command, "3.0.0",
-                 "Sets the config epoch of a node that knows no others.", "O(1)", "config-epoch"),
-    keyless_spec("setslot", -4, kChange, cluster_setslot_command, "3.0.0",
+    keyless_spec("set-config-epoch", 3, kChange, in_cluster<cluster_set_config_epoch_command>,
+                 "3.0.0", "Sets the config epoch of a node that knows no others.", "O(1)",
+                 "config-epoch"),
+    keyless_spec("setslot", -4, kChange, in_cluster<cluster_setslot_command>, "3.0.0",
                  "Sets the migration state or the owner of a slot.", "O(1)",
                  "slot <IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE>"),
-    tipped(keyless_spec("shards", 2, kStale | kWorker | kAsksLoop | kNoRows, cluster_shards_command,
-                        "7.0.0", "Describes the shards: their slots and nodes.", kPerNode),
+    tipped(keyless_spec("shards", 2, kStale | kWorker | kAsksLoop | kNoRows,
+                        in_cluster<cluster_shards_command>, "7.0.0",
+                        "Describes the shards: their slots and nodes.", kPerNode),
            "nondeterministic_output"),
-    deprecated(
-        tipped(keyless_spec("slaves", 3, kAdmin | kAsk, cluster_replicas_command, "3.0.0",
-                            "Describes the replicas of a primary in the form of CLUSTER NODES.",
-                            "O(1)", "node-id"),
-               "nondeterministic_output"),
-        "5.0.0", "`CLUSTER REPLICAS`"),
+    deprecated(tipped(keyless_spec(
+                          "slaves", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "3.0.0",
+                          "Describes the replicas of a primary in the form of CLUSTER NODES.",
+                          "O(1)", "node-id"),
+                      "nondeterministic_output"),
+               "5.0.0", "`CLUSTER REPLICAS`"),
     keyless_spec(
-        "slot-stats", -4, kStale | kWorker | kAsksLoop, cluster_slot_stats_command, "8.0.0",
-        "Returns size and usage statistics for this shard's slots.",
+        "slot-stats", -4, kStale | kWorker | kAsksLoop, in_cluster<cluster_slot_stats_command>,
+        "8.0.0", "Returns size and usage statistics for this shard's slots.",
         "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
         "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
     deprecated(
-        tipped(keyless_spec("slots", 2, kAsk, cluster_slots_command, "3.0.0",
+        tipped(keyless_spec("slots", 2, kAsk, in_cluster<cluster_slots_command>, "3.0.0",
                             "Lists ranges of slots with the nodes that serve them.", kPerNode),
                "nondeterministic_output"),
         "7.0.0", "`CLUSTER SHARDS`"),
@@ -209,7 +211,7 @@ constexpr CommandSpec kClusterSpecs[] = {
     {.name = "asking",
      .arity = 1,
      .flags = kFast | kNoRows,
-     .handler = asking_command,
+     .handler = in_cluster<asking_command>,
      .since = "3.0.0",
      .summary = "Lets the next command use a slot that this node is importing.",
      .complexity = "O(1)",
@@ -218,7 +220,7 @@ constexpr CommandSpec kClusterSpecs[] = {
     {.name = "readonly",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
-     .handler = readonly_command,
+     .handler = in_cluster<set_readonly_command<true>>,
      .since = "3.0.0",
      .summary = "Lets this connection read possibly stale data from a replica.",
      .complexity = "O(1)",
@@ -226,7 +228,7 @@ constexpr CommandSpec kClusterSpecs[] = {
     {.name = "readwrite",
      .arity = 1,
      .flags = kLoading | kStale | kFast | kNoRows,
-     .handler = readwrite_command,
+     .handler = in_cluster<set_readonly_command<false>>,
      .since = "3.0.0",
      .summary = "Takes READONLY back.",
      .complexity = "O(1)",

@@ -13,6 +13,7 @@
 #include "server/cluster/cluster.h"
 #include "server/commands/common/arguments.h"
 #include "server/execution/command.h"
+#include "server/execution/context.h"
 
 namespace syntropy {
 
@@ -39,9 +40,7 @@ bool holds_keys(const Call& call);
 /// reply, empty for OK; nothing is settled after an error.
 template <class Change>
 void change_membership(Call& call, Change change) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  const std::string error = cluster->call([&change](Cluster& on_loop) {
+  const std::string error = call.server.cluster->call([&change](Cluster& on_loop) {
     std::string refused = change(on_loop.membership(), on_loop.now());
     const Status stored = on_loop.commit_membership();
     if (refused.empty()) refused = error_text(stored);
@@ -54,8 +53,7 @@ void change_membership(Call& call, Change change) {
 NodeId known_node(const Membership& membership, std::string_view id);
 bool is_replica(const Membership& membership, const NodeId& node);
 
-// Handlers.
-void cluster_help_command(Call& call);
+// Handlers. The table calls them only in cluster mode, so `call.server.cluster` is not null.
 // cluster_report.cc: what this node sees
 void cluster_bumpepoch_command(Call& call);
 void cluster_count_failure_reports_command(Call& call);

@@ -90,11 +90,9 @@ void reply_migration(ReplyWriter& reply, const SlotMigration& migration) {
 }  // namespace
 
 void cluster_migrateslots_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
   const std::optional<std::vector<Wanted>> moves = parse_moves(call);
   if (!moves) return;
-  const std::string error = cluster->call([&moves](Cluster& on_loop) {
+  const std::string error = call.server.cluster->call([&moves](Cluster& on_loop) {
     for (const Wanted& wanted : *moves) {
       std::string refused = objection(on_loop, wanted);
       if (!refused.empty()) return refused;
@@ -109,10 +107,8 @@ void cluster_migrateslots_command(Call& call) {
 }
 
 void cluster_getslotmigrations_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
   const auto migrations =
-      cluster->call([](Cluster& on_loop) { return on_loop.mover().migrations(); });
+      call.server.cluster->call([](Cluster& on_loop) { return on_loop.mover().migrations(); });
   call.reply.array(migrations.size());
   for (auto at = migrations.rbegin(); at != migrations.rend(); ++at) {
     reply_migration(call.reply, *at);
@@ -120,9 +116,7 @@ void cluster_getslotmigrations_command(Call& call) {
 }
 
 void cluster_cancelslotmigrations_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  const size_t ended = cluster->call([](Cluster& on_loop) {
+  const size_t ended = call.server.cluster->call([](Cluster& on_loop) {
     const size_t canceled = on_loop.mover().cancel();
     on_loop.obey_membership();
     return canceled;

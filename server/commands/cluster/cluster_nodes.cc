@@ -51,7 +51,6 @@ std::string start_failover(Membership& membership, FailoverMode mode, TimeMs now
 }  // namespace
 
 void cluster_meet_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (call.argc() > 5) return reply_bad_arguments(call);
   const std::string_view host = call.args[2];
   const std::optional<int64_t> port = parse_int64(call.args[3]);
@@ -109,7 +108,6 @@ void cluster_replicate_command(Call& call) {
 }
 
 void cluster_failover_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (call.argc() > 3) return reply_bad_arguments(call);
   FailoverMode mode = FailoverMode::kDefault;
   if (call.argc() == 3) {
@@ -127,33 +125,29 @@ void cluster_failover_command(Call& call) {
 }
 
 void cluster_reset_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
   if (call.argc() > 3) return reply_bad_arguments(call);
   const bool hard = call.argc() == 3 && equals_ignoring_case(call.args[2], "hard");
   if (call.argc() == 3 && !hard && !equals_ignoring_case(call.args[2], "soft")) {
     return reply_syntax_error(call);
   }
   const bool keys = holds_keys(call);
-  const std::string error = cluster->call([hard, keys](Cluster& on_loop) -> std::string {
-    if (keys && !on_loop.membership().primary()) {
-      return "ERR CLUSTER RESET can't be called with master nodes containing keys";
-    }
-    return error_text(on_loop.reset(hard));
-  });
+  const std::string error =
+      call.server.cluster->call([hard, keys](Cluster& on_loop) -> std::string {
+        if (keys && !on_loop.membership().primary()) {
+          return "ERR CLUSTER RESET can't be called with master nodes containing keys";
+        }
+        return error_text(on_loop.reset(hard));
+      });
   reply_ok_or_error(call, error);
 }
 
 void cluster_saveconfig_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  const Status stored = cluster->call([](Cluster& on_loop) { return on_loop.store(); });
+  const Status stored = call.server.cluster->call([](Cluster& on_loop) { return on_loop.store(); });
   if (stored.ok()) return call.reply.ok();
   call.reply.error("ERR error saving the cluster node config: " + std::string(stored.message()));
 }
 
 void cluster_set_config_epoch_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   const std::optional<int64_t> epoch = int64_argument(call, 2);
   if (!epoch) return;
   if (*epoch < 0) {

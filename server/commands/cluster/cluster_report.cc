@@ -9,13 +9,13 @@
 namespace syntropy {
 namespace {
 
-ClusterView view_of(Cluster& cluster) {
-  return cluster.call(
+ClusterView view_of(const Call& call) {
+  return call.server.cluster->call(
       [](Cluster& on_loop) { return view_cluster(on_loop.membership(), on_loop.now()); });
 }
 
-NodesContext context_of(const Call& call, const Cluster& cluster) {
-  return nodes_context(call.server.clock.wall_ms(), cluster.links());
+NodesContext context_of(const Call& call) {
+  return nodes_context(call.server.clock.wall_ms(), call.server.cluster->links());
 }
 
 std::string unknown_node(std::string_view id) { return "ERR Unknown node " + std::string(id); }
@@ -23,56 +23,36 @@ std::string unknown_node(std::string_view id) { return "ERR Unknown node " + std
 }  // namespace
 
 void cluster_myid_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  call.reply.bulk(cluster->call([](Cluster& c) { return c.membership().self().hex(); }));
+  call.reply.bulk(
+      call.server.cluster->call([](Cluster& c) { return c.membership().self().hex(); }));
 }
 
 void cluster_myshardid_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  call.reply.bulk(cluster->call([](Cluster& c) { return c.membership().shard().hex(); }));
+  call.reply.bulk(
+      call.server.cluster->call([](Cluster& c) { return c.membership().shard().hex(); }));
 }
 
 void cluster_info_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  call.reply.verbatim("txt", info_text(view_of(*cluster), cluster->traffic()));
+  call.reply.verbatim("txt", info_text(view_of(call), call.server.cluster->traffic()));
 }
 
 void cluster_nodes_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  call.reply.verbatim("txt", nodes_text(view_of(*cluster), context_of(call, *cluster)));
+  call.reply.verbatim("txt", nodes_text(view_of(call), context_of(call)));
 }
 
-void cluster_slots_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  reply_slots(view_of(*cluster), call.reply);
-}
+void cluster_slots_command(Call& call) { reply_slots(view_of(call), call.reply); }
 
-void cluster_shards_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  reply_shards(view_of(*cluster), call.reply);
-}
+void cluster_shards_command(Call& call) { reply_shards(view_of(call), call.reply); }
 
-void cluster_links_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  reply_links(cluster->links(), call.reply);
-}
+void cluster_links_command(Call& call) { reply_links(call.server.cluster->links(), call.reply); }
 
 void cluster_replicas_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  const ClusterView view = view_of(*cluster);
+  const ClusterView view = view_of(call);
   const Result<NodeId> id = NodeId::parse(call.args[2]);
   const ClusterView::Member* const primary = id.ok() ? view.find(*id) : nullptr;
   if (primary == nullptr) return call.reply.error(unknown_node(call.args[2]));
   if (primary->primary) return call.reply.error("ERR The specified node is not a master");
-  const NodesContext context = context_of(call, *cluster);
+  const NodesContext context = context_of(call);
   const std::vector<const ClusterView::Member*> replicas = view.replicas_of(primary->id);
   call.reply.array(replicas.size());
   for (const ClusterView::Member* replica : replicas) {
@@ -81,10 +61,8 @@ void cluster_replicas_command(Call& call) {
 }
 
 void cluster_count_failure_reports_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
   const std::string_view id = call.args[2];
-  const auto reports = cluster->call([id](Cluster& on_loop) -> std::optional<size_t> {
+  const auto reports = call.server.cluster->call([id](Cluster& on_loop) -> std::optional<size_t> {
     const Membership& membership = on_loop.membership();
     const NodeId node = known_node(membership, id);
     if (!node) return std::nullopt;
@@ -95,9 +73,7 @@ void cluster_count_failure_reports_command(Call& call) {
 }
 
 void cluster_bumpepoch_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  const auto [bumped, epoch] = cluster->call([](Cluster& on_loop) {
+  const auto [bumped, epoch] = call.server.cluster->call([](Cluster& on_loop) {
     Result<std::optional<uint64_t>> raised = on_loop.membership().bump_epoch(on_loop.now());
     if (const Status stored = on_loop.commit_membership(); !stored.ok()) raised = stored;
     return std::pair(raised, on_loop.membership().epochs().config_epoch);

@@ -44,9 +44,7 @@ bool counts_slots(const Call& call) { return call.server.config.current()->clust
 
 /// Of those of `asked` that this node's shard owns; nothing after replying with an error.
 std::optional<std::vector<SlotStats>> gather(Call& call, const SlotRanges& asked) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return std::nullopt;
-  const SlotRanges slots = cluster->call([&asked](Cluster& on_loop) {
+  const SlotRanges slots = call.server.cluster->call([&asked](Cluster& on_loop) {
     const Membership& membership = on_loop.membership();
     const NodeId owner = membership.primary() ? membership.primary() : membership.self();
     return membership.slots().slots_of(owner).intersection(asked);
@@ -167,7 +165,6 @@ void in_order(Call& call) {
 }  // namespace
 
 void cluster_slot_stats_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   const bool recent = call.argc() == 6 && equals_ignoring_case(call.args[5], "recent");
   if ((call.argc() == 5 || recent) && equals_ignoring_case(call.args[2], "slotsrange")) {
     return of_range(call, recent);

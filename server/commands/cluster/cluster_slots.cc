@@ -128,27 +128,22 @@ std::string set_owner(Membership& membership, uint16_t slot, std::string_view id
 }  // namespace
 
 void cluster_addslots_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (const auto slots = slot_list(call)) add_slots(call, *slots);
 }
 
 void cluster_addslotsrange_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (const auto slots = slot_range_list(call)) add_slots(call, *slots);
 }
 
 void cluster_delslots_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (const auto slots = slot_list(call)) del_slots(call, *slots);
 }
 
 void cluster_delslotsrange_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (const auto slots = slot_range_list(call)) del_slots(call, *slots);
 }
 
 void cluster_flushslots_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   if (holds_keys(call)) {
     return call.reply.error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
   }
@@ -159,9 +154,7 @@ void cluster_flushslots_command(Call& call) {
 }
 
 void cluster_setslot_command(Call& call) {
-  Cluster* const cluster = cluster_of(call);
-  if (cluster == nullptr) return;
-  if (cluster->call([](Cluster& c) { return bool{c.membership().primary()}; })) {
+  if (call.server.cluster->call([](Cluster& c) { return bool{c.membership().primary()}; })) {
     return call.reply.error("ERR Please use SETSLOT only with masters.");
   }
   const std::optional<uint16_t> slot = slot_argument(call, call.args[2]);
@@ -194,12 +187,10 @@ void cluster_setslot_command(Call& call) {
 }
 
 void cluster_keyslot_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   call.reply.integer(slot_of(call.args[2]));
 }
 
 void cluster_countkeysinslot_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   const std::optional<int64_t> slot = int64_argument(call, 2);
   if (!slot) return;
   if (*slot < 0 || *slot >= kSlotCount) return call.reply.error("ERR Invalid slot");
@@ -209,7 +200,6 @@ void cluster_countkeysinslot_command(Call& call) {
 }
 
 void cluster_getkeysinslot_command(Call& call) {
-  if (cluster_of(call) == nullptr) return;
   const std::optional<int64_t> slot = int64_argument(call, 2);
   if (!slot) return;
   const std::optional<int64_t> most = int64_argument(call, 3);
