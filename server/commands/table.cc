@@ -278,11 +278,27 @@ const CommandSpec* find_called(std::span<const std::string_view> args) {
   return subcommand == nullptr && spec->handler != nullptr ? spec : subcommand;
 }
 
+const CommandSpec* find_full_name(std::string_view name) {
+  const size_t bar = name.find('|');
+  const CommandSpec* const command = find_command(name.substr(0, bar));
+  if (command == nullptr || bar == name.npos) return command;
+  return find_subcommand(*command, name.substr(bar + 1));
+}
+
 const CommandSpec* container_of(const CommandSpec& spec) {
   return table().container(command_index(spec));
 }
 
 std::span<const CommandSpec* const> all_commands() { return table().by_name(); }
+
+std::vector<const CommandSpec*> all_commands_and_subcommands() {
+  std::vector<const CommandSpec*> all;
+  for (const CommandSpec* spec : all_commands()) {
+    all.push_back(spec);
+    for (const CommandSpec& subcommand : spec->subcommands) all.push_back(&subcommand);
+  }
+  return all;
+}
 
 const CommandSpec& command_at(size_t index) { return table().at(index); }
 

@@ -23,12 +23,16 @@ struct CommandCatalog;
 const CommandSpec* find_command(std::string_view name);
 /// The command that a request calls, or its subcommand. Null if there is none.
 const CommandSpec* find_called(std::span<const std::string_view> args);
+/// The command or subcommand that a full name such as "client|list" stands for; null if there is none.
+const CommandSpec* find_full_name(std::string_view name);
 /// The subcommand of a container, in any case; null when there is none.
 const CommandSpec* find_subcommand(const CommandSpec& container, std::string_view name);
 /// The container of a subcommand; null when it is none.
 const CommandSpec* container_of(const CommandSpec& spec);
 /// All top-level commands, by name. A renamed command stands under its new name.
 std::span<const CommandSpec* const> all_commands();
+/// The same, and behind each command its subcommands.
+std::vector<const CommandSpec*> all_commands_and_subcommands();
 
 /// Commands and subcommands, also those that were removed by rename_command().
 size_t command_count();

@@ -49,9 +49,7 @@ Result<RespReply> unless_error(const std::string& node, std::string_view bytes) 
 
 std::string NodeCalls::run_here(const RespCommand& words) {
   const std::vector<std::string_view> args(words.begin(), words.end());
-  const CommandSpec* spec = find_command(args[0]);
-  if (spec != nullptr && !spec->subcommands.empty() && args.size() > 1)
-    spec = find_subcommand(*spec, args[1]);
+  const CommandSpec* const spec = find_called(args);
   if (spec == nullptr || spec->handler == nullptr || !arity_allows(*spec, args.size())) {
     return "-ERR the dashboard needs " + words[0] + ", which 'rename-command' has changed\r\n";
   }

@@ -182,7 +182,7 @@ uint64_t complete_replicas(const Call& call) {
 }
 
 void wait_command(Call& call) {
-  if (is_replica(call) || redis_follower(call) != nullptr) {
+  if (follows_another(call)) {
     return call.reply.error(
         "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if "
         "a replica is configured to be writable (which is not the default) writes to replicas are "
@@ -391,10 +391,9 @@ ReplicationStatus replication_status(const Call& call) {
 
 void info_replication(const Call& call, InfoSection& out) {
   ReplicationStatus status = replication_status(call);
-  const bool replica = is_replica(call);
   const Follower* const follower = redis_follower(call);
-  out.field("role", replica || follower != nullptr ? "slave" : "master");
-  if (replica) info_link(call, status.primary, out);
+  out.field("role", follows_another(call) ? "slave" : "master");
+  if (is_replica(call)) info_link(call, status.primary, out);
   if (follower != nullptr) info_follower(follower->view(), out);
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
@@ -416,6 +415,10 @@ void info_replication(const Call& call, InfoSection& out) {
 
 void info_cluster(const Call& call, InfoSection& out) {
   out.flag("cluster_enabled", call.server.cluster != nullptr);
+}
+
+bool follows_another(const Call& call) {
+  return is_replica(call) || redis_follower(call) != nullptr;
 }
 
 std::string followed_address(const Call& call) {

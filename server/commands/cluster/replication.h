@@ -9,6 +9,9 @@
 
 namespace syntropy {
 
+/// Whether this node follows another one of its cluster, or a redis-server.
+bool follows_another(const Call& call);
+
 /// Whom this node follows, another one of its cluster or a redis-server, as "host port"; empty:
 /// nobody.
 std::string followed_address(const Call& call);

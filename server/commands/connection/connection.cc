@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "server/cluster/cluster.h"
+#include "server/commands/cluster/replication.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/connection/client_commands.h"
 #include "server/commands/connection/pubsub.h"
@@ -15,7 +15,6 @@
 #include "server/execution/context.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
-#include "server/services/follower.h"
 #include "server/services/version.h"
 #include "storage/base/clock.h"
 
@@ -72,14 +71,6 @@ void set_protocol(Call& call, int protocol) {
 void set_db(Client& client, uint16_t db) {
   client.db = db;
   client.shared.db.store(db, std::memory_order_relaxed);
-}
-
-bool follows_another(const Call& call) {
-  const Follower* const follower = call.server.follower;
-  if (follower != nullptr && follower->mode() != Follower::Mode::kNone) return true;
-  if (call.server.cluster == nullptr) return false;
-  const std::shared_ptr<const Routing> routing = call.server.cluster->gate().routing();
-  return routing != nullptr && routing->primary;
 }
 
 void reply_hello(Call& call) {

@@ -36,24 +36,14 @@ bool has_category(std::string_view categories, std::string_view wanted) {
 
 void acl_cat_command(Call& call) {
   if (call.argc() > 3) return reply_bad_subcommand(call);
-  if (call.argc() == 2) {
-    call.reply.array(count_words(kAclCategories));
-    return for_each_word(kAclCategories, [&](std::string_view word) { call.reply.bulk(word); });
-  }
+  if (call.argc() == 2) return call.reply.bulk_array(split_words(kAclCategories));
   if (!has_category(kAclCategories, call.args[2]))
     return call.reply.error(fmt::format("ERR Unknown category '{}'", call.args[2].substr(0, 128)));
-  const size_t mark = call.reply.size();
-  size_t count = 0;
-  const auto offer = [&](const CommandSpec& spec) {
-    if (!has_category(spec.categories, call.args[2])) return;
-    call.reply.bulk(full_name(spec));
-    ++count;
-  };
-  for (const CommandSpec* spec : all_commands()) {
-    offer(*spec);
-    std::ranges::for_each(spec->subcommands, offer);
+  std::vector<std::string_view> names;
+  for (const CommandSpec* spec : all_commands_and_subcommands()) {
+    if (has_category(spec->categories, call.args[2])) names.push_back(full_name(*spec));
   }
-  call.reply.insert_array_header(mark, count);
+  call.reply.bulk_array(names);
 }
 
 void acl_deluser_command(Call& call) {

@@ -17,14 +17,6 @@
 namespace syntropy {
 namespace {
 
-/// The command that a full name such as "client|list" stands for; null when there is none.
-const CommandSpec* find_full_name(std::string_view name) {
-  const size_t bar = name.find('|');
-  const CommandSpec* const command = find_command(name.substr(0, bar));
-  if (command == nullptr || bar == name.npos) return command;
-  return find_subcommand(*command, name.substr(bar + 1));
-}
-
 // --- INFO, DOCS, COUNT
 // -----------------------------------------------------------------------------
 
@@ -123,12 +115,8 @@ void list_command(Call& call) {
   const std::optional<ListFilter> filter = parse_list_filter(call.args);
   if (!filter) return reply_syntax_error(call);
   std::vector<std::string_view> names;
-  const auto list = [&](const CommandSpec& spec) {
-    if (filter->accepts(spec)) names.push_back(full_name(spec));
-  };
-  for (const CommandSpec* spec : all_commands()) {
-    list(*spec);
-    for (const CommandSpec& subcommand : spec->subcommands) list(subcommand);
+  for (const CommandSpec* spec : all_commands_and_subcommands()) {
+    if (filter->accepts(*spec)) names.push_back(full_name(*spec));
   }
   call.reply.bulk_array(names);
 }

@@ -28,18 +28,6 @@
 #include "storage/keyspace/purge.h"
 
 namespace syntropy {
-namespace {
-
-/// Calls `visit` with each command and subcommand.
-template <class Visit>
-void for_each_command(Visit visit) {
-  for (const CommandSpec* spec : all_commands()) {
-    visit(*spec);
-    for (const CommandSpec& subcommand : spec->subcommands) visit(subcommand);
-  }
-}
-
-}  // namespace
 
 /// rdb_*: SAVE and BGSAVE. aof_*: the write-ahead log, which is always on.
 void info_persistence(const Call& call, InfoSection& out) {
@@ -155,17 +143,17 @@ void info_stats(const Call& call, InfoSection& out) {
 }
 
 void info_commandstats(const Call& call, InfoSection& out) {
-  for_each_command([&](const CommandSpec& spec) {
-    const ServerStats::CommandTotals totals = call.server.stats.command(command_index(spec));
-    if (totals.empty()) return;
+  for (const CommandSpec* spec : all_commands_and_subcommands()) {
+    const ServerStats::CommandTotals totals = call.server.stats.command(command_index(*spec));
+    if (totals.empty()) continue;
     const uint64_t micros = totals.nanos / 1000;
     const double mean = totals.calls == 0 ? 0.0
                                           : static_cast<double>(totals.nanos) / 1000.0 /
                                                 static_cast<double>(totals.calls);
-    out.field(fmt::format("cmdstat_{}", full_name(spec)),
+    out.field(fmt::format("cmdstat_{}", full_name(*spec)),
               fmt::format("calls={},usec={},usec_per_call={:.2f},rejected_calls={},failed_calls={}",
                           totals.calls, micros, mean, totals.rejected, totals.failed));
-  });
+  }
 }
 
 void info_errorstats(const Call& call, InfoSection& out) {
@@ -177,17 +165,17 @@ void info_errorstats(const Call& call, InfoSection& out) {
 void info_latencystats(const Call& call, InfoSection& out) {
   const auto config = call.server.config.current();
   if (!config->monitor.latency_tracking) return;
-  for_each_command([&](const CommandSpec& spec) {
-    const LatencyCounts counts = call.server.stats.latency(command_index(spec));
-    if (counts.total == 0) return;
+  for (const CommandSpec* spec : all_commands_and_subcommands()) {
+    const LatencyCounts counts = call.server.stats.latency(command_index(*spec));
+    if (counts.total == 0) continue;
     std::string percentiles;
     for (const double percent : config->monitor.latency_tracking_percentiles) {
       if (!percentiles.empty()) percentiles.push_back(',');
       percentiles += fmt::format("p{}={:.3f}", percent,
                                  static_cast<double>(counts.percentile_ns(percent)) / 1000.0);
     }
-    out.field(fmt::format("latency_percentiles_usec_{}", full_name(spec)), percentiles);
-  });
+    out.field(fmt::format("latency_percentiles_usec_{}", full_name(*spec)), percentiles);
+  }
 }
 
 /// The counts are those of now, expired keys that wait for removal included, as in Redis. How long

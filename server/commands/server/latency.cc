@@ -102,14 +102,7 @@ void latency_histogram_command(Call& call) {
     for (const CommandSpec* spec : all_commands()) entries += reply_histograms(call, *spec);
   }
   for (const std::string_view name : call.args.subspan(2)) {
-    const size_t bar = name.find('|');
-    const CommandSpec* spec = find_command(name.substr(0, bar));
-    if (spec == nullptr) continue;
-    if (bar == name.npos) {
-      entries += reply_histograms(call, *spec);
-    } else if (const auto* subcommand = find_subcommand(*spec, name.substr(bar + 1))) {
-      entries += reply_histogram(call, *subcommand) ? 1 : 0;
-    }
+    if (const CommandSpec* spec = find_full_name(name)) entries += reply_histograms(call, *spec);
   }
   call.reply.insert_map_header(mark, entries);
 }
