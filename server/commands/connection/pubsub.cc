@@ -55,33 +55,22 @@ void subscribe_command(Call& call) {
 
 template <Listening kind>
 void unsubscribe_command(Call& call) {
-  if (call.argc() > 1) {
-    for (const std::string_view name : call.args.subspan(1)) {
-      call.server.pubsub.unsubscribe(call.client, kind, name);
-      reply_change(call, kind, /*ends=*/true, name);
-    }
-    return;
-  }
-  const std::vector<std::string> all = call.server.pubsub.names_of(call.client, kind);
-  for (const std::string& name : all) {
+  std::vector<std::string> names(call.args.begin() + 1, call.args.end());
+  if (names.empty()) names = call.server.pubsub.names_of(call.client, kind);
+  for (const std::string& name : names) {
     call.server.pubsub.unsubscribe(call.client, kind, name);
     reply_change(call, kind, /*ends=*/true, name);
   }
-  if (all.empty()) reply_change(call, kind, /*ends=*/true, std::nullopt);
+  if (names.empty()) reply_change(call, kind, /*ends=*/true, std::nullopt);
 }
 
 constexpr std::string_view kTooLargeForBus =
     "ERR channel and message are too large for the cluster's bus (1 MiB)";
 
-/// The others of the cluster hear of it too; false after replying why not.
-bool spread(Call& call, bool to_shard) {
-  if (call.server.cluster == nullptr) return true;
-  if (call.server.cluster->publish(std::string(call.args[1]), std::string(call.args[2]),
-                                   to_shard)) {
-    return true;
-  }
-  call.reply.error(kTooLargeForBus);
-  return false;
+/// Sends the message to this node's own listeners, and returns their number.
+size_t publish_here(PubSub& pubsub, std::string_view channel, std::string_view message,
+                    bool to_shard) {
+  return to_shard ? pubsub.publish_to_shard(channel, message) : pubsub.publish(channel, message);
 }
 
 // A script may be rolled back and run again, so its messages leave when it has ended.
@@ -99,26 +88,21 @@ void publish_later(Call& call, bool to_shard) {
   auto send = [&server, what = std::move(what)] {
     if (server.cluster != nullptr)
       server.cluster->publish(what.channel, what.message, what.to_shard);
-    if (what.to_shard) {
-      server.pubsub.publish_to_shard(what.channel, what.message);
-    } else {
-      server.pubsub.publish(what.channel, what.message);
-    }
+    publish_here(server.pubsub, what.channel, what.message, what.to_shard);
   };
   call.client.attempt->publish(std::move(send), call.args[1].size() + call.args[2].size());
 }
 
+// PUBLISH and SPUBLISH.
+template <bool to_shard>
 void publish_command(Call& call) {
-  if (call.client.attempt != nullptr) return publish_later(call, /*to_shard=*/false);
-  if (!spread(call, /*to_shard=*/false)) return;
-  call.reply.integer(static_cast<int64_t>(call.server.pubsub.publish(call.args[1], call.args[2])));
-}
-
-void spublish_command(Call& call) {
-  if (call.client.attempt != nullptr) return publish_later(call, /*to_shard=*/true);
-  if (!spread(call, /*to_shard=*/true)) return;
-  call.reply.integer(
-      static_cast<int64_t>(call.server.pubsub.publish_to_shard(call.args[1], call.args[2])));
+  if (call.client.attempt != nullptr) return publish_later(call, to_shard);
+  Cluster* const cluster = call.server.cluster;
+  if (cluster != nullptr &&
+      !cluster->publish(std::string(call.args[1]), std::string(call.args[2]), to_shard)) {
+    return call.reply.error(kTooLargeForBus);
+  }
+  reply_count(call, publish_here(call.server.pubsub, call.args[1], call.args[2], to_shard));
 }
 
 template <Listening kind>
@@ -196,13 +180,14 @@ constexpr CommandSpec kPubsubSpecs[] = {
     listen("psubscribe", -2, subscribe_command<Listening::kPattern>, "2.0.0",
            "Subscribes to all channels whose names match patterns.",
            "O(N) where N is the number of patterns", "pattern [pattern ...]"),
-    publish("publish", publish_command, "2.0.0", "Sends a message to the subscribers of a channel.",
+    publish("publish", publish_command<false>, "2.0.0",
+            "Sends a message to the subscribers of a channel.",
             "O(N+M) where N is the number of listeners and M that of patterns", "channel message"),
     container_spec("pubsub", "2.8.0", "Inspects channels and subscriptions.", kPubSubSubcommands),
     listen("punsubscribe", -1, unsubscribe_command<Listening::kPattern>, "2.0.0",
            "Unsubscribes from some or all patterns.", "O(N) where N is the number of patterns",
            "[pattern [pattern ...]]"),
-    of_slot(publish("spublish", spublish_command, "7.0.0",
+    of_slot(publish("spublish", publish_command<true>, "7.0.0",
                     "Sends a message to the subscribers of a shard channel.",
                     "O(N) where N is the number of listeners", "shardchannel message"),
             1),
