@@ -128,31 +128,30 @@ std::string_view activity(Follower::Link link) {
   return "stopped";
 }
 
-void role_of_follower(Call& call, const Follower::View& view) {
+/// `offset` is -1 unless the link is up.
+void reply_replica_role(Call& call, std::string_view host, uint16_t port, std::string_view link,
+                        int64_t offset) {
   call.reply.array(5);
   call.reply.bulk("slave");
-  call.reply.bulk(view.host);
-  call.reply.integer(view.port);
-  call.reply.bulk(link_state(view.link));
-  const bool connected = view.link == Follower::Link::kFollowing;
-  call.reply.integer(connected ? static_cast<int64_t>(view.offset) : -1);
+  call.reply.bulk(host);
+  call.reply.integer(port);
+  call.reply.bulk(link);
+  call.reply.integer(offset);
 }
 
 void role_command(Call& call) {
   if (const Follower* const follower = redis_follower(call); follower != nullptr) {
-    return role_of_follower(call, follower->view());
+    const Follower::View view = follower->view();
+    const bool up = view.link == Follower::Link::kFollowing;
+    return reply_replica_role(call, view.host, view.port, link_state(view.link),
+                              up ? static_cast<int64_t>(view.offset) : -1);
   }
   ReplicationStatus status = replication_status(call);
   if (is_replica(call)) {
     const Link& link = status.primary;
-    call.reply.array(5);
-    call.reply.bulk("slave");
-    call.reply.bulk(link.host);
-    call.reply.integer(link.port);
-    call.reply.bulk(link_state(link.state));
-    const bool connected = link.state == Link::State::kConnected;
-    call.reply.integer(connected ? static_cast<int64_t>(log_offset(call)) : -1);
-    return;
+    const bool up = link.state == Link::State::kConnected;
+    return reply_replica_role(call, link.host, link.port, link_state(link.state),
+                              up ? static_cast<int64_t>(log_offset(call)) : -1);
   }
   // As in Redis, those alone who have all that went before.
   std::erase_if(status.replicas,

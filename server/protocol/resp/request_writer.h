@@ -18,9 +18,7 @@ using RespCommand = std::vector<std::string>;
 /// `words` is a sized range of texts.
 template <class Words = std::initializer_list<std::string_view>>
 void append_request(std::string* out, const Words& words) {
-  ReplyWriter writer(out, 2);
-  writer.array(words.size());
-  for (const std::string_view word : words) writer.bulk(word);
+  ReplyWriter(out, 2).bulk_array(words);
 }
 
 }  // namespace syntropy
