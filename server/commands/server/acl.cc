@@ -158,14 +158,8 @@ void acl_whoami_command(Call& call) { call.reply.bulk(call.client.shared.copy_us
 constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
                                CommandHandler handler, std::string_view syntax,
                                std::string_view summary) {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags | kLoading | kStale | kNoRows,
-          .handler = handler,
-          .since = name == "dryrun" ? "7.0.0" : "6.0.0",
-          .summary = summary,
-          .complexity = "O(1)",
-          .syntax = syntax};
+  return keyless_spec(name, arity, flags | kLoading | kStale | kNoRows, handler,
+                      name == "dryrun" ? "7.0.0" : "6.0.0", summary, "O(1)", syntax);
 }
 
 constexpr CommandSpec kAclSubcommands[] = {

@@ -93,14 +93,8 @@ constexpr CommandSpec backup_step(std::string_view name, int arity, uint32_t fla
                                   CommandHandler handler, std::string_view summary,
                                   std::string_view syntax = "",
                                   std::string_view complexity = "O(1)") {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags | kAdmin | kNoScript | kNoMulti | kNoRows | kSkipMonitor | kSkipSlowlog,
-          .handler = handler,
-          .since = "7.0.0",
-          .summary = summary,
-          .complexity = complexity,
-          .syntax = syntax};
+  flags |= kAdmin | kNoScript | kNoMulti | kNoRows | kSkipMonitor | kSkipSlowlog;
+  return keyless_spec(name, arity, flags, handler, "7.0.0", summary, complexity, syntax);
 }
 
 constexpr CommandSpec kBackupSteps[] = {

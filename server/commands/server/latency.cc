@@ -107,24 +107,21 @@ void latency_histogram_command(Call& call) {
   call.reply.insert_map_header(mark, entries);
 }
 
+constexpr std::string_view kReportTips =
+    "nondeterministic_output request_policy:all_nodes response_policy:special";
+
+/// A subcommand that reports on the monitor's samples.
+constexpr CommandSpec latency_report_spec(std::string_view name, int arity, CommandHandler handler,
+                                          std::string_view summary, std::string_view syntax = {}) {
+  return tipped(keyless_spec(name, arity, kAdminFlags, handler, "2.8.13", summary, "O(1)", syntax),
+                kReportTips);
+}
+
 const CommandSpec kLatencySubcommands[] = {
-    {.name = "doctor",
-     .arity = 2,
-     .flags = kAdminFlags,
-     .handler = latency_doctor_command,
-     .since = "2.8.13",
-     .summary = "Explains which steps were slow and what to do.",
-     .complexity = "O(1)",
-     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {.name = "graph",
-     .arity = 3,
-     .flags = kAdminFlags,
-     .handler = latency_graph_command,
-     .since = "2.8.13",
-     .summary = "Draws the samples of an event.",
-     .complexity = "O(1)",
-     .syntax = "event",
-     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    latency_report_spec("doctor", 2, latency_doctor_command,
+                        "Explains which steps were slow and what to do."),
+    latency_report_spec("graph", 3, latency_graph_command, "Draws the samples of an event.",
+                        "event"),
     help_spec("2.8.13"),
     {.name = "histogram",
      .arity = -2,
@@ -135,24 +132,11 @@ const CommandSpec kLatencySubcommands[] = {
      .complexity =
          "O(N) where N is the number of commands with latency information being retrieved.",
      .syntax = "[command ...]",
-     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {.name = "history",
-     .arity = 3,
-     .flags = kAdminFlags,
-     .handler = latency_history_command,
-     .since = "2.8.13",
-     .summary = "Returns the samples of an event, oldest first.",
-     .complexity = "O(1)",
-     .syntax = "event",
-     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {.name = "latest",
-     .arity = 2,
-     .flags = kAdminFlags,
-     .handler = latency_latest_command,
-     .since = "2.8.13",
-     .summary = "Returns the newest sample of each event.",
-     .complexity = "O(1)",
-     .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"},
+     .tips = kReportTips},
+    latency_report_spec("history", 3, latency_history_command,
+                        "Returns the samples of an event, oldest first.", "event"),
+    latency_report_spec("latest", 2, latency_latest_command,
+                        "Returns the newest sample of each event."),
     {.name = "reset",
      .arity = -2,
      .flags = kAdminFlags,
