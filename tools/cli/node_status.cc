@@ -12,10 +12,7 @@ class Reader {
  public:
   explicit Reader(const InfoFields& info) : info_(info) {}
 
-  std::string text(std::string_view name) const {
-    const auto found = info_.find(name);
-    return found == info_.end() ? std::string() : found->second;
-  }
+  std::string text(std::string_view name) const { return field_text(info_, name); }
   uint64_t number(std::string_view name) const { return leading_number<uint64_t>(text(name)); }
   double decimal(std::string_view name) const { return leading_number<double>(text(name)); }
   bool flag(std::string_view name) const { return number(name) != 0; }

@@ -4,7 +4,7 @@
 #include <optional>
 #include <sstream>
 
-#include "storage/base/text.h"
+#include "server/services/health/info_fields.h"
 #include "tools/cli/compare.h"
 
 namespace syntropy {
@@ -14,16 +14,6 @@ namespace {
 constexpr double kStepTimeoutS = 60;
 // No node has a lower proto-max-bulk-len.
 constexpr size_t kArgumentBytes = size_t{1} << 20;
-
-uint64_t number_of(const InfoFields& fields, std::string_view name) {
-  const auto field = fields.find(name);
-  return field == fields.end() ? 0 : leading_number<uint64_t>(field->second);
-}
-
-std::string text_of(const InfoFields& fields, std::string_view name) {
-  const auto field = fields.find(name);
-  return field == fields.end() ? std::string() : field->second;
-}
 
 std::optional<DifferenceKind> kind_of(std::string_view name) {
   if (name == "missing-here") return DifferenceKind::kMissingHere;
@@ -107,7 +97,7 @@ Result<std::unique_ptr<NodeSide>> NodeSide::open(const NodeAddress& address) {
         side->name_ + " is not a Syntropy node that keeps trees of its rows; as redis://" +
         side->name_ + " it is compared key by key");
   }
-  if (number_of(*fields, "merkle_trees") == 0) {
+  if (field_number(*fields, "merkle_trees") == 0) {
     return Status::invalid_argument(side->name_ +
                                     " keeps no trees of its rows: start it with 'merkle-trees "
                                     "yes', or compare it key by key, as redis://" +
@@ -126,14 +116,14 @@ Result<InfoFields> NodeSide::info(const std::string& section) {
 Status NodeSide::check_writable(const SlotRanges& slots) {
   const Result<InfoFields> replication = info("replication");
   if (!replication.ok()) return replication.status();
-  if (text_of(*replication, "role") == "slave") {
-    return Status::invalid_argument(name_ + " follows " + text_of(*replication, "master_host") +
-                                    ":" + text_of(*replication, "master_port") +
+  if (field_text(*replication, "role") == "slave") {
+    return Status::invalid_argument(name_ + " follows " + field_text(*replication, "master_host") +
+                                    ":" + field_text(*replication, "master_port") +
                                     " and takes no writes of its own: repair at its primary");
   }
   const Result<InfoFields> cluster = info("cluster");
   if (!cluster.ok()) return cluster.status();
-  if (number_of(*cluster, "cluster_enabled") == 0) return {};
+  if (field_number(*cluster, "cluster_enabled") == 0) return {};
   const Result<std::string> nodes = connection_.call_text({"CLUSTER", "NODES"});
   if (!nodes.ok()) return nodes.status();
   const SlotRanges served = own_slots(*nodes);
@@ -212,7 +202,7 @@ Result<std::string> NodeSide::exchange(const std::string& request) {
 Result<uint64_t> NodeSide::stale_slots() {
   const Result<InfoFields> fields = info("merkle");
   if (!fields.ok()) return fields.status();
-  return number_of(*fields, "merkle_stale_slots");
+  return static_cast<uint64_t>(field_number(*fields, "merkle_stale_slots"));
 }
 
 Result<NodeVerdict> NodeSide::verify(const SlotRange& range) {

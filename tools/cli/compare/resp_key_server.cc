@@ -49,6 +49,12 @@ Status unreadable(const std::string& type) {
   return Status::invalid_argument("a " + type + " can only be read by DUMP");
 }
 
+std::vector<RespCommand> command_per_key(const std::string& name, Keys keys) {
+  std::vector<RespCommand> commands;
+  for (const std::string& key : keys) commands.push_back({name, key});
+  return commands;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<RespKeyServer>> RespKeyServer::open(const NodeAddress& address,
@@ -132,10 +138,7 @@ Result<KeyPage> RespKeyServer::scan(const std::string& from) {
 }
 
 Result<std::vector<bool>> RespKeyServer::exist(Keys keys) {
-  std::vector<RespCommand> commands;
-  commands.reserve(keys.size());
-  for (const std::string& key : keys) commands.push_back({"EXISTS", key});
-  const Result<std::vector<RespReply>> replies = ask(commands);
+  const Result<std::vector<RespReply>> replies = ask(command_per_key("EXISTS", keys));
   if (!replies.ok()) return replies.status();
   std::vector<bool> found;
   for (const RespReply& reply : *replies) found.push_back(reply.integer > 0);
@@ -225,10 +228,7 @@ Status RespKeyServer::tell_sizes(Keys keys, std::vector<KeyState>* states) {
 }
 
 Result<std::vector<std::optional<std::string>>> RespKeyServer::values(Keys keys) {
-  std::vector<RespCommand> commands;
-  commands.reserve(keys.size());
-  for (const std::string& key : keys) commands.push_back({"GET", key});
-  Result<std::vector<RespReply>> replies = ask(commands);
+  Result<std::vector<RespReply>> replies = ask(command_per_key("GET", keys));
   if (!replies.ok()) return replies.status();
   std::vector<std::optional<std::string>> values(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
@@ -420,10 +420,7 @@ Traffic RespKeyServer::traffic() const {
 }
 
 Result<std::vector<std::string>> RespKeyServer::erase(Keys keys) {
-  std::vector<RespCommand> commands;
-  commands.reserve(keys.size());
-  for (const std::string& key : keys) commands.push_back({"DEL", key});
-  Result<std::vector<RespReply>> replies = router_.ask(commands);
+  Result<std::vector<RespReply>> replies = router_.ask(command_per_key("DEL", keys));
   if (!replies.ok()) return replies.status();
   std::vector<std::string> failures(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
