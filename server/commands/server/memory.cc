@@ -184,24 +184,20 @@ void memory_purge_command(Call& call) {
 constexpr std::string_view kCostOfAllocator =
     "Depends on how much memory is allocated, could be slow";
 
+/// A subcommand that reports on the memory of the process.
+constexpr CommandSpec memory_report_spec(std::string_view name, uint32_t flags,
+                                         CommandHandler handler, std::string_view summary,
+                                         std::string_view complexity) {
+  return tipped(keyless_spec(name, 2, flags, handler, "4.0.0", summary, complexity),
+                "nondeterministic_output request_policy:all_shards response_policy:special");
+}
+
 const CommandSpec kMemorySubcommands[] = {
-    {.name = "doctor",
-     .arity = 2,
-     .flags = kNoRows,
-     .handler = memory_doctor_command,
-     .since = "4.0.0",
-     .summary = "Reports anything unusual about memory use.",
-     .complexity = "O(1)",
-     .tips = "nondeterministic_output request_policy:all_shards response_policy:special"},
+    memory_report_spec("doctor", kNoRows, memory_doctor_command,
+                       "Reports anything unusual about memory use.", "O(1)"),
     help_spec("4.0.0"),
-    {.name = "malloc-stats",
-     .arity = 2,
-     .flags = kNoRows | kWorker,
-     .handler = memory_malloc_stats_command,
-     .since = "4.0.0",
-     .summary = "Returns the allocator's own report.",
-     .complexity = kCostOfAllocator,
-     .tips = "nondeterministic_output request_policy:all_shards response_policy:special"},
+    memory_report_spec("malloc-stats", kNoRows | kWorker, memory_malloc_stats_command,
+                       "Returns the allocator's own report.", kCostOfAllocator),
     {.name = "purge",
      .arity = 2,
      .flags = kNoRows | kWorker,
@@ -210,14 +206,8 @@ const CommandSpec kMemorySubcommands[] = {
      .summary = "Gives free pages back to the system.",
      .complexity = kCostOfAllocator,
      .tips = "request_policy:all_shards response_policy:all_succeeded"},
-    {.name = "stats",
-     .arity = 2,
-     .flags = kNoRows,
-     .handler = memory_stats_command,
-     .since = "4.0.0",
-     .summary = "Returns memory statistics.",
-     .complexity = "O(1)",
-     .tips = "nondeterministic_output request_policy:all_shards response_policy:special"},
+    memory_report_spec("stats", kNoRows, memory_stats_command, "Returns memory statistics.",
+                       "O(1)"),
     {.name = "usage",
      .arity = -3,
      .flags = kReadOnly,

@@ -47,35 +47,26 @@ void slowlog_reset_command(Call& call) {
   call.reply.ok();
 }
 
-constexpr uint32_t kSlowlogAdminFlags = kAdmin | kLoading | kStale | kNoRows;
+constexpr CommandSpec slowlog_subcommand(std::string_view name, int arity, CommandHandler handler,
+                                         std::string_view summary, std::string_view complexity,
+                                         std::string_view tips, std::string_view syntax = {}) {
+  constexpr uint32_t kSlowlogFlags = kAdmin | kLoading | kStale | kNoRows;
+  return tipped(
+      keyless_spec(name, arity, kSlowlogFlags, handler, "2.2.12", summary, complexity, syntax),
+      tips);
+}
 
 const CommandSpec kSlowlogSubcommands[] = {
-    {.name = "get",
-     .arity = -2,
-     .flags = kSlowlogAdminFlags,
-     .handler = slowlog_get_command,
-     .since = "2.2.12",
-     .summary = "Returns the newest entries, ten by default, all of them for -1.",
-     .complexity = "O(N) where N is the number of entries returned",
-     .syntax = "[count]",
-     .tips = "request_policy:all_nodes nondeterministic_output"},
+    slowlog_subcommand("get", -2, slowlog_get_command,
+                       "Returns the newest entries, ten by default, all of them for -1.",
+                       "O(N) where N is the number of entries returned",
+                       "request_policy:all_nodes nondeterministic_output", "[count]"),
     help_spec("6.2.0"),
-    {.name = "len",
-     .arity = 2,
-     .flags = kSlowlogAdminFlags,
-     .handler = slowlog_len_command,
-     .since = "2.2.12",
-     .summary = "Counts the entries.",
-     .complexity = "O(1)",
-     .tips = "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
-    {.name = "reset",
-     .arity = 2,
-     .flags = kSlowlogAdminFlags,
-     .handler = slowlog_reset_command,
-     .since = "2.2.12",
-     .summary = "Removes all entries.",
-     .complexity = "O(N) where N is the number of entries in the slowlog",
-     .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+    slowlog_subcommand("len", 2, slowlog_len_command, "Counts the entries.", "O(1)",
+                       "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"),
+    slowlog_subcommand("reset", 2, slowlog_reset_command, "Removes all entries.",
+                       "O(N) where N is the number of entries in the slowlog",
+                       "request_policy:all_nodes response_policy:all_succeeded"),
 };
 
 }  // namespace
