@@ -88,28 +88,18 @@ std::optional<SlotAction> slot_action(const Call& call) {
   return std::nullopt;
 }
 
-std::string stranger(std::string_view id) {
-  return "ERR I don't know about node " + std::string(id);
-}
-
-std::string set_migrating(Membership& membership, uint16_t slot, std::string_view id, TimeMs now) {
-  if (membership.slots().owner(slot) != membership.self()) {
-    return "ERR I'm not the owner of hash slot " + std::to_string(slot);
-  }
-  const NodeId to = known_node(membership, id);
-  if (!to) return stranger(id);
-  if (is_replica(membership, to)) return std::string(kNotAPrimary);
-  return error_text(membership.set_slot_migrating(slot, to, now));
-}
-
-std::string set_importing(Membership& membership, uint16_t slot, std::string_view id, TimeMs now) {
-  if (membership.slots().owner(slot) == membership.self()) {
-    return "ERR I'm already the owner of hash slot " + std::to_string(slot);
-  }
-  const NodeId from = known_node(membership, id);
-  if (!from) return stranger(id);
-  if (is_replica(membership, from)) return std::string(kNotAPrimary);
-  return error_text(membership.set_slot_importing(slot, from, now));
+/// MIGRATING or IMPORTING. `id` names the other end of the move.
+std::string set_moving(Membership& membership, SlotAction action, uint16_t slot,
+                       std::string_view id, TimeMs now) {
+  const bool leaves = action == SlotAction::kMigrating;
+  const bool is_owner = membership.slots().owner(slot) == membership.self();
+  if (leaves && !is_owner) return "ERR I'm not the owner of hash slot " + std::to_string(slot);
+  if (!leaves && is_owner) return "ERR I'm already the owner of hash slot " + std::to_string(slot);
+  const NodeId other = known_node(membership, id);
+  if (!other) return "ERR I don't know about node " + std::string(id);
+  if (is_replica(membership, other)) return std::string(kNotAPrimary);
+  return error_text(leaves ? membership.set_slot_migrating(slot, other, now)
+                           : membership.set_slot_importing(slot, other, now));
 }
 
 std::string set_owner(Membership& membership, uint16_t slot, std::string_view id, bool holds_keys,
@@ -173,9 +163,8 @@ void cluster_setslot_command(Call& call) {
   change_membership(call, [&](Membership& membership, TimeMs now) -> std::string {
     switch (*action) {
       case SlotAction::kMigrating:
-        return set_migrating(membership, *slot, id, now);
       case SlotAction::kImporting:
-        return set_importing(membership, *slot, id, now);
+        return set_moving(membership, *action, *slot, id, now);
       case SlotAction::kNode:
         return set_owner(membership, *slot, id, holds, now);
       case SlotAction::kStable:
