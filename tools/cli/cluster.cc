@@ -421,7 +421,6 @@ void add_load_option(CLI::App& command, SlotLoad* by) {
 void add_cluster_command(CLI::App& app, int* exit_code) {
   CLI::App* const cluster =
       app.add_subcommand("cluster", "Create a cluster, and manage its nodes and slots");
-  cluster->set_help_flag("--help", "Print help and exit");
   cluster->require_subcommand(1);
   cluster->footer(
       "Changes print a plan and ask for confirmation, unless --yes is given. -h and -p name any "

@@ -135,7 +135,6 @@ void add_salvage_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<SalvageOptions>();
   CLI::App* const command =
       app.add_subcommand("salvage", "Rebuild a store that has missing or unreadable files");
-  command->set_help_flag("--help", "Print help and exit");
   command->add_option("DIR", options->dir, "Data directory of a node that no longer starts")
       ->required();
   command->add_flag("-y,--yes", options->yes, "Don't ask");

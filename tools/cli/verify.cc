@@ -221,7 +221,6 @@ void add_verify_command(CLI::App& app, int* exit_code) {
   const auto options = std::make_shared<VerifyOptions>();
   CLI::App* const command =
       app.add_subcommand("verify", "Check the data of a node, running or not, or a snapshot");
-  command->set_help_flag("--help", "Print help and exit");
   command
       ->add_option("TARGET", options->target,
                    "A directory (a node's 'dir', or a snapshot), or a running node's HOST:PORT")

@@ -12,7 +12,6 @@ namespace syntropy {
 void add_version_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
       app.add_subcommand("version", "Print the tool's version and the formats it supports");
-  command->set_help_flag("--help", "Print help and exit");
   command->callback([exit_code] {
     std::printf("syntropy %s (reads stores up to format %u, speaks the protocol of Redis %s)\n",
                 std::string(server_version()).c_str(), kStoreFormat,
