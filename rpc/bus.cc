@@ -153,7 +153,6 @@ bool Bus::write(StreamId stream, uint8_t type, std::string_view payload) {
     return false;
   }
   append_frame(type, payload, &link->check, &link->outgoing);
-  BusCounters::add(counters_.stream_sent);
   pump(*link);
   return true;
 }
@@ -276,7 +275,6 @@ void Bus::user_frame(Link& link, const FrameView& frame) {
                      ? Status()
                      : Status::corruption("a frame of the handshake after its end");
   if (taken.ok() && link.is_stream()) {
-    BusCounters::add(counters_.stream_received);
     taken = handler_->on_stream_frame(link.id, frame.type, frame.payload);
   } else if (taken.ok()) {
     BusCounters::add(counters_.received[frame.type]);

@@ -21,8 +21,6 @@ struct BusCounters {
   // As in TransportStats.
   std::array<Counter, 256> sent{};
   std::array<Counter, 256> received{};
-  Counter stream_sent{0};
-  Counter stream_received{0};
   Counter bytes_sent{0};
   Counter bytes_received{0};
   Counter dropped_full{0};
@@ -40,7 +38,6 @@ inline TransportStats BusCounters::snapshot() const {
   for (size_t type = 0; type < stats.frames.size(); ++type) {
     stats.frames[type] = {read(sent[type]), read(received[type])};
   }
-  stats.stream_frames = {read(stream_sent), read(stream_received)};
   stats.bytes = {read(bytes_sent), read(bytes_received)};
   stats.dropped_full = read(dropped_full);
   stats.dropped_unreachable = read(dropped_unreachable);

@@ -109,7 +109,6 @@ struct TransportStats {
     uint64_t received = 0;
   };
   std::array<Traffic, 256> frames;  // by type of message; streams aside
-  Traffic stream_frames;
   Traffic bytes;                     // of everything, on the wire below TLS
   uint64_t dropped_full = 0;         // messages: the peer's queue was full
   uint64_t dropped_unreachable = 0;  // messages: no connection, and none could be made

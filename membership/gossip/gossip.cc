@@ -247,10 +247,7 @@ void Gossip::send_rumours(TimeMs) {
   push.deltas = build_delta(sources, options_.order, options_.max_delta_bytes, random_).deltas;
   std::vector<NodeId> peers;
   pick_peers(options_.rumour_fan_out, true, peers);
-  for (const NodeId& peer : peers) {
-    ++stats_.rumours;
-    send(peer, push);
-  }
+  for (const NodeId& peer : peers) send(peer, push);
 }
 
 void Gossip::pick_peers(size_t count, bool rumour, std::vector<NodeId>& out) {

@@ -107,9 +107,6 @@ struct GossipStats {
   uint64_t exchanges = 0;       // begun by us
   uint64_t agreements = 0;      // exchanges of either side in which the hashes were equal
   uint64_t deep = 0;            // Syns with full digests or a wish for sums
-  uint64_t rumours = 0;         // pushes of urgent news
-  uint64_t deltas_applied = 0;  // with news
-  uint64_t deltas_old = 0;      // without
   uint64_t holes = 0;
   uint64_t refused = 0;  // ill-formed, beyond the limits, of forgotten members
 };

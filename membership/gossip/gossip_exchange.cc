@@ -373,7 +373,6 @@ size_t Gossip::apply(const std::vector<MemberDelta>& deltas, bool deep, TimeMs n
     switch (state_.apply(delta, &change)) {
       case GossipState::Applied::kNews: {
         ++news;
-        ++stats_.deltas_applied;
         const uint64_t id = digest_id(delta.id);
         std::erase_if(wanted_, [id](const Wanted& wanted) { return wanted.id == id; });
         if (bulk) {
@@ -389,7 +388,6 @@ size_t Gossip::apply(const std::vector<MemberDelta>& deltas, bool deep, TimeMs n
         note_change(std::move(change), true, now);
         break;
       case GossipState::Applied::kOld:
-        ++stats_.deltas_old;
         break;
       case GossipState::Applied::kHole:
         ++stats_.holes;
