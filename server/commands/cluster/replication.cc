@@ -237,17 +237,18 @@ void replicaof_command(Call& call) {
 
 // --- INFO ----------------------------------------------------------------------------------------
 
-void info_link(const Call& call, const Link& link, InfoSection& out) {
+/// `copies_rows`: the primary is a node of the cluster, whose copy is counted in rows.
+void info_link(const Link& link, uint64_t offset, bool copies_rows, InfoSection& out) {
   const bool up = link.state == Link::State::kConnected;
-  const uint64_t offset = log_offset(call);
+  const bool syncing = link.state == Link::State::kSyncing;
   out.field("master_host", link.host);
   out.field("master_port", link.port);
   out.field("master_link_status", up ? "up" : "down");
   out.field("master_last_io_seconds_ago", up ? static_cast<int64_t>(link.idle_ms / 1000) : -1);
-  out.flag("master_sync_in_progress", link.state == Link::State::kSyncing);
+  out.flag("master_sync_in_progress", syncing);
   out.field("slave_read_repl_offset", offset);
   out.field("slave_repl_offset", offset);
-  if (link.state == Link::State::kSyncing) out.field("master_sync_rows", link.synced_rows);
+  if (syncing && copies_rows) out.field("master_sync_rows", link.synced_rows);
   if (!up) out.field("master_link_down_since_seconds", link.down_ms / 1000);
   if (!up && !link.refusal.empty()) out.field("master_link_error", link.refusal);
   out.field("slave_priority", 100);
@@ -256,19 +257,12 @@ void info_link(const Call& call, const Link& link, InfoSection& out) {
 }
 
 void info_follower(const Follower::View& view, InfoSection& out) {
-  const bool up = view.link == Follower::Link::kFollowing;
-  out.field("master_host", view.host);
-  out.field("master_port", view.port);
-  out.field("master_link_status", up ? "up" : "down");
-  out.field("master_last_io_seconds_ago", up ? static_cast<int64_t>(view.idle_ms / 1000) : -1);
-  out.flag("master_sync_in_progress",
-           view.link == Follower::Link::kWaiting || view.link == Follower::Link::kCopying);
-  out.field("slave_read_repl_offset", view.offset);
-  out.field("slave_repl_offset", view.offset);
-  if (!up) out.field("master_link_down_since_seconds", view.down_ms / 1000);
-  out.field("slave_priority", 100);
-  out.flag("slave_read_only", true);
-  out.flag("replica_announced", true);
+  Link link{.host = view.host, .port = view.port, .idle_ms = view.idle_ms, .down_ms = view.down_ms};
+  if (view.link == Follower::Link::kWaiting || view.link == Follower::Link::kCopying) {
+    link.state = Link::State::kSyncing;
+  }
+  if (view.link == Follower::Link::kFollowing) link.state = Link::State::kConnected;
+  info_link(link, view.offset, /*copies_rows=*/false, out);
   out.field("redis_link", activity(view.link));
   out.field("redis_copied_keys", view.copied_keys);
   out.field("redis_failed_commands", view.failed_commands);
@@ -392,7 +386,7 @@ void info_replication(const Call& call, InfoSection& out) {
   ReplicationStatus status = replication_status(call);
   const Follower* const follower = redis_follower(call);
   out.field("role", follows_another(call) ? "slave" : "master");
-  if (is_replica(call)) info_link(call, status.primary, out);
+  if (is_replica(call)) info_link(status.primary, log_offset(call), /*copies_rows=*/true, out);
   if (follower != nullptr) info_follower(follower->view(), out);
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
