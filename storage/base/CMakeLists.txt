@@ -7,6 +7,7 @@ syntropy_library(
           row_digest.cc
           slot.cc
           slot_ranges.cc
+          row_block.cc
   LINK syntropy::xxhash)
 
 # Not every system builds xxHash with it.
