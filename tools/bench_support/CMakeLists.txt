@@ -14,3 +14,8 @@ syntropy_executable(
   SOURCES reconcile.cc
   LINK syntropy_merkle fmt::fmt CLI11::CLI11 syntropy::jemalloc
   PRECOMPILED precompiled_cli)
+syntropy_executable(
+  syntropy_bench_load
+  SOURCES load/main.cc load/load_run.cc load/request_maker.cc
+  LINK syntropy_protocol CLI11::CLI11
+  PRECOMPILED precompiled_cli)

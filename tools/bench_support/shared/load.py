@@ -1,4 +1,7 @@
-"""Load from Redis' own tools: redis-cli --pipe fills a server, and redis-benchmark measures it."""
+"""Load from Redis' own tools: redis-cli --pipe fills a server, and redis-benchmark measures it.
+
+They serve the benchmarks that need TLS, users or a cluster's client. tools/bench has generator.py.
+"""
 
 import re
 import subprocess
@@ -73,14 +76,3 @@ def run(server: Server, requests: int, pipeline: int, *arguments: object) -> Sam
         raise BenchError(f"redis-benchmark against {server.name}: "
                          f"{done.stdout[-500:]}{done.stderr[-500:]}")
     return parse(done.stdout)
-
-
-def run_and_rest(server: Server, requests: int, pipeline: int, *arguments: object) -> Sample:
-    """Adds "cpu" to the sample of run(): microseconds of processor time a request, by the name of
-    the thread. It includes what the server does only afterwards."""
-    before = server.thread_cpu_seconds()
-    sample = run(server, requests, pipeline, *arguments)
-    server.rest()
-    sample["cpu"] = {name: (seconds - before.get(name, 0.0)) * 1e6 / requests
-                     for name, seconds in server.thread_cpu_seconds().items()}
-    return sample

@@ -30,14 +30,17 @@ def proc_field(path: str, name: str) -> str:
         return "unknown"
 
 
-def print_machine(with_redis: bool = True, remark: str = "") -> dict[str, str]:
-    """Prints and returns what the figures are measured on. Then prints the command."""
+def print_machine(with_redis: bool = True, remark: str = "",
+                  versions: Optional[dict[str, str]] = None) -> dict[str, str]:
+    """Prints and returns what the figures are measured on, with the `versions` of other programs.
+    Then prints the command."""
     kib = proc_field("/proc/meminfo", "MemTotal").split()[0]
     machine = {
         "processors": f"{os.cpu_count()} x {proc_field('/proc/cpuinfo', 'model name')}",
         "memory": f"{int(kib) / 1024 / 1024:.1f} GiB" if kib.isdigit() else "unknown",
         "kernel": platform.release(),
         **({"Redis": first_line("redis-server", "--version")} if with_redis else {}),
+        **(versions or {}),
         "RocksDB": first_line("dpkg-query", "-W", "-f", "${Version}", "librocksdb-dev"),
         "Syntropy": first_line("git", "-C", ROOT, "describe", "--always", "--dirty"),
     }
@@ -52,7 +55,17 @@ def say(text: str) -> None:
     print(f"  {text}", flush=True)
 
 
+def progress(text: str) -> None:
+    """Shows what is being done, outside the tables. On a terminal, the next line replaces it."""
+    if sys.stderr.isatty():
+        print(f"\033[K  {text}\r", end="", file=sys.stderr, flush=True)
+    else:
+        print(f"  {text}", file=sys.stderr, flush=True)
+
+
 def print_row(cells: Row) -> None:
+    if sys.stderr.isatty():
+        progress("")
     print(f"| {' | '.join(map(str, cells))} |", flush=True)
 
 

@@ -1,11 +1,12 @@
 """A server under measurement, and what it costs in processor time, memory and disk."""
 
+import contextlib
 import os
 import shutil
-import subprocess
+import signal
 import tempfile
 import time
-from typing import Any, Iterable, Optional
+from typing import Any, Iterable, Iterator, Optional
 
 import harness.server
 from bench_support.shared.client import Client
@@ -13,13 +14,12 @@ from bench_support.shared.program import BenchError
 
 START_TIMEOUT_S = 120
 REST_TIMEOUT_S = 300
-REST_PROBE_S = 0.3
+REST_PROBE_S = 0.1
 REST_SHARE = 0.05  # of a processor: what an idle server takes at most
 # The options that a peer needs to be as durable as syntropyd, by the peer's name.
 # Redis doesn't rewrite its log in the middle of a measurement, which is to its advantage.
-PEER_OPTIONS = {
-    "redis": ("--appendonly", "yes", "--save", "", "--auto-aof-rewrite-percentage", "0"),
-}
+AOF_OPTIONS = ("--appendonly", "yes", "--save", "", "--auto-aof-rewrite-percentage", "0")
+PEER_OPTIONS = {"redis": AOF_OPTIONS, "valkey": AOF_OPTIONS}
 
 
 def cpu_seconds_in(info: dict[str, str]) -> float:
@@ -41,8 +41,11 @@ class Server(harness.server.Server):
         self.launcher: list[str] = []  # stands before the command, and must exec it
 
     def command_line(self) -> list[str]:
+        policy = ["--appendfsync", self.appendfsync]
+        if self.name == "kvrocks":  # it syncs each write, or leaves all syncing to the system
+            policy = ["--rocksdb.write_options.sync", "yes" if "always" in policy else "no"]
         return [*self.launcher, self.binary, "--port", str(self.port), "--dir", self.directory,
-                "--appendfsync", self.appendfsync, *self.args]
+                *policy, *self.args]
 
     def start(self, timeout_s: float = START_TIMEOUT_S) -> "Server":
         super().start(timeout_s)
@@ -98,20 +101,75 @@ class Server(harness.server.Server):
             spent[name] = spent.get(name, 0.0) + nanoseconds / 1e9
         return spent
 
-    def rest(self) -> None:
-        """Waits until the server has done what it put off, like flushing and compacting."""
+    def proc_file(self, name: str) -> str:
+        with open(f"/proc/{self.pid()}/{name}", encoding="utf-8") as file:
+            return file.read()
+
+    def spent(self) -> tuple[float, int]:
+        """Processor seconds, and bytes written to files, since the start. The kernel counts both,
+        and includes the threads and children that have ended."""
+        ticks = self.proc_file("stat").rpartition(")")[2].split()[11:15]
+        written = self.proc_file("io").partition("\nwrite_bytes:")[2].split()[0]
+        return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"), int(written)
+
+    def rest(self, share: float = REST_SHARE) -> None:
+        """Waits until the server has done what it put off, like flushing and compacting, and has
+        no child that rewrites its log. It may still take `share` of a processor."""
         begin = time.monotonic()
         spent = sum(self.thread_cpu_seconds().values())
         while time.monotonic() - begin < REST_TIMEOUT_S:
             time.sleep(REST_PROBE_S)
             before, spent = spent, sum(self.thread_cpu_seconds().values())
-            if spent - before < REST_SHARE * REST_PROBE_S:
+            if abs(spent - before) < share * REST_PROBE_S and not self.has_work():
                 return
         raise BenchError(f"{self.name} was still busy {REST_TIMEOUT_S} s after the last request")
+
+    def has_work(self) -> bool:
+        """Whether it has a child, or a thread that waits for a processor or for the disk."""
+        for task in os.listdir(f"/proc/{self.pid()}/task"):
+            with contextlib.suppress(OSError):  # the thread has ended
+                state = self.proc_file(f"task/{task}/stat").rpartition(")")[2].split()[0]
+                if state in "RD" or self.proc_file(f"task/{task}/children"):
+                    return True
+        return False
+
+    def files(self) -> Iterator[str]:
+        for folder, _, names in os.walk(self.directory):
+            yield from (os.path.join(folder, name) for name in names)
+
+    def sync_files(self) -> None:
+        """Leaves the kernel nothing to write for this server."""
+        for path in self.files():
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                os.fsync(file.fileno())
+
+    def disk_bytes(self, endings: tuple[str, ...] = ("",)) -> int:
+        """The space of the files whose names have one of these endings."""
+        total = 0
+        for path in self.files():
+            with contextlib.suppress(FileNotFoundError):
+                total += os.stat(path).st_blocks * 512 if path.endswith(endings) else 0
+        return total
+
+    def peak_bytes(self) -> int:
+        """The most resident memory since the start, or since reset_peak_bytes()."""
+        return int(self.proc_file("status").partition("VmHWM:")[2].split()[0]) * 1024
+
+    def reset_peak_bytes(self) -> int:
+        """Returns the new peak, which is the resident memory of this moment."""
+        with open(f"/proc/{self.pid()}/clear_refs", "w", encoding="ascii") as file:
+            file.write("5")
+        return self.peak_bytes()
+
+    def pause(self) -> None:
+        """Stops all its threads, so that none works while another server is measured."""
+        os.kill(self.pid(), signal.SIGSTOP)
+
+    def resume(self) -> None:
+        os.kill(self.pid(), signal.SIGCONT)
 
     def memory_text(self) -> str:
         return f"{self.resident_bytes() >> 20} MiB RSS"
 
     def disk_text(self) -> str:
-        disk = subprocess.run(["du", "-sm", self.directory], capture_output=True, check=False)
-        return f"{int(disk.stdout.split()[0])} MiB on disk"
+        return f"{self.disk_bytes() >> 20} MiB on disk"

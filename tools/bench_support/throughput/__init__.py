@@ -1,1 +1,1 @@
-"""tools/bench: main.py measures the workloads of workloads.py, and tables.py prints them."""
+"""tools/bench. main.py names its modes, and turns.py says how it measures."""

@@ -1,23 +1,45 @@
-"""The medians, ratios and tables of tools/bench."""
+"""The goals, ratios and tables of tools/bench."""
 
+import dataclasses
 import statistics
-from typing import Any, Optional, Sequence
+from typing import Any, Callable, Iterable, NamedTuple, Optional, Sequence
 
 from bench_support.shared import report
-from bench_support.shared.load import CLIENTS, Sample
-from bench_support.shared.repeats import median, median_interval
-from bench_support.throughput.workloads import Case
+from bench_support.shared.load import Sample
+from bench_support.shared.repeats import median_interval
+from bench_support.throughput.contenders import IN_MEMORY, KVROCKS, OURS, PREVIOUS, VALKEY
+from bench_support.throughput.turns import Measurement, Measurements
 
-Samples = dict[str, list[Sample]]  # by the server's name, one for each round
-RawFigures = list[dict[str, Any]]  # "what", "batch", "threads", "operations_per_second"
-LATENCIES = ("p50", "p99", "p99.9")
-# What Syntropy's threads are called, by what they do.
-THREADS = {"serving": "io", "syncing": "sync", "trees": "trees", "flushing": "rocksdb:high",
-           "compacting": "rocksdb:low"}
+SERVING_THREAD = "io"
 
 
-def rates(samples: list[Sample]) -> list[float]:
-    return [sample["rps"] for sample in samples]
+class Goal(NamedTuple):
+    """For the ratio of this build's rate to another server's."""
+    at_least: float
+    goal: float
+
+
+BEST = "best"  # stands for the faster of Redis and Valkey
+Goals = dict[str, Goal]  # by the other server's name, or BEST
+NO_GOALS: Goals = {}
+STRING_GOALS = {BEST: Goal(1.0, 1.3), KVROCKS: Goal(2.0, 4.0)}  # also counters, and all reads
+COLLECTION_GOALS = {BEST: Goal(0.8, 1.1), KVROCKS: Goal(2.0, 4.0)}
+DISK_WRITE_GOALS = {KVROCKS: Goal(1.0, 1.5)}
+DISK_READ_GOALS = {KVROCKS: Goal(1.3, 2.0)}
+REPLICA_GOALS = {VALKEY: Goal(0.9, 1.1)}
+
+
+def ratio_cell(measured: Measurements, other: str, goal: Optional[Goal]) -> str:
+    """This build's median rate to that of `other`, and how that compares with the goal."""
+    rates = [measured[name].median("rps") for name in (IN_MEMORY if other == BEST else [other])
+             if name in measured]
+    if not rates:
+        return "-"
+    ratio = measured[OURS].median("rps") / max(rates)
+    if not goal:
+        return f"**{ratio:.2f}**"
+    verdict = "goal" if ratio >= goal.goal else "enough" if ratio >= goal.at_least else "MISSED"
+    return f"**{ratio:.2f}** {verdict} ({goal.at_least}, {goal.goal})"
 
 
 def cpu_us(samples: list[Sample], thread: Optional[str] = None) -> list[float]:
@@ -26,69 +48,63 @@ def cpu_us(samples: list[Sample], thread: Optional[str] = None) -> list[float]:
             for sample in samples]
 
 
-def summarize(case: Case, samples: Samples) -> dict[str, Any]:
-    """The case with the medians of Redis and Syntropy, and their ratios."""
-    result: dict[str, Any] = case._asdict()
-    for server in ("redis", "syntropy"):
-        result[server] = {name: median(samples[server], name) for name in ("rps", *LATENCIES)}
-        result[server]["cpu"] = {"all": statistics.median(cpu_us(samples[server]))}
-    for part, thread in THREADS.items():
-        result["syntropy"]["cpu"][part] = statistics.median(cpu_us(samples["syntropy"], thread))
-    result["ratio"] = result["syntropy"]["rps"] / result["redis"]["rps"]
-    result["p99_ratio"] = result["syntropy"]["p99"] / max(result["redis"]["p99"], 0.001)
-    return result
+# The columns that have a figure for each server, with the figure's format.
+FIGURES: dict[str, tuple[Callable[[Measurement], float], str]] = {
+    "a second": (lambda one: one.median("rps"), ",.0f"),
+    "worst second": (lambda one: min(each["worst_second"] for each in one.samples), ",.0f"),
+    "seconds": (lambda one: one.median("seconds"), ".2f"),
+    "p99 ms": (lambda one: one.median("p99"), ".2f"),
+    "longest ms": (lambda one: max(each["longest"] for each in one.samples), ",.0f"),
+    "us a request": (lambda one: one.per_request(one.cpu_s * 1e6), ".1f"),
+    "bytes a request": (lambda one: one.per_request(one.written_bytes), ",.0f"),
+}
+USUAL_COLUMNS = ("a second", "p99 ms", "longest ms", "us a request", "bytes a request")
 
 
-def label(case: Case) -> list[object]:
-    return [f"{case.test.upper()} {case.policy}", f"{case.value_bytes} B", case.pipeline]
+class RateTable:
+    """Prints its head at once, and each row as it is added. Keeps the rows for the JSON file."""
+
+    def __init__(self, names: Sequence[str], columns: Sequence[str] = USUAL_COLUMNS,
+                 in_memory: str = BEST) -> None:
+        """`names` are the servers. `in_memory` is the one of Redis and Valkey to compare with."""
+        self.names, self.columns = names, columns
+        present = {*names, *([BEST] if set(names) & set(IN_MEMORY) else [])}
+        self.others = [name for name in (in_memory, KVROCKS, PREVIOUS) if name in present]
+        self.rows: dict[str, Measurements] = {}
+        print(f"\nFigures are of {' / '.join(names)}. "
+              "Beside a ratio of rates: (at least, goal).\n")
+        report.print_table(["workload", *(f"to {name}" for name in self.others), *columns])
+
+    def add(self, label: str, measured: Measurements, goals: Goals) -> None:
+        self.rows[label] = measured
+        cells = [ratio_cell(measured, name, goals.get(name)) for name in self.others]
+        for figure, form in (FIGURES[column] for column in self.columns):
+            cells.append(side_by_side((figure(measured[name]) if name in measured else None
+                                       for name in self.names), form))
+        report.print_row([label, *cells])
+
+    def finish(self, is_paired: bool) -> list[dict[str, Any]]:
+        """Prints the paired ratios if they are wanted. Returns the rows for the JSON file."""
+        if is_paired:
+            print("\nThis build to the previous one, round by round: median (95% interval):\n")
+            print_paired(self.rows)
+        return [{"workload": label, **{name: dataclasses.asdict(one) for name, one in row.items()}}
+                for label, row in self.rows.items()]
 
 
-def raw_cell(case: Case, figures: RawFigures, redis_rps: float) -> str:
-    """RocksDB's own rates. GET: one thread and two. SET: batches of one pipeline and of all."""
-    wanted = {"get": [{"what": "get", "threads": threads} for threads in (1, 2)],
-              "set": [{"what": "put", "batch": case.pipeline * n} for n in (1, CLIENTS)]}
-    found = ([figure for figure in figures if fields.items() <= figure.items()]
-             for fields in wanted.get(case.test, []))
-    medians = (median(some, "operations_per_second") for some in found if some)
-    return ", ".join(f"{rate:,.0f} ({rate / redis_rps:.2f})" for rate in medians)
+def side_by_side(figures: Iterable[Optional[float]], form: str) -> str:
+    return " / ".join("-" if figure is None else format(figure, form) for figure in figures)
 
 
-def print_rates(measured: dict[Case, Samples], raw: dict[tuple[str, int], RawFigures]) -> None:
-    report.print_table(["fsync", "test", "value", "pipeline", "Redis/s", "Syntropy/s", "ratio",
-                        "raw RocksDB/s (ratio)", "Redis p50, p99, p99.9 ms",
-                        "Syntropy p50, p99, p99.9 ms", "p99 ratio"])
-    for case, samples in measured.items():
-        row = summarize(case, samples)
-        both = row["redis"], row["syntropy"]
-        report.print_row([
-            case.policy, case.test.upper(), f"{case.value_bytes} B", case.pipeline,
-            *(f"{server['rps']:,.0f}" for server in both), f"**{row['ratio']:.2f}**",
-            raw_cell(case, raw[case.policy, case.value_bytes], row["redis"]["rps"]),
-            *(", ".join(f"{server[name]:.2f}" for name in LATENCIES) for server in both),
-            f"{row['p99_ratio']:.2f}" if case.pipeline == 1 else ""])
-
-
-def print_cpu(measured: dict[Case, Samples]) -> None:
-    report.print_table(["test", "value", "pipeline", "Redis", "Syntropy", *THREADS,
-                        "most a second, by the thread that serves"])
-    for case, samples in measured.items():
-        row = summarize(case, samples)
-        cpu = row["syntropy"]["cpu"]
-        # There is one writer at a time, so a busy serving thread is the limit.
-        limit = f"{1e6 / cpu['serving']:,.0f}" if cpu["serving"] > 0 else ""
-        report.print_row([*label(case), f"{row['redis']['cpu']['all']:.2f}",
-                          *(f"{cpu[part]:.2f}" for part in ("all", *THREADS)), limit])
-
-
-def print_previous(measured: dict[Case, Samples]) -> None:
-    report.print_table(["test", "value", "pipeline", "previous/s", "this build/s", "ratio",
-                        "p99 ms, previous / this", "processor time, us a request: previous / this"])
-    for case, samples in measured.items():
-        both = before, now = samples["previous"], samples["syntropy"]
-        report.print_row([*label(case), *(f"{median(build, 'rps'):,.0f}" for build in both),
-                          report.ratio(rates(now), rates(before)),
-                          " / ".join(f"{median(build, 'p99'):.2f}" for build in both),
-                          " / ".join(f"{statistics.median(cpu_us(build)):.2f}" for build in both)])
+def print_threads(rows: dict[str, Measurements]) -> None:
+    """This build's processor time within its turns, for the threads that have a share of it."""
+    report.print_table(["workload", "us a request, by the name of the thread"])
+    for label, measured in rows.items():
+        samples = measured[OURS].samples
+        names = {name for sample in samples for name in sample["cpu"]}
+        parts = sorted(((statistics.mean(cpu_us(samples, name)), name) for name in names),
+                       reverse=True)
+        report.print_row([label, ", ".join(f"{name} {us:.2f}" for us, name in parts if us >= 0.01)])
 
 
 def paired_cell(now: Sequence[float], before: Sequence[float]) -> str:
@@ -100,11 +116,12 @@ def paired_cell(now: Sequence[float], before: Sequence[float]) -> str:
     return f"{statistics.median(ratios):.3f} ({bounds})"
 
 
-def print_paired(measured: dict[Case, Samples]) -> None:
-    report.print_table(["test", "value", "pipeline", "rate", "processor time a request",
+def print_paired(rows: dict[str, Measurements]) -> None:
+    report.print_table(["workload", "rate", "processor time a request",
                         "that of the serving thread"])
-    for case, samples in measured.items():
-        now, before = samples["syntropy"], samples["previous"]
-        report.print_row([*label(case), paired_cell(rates(now), rates(before)),
+    for label, measured in rows.items():
+        now, before = measured[OURS].samples, measured[PREVIOUS].samples
+        rates = ([sample["rps"] for sample in samples] for samples in (now, before))
+        report.print_row([label, paired_cell(*rates),
                           *(paired_cell(cpu_us(now, thread), cpu_us(before, thread))
-                            for thread in (None, THREADS["serving"]))])
+                            for thread in (None, SERVING_THREAD))])

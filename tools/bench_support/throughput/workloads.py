@@ -1,90 +1,115 @@
-"""What tools/bench measures. A new workload is one entry of WORKLOADS."""
+"""What tools/bench measures with data in memory. A new workload is one entry of WORKLOADS.
+
+The workloads are fixed: none is changed to meet a goal. Commands are templates for the generator.
+"""
 
 import hashlib
-from typing import Callable, NamedTuple, Optional
+from typing import NamedTuple
 
-from bench_support.shared.load import fill_strings, pipe
-from bench_support.shared.servers import Server
+from bench_support.throughput.tables import COLLECTION_GOALS, NO_GOALS, STRING_GOALS, Goals
 
 POLICIES = ("everysec", "always", "no")
-COLLECTION_KEYS = 100_000  # hashes, and as many sets and small sorted sets
-MAX_BYTES = 2 << 30  # of all values, which the servers keep in memory
-SCRIPT = b"redis.call('GET', KEYS[1]); return redis.call('SET', KEYS[1], ARGV[1])"
-SCRIPT_SHA = hashlib.sha1(SCRIPT).hexdigest()
-# Requests of a measurement relative to --requests, so that each takes a few seconds.
-PIPELINE_FACTOR = {1: 1, 16: 8, 64: 16}
-ALWAYS_FACTOR = 0.5
-LARGE_FACTOR = 0.2
-
-
-def fill_sets(server: Server) -> None:
-    """Makes sets of ten members, whatever they have grown to."""
-    members = b" ".join(b"member%d" % i for i in range(10))
-    pipe(server, (b"DEL set:%012d\r\nSADD set:%012d %s\r\n" % (number, number, members)
-                  for number in range(COLLECTION_KEYS)))
-
-
-def fill_collections(server: Server, _keys: int, _value_bytes: int) -> None:
-    """Makes hashes and sets of ten elements."""
-    fields = b"".join(b"$6\r\nfield%d\r\n$10\r\n0123456789\r\n" % i for i in range(10))
-    pipe(server, (b"*22\r\n$4\r\nHSET\r\n$17\r\nhash:%012d\r\n%s" % (number, fields)
-                  for number in range(COLLECTION_KEYS)))
-    fill_sets(server)
-
-
-def fill_ordered(server: Server, keys: int, _value_bytes: int) -> None:
-    """Makes sorted sets of ten members, one of `keys` members, a queue that long and a list of a
-    thousand elements. Loads SCRIPT."""
-    ten = b" ".join(b"%d member%d" % (i, i) for i in range(10))
-    pipe(server, (b"ZADD scores:%012d %s\r\n" % (number, ten) for number in range(COLLECTION_KEYS)))
-    pipe(server, (b"ZADD ranking %s\r\n"
-                  % b" ".join(b"%d %012d" % (i, i) for i in range(first, first + 1000))
-                  for first in range(0, keys, 1000)))
-    pipe(server, (b"RPUSH %s%s\r\n" % (key, b" 0123456789ab" * 1000)
-                  for key in [b"list"] + [b"queue"] * (keys // 1000)))
-    pipe(server, [b'SCRIPT LOAD "%s"\r\n' % SCRIPT])
+MAX_BYTES = 2 << 30  # of all strings, which the servers keep in memory
+SCRIPT = "redis.call('GET', KEYS[1]); return redis.call('SET', KEYS[1], ARGV[1])"
+SCRIPT_SHA = hashlib.sha1(SCRIPT.encode()).hexdigest()
+GROUP = "workers"
+BULLMQ = "bullmq"  # the workload that bullmq.js drives, and not the generator
 
 
 class DataSet(NamedTuple):
-    """What a server holds before it is measured, and the settings that it is measured under."""
-    fill: Callable[[Server, int, int], None]  # takes the number of keys and the bytes of a value
-    value_sizes: tuple[int, ...]
-    policies: tuple[str, ...] = ("everysec",)
-    pipelines: tuple[int, ...] = (1, 16)
-    keys: Optional[int] = None  # None: as --keys says
+    """What a server holds before it is measured. --keys scales the keys, or, if there is only one
+    key, its elements."""
+    fill: str  # is sent until it has named each element of each key; empty: nothing
+    warm: str  # reads all of a key; empty: nothing
+    keys: int
+    elements: int = 1
+    value_bytes: int = 0  # of {v}
+    finish: str = ""  # is sent once for each key, after `fill`
 
 
 class Workload(NamedTuple):
     data: DataSet
-    command: str  # for redis-benchmark
-    keys: Optional[int] = None  # the range of __rand_int__; None: the keys of the data set
-    only_policy: Optional[str] = None
-    only_value_bytes: Optional[int] = None
-    requests_factor: float = 1
-    reset: Optional[Callable[[Server], None]] = None  # undoes a measurement's growth of the data
+    commands: tuple[str, ...]  # each has the same chance
+    goals: Goals
+    writes: bool = True
+    choices: int = 0  # the range of {f} and {i}; 0: the elements of the data set
+    batch: int = 1
+    reset: str = ""  # is sent once for each key before each turn
 
 
-STRINGS = DataSet(fill_strings, (16, 100, 1024, 10240), POLICIES, (1, 16, 64))
-COLLECTIONS = DataSet(fill_collections, (10,), keys=COLLECTION_KEYS)
-ORDERED = DataSet(fill_ordered, (12,))
+def strings(value_bytes: int) -> DataSet:
+    keys = 500_000 if value_bytes == 1024 else min(1_000_000, MAX_BYTES // value_bytes)
+    return DataSet("MSET [ k:{k} {v}", "MGET [ k:{k}", keys, value_bytes=value_bytes)
+
+
+def hashes(keys: int, fields: int, value_bytes: int) -> DataSet:
+    return DataSet("HSET h:{k} [ f:{f} {v}", "HGETALL h:{k}", keys, fields, value_bytes)
+
+
+def read(data: DataSet, command: str) -> Workload:
+    return Workload(data, (command,), STRING_GOALS, writes=False)
+
+
+def string_write(data: DataSet, command: str) -> Workload:
+    return Workload(data, (command,), STRING_GOALS)
+
+
+def write(data: DataSet, *commands: str) -> Workload:
+    return Workload(data, commands, COLLECTION_GOALS)
+
+
+STRINGS = strings(100)
+COUNTERS = DataSet("INCR c:{k}", "MGET [ c:{k}", 1_000_000)
+LONG_STRINGS = DataSet("SET k:{k} {v}", "GET k:{k}", 1000, value_bytes=100 << 10)
+BITMAPS = DataSet("SETBIT b:{k} 999999 1", "BITCOUNT b:{k}", 1000)
+SMALL_HASHES, HASHES = hashes(100_000, 10, 20), hashes(10_000, 100, 100)
+COUNTER_HASHES = DataSet("HSET h:{k} [ f:{f} 0", "HGETALL h:{k}", 10_000, 100)
+SETS = DataSet("SADD s:{k} [ m:{f}", "SMEMBERS s:{k}", 10_000, 100)
+SORTED_SETS = DataSet("ZADD z:{k} [ {n} m:{f}", "ZRANGE z:{k} 0 -1", 10_000, 100)
+RANKING = DataSet("ZADD z [ {n} m:{f}", "ZRANGE z 0 -1", 1, 1_000_000)
+PLACES = DataSet("GEOADD g:{k} [ 13.{n} 52.{n} m:{f}", "ZRANGE g:{k} 0 -1", 10_000, 100)
+LISTS = DataSet("RPUSH l:{k} [ {v}", "LRANGE l:{k} 0 -1", 1000, 200, 100)
+STREAMS = DataSet("XADD x:{k} * f {v}", "XRANGE x:{k} - +", 1000, 200, 100)
+GROUPS = STREAMS._replace(finish=f"XGROUP CREATE x:{{k}} {GROUP} 0")
+SKETCHES = DataSet("PFADD p:{k} [ {n}", "PFCOUNT p:{k}", 1000, 5000)
+
+# Workloads of one data set share their servers. Reads come first, and so meet it as it was filled.
 WORKLOADS = {
-    "set": Workload(STRINGS, "-t set"),
-    "get": Workload(STRINGS, "-t get", only_policy="everysec"),  # no policy concerns a read
-    "incr": Workload(STRINGS, "-t incr", only_value_bytes=100),  # a number, whatever the size
-    "mset": Workload(STRINGS, "-t mset", requests_factor=0.2),
-    "hset": Workload(COLLECTIONS, "HSET hash:__rand_int__ field5 0123456789"),
-    "hget": Workload(COLLECTIONS, "HGET hash:__rand_int__ field5"),
-    "hgetall": Workload(COLLECTIONS, "HGETALL hash:__rand_int__"),
-    "sadd": Workload(COLLECTIONS, "SADD set:__rand_int__ member:__rand_int__", reset=fill_sets),
-    "sismember": Workload(COLLECTIONS, "SISMEMBER set:__rand_int__ member5"),
-    "evalsha": Workload(ORDERED, f"EVALSHA {SCRIPT_SHA} 1 key:__rand_int__ 0123456789ab"),
-    "zadd": Workload(ORDERED, "ZADD scores:__rand_int__ __rand_int__ member5", COLLECTION_KEYS),
-    "zadd-million": Workload(ORDERED, "ZADD ranking __rand_int__ __rand_int__"),
-    "zrange": Workload(ORDERED, "ZRANGE ranking __rand_int__ +inf BYSCORE LIMIT 0 10"),
-    "zrank": Workload(ORDERED, "ZRANK ranking __rand_int__"),
-    "rpush": Workload(ORDERED, "RPUSH queue 0123456789ab"),
-    "lpop": Workload(ORDERED, "LPOP queue"),  # takes what RPUSH has left
-    "lrange": Workload(ORDERED, "LRANGE list 0 99"),
+    "get": read(STRINGS, "GET k:{k}"),
+    "set": string_write(STRINGS, "SET k:{k} {v}"),
+    "mset": string_write(STRINGS, "MSET [ k:{k} {v}")._replace(batch=10),
+    "evalsha": string_write(STRINGS, f"EVALSHA {SCRIPT_SHA} 1 k:{{k}} {{v}}"),
+    "incr": string_write(COUNTERS, "INCR c:{k}"),
+    "expire": string_write(LONG_STRINGS, "EXPIRE k:{k} {n}"),
+    "setbit": string_write(BITMAPS, "SETBIT b:{k} {i} 1")._replace(choices=1_000_000),
+    "hgetall-10": read(SMALL_HASHES, "HGETALL h:{k}"),
+    "hset-10": write(SMALL_HASHES, "HSET h:{k} f:{f} {v}"),
+    "hget": read(HASHES, "HGET h:{k} f:{f}"),
+    "hset-100": write(HASHES, "HSET h:{k} f:{f} {v}"),
+    "hgetall-500": read(hashes(1000, 500, 20), "HGETALL h:{k}"),
+    "hincrby": write(COUNTER_HASHES, "HINCRBY h:{k} f:{f} 1"),
+    "sismember": read(SETS, "SISMEMBER s:{k} m:{f}")._replace(choices=200),
+    # Half of the 200 members are present, so a set stays at about 100.
+    "sadd-srem": write(SETS, "SADD s:{k} m:{f}", "SREM s:{k} m:{f}")._replace(choices=200),
+    "zrange": read(SORTED_SETS, "ZRANGE z:{k} 0 9 WITHSCORES"),
+    "zrank": read(SORTED_SETS, "ZRANK z:{k} m:{f}"),
+    "zscore": read(SORTED_SETS, "ZSCORE z:{k} m:{f}"),
+    "zadd-100": write(SORTED_SETS, "ZADD z:{k} {n} m:{f}"),
+    "zrange-million": read(RANKING, "ZRANGE z {n} +inf BYSCORE LIMIT 0 10"),
+    "zrank-million": read(RANKING, "ZRANK z m:{f}"),
+    "zadd-million": write(RANKING, "ZADD z {n} m:{f}"),
+    "geoadd": write(PLACES, "GEOADD g:{k} 13.{n} 52.{n} m:{f}"),
+    "lrange": read(LISTS, "LRANGE l:{k} 0 99"),
+    "rpush-lpop": write(LISTS, "RPUSH l:{k} {v}", "LPOP l:{k}"),
+    "xrange": read(STREAMS, "XRANGE x:{k} - + COUNT 10"),
+    "xadd": write(STREAMS, "XADD x:{k} MAXLEN ~ 200 * f {v}"),
+    # The generator acknowledges each entry that is delivered. Kvrocks knows no "~".
+    "xreadgroup-xack": write(GROUPS, "XADD x:{k} MAXLEN 200 * f {v}",
+                             f"XREADGROUP GROUP {GROUP} reader COUNT 1 STREAMS x:{{k}} >"),
+    "pfcount": read(SKETCHES, "PFCOUNT p:{k}"),
+    # A full sketch hardly ever changes, so each turn begins with empty ones.
+    "pfadd": write(DataSet("", "", 100), "PFADD p:{k} {n}")._replace(reset="DEL p:{k}"),
+    BULLMQ: Workload(DataSet("", "", 1), (), NO_GOALS),
 }
 
 
@@ -99,33 +124,54 @@ class Case(NamedTuple):
     def workload(self) -> Workload:
         return WORKLOADS[self.test]
 
-    def keys(self, wanted: int) -> int:
-        """The keys of the data set, if --keys is `wanted`."""
-        return self.workload.data.keys or min(wanted, MAX_BYTES // self.value_bytes)
+    @property
+    def data(self) -> DataSet:
+        return strings(self.value_bytes) if self.workload.data is STRINGS else self.workload.data
 
-    def requests(self, wanted: int) -> int:
-        """The requests of one measurement, if --requests is `wanted`."""
-        count: float = wanted * PIPELINE_FACTOR[self.pipeline]
-        count *= LARGE_FACTOR if self.value_bytes >= 10240 else 1
-        count *= ALWAYS_FACTOR if self.policy == "always" else 1
-        return max(1000, int(count * self.workload.requests_factor))
+    @property
+    def label(self) -> str:
+        """Words for --filter that choose this case."""
+        size = f" {self.value_bytes}B" if self.workload.data is STRINGS else ""
+        policy = "" if self.policy == "everysec" else f" {self.policy}"
+        return self.test if self.test == BULLMQ else f"{self.test}{size} p{self.pipeline}{policy}"
+
+    def words(self) -> set[str]:
+        """All words of --filter that it matches. "hset-10" also matches "hset"."""
+        return {self.policy, self.test, *self.test.split("-"), f"{self.value_bytes}b",
+                f"p{self.pipeline}", "writes" if self.workload.writes else "reads"}
+
+    def rare_words(self) -> set[str]:
+        """Its settings that are measured only if --filter names them, or with --all."""
+        usual_sizes = (self.workload.data.value_bytes, 1024 if self.test == "set" else None)
+        size = set() if self.value_bytes in usual_sizes else {f"{self.value_bytes}b"}
+        return size | {self.policy, f"p{self.pipeline}"} - {"everysec", "p1", "p16"}
 
 
+def cases_of(test: str) -> list[Case]:
+    workload = WORKLOADS[test]
+    is_plain = test in ("get", "set", "mset", "incr")  # these have every setting
+    sizes = [workload.data.value_bytes]
+    if is_plain and workload.data is STRINGS:
+        sizes = [16, 100, 1024, 10240]
+    return [Case(policy, test, size, pipeline)
+            for policy in (POLICIES if is_plain and workload.writes else POLICIES[:1])
+            for size in sizes
+            for pipeline in ((1, 16, 64) if is_plain else (1,) if test == BULLMQ else (1, 16))]
+
+
+ALL_CASES = [case for test in WORKLOADS for case in cases_of(test)]
 QUICK_CASES = [Case(policy, test, 100, pipeline)
-               for policy, test in (("everysec", "set"), ("everysec", "get"), ("always", "set"))
-               for pipeline in STRINGS.pipelines]
-ALL_CASES = [Case(policy, test, value_bytes, pipeline)
-             for data in dict.fromkeys(workload.data for workload in WORKLOADS.values())
-             for policy in data.policies
-             for test, workload in WORKLOADS.items()
-             if workload.data is data and workload.only_policy in (None, policy)
-             for value_bytes in data.value_sizes if workload.only_value_bytes in (None, value_bytes)
-             for pipeline in data.pipelines]
+               for policy, test in (("everysec", "get"), ("everysec", "set"), ("always", "set"))
+               for pipeline in (1, 16, 64)]
 
 
-def matching(cases: list[Case], words: str) -> list[Case]:
-    """The cases that match all words of --filter. A word may list alternatives, with commas."""
-    choices = [set(word.split(",")) for word in words.lower().split()]
-    return [case for case in cases
-            if all(choice & {case.policy, case.test, f"{case.value_bytes}b", f"p{case.pipeline}"}
-                   for choice in choices)]
+def matches(words: set[str], wanted: str) -> bool:
+    """Whether `words` has all words of --filter. A word may list alternatives, with commas."""
+    return all(words.intersection(word.split(",")) for word in wanted.lower().split())
+
+
+def matching(cases: list[Case], wanted: str, with_rare: bool = False) -> list[Case]:
+    """The cases that --filter chooses."""
+    named = set(wanted.lower().replace(",", " ").split())
+    return [case for case in cases if matches(case.words(), wanted)
+            and (with_rare or case.rare_words() <= named)]
