@@ -14,7 +14,6 @@ import contextlib
 import json
 import os
 import random
-import socket
 import subprocess
 import threading
 import time
@@ -23,7 +22,7 @@ from typing import Iterator
 import redis  # type: ignore[import]
 
 from bench_support.shared.cluster import HOST, LocalCluster
-from bench_support.shared.load import CLIENTS
+from bench_support.shared.generator import Generator, Load
 from bench_support.shared.program import BenchError, Flags, Options, execute_parts
 from bench_support.shared.repeats import medians, percentile
 from bench_support.shared.servers import Server
@@ -74,25 +73,11 @@ def load(server: Server, fields: int) -> None:
 
 
 def rate(server: Server, command: str, key: str, size: int, pipeline: int) -> float:
-    """Requests a second of 50 clients, at random bits. redis-benchmark can't draw offsets."""
-    def request() -> bytes:
-        value = f" {random.randrange(2)}" if command == "SETBIT" else ""
-        return f"{command} {key} {random.randrange(8 * size)}{value}\r\n".encode()
-
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(socket.create_connection((HOST, server.port)))
-                   for _ in range(CLIENTS)]
-        rounds = [[b"".join(request() for _ in range(pipeline)) for _ in clients]
-                  for _ in range(100 + 400 // pipeline)]
-        began = time.monotonic()
-        for requests in rounds:
-            for client, data in zip(clients, requests):
-                client.sendall(data)
-            for client in clients:
-                replies = client.recv(len(b":0\r\n") * pipeline, socket.MSG_WAITALL)
-                expect(replies.count(b":"), pipeline, "replies that are numbers")
-        took = time.monotonic() - began
-    return len(rounds) * len(clients) * pipeline / took
+    """Requests a second of 50 clients, at random bits."""
+    endings = (" 0", " 1") if command == "SETBIT" else ("",)
+    bits = Load(tuple(f"{command} {key} {{i}}{ending}" for ending in endings), elements=8 * size,
+                pipeline=pipeline, seconds=1, seed=random.getrandbits(32))
+    return float(Generator(os.path.dirname(server.binary)).run(server, bits)["rps"])
 
 
 def strings(options: Options) -> None:

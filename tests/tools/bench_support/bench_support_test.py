@@ -14,6 +14,7 @@ sys.path.insert(0, TOOLS)
 from bench_support.shared import client, load, repeats, report  # noqa: E402
 from bench_support.shared.program import BenchError, Flags  # noqa: E402
 from bench_support.throughput import tables  # noqa: E402
+from bench_support.throughput.turns import Measurement  # noqa: E402
 from bench_support.throughput.workloads import ALL_CASES, QUICK_CASES, Case, matching  # noqa: E402
 
 BENCHMARK_OUTPUT = """
@@ -38,8 +39,12 @@ def printed(function, *arguments):
     return output.getvalue().splitlines()
 
 
-def sample(rps, serving_us, flushing_us=0.0):
-    return {"rps": rps, "p50": 1.0, "p99": 2.0, "p99.9": 3.0,
+def labels(words):
+    return [case.label for case in matching(ALL_CASES, words)]
+
+
+def sample(rps, serving_us=1.0, flushing_us=0.0):
+    return {"rps": rps, "requests": rps, "p99": 2.0, "longest": rps / 100,
             "cpu": {"io": serving_us, "rocksdb:high": flushing_us}}
 
 
@@ -126,46 +131,58 @@ class Load(unittest.TestCase):
 
 class Workloads(unittest.TestCase):
     def test_get_has_one_policy_and_incr_one_size(self):
-        self.assertEqual({case.policy for case in matching(ALL_CASES, "get")}, {"everysec"})
-        self.assertEqual({case.value_bytes for case in matching(ALL_CASES, "incr")}, {100})
+        self.assertEqual({case.policy for case in matching(ALL_CASES, "get", True)}, {"everysec"})
+        self.assertEqual(len({case.value_bytes for case in matching(ALL_CASES, "incr", True)}), 1)
         self.assertLess(set(QUICK_CASES), set(ALL_CASES))
 
     def test_filter_needs_all_words_and_one_of_each_list(self):
         self.assertEqual(matching(ALL_CASES, "everysec SET p16 100B"), [SET])
-        self.assertEqual([case.test for case in matching(ALL_CASES, "p1 lpop,rpush")],
-                         ["rpush", "lpop"])
+        self.assertEqual(labels("p1 lpop,hset"), ["hset-10 p1", "hset-100 p1", "rpush-lpop p1"])
 
-    def test_slow_cases_get_fewer_requests_and_large_values_fewer_keys(self):
-        slow = Case("always", "mset", 10240, 16)
-        self.assertEqual([SET.requests(100_000), slow.requests(100_000), slow.requests(1)],
-                         [800_000, 16_000, 1000])
-        hget = Case("everysec", "hget", 10, 1)
-        self.assertEqual([case.keys(10**6) for case in (SET, slow, hget)],
-                         [10**6, 209_715, 100_000])
+    def test_rare_settings_are_measured_only_if_they_are_named(self):
+        self.assertEqual(labels("set p16"), ["set 100B p16", "set 1024B p16"])
+        self.assertEqual(labels("set p64 always 16B"), ["set 16B p64 always"])
+
+    def test_a_label_chooses_its_own_case(self):
+        for case in ALL_CASES:
+            self.assertEqual(matching(ALL_CASES, case.label), [case])
+
+    def test_large_strings_have_fewer_keys(self):
+        self.assertEqual([SET._replace(value_bytes=size).data.keys for size in (100, 1024, 10240)],
+                         [1_000_000, 500_000, 209_715])
 
 
 class Tables(unittest.TestCase):
     def test_spread(self):
         self.assertEqual(report.spread([3000, 1000, 1500], ",.0f"), "1,500 (1,000 - 3,000)")
 
-    def test_rates_and_processor_time_beside_redis(self):
-        measured = {SET: {"redis": [sample(1000, 5)], "syntropy": [sample(1500, 4, 2)]}}
-        raw = [{"what": "put", "batch": batch, "threads": 1, "operations_per_second": rate}
-               for batch, rate in ((1, 9), (16, 2000), (800, 4000))]
-        self.assertEqual(printed(tables.print_rates, measured, {("everysec", 100): raw})[1:], [
-            "|---" * 11 + "|",
-            "| everysec | SET | 100 B | 16 | 1,000 | 1,500 | **1.50** | 2,000 (2.00), 4,000 (4.00) "
-            "| 1.00, 2.00, 3.00 | 1.00, 2.00, 3.00 |  |"])
-        self.assertEqual(printed(tables.print_cpu, measured)[2],
-                         "| SET everysec | 100 B | 16 | 5.00 | 6.00 | 4.00 | 0.00 | 0.00 | 2.00 "
-                         "| 0.00 | 250,000 |")
+    def test_a_row_compares_with_the_better_peer_and_counts_all_turns(self):
+        measured = {"syntropy": Measurement([sample(900), sample(2100), sample(1000)], 0.02, 8000),
+                    "redis": Measurement([sample(500)], 0.001, 500),
+                    "valkey": Measurement([sample(1250)], 0.005, 5000)}
+
+        def print_table():
+            table = tables.RateTable([*measured, "kvrocks"])
+            table.add("hset", measured, tables.COLLECTION_GOALS)
+
+        self.assertEqual(printed(print_table)[-1],
+                         "| hset | **0.80** enough (0.8, 1.1) | - | 1,000 / 500 / 1,250 / - "
+                         "| 2.00 / 2.00 / 2.00 / - | 21 / 5 / 12 / - | 5.0 / 2.0 / 4.0 / - "
+                         "| 2 / 1 / 4 / - |")
+
+    def test_a_ratio_is_judged_by_its_goal(self):
+        for rate, verdict in ((199, "MISSED"), (200, "enough"), (400, "goal")):
+            measured = {"syntropy": Measurement([sample(rate)]),
+                        "kvrocks": Measurement([sample(100)])}
+            self.assertIn(verdict, tables.ratio_cell(measured, "kvrocks", tables.Goal(2, 4)))
 
     def test_paired_ratios_cancel_the_speed_of_the_machine(self):
         speeds = [1, 3, 2, 5, 1, 4]
-        measured = {SET: {"previous": [sample(100 * s, 4 / s, 1 / s) for s in speeds],
-                          "syntropy": [sample(90 * s, 5 / s, 1 / s) for s in speeds]}}
-        self.assertEqual(printed(tables.print_paired, measured)[2],
-                         "| SET everysec | 100 B | 16 | 0.900 (0.900 - 0.900) "
+        before = Measurement([sample(100 * s, 4 / s, 1 / s) for s in speeds])
+        now = Measurement([sample(90 * s, 5 / s, 1 / s) for s in speeds])
+        rows = {"set": {"previous": before, "syntropy": now}}
+        self.assertEqual(printed(tables.print_paired, rows)[2],
+                         "| set | 0.900 (0.900 - 0.900) "
                          "| 1.200 (1.200 - 1.200) | 1.250 (1.250 - 1.250) |")
 
 

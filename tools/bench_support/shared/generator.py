@@ -51,7 +51,7 @@ class Generator:
     def __init__(self, folder: str) -> None:
         self.path = os.path.join(folder, PROGRAM)
         if not os.access(self.path, os.X_OK):
-            raise BenchError(f"{self.path} is missing: build it, or name its folder by --binaries")
+            raise BenchError(f"{self.path} is missing: build it, and keep it beside syntropyd")
 
     @contextlib.contextmanager
     def running(self, server: Server, load: Load) -> Iterator["subprocess.Popen[str]"]:

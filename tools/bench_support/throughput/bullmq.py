@@ -31,8 +31,8 @@ def install() -> bool:
 def run(server: Server, limit: Load) -> Sample:
     """One turn, as long as `limit` says. A request is a job. Raises Refused."""
     environment = {**os.environ, "NODE_PATH": os.path.join(PACKAGES, "node_modules")}
-    with subprocess.Popen(["node", PROGRAM, *map(str, (server.port, limit.seconds, limit.requests))],
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+    command = ["node", PROGRAM, *map(str, (server.port, limit.seconds, limit.requests))]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                           env=environment) as process:
         try:
             sample = sample_of(server, process)

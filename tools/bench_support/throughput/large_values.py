@@ -178,14 +178,16 @@ MAX_SECONDS = {"rename": MAX_QUICK_S, "rename-bitmap": MAX_QUICK_S, "ltrim": MAX
 
 
 def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
+    """Returns "seconds", "longest" in ms, "growth" in MiB, and "calls"."""
     with contender.server(bench.folder) as server:
-        action = CASES[name](Scene(bench, server, bench.options.elements))
+        scene = Scene(bench, server, bench.options.elements)
+        action = CASES[name](scene)
         server.rest()
         # The other client's writes would keep the node from being quiet.
         load = OTHER_CLIENT._replace(commands=("GET other",)) if name == "reclaim" else OTHER_CLIENT
         with bench.generator.running(server, load) as other:
-            wait_until(lambda: int(server.info("clients")["connected_clients"]) > 1,
-                       START_TIMEOUT_S, "the other client has connected")
+            wait_until(lambda: b" cmd=get " in server.ask("CLIENT", "LIST"), START_TIMEOUT_S,
+                       "the other client is at work")
             before = server.reset_peak_bytes()
             began = time.monotonic()
             calls = action.run()
@@ -193,8 +195,8 @@ def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
             server.rest(BUSY_SHARE)
             other.terminate()
             longest = sample_of(server, other)["longest"]
-        growth = (server.peak_bytes() - before) / MIB
-        Scene(bench, server, 0).expect(action.check, action.reply)
+        growth = max(0, server.peak_bytes() - before) / MIB
+        scene.expect(action.check, action.reply)
     return {"seconds": seconds, "longest": longest, "growth": growth, "calls": calls}
 
 

@@ -99,7 +99,7 @@ def measure_workload(bench: Bench, servers: list[Server], label: str) -> Measure
         seed = repeat + bench.options.repeats * list(WORKLOADS).index(label)
         sample = bench.generator.run(server, bench.turn_of(load, seed))
         if sample["misses"]:
-            raise BenchError(f"{server.name} lacks {sample['misses']} of the keys that it was given")
+            raise BenchError(f"{server.name} lacks {sample['misses']} of its keys")
         return sample
 
     return take_turns(label, [[server] for server in servers], bench.options.repeats, turn,

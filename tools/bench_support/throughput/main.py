@@ -79,8 +79,8 @@ def add_choices(flags: Flags) -> None:
                        help="leave RocksDB alone out")
     flags.epilog = "\n\n".join(
         textwrap.fill(f"{title}: {', '.join(names)}", 100, break_on_hyphens=False)
-        for title, names in (("workloads", workloads.WORKLOADS),
-                             ("cases of --large-values", large_values.CASES)))
+        for title, names in (("workloads", list(workloads.WORKLOADS)),
+                             ("cases of --large-values", list(large_values.CASES))))
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-"""tools/bench --memory: resident memory and the time of a restart, beside Redis'."""
+"""tools/bench --memory: resident memory and the time of a restart, beside the peers'."""
 
 import time
 from typing import Any

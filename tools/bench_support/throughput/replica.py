@@ -27,6 +27,8 @@ CATCH_UP_S = 900
 
 
 def node_of(bench: Bench, contender: Contender) -> Server:
+    if contender.name == KVROCKS:  # a replica would refuse the write-back
+        return contender.server(bench.folder, "--slave-read-only", "no")
     if contender.name not in BUILDS:
         return contender.server(bench.folder)
     server = contender.server(bench.folder, "--cluster-enabled", "yes")

@@ -51,10 +51,10 @@ def cpu_us(samples: list[Sample], thread: Optional[str] = None) -> list[float]:
 # The columns that have a figure for each server, with the figure's format.
 FIGURES: dict[str, tuple[Callable[[Measurement], float], str]] = {
     "a second": (lambda one: one.median("rps"), ",.0f"),
-    "worst second": (lambda one: min(each["worst_second"] for each in one.samples), ",.0f"),
+    "worst second": (lambda one: min(one.each("worst_second")), ",.0f"),
     "seconds": (lambda one: one.median("seconds"), ".2f"),
     "p99 ms": (lambda one: one.median("p99"), ".2f"),
-    "longest ms": (lambda one: max(each["longest"] for each in one.samples), ",.0f"),
+    "longest ms": (lambda one: max(one.each("longest")), ",.0f"),
     "us a request": (lambda one: one.per_request(one.cpu_s * 1e6), ".1f"),
     "bytes a request": (lambda one: one.per_request(one.written_bytes), ",.0f"),
 }

@@ -49,11 +49,14 @@ class Measurement:
     cpu_s: float = 0  # of all turns, with the background work and the last write-back
     written_bytes: int = 0  # in the same time
 
+    def each(self, figure: str) -> list[float]:
+        return [sample[figure] for sample in self.samples]
+
     def median(self, figure: str) -> float:
         return median(self.samples, figure)
 
     def per_request(self, total: float) -> float:
-        return total / sum(int(sample["requests"]) for sample in self.samples)
+        return total / sum(self.each("requests"))
 
     @contextlib.contextmanager
     def counting(self, servers: Sequence[Server]) -> Iterator[None]:

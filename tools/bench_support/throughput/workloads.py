@@ -91,8 +91,8 @@ WORKLOADS = {
     "sismember": read(SETS, "SISMEMBER s:{k} m:{f}")._replace(choices=200),
     # Half of the 200 members are present, so a set stays at about 100.
     "sadd-srem": write(SETS, "SADD s:{k} m:{f}", "SREM s:{k} m:{f}")._replace(choices=200),
-    "zrange": read(SORTED_SETS, "ZRANGE z:{k} 0 9 WITHSCORES"),
-    "zrank": read(SORTED_SETS, "ZRANK z:{k} m:{f}"),
+    "zrange-100": read(SORTED_SETS, "ZRANGE z:{k} 0 9 WITHSCORES"),
+    "zrank-100": read(SORTED_SETS, "ZRANK z:{k} m:{f}"),
     "zscore": read(SORTED_SETS, "ZSCORE z:{k} m:{f}"),
     "zadd-100": write(SORTED_SETS, "ZADD z:{k} {n} m:{f}"),
     "zrange-million": read(RANKING, "ZRANGE z {n} +inf BYSCORE LIMIT 0 10"),
