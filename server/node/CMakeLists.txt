@@ -21,5 +21,5 @@ target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/pub
 syntropy_executable(
   syntropyd
   SOURCES daemon.cc main.cc start_check.cc
-  LINK syntropy_dashboard syntropy_node syntropy_crc32c syntropy::jemalloc
+  LINK syntropy_dashboard syntropy_node syntropy::jemalloc
   PRECOMPILED precompiled_logging)

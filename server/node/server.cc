@@ -407,6 +407,10 @@ void Server::stop() {
   durability_.reset();
   threads_.reset();
   workers_.reset();
+  if (engine_ && ended_.ok()) {
+    const Status closed = engine_->close();
+    if (!closed.ok()) spdlog::warn("the next start will replay the log: {}", closed.message());
+  }
 }
 
 void Server::start_timer() {

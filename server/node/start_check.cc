@@ -98,9 +98,9 @@ Status check_folders(const Config& config) {
 // --- the store -------------------------------------------------------------------------------------
 
 Status check_store(const Config& config, RocksInspection& store) {
-  if (config.storage.wal_recovery == WalRecovery::kStrict && !store.log().damage.ok()) {
-    return store.log().damage;
-  }
+  const bool needs_whole_log =
+      config.storage.wal_recovery == WalRecovery::kStrict || store.log().breaks_tables;
+  if (needs_whole_log && !store.log().damage.ok()) return store.log().damage;
   if (!store.format().ok()) return store.format();
   UnwrittenEngine engine(store.engine());
   SystemClock clock;

@@ -1,10 +1,11 @@
-// Engine: an ordered, durable byte map. What Syntropy needs from RocksDB, and no more, so that the
-// same code runs on RocksEngine (storage/engine/rocks/rocks_engine.h) in a server and on MemoryEngine
-// (tests/support/memory_engine.h) in tests and simulations.
+// Engine: an ordered, durable byte map. A node's engine is a LoggedEngine
+// (storage/engine/logged/logged_engine.h) over RocksDB's tables. Tests use a MemoryEngine
+// (tests/support/memory_engine.h), alone or in the place of those tables.
 //
 // Order of durability: write() makes a batch visible to all readers at once and survives the end of
 // the process, if health() is ok after it; sync() makes everything written before its call survive
-// the loss of power.
+// the loss of power. The tables below a LoggedEngine keep their writes only from a sync() on, and after
+// a crash they hold a prefix of them.
 //
 // Failure: when the disk doesn't take what write() or sync() gave it, the engine is *degraded*:
 // from then on every write() and sync() returns an error at once and reads go on, until recover()
@@ -26,6 +27,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/row_block.h"
 #include "storage/base/status.h"
 #include "storage/engine/memory_divider.h"
 
@@ -38,15 +40,27 @@ enum class ReadTier {
   kDisk,    // wherever it is
 };
 
+/// What a writer knows of the value that it replaces. It changes only what the write costs.
+enum class PriorValue : uint8_t {
+  kUnknown,
+  kAbsent,   // the store has no such key: this must be true
+  kSimilar,  // if there is a value, the new one has long stretches of it, maybe at other offsets
+};
+
 /// Changes that become visible together. Filled by one thread; reusable after clear().
 class EngineBatch {
  public:
   virtual ~EngineBatch() = default;
   virtual void put(std::string_view key, std::string_view value) = 0;
   virtual void erase(std::string_view key) = 0;
+  // The same with a block that the engine may keep, in place of a copy.
+  virtual void put_block(const RowRef& block, PriorValue /*prior*/) {
+    put(block->key(), block->value());
+  }
+  virtual void erase_block(const RowRef& block, PriorValue /*prior*/) { erase(block->key()); }
   virtual void clear() = 0;
   virtual bool empty() const = 0;
-  /// About the bytes that this batch adds to the log.
+  /// About the bytes of its keys and values.
   virtual size_t bytes() const = 0;
 };
 
@@ -72,13 +86,15 @@ class EngineIterator {
 struct EngineStats {
   uint64_t live_bytes = 0;  // estimate of the live data on disk
   uint64_t disk_bytes = 0;  // all table files
-  uint64_t memtable_bytes = 0;
+  uint64_t memtable_bytes = 0;  // all that is not in table files yet: dirty keys and memtables
   uint64_t block_cache_bytes = 0;
   uint64_t block_cache_capacity = 0;
   uint64_t table_reader_bytes = 0;
   uint64_t pending_compaction_bytes = 0;
   uint64_t files = 0;
   bool write_stalled = false;
+  uint64_t recoveries = 0;    // from a failure, since the start
+  bool dropped_tail = false;  // the start dropped a tail of the log that had never been synced
   /// Further figures by name, for INFO; names in snake_case without ':' or blanks.
   std::vector<std::pair<std::string, std::string>> more;
 };
@@ -116,6 +132,8 @@ class Engine {
   /// kNotFound when absent; kIncomplete as ReadTier says; kCorruption and kIoError name the file
   /// where that is known. `value` is replaced.
   virtual Status get(std::string_view key, ReadTier tier, std::string* value) = 0;
+  /// The same as of a snapshot. May wait for the disk.
+  virtual Status get_at(const EngineSnapshot& snapshot, std::string_view key, std::string* value);
 
   virtual std::unique_ptr<EngineBatch> new_batch() = 0;
   /// Applies `batch` atomically. Batches are applied in the order of the calls. Ok: it is visible,
@@ -128,6 +146,9 @@ class Engine {
   virtual Status health() const = 0;
   /// Tries to leave the degraded state; ok at once when healthy.
   virtual Status recover() = 0;
+  /// The last write of a clean stop: makes everything durable, so that the next start has nothing to
+  /// replay. Reads go on. After an error, or without this call, the next start recovers as after a crash.
+  virtual Status close() { return sync(); }
 
   virtual std::unique_ptr<EngineSnapshot> snapshot() = 0;
   /// Iterates lower <= key < upper (empty upper: no bound). `snapshot` null: the store as of now.
@@ -137,7 +158,7 @@ class Engine {
   /// Makes a directory that is a complete store of its own, hard-linked where possible.
   /// `dir` must not exist; its parent must.
   virtual Status checkpoint(const std::string& dir) = 0;
-  /// Writes the memtables to table files.
+  /// Writes all that is in memory to table files.
   virtual Status flush() = 0;
   /// Compacts lower <= key < upper (both empty: all), so that dead rows are removed. Ends soon
   /// after `cancelled`, which may be null, has become true, with kUnavailable.

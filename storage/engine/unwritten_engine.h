@@ -25,6 +25,9 @@ class UnwrittenEngine final : public Engine {
   Status get(std::string_view key, ReadTier tier, std::string* value) override {
     return store_.get(key, tier, value);
   }
+  Status get_at(const EngineSnapshot& snapshot, std::string_view key, std::string* value) override {
+    return store_.get_at(snapshot, key, value);
+  }
   std::unique_ptr<EngineBatch> new_batch() override { return std::make_unique<Batch>(); }
   Status write(EngineBatch&) override { return {}; }
   Status sync() override { return {}; }

@@ -38,6 +38,15 @@ Result<WriterId> writer_id_of(Engine& engine, WriterId new_id, bool replicated) 
   return keep ? *stored : new_id;
 }
 
+// An older version's store that is opened read-only says so by its format alone.
+Result<bool> has_held_parts(Engine& engine) {
+  const Result<std::optional<std::string>> format = read_record(engine, meta_key("format"));
+  if (!format.ok()) return format.status();
+  const Result<std::optional<std::string>> parts = read_record(engine, parts_record_key());
+  if (!parts.ok()) return parts.status();
+  return parts->has_value() || *format == encode_format(kPartsStoreFormat);
+}
+
 // About how many bytes the rows of a physical database take.
 uint64_t bytes_of(const Engine& engine, uint16_t db) {
   std::vector<std::string> bounds;
@@ -85,11 +94,9 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
       new Keyspace(engine, clock, purge, options, {*writer, *clock_bound, *ahead}));
   keyspace->shared_.databases.purged_up_to = *purged;
   keyspace->shared_.part_limits = options.part_limits;
-  const Result<std::optional<std::string>> format = read_record(engine, meta_key("format"));
-  if (!format.ok()) return format.status();
-  uint32_t number = kFirstStoreFormat;
-  if (*format) ByteReader(**format).read_fixed32_le(&number);
-  keyspace->shared_.parts.any = number > kFirstStoreFormat;
+  const Result<bool> parts = has_held_parts(engine);
+  if (!parts.ok()) return parts.status();
+  keyspace->shared_.parts.any = *parts;
   if (replicated) {
     Result<std::unique_ptr<ReplicationLog>> log = ReplicationLog::open(engine, options.log);
     if (!log.ok()) return log.status();

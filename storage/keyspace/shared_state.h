@@ -109,7 +109,7 @@ struct PartLimits {
 };
 
 struct CommittedParts {
-  std::atomic<bool> any{false};        // the store has held a value in parts: it has kStoreFormat
+  std::atomic<bool> any{false};        // the store has held a value in parts
   std::atomic<bool> unswept{true};     // false: there is no sweep record
   std::atomic<uint64_t> merged_ms{0};  // monotonic; when a part last came from another node
 };

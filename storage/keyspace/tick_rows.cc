@@ -84,16 +84,14 @@ void TickRows::look_up(RowPlace& at) {
 
 void TickRows::read_from(const EngineSnapshot* snapshot) {
   snapshot_ = snapshot;
-  frozen_ = snapshot == nullptr ? nullptr : engine_.iterate({}, {}, snapshot);
   forget_located();
 }
 
 RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
-  frozen_->seek(key);
-  *known = frozen_->status().ok();
-  if (!*known) error_ = frozen_->status();
-  if (!frozen_->valid() || frozen_->key() != key) return {};
-  return RowBlock::make(hash, key, frozen_->value());
+  const Status read = engine_.get_at(*snapshot_, key, &scratch_);
+  *known = read.ok() || read.is(StatusCode::kNotFound);
+  if (!*known) error_ = read;
+  return read.ok() ? RowBlock::make(hash, key, scratch_) : RowRef();
 }
 
 RowRef TickRows::record(std::string_view key) {

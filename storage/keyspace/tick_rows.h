@@ -133,7 +133,6 @@ class TickRows {
   Overlay overlay_;
   Overlay records_;
   const EngineSnapshot* snapshot_ = nullptr;
-  std::unique_ptr<EngineIterator> frozen_;  // over snapshot_
   bool follows_log_ = false;
   uint64_t epoch_ = 1;
   std::string scratch_;

@@ -24,10 +24,18 @@ inline constexpr char kLocalKeysBegin[] = "\x80";  // all local keys are at or a
 inline constexpr char kMetaPrefix = '\x80';
 inline constexpr char kExpiryPrefix = '\x81';
 
-/// The meta record `format` says which version can read a store. It begins with the first format, and
-/// has the second once it holds a value in parts.
+/// The meta record `format` says which version can read a store. A store that is closed has the first
+/// format, or the second once it has held a value in parts. While the write-ahead log is a part of the
+/// store, it has the third.
 inline constexpr uint32_t kFirstStoreFormat = 1;
-inline constexpr uint32_t kStoreFormat = 2;
+inline constexpr uint32_t kPartsStoreFormat = 2;
+inline constexpr uint32_t kStoreFormat = 3;
+
+inline std::string encode_format(uint32_t format) {
+  std::string bytes;
+  put_fixed32_le(&bytes, format);
+  return bytes;
+}
 
 /// True for keys of rows, by their first byte.
 inline bool is_row_key(std::string_view key) {
@@ -40,6 +48,9 @@ inline std::string meta_key(std::string_view name) {
   key.append(name);
   return key;
 }
+
+/// The empty meta record which says that the store has held a value in parts.
+inline std::string parts_record_key() { return meta_key("parts"); }
 
 /// Appends the key of the expiry record of `row_key` to `out`.
 inline void encode_expiry_key(uint64_t expires_at_ms, std::string_view row_key, std::string* out) {

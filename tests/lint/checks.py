@@ -16,8 +16,8 @@ MAX_SOURCES_IN_A_FOLDER = 40
 
 # From the lowest to the highest: a layer includes itself and those before it. A folder that is not
 # named here belongs to the layer of its parent.
-STORAGE_LAYERS = ("base", "row", "engine", "engine/rocks", "log", "keyspace", "merge", "upkeep",
-                  "types")
+STORAGE_LAYERS = ("base", "row", "engine", "engine/logged", "engine/rocks", "log", "keyspace",
+                  "merge", "upkeep", "types")
 MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
                  "cluster/trees", "cluster/replication", "cluster/moves", "cluster",

@@ -269,7 +269,7 @@ void Clients::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks)
     for (auto& other : world_.nodes()) {
       // What it had may have been taken from it since.
       const bool had = world_.past().lost_at[other->index()] >= world_.ledger().write(number).at;
-      have += had || world_.ledger().has(other->engine(), number, durable) ? 1 : 0;
+      have += had || world_.ledger().has(other->disk(), number, durable) ? 1 : 0;
     }
     if (have >= needed) return;
     world_.fail(std::to_string(needed) + " nodes should have a write of node " +

@@ -52,11 +52,12 @@ void DiskTrouble::fail_disk() {
   world_.trace("the disk of " + node.name() + " fails");
   const Status error = Status::io_error("the disk fails");
   if (world_.random().one_in(2)) {
-    node.engine().fail_next_sync(error);
+    node.disk().log().fail_next_sync(error);
   } else {
-    node.engine().fail_next_write(error);
+    node.disk().log().fail_next_append(error);
   }
-  if (world_.random().one_in(2)) node.engine().fail_next_recover(error);
+  if (world_.random().one_in(2)) node.disk().log().fail_next_create(error);
+  node.disk().maybe_fail_tables(error);
 }
 
 void DiskTrouble::old_disk() {
@@ -120,7 +121,6 @@ void DiskTrouble::lost_file() {
   world_.past().lost_at[node.index()] = world_.now();
   const auto first = static_cast<uint16_t>(world_.random().below(kSlotCount));
   const auto last = static_cast<uint16_t>(first + world_.random().below(kSlotCount - first));
-  node.engine().mend();
   const bool own_too = world_.random().one_in(2);
   node.lose_rows(first, last, copy.disk.get(), own_too);
   world_.past().may_have_lost = true;

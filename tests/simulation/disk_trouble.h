@@ -28,8 +28,8 @@ class DiskTrouble {
 
  private:
   struct OlderDisk {
-    std::unique_ptr<MemoryEngine> disk;  // null: there is none
-    LogPosition position;                // where the log stood
+    std::unique_ptr<MemoryDisk> disk;  // null: there is none
+    LogPosition position;              // where the log stood
   };
 
   bool has_last_copy(SimNode& node);

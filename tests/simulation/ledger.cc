@@ -289,13 +289,14 @@ void Ledger::acknowledge(Number number, TimeMs now) {
   writes_[number].acknowledged_at = now;
 }
 
-bool Ledger::has(MemoryEngine& engine, Number number, bool durable) const {
+bool Ledger::has(MemoryDisk& disk, Number number, bool durable) const {
+  Engine& engine = disk.engine();
   const Write& write = writes_[number];
   if (write.gone || write.rowless || write.flushed || superseded(write, engine)) return true;
   if (!durable) return has_write(engine, write);
   const std::optional<std::string> value = read_row(
       write.row_key,
-      [&](const std::string& key, std::string* bytes) { return engine.get_durable(key, bytes); });
+      [&](const std::string& key, std::string* bytes) { return disk.get_durable(key, bytes); });
   return value && shows(*value, write);
 }
 

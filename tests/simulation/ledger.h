@@ -31,7 +31,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/row.h"
 #include "storage/row/version.h"
-#include "tests/support/memory_engine.h"
+#include "tests/support/memory_disk.h"
 #include "tests/support/memory_network.h"
 
 namespace syntropy::testing {
@@ -78,7 +78,7 @@ class Ledger {
   size_t size() const { return writes_.size(); }
 
   /// Whether the store has it; `durable`: and would after the loss of power.
-  bool has(MemoryEngine& engine, Number number, bool durable) const;
+  bool has(MemoryDisk& disk, Number number, bool durable) const;
 
   /// What `engine` has of the required writes; for lose_since().
   std::vector<Number> held(Engine& engine) const;

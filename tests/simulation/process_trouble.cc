@@ -17,7 +17,6 @@ void ProcessTrouble::start_again(SimNode& node) {
   world_.trace(node.name() + " starts at " + node.host());
   links_.reconnect(node);
   world_.observer().restarted(node);
-  node.engine().mend();
   node.start();
 }
 

@@ -24,9 +24,10 @@ SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settin
       watch_(watch),
       clock_(network),
       purge_(settings.purge ? PurgePolicy::Mode::kImmediate : PurgePolicy::Mode::kNever),
-      engine_(std::make_unique<MemoryEngine>(&purge_)) {}
+      disk_random_(~seed),
+      disk_(std::make_unique<MemoryDisk>(disk_random_.next(), &purge_)) {}
 
-SimNode::~SimNode() { kill(); }
+SimNode::~SimNode() { end(); }
 
 ClusterNodeOptions SimNode::cluster_options() {
   ClusterNodeOptions options;
@@ -71,6 +72,9 @@ void SimNode::change_address() {
 void SimNode::start() {
   process_ = std::make_unique<Process>(network_);
   began_ = network_.now();
+  if (const Status opened = disk_->open(); !opened.ok()) {
+    return watch_.violation(name() + " can't open its disk: " + std::string(opened.message()));
+  }
   KeyspaceOptions options;
   options.databases = 1;
   options.row_cache_bytes = 64 * 1024;
@@ -79,8 +83,8 @@ void SimNode::start() {
   options.part_limits = settings_.part_limits;
   options.log.backlog_bytes = settings_.backlog_bytes;
   options.log.reader_bytes = 4 * settings_.backlog_bytes;
-  Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(*engine_, clock_, purge_, options);
-  Result<StateStore::Stored> identity = ClusterNode::identity(*engine_, random_);
+  Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine(), clock_, purge_, options);
+  Result<StateStore::Stored> identity = ClusterNode::identity(engine(), random_);
   if (!keyspace.ok() || !identity.ok()) return watch_.violation(name() + " can't read its disk");
   keyspace_ = std::move(*keyspace);
   RowTreesOptions trees;
@@ -103,7 +107,7 @@ void SimNode::start() {
       [this] { watch_.violation(name() + " wants to be woken again and again, at one moment"); }};
   transport_ = std::make_unique<FaultyTransport>(
       *process_, host_, bus, [this] { return now(); }, settings_.messages, random_, watch);
-  work_ = std::make_unique<VirtualWork>(*process_, *engine_, settings_.sync, settings_.syncs_lie,
+  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
                                         random_);
   cluster_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, *keyspace_, *trees_, *work_, clock_, random_},
@@ -119,7 +123,7 @@ void SimNode::expire() {
   process_->in(kExpireMs, [this] { expire(); });
   work_->change([this] {
     const Result<uint64_t> drained = expire_due(*keyspace_, clock_.wall_ms(), kExpireStep);
-    if (!drained.ok() && engine_->health().ok()) watch_.violation(name() + " can't expire keys");
+    if (!drained.ok() && engine().health().ok()) watch_.violation(name() + " can't expire keys");
   });
 }
 
@@ -149,51 +153,49 @@ void SimNode::end() {
   clients_wait_until_ = 0;
 }
 
-void SimNode::kill() { end(); }
+void SimNode::kill() {
+  end();
+  disk_->kill();
+}
 
 void SimNode::lose_power() {
   end();
-  engine_->lose_unsynced();
-}
-
-std::unique_ptr<MemoryEngine> SimNode::copy_disk() const {
-  auto copy = std::make_unique<MemoryEngine>(&purge_);
-  const std::unique_ptr<EngineBatch> batch = copy->new_batch();
-  const std::unique_ptr<EngineIterator> at = engine_->iterate({}, {}, nullptr);
-  for (at->seek({}); at->valid(); at->next()) batch->put(at->key(), at->value());
-  (void)copy->write(*batch);
-  (void)copy->sync();
-  return copy;
+  disk_->lose_power();
 }
 
 void SimNode::empty_disk() {
   MembershipState state;
   state.id = id_;
   while (state.store == 0) state.store = random_.next();
-  engine_ = std::make_unique<MemoryEngine>(&purge_);
-  (void)StateStore(*engine_).save(state, StateStore::Keep::kLog);
+  disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_);
+  (void)StateStore(engine()).save(state, StateStore::Keep::kLog);
 }
 
-void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryEngine* older,
+void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older,
                         bool own_too) {
   const auto replace = [&](const std::string& from, const std::string& to) {
-    const std::unique_ptr<EngineBatch> batch = engine_->new_batch();
-    const std::unique_ptr<EngineIterator> at = engine_->iterate(from, to, nullptr);
-    for (at->seek(from); at->valid(); at->next()) batch->erase(at->key());
-    if (older != nullptr) {
-      const std::unique_ptr<EngineIterator> old = older->iterate(from, to, nullptr);
-      for (old->seek(from); old->valid(); old->next()) batch->put(old->key(), old->value());
+    const std::unique_ptr<EngineBatch> batch = engine().new_batch();
+    const std::unique_ptr<EngineIterator> at = engine().iterate(from, to, nullptr);
+    for (at->seek(from); at->valid(); at->next()) {
+      if (at->key() != checkpoint_record_key()) batch->erase(at->key());
     }
-    (void)engine_->write(*batch);
+    if (older != nullptr) {
+      const std::unique_ptr<EngineIterator> old = older->engine().iterate(from, to, nullptr);
+      for (old->seek(from); old->valid(); old->next()) {
+        if (old->key() != checkpoint_record_key()) batch->put(old->key(), old->value());
+      }
+    }
+    (void)engine().write(*batch);
   };
+  Status done = disk_->open();
   std::string from, to;
   encode_row_position(first_slot, 0, 0, &from);
   encode_row_position(last_slot + 1, 0, 0, &to);
   replace(from, to);
   if (own_too && older != nullptr) replace(kLocalKeysBegin, std::string(1, kExpiryPrefix));
-  Status done = make_derived_records(*engine_, clock_.wall_ms(), 60'000, {}).status();
-  if (done.ok()) done = StateStore(*engine_).lose_rows(random_).status();
-  if (done.ok()) done = engine_->sync();
+  if (done.ok()) done = make_derived_records(engine(), clock_.wall_ms(), 60'000, {}).status();
+  if (done.ok()) done = StateStore(engine()).lose_rows(random_).status();
+  if (done.ok()) done = engine().sync();
   if (!done.ok()) watch_.violation(name() + " can't be salvaged: " + std::string(done.message()));
 }
 

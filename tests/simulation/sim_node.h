@@ -1,5 +1,6 @@
 // SimNode: a whole node in virtual time: the ClusterNode, replication and storage code of the
-// server, on an engine in memory. It can lose its process or its power, stand still, and come back
+// server, with its log and write-back, on a disk in memory.
+// It can lose its process or its power, stand still, and come back
 // with its disk, with an older copy of it, with what was salvaged of it, or with an empty one.
 //
 // Thread safety: none.
@@ -18,7 +19,7 @@
 #include "tests/simulation/faulty_transport.h"
 #include "tests/simulation/process.h"
 #include "tests/simulation/virtual_work.h"
-#include "tests/support/memory_engine.h"
+#include "tests/support/memory_disk.h"
 
 namespace syntropy::testing {
 
@@ -72,14 +73,14 @@ class SimNode {
   void resume();
 
   /// The disk as it is now.
-  std::unique_ptr<MemoryEngine> copy_disk() const;
+  std::unique_ptr<MemoryDisk> copy_disk() { return disk_->copy(); }
   /// While down: with that disk from now on.
-  void replace_disk(std::unique_ptr<MemoryEngine> disk) { engine_ = std::move(disk); }
+  void replace_disk(std::unique_ptr<MemoryDisk> disk) { disk_ = std::move(disk); }
   /// While down: nothing is left but who the node is.
   void empty_disk();
   /// While down: a file is lost that held the rows of these slots, and the store is salvaged. What
   /// `older` (null: nothing) has of them comes back, and of the node's own records if `own_too`.
-  void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryEngine* older, bool own_too);
+  void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older, bool own_too);
 
   /// Whether clients that write are served now; if so, by the authority of generation().
   bool serves(uint16_t slot) const;
@@ -88,7 +89,9 @@ class SimNode {
   /// Executes `write` in a tick of its own, by the authority of that generation.
   Status write(uint64_t generation, const std::function<void(Tick&)>& write);
 
-  MemoryEngine& engine() { return *engine_; }
+  MemoryDisk& disk() { return *disk_; }
+  /// While the node is down it is read-only. Every start and end replaces it.
+  Engine& engine() { return disk_->engine(); }
   Keyspace& keyspace() { return *keyspace_; }
   RowTrees& trees() { return *trees_; }
   ReplicationLog& log() { return *keyspace_->replication_log(); }
@@ -120,7 +123,8 @@ class SimNode {
   const Watch& watch_;
   SimClock clock_;
   PurgePolicy purge_;
-  std::unique_ptr<MemoryEngine> engine_;
+  SeededRandom disk_random_;  // so that the disk moves no other draw
+  std::unique_ptr<MemoryDisk> disk_;
   NodeId id_;
   TimeMs began_ = 0;
   TimeMs clients_wait_until_ = 0;

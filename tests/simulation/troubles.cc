@@ -52,7 +52,7 @@ void Troubles::end() {
   for (auto& node : world_.nodes()) {
     node->clock().jump_to_ms(0);
     if (node->up()) node->resume();
-    node->engine().mend();
+    node->disk().mend();
     processes_.start_again(*node);
   }
   links_.heal_network();

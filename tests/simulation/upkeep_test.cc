@@ -77,7 +77,7 @@ class Fleet {
 
   /// The node starts again, with its disk and another address.
   void move(size_t i, size_t index) {
-    std::unique_ptr<MemoryEngine> disk = nodes_[i]->copy_disk();
+    std::unique_ptr<MemoryDisk> disk = nodes_[i]->copy_disk();
     nodes_[i]->kill();
     nodes_[i] = make(index);
     nodes_[i]->replace_disk(std::move(disk));

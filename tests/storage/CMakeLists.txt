@@ -13,7 +13,6 @@ syntropy_test(
           log/lineage_test.cc
           log/log_record_test.cc
           engine/memory_divider_test.cc
-          engine/memtable_list_test.cc
           row/merge_test.cc
           merge/merge_rows_test.cc
           types/ordered_test.cc
@@ -24,13 +23,10 @@ syntropy_test(
           merge/purge_scan_test.cc
           keyspace/purge_test.cc
           log/replication_log_test.cc
-          engine/rocks_batch_test.cc
           engine/rocks_compaction_test.cc
-          engine/rocks_crc32c_test.cc
           engine/rocks_damage_test.cc
           engine/rocks_fault_test.cc
           engine/rocks_file_system_test.cc
-          engine/rocks_memtable_test.cc
           engine/rocks_options_test.cc
           engine/rocks_power_test.cc
           engine/rocks_salvage_test.cc
@@ -45,11 +41,13 @@ syntropy_test(
           keyspace/stored_limits_test.cc
           types/types_test.cc
     merge/early_acknowledgement_test.cc
-  LINK memory_engine syntropy_types syntropy_crc32c)
+  LINK memory_engine syntropy_types)
 # They have names that others have as well.
-set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc engine/memtable_list_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc
+set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc
                             engine/rocks_power_test.cc keyspace/row_cache_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
+syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/value_patch_test.cc
+              LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
               LINK memory_engine syntropy_upkeep)

@@ -1,3 +1,4 @@
-# The engine and the network in memory.
-syntropy_library(memory_engine SOURCES memory_engine.cc LINK syntropy_engine)
+# The engine, its disk and the network in memory.
+syntropy_library(memory_engine SOURCES memory_engine.cc memory_disk.cc memory_segments.cc
+                 LINK syntropy_engine)
 syntropy_library(memory_network SOURCES memory_network.cc memory_transport.cc LINK syntropy_rpc)

@@ -2,7 +2,7 @@
 syntropy_executable(
   syntropy_raw_rocksdb
   SOURCES raw_rocksdb.cc
-  LINK syntropy_keyspace syntropy_crc32c CLI11::CLI11 syntropy::jemalloc
+  LINK syntropy_keyspace CLI11::CLI11 syntropy::jemalloc
   PRECOMPILED precompiled_cli)
 syntropy_executable(
   syntropy_bench_bus

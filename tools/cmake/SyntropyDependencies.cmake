@@ -27,7 +27,6 @@ find_program(SYNTROPY_PROTOC protoc REQUIRED)
 if(SYNTROPY_BUILD_PROGRAMS)
   find_package(CLI11 REQUIRED)
   find_package(nlohmann_json REQUIRED)
-  pkg_check_modules(SYNTROPY_ISAL REQUIRED IMPORTED_TARGET libisal)
 endif()
 
 add_library(syntropy_jemalloc INTERFACE)

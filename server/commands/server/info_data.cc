@@ -76,6 +76,8 @@ void info_storage(const Call& call, InfoSection& out) {
   out.field("storage_table_reader_bytes", engine.table_reader_bytes);
   out.field("storage_pending_compaction_bytes", engine.pending_compaction_bytes);
   out.flag("storage_write_stalled", engine.write_stalled);
+  out.field("storage_rocksdb_recoveries", engine.recoveries);
+  out.flag("storage_rocksdb_unsynced_tail_dropped_at_start", engine.dropped_tail);
   for (const auto& [name, value] : engine.more) out.text("storage_" + name, value);
   const KeyspaceStats keyspace = call.server.keyspace.stats();
   out.field("row_cache_rows", keyspace.row_cache.rows);

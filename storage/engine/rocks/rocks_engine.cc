@@ -11,11 +11,9 @@
 #include "storage/base/coding.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/rocks/page_cache_reads.h"
-#include "storage/engine/rocks/rocks_batch.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
 #include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/rocks_versions.h"
-#include "storage/engine/rocks/wal_audit.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -23,7 +21,7 @@ namespace {
 
 using rocksdb::Slice;
 
-// Counts how often a new log had to be begun.
+// Counts how often RocksDB had to resume after an error.
 constexpr std::string_view kRecoveriesMeta = "recoveries";
 constexpr int kResumeAttempts = 3;
 constexpr std::chrono::seconds kFlushPatience{20};
@@ -38,6 +36,30 @@ Status not_in_memory() {
   thread_local const Status kStatus = Status::incomplete("the row is not in memory");
   return kStatus;
 }
+
+class RocksBatch final : public EngineBatch {
+ public:
+  void put(std::string_view key, std::string_view value) override { note(batch_.Put(key, value)); }
+  void erase(std::string_view key) override { note(batch_.Delete(key)); }
+  void clear() override {
+    batch_.Clear();
+    status_ = rocksdb::Status::OK();
+  }
+  bool empty() const override { return batch_.Count() == 0 && status_.ok(); }
+  size_t bytes() const override { return batch_.GetDataSize(); }
+
+  rocksdb::WriteBatch* get() { return &batch_; }
+  /// Not ok if the batch has refused a change.
+  const rocksdb::Status& status() const { return status_; }
+
+ private:
+  void note(const rocksdb::Status& status) {
+    if (!status.ok()) status_ = status;
+  }
+
+  rocksdb::WriteBatch batch_;
+  rocksdb::Status status_;
+};
 
 class RocksSnapshot final : public EngineSnapshot {
  public:
@@ -171,9 +193,8 @@ void RocksWatch::attach(RocksEngine* engine) {
 
 RocksEngine::RocksEngine(Parts parts, std::unique_ptr<rocksdb::DB> db)
     : parts_(std::move(parts)), usual_(db->GetOptions()), db_(std::move(db)) {
-  // What opening replayed from the log is in table files by now.
-  durable_through_ = db_->GetLatestSequenceNumber();
-  parts_.watch->note_flushed(durable_through_);
+  // What opening has written or replayed is in table files by now.
+  parts_.watch->note_flushed(db_->GetLatestSequenceNumber());
   parts_.watch->attach(this);
 }
 
@@ -184,10 +205,23 @@ RocksEngine::~RocksEngine() {
 
 Status RocksEngine::get(std::string_view key, ReadTier tier, std::string* value) {
   if (ReadAroundDamage::active()) return get_around_damage(key, value);
+  return read(read_options_, key, tier, value);
+}
+
+Status RocksEngine::get_at(const EngineSnapshot& snapshot, std::string_view key,
+                           std::string* value) {
+  if (ReadAroundDamage::active()) return Engine::get_at(snapshot, key, value);
+  rocksdb::ReadOptions options;
+  options.snapshot = static_cast<const RocksSnapshot&>(snapshot).get();
+  return read(options, key, ReadTier::kDisk, value);
+}
+
+Status RocksEngine::read(const rocksdb::ReadOptions& options, std::string_view key, ReadTier tier,
+                         std::string* value) {
   std::optional<PageCacheOnly> page_cache_only;
   if (tier == ReadTier::kMemory) page_cache_only.emplace();
   rocksdb::PinnableSlice slice(value);
-  const rocksdb::Status status = db_->Get(read_options_, db_->DefaultColumnFamily(), key, &slice);
+  const rocksdb::Status status = db_->Get(options, db_->DefaultColumnFamily(), key, &slice);
   if (status.ok()) {
     // A row from a memtable was copied into `value` already; one from a block is pinned there.
     if (slice.IsPinned()) value->assign(slice.data(), slice.size());
@@ -205,29 +239,21 @@ Status RocksEngine::write(EngineBatch& batch) {
   const std::shared_lock gate(gate_);
   if (degraded()) return health();
   if (batch.empty()) return {};
-  return from_rocks(static_cast<RocksBatch&>(batch).lend([this](rocksdb::WriteBatch* rocks) {
-    add_claim(durable_through_.load(std::memory_order_relaxed), rocks);
-    rocksdb::Status status = db_->Write(write_options_, rocks);
-    // The batch is applied, but it or one before it may not be in the log.
-    if (parts_.files->log_torn()) degrade(parts_.files->log_failure());
-    if (!status.ok()) degrade(status);
-    return status;
-  }));
+  auto& rocks = static_cast<RocksBatch&>(batch);
+  if (!rocks.status().ok()) return from_rocks(rocks.status());
+  const rocksdb::Status status = db_->Write(write_options_, rocks.get());
+  if (!status.ok()) degrade(status);
+  return from_rocks(status);
 }
 
-Status RocksEngine::sync() {
-  const std::shared_lock gate(gate_);
-  if (degraded()) return health();
-  const uint64_t covered = db_->GetLatestSequenceNumber();
-  const rocksdb::Status status = parts_.files->sync_logs();
-  if (!status.ok()) {
-    degrade(status);
-    return from_rocks(status);
-  }
-  uint64_t seen = durable_through_.load(std::memory_order_relaxed);
-  while (seen < covered && !durable_through_.compare_exchange_weak(seen, covered)) {
-  }
-  return {};
+Status RocksEngine::close() {
+  std::string ignored;
+  Status done = get(parts_record_key(), ReadTier::kDisk, &ignored);
+  if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
+  RocksBatch batch;
+  batch.put(meta_key("format"), encode_format(done.ok() ? kPartsStoreFormat : kFirstStoreFormat));
+  done = write(batch);
+  return done.ok() ? flush() : done;
 }
 
 Status RocksEngine::health() const {
@@ -247,7 +273,7 @@ void RocksEngine::degrade(const rocksdb::Status& cause) {
 Status RocksEngine::recover() {
   const std::lock_guard recovery(recovery_mutex_);
   if (!degraded()) return {};
-  // Nobody is in write() or sync() after this, and nobody gets past their first lines.
+  // Nobody is in write() after this, and nobody gets past its first lines.
   std::unique_lock(gate_).unlock();
   // RocksDB tells of an error before it takes note of it itself: a flush that is asked for in
   // between is accepted, and doesn't begin before it resumes.
@@ -275,9 +301,8 @@ rocksdb::Status RocksEngine::resume() {
 
 rocksdb::Status RocksEngine::move_to_new_files() {
   const uint64_t failures = failures_so_far();
-  std::unique_ptr<rocksdb::LogFile> failed;
-  rocksdb::Status status = db_->GetCurrentWalFile(&failed);
-  if (status.ok()) status = leave_log_behind(*failed);
+  rocksdb::Status status = count_recovery();
+  if (status.ok()) status = flush_memtables();
   // After an error of the manifest RocksDB keeps all files, because it doesn't know which of them
   // the manifest on the disk names; and after one of a compaction it goes on doing so. The flush
   // that succeeded has begun a new manifest.
@@ -285,8 +310,6 @@ rocksdb::Status RocksEngine::move_to_new_files() {
   if (!status.ok()) return status;
   const std::lock_guard lock(health_mutex_);
   if (failures_ != failures) return rocksdb::Status::Aborted("the disk failed again meanwhile");
-  recoveries_.fetch_add(1, std::memory_order_relaxed);
-  durable_through_ = db_->GetLatestSequenceNumber();
   health_ = Status();
   degraded_.store(false, std::memory_order_release);
   return status;
@@ -297,31 +320,16 @@ uint64_t RocksEngine::failures_so_far() const {
   return failures_;
 }
 
-// RocksDB begins a new log when it switches memtables, and it does so only if something was written
-// to both: a record makes sure of that, whether or not the old log still takes it. The flush makes
-// everything before it durable in table files, so that it doesn't matter any more what is in the
-// old log.
-rocksdb::Status RocksEngine::leave_log_behind(const rocksdb::LogFile& failed) {
+// With this record in the memtable there is something to flush, whatever has failed.
+rocksdb::Status RocksEngine::count_recovery() {
   const std::string key = meta_key(kRecoveriesMeta);
   std::string count;
-  rocksdb::Status status = db_->Get(read_options_, key, &count);
+  const rocksdb::Status status = db_->Get(read_options_, key, &count);
   if (!status.ok() && !status.IsNotFound()) return status;
   const uint64_t before = count.size() == sizeof(uint64_t) ? load_le<uint64_t>(count.data()) : 0;
   count.clear();
   put_fixed64_le(&count, before + 1);
-  status = db_->Put(write_options_, key, count);
-  if (!status.ok()) return status;
-  status = flush_memtables();
-  if (!status.ok()) return status;
-
-  std::unique_ptr<rocksdb::LogFile> current;
-  status = db_->GetCurrentWalFile(&current);
-  if (!status.ok()) return status;
-  if (current->LogNumber() <= failed.LogNumber()) {
-    return rocksdb::Status::Aborted("the failed log is still in use", failed.PathName());
-  }
-  parts_.files->abandon_logs_below(current->LogNumber());
-  return status;
+  return db_->Put(write_options_, key, count);
 }
 
 // Once it has resumed after an error, DB::Flush() of RocksDB 7.8 returns before the flush has
@@ -361,8 +369,6 @@ Status RocksEngine::checkpoint(const std::string& dir) {
   const std::unique_ptr<rocksdb::Checkpoint> checkpoint(made);
   if (status.ok()) status = checkpoint->CreateCheckpoint(dir);
   checkpoints_.fetch_sub(1);
-  // A log that it has linked may not have been synced when RocksDB went on to the next one.
-  if (status.ok()) status = parts_.files->sync_logs();
   return from_rocks(status);
 }
 
@@ -443,12 +449,11 @@ EngineStats RocksEngine::stats() const {
   add("rocksdb_running_flushes", std::to_string(property(Properties::kNumRunningFlushes)));
   add("rocksdb_immutable_memtables", std::to_string(property(Properties::kNumImmutableMemTable)));
   add("rocksdb_background_errors", std::to_string(parts_.watch->background_errors()));
-  add("rocksdb_recoveries", std::to_string(recoveries_.load(std::memory_order_relaxed)));
   std::string damaged;
   for (const DamagedFile& file : damaged_files())
     damaged += (damaged.empty() ? "" : ",") + file.path;
   add("damaged_files", damaged);
-  add("rocksdb_unsynced_tail_dropped_at_start", parts_.dropped_tail ? "1" : "0");
+  stats.dropped_tail = parts_.dropped_tail;
   return stats;
 }
 

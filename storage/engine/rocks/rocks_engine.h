@@ -1,17 +1,11 @@
-// RocksEngine: the Engine that keeps its data in RocksDB.
+// The store of a node: a LoggedEngine (storage/engine/logged/logged_engine.h) whose tables are RocksDB.
 //
-// One column family holds rows and local records. Every write goes to the write-ahead log first;
-// sync() syncs that log while other threads go on writing.
+// One column family holds rows and local records. RocksDB's own log is off, so a sync of the tables is a
+// flush of its memtable. Older versions wrote that log; what they left in it is checked
+// (storage/engine/rocks/wal_audit.h) and replayed when the store is opened.
 //
-// Crash. What is left of the log after a crash is replayed up to the first hole, so that the store
-// is always the result of a prefix of the writes. Each log record says up to where the log was
-// synced when it was written, so the loss of an unsynced tail (power loss: nothing to worry about)
-// is told from damage to synced records (the start is refused): storage/engine/rocks/wal_audit.h.
-//
-// Failure. After an error of the log, the manifest or a flush the engine is degraded (see
-// engine.h). A batch that the log didn't take is applied all the same. recover() writes all that is
-// in memory to new table files and begins a new log; the log that failed is never written or synced
-// again: storage/engine/rocks/rocks_file_system.h.
+// Failure. After an error of the manifest or a flush the engine is degraded (see engine.h).
+// recover() lets RocksDB resume, and flushes to new files: storage/engine/rocks/rocks_file_system.h.
 //
 // Iterators on a snapshot leave the block cache alone, so that a long walk doesn't evict what
 // others use.

@@ -1,10 +1,10 @@
-// The class behind open_rocks_engine(): see storage/engine/rocks/rocks_engine.h.
+// RocksEngine: the tables below the engine of open_rocks_engine(). See storage/engine/rocks/rocks_engine.h.
 //
 // For files of storage/ only: RocksDB stays out of other headers.
 //
 // Locks, in the order in which they are taken:
 //   recovery_mutex_  one recovery at a time
-//   gate_            writes and syncs hold it shared; a recovery takes it exclusively once, to wait
+//   gate_            writes hold it shared; a recovery takes it exclusively once, to wait
 //                    for those that began before the engine was degraded
 //   health_mutex_    guards health_ and failures_; RocksDB's listener takes it under RocksDB's own
 //                    mutex
@@ -14,7 +14,6 @@
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/transaction_log.h>
 
 #include <atomic>
 #include <condition_variable>
@@ -28,6 +27,7 @@
 #include "storage/engine/rocks/rocks_block_cache.h"
 #include "storage/engine/rocks/rocks_damage.h"
 #include "storage/engine/rocks/rocks_file_system.h"
+#include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/wal_audit.h"
 
 namespace syntropy {
@@ -59,18 +59,21 @@ class RocksEngine final : public Engine {
     // RocksDB asks it when it opens the store, and looks at it whenever it writes down its options.
     std::unique_ptr<PrefixFilter> log_filter = std::make_unique<PrefixFilter>();
     std::shared_ptr<class RocksWatch> watch;
-    bool dropped_tail = false;  // the log had lost an unsynced tail
+    bool dropped_tail = false;  // an older version's log had lost an unsynced tail
   };
 
   RocksEngine(Parts parts, std::unique_ptr<rocksdb::DB> db);
   ~RocksEngine() override;
 
   Status get(std::string_view key, ReadTier tier, std::string* value) override;
+  Status get_at(const EngineSnapshot& snapshot, std::string_view key, std::string* value) override;
   std::unique_ptr<EngineBatch> new_batch() override;
   Status write(EngineBatch& batch) override;
-  Status sync() override;
+  Status sync() override { return flush(); }
   Status health() const override;
   Status recover() override;
+  /// Also gives the store the oldest format that it can have without a log.
+  Status close() override;
   std::unique_ptr<EngineSnapshot> snapshot() override;
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
                                           const EngineSnapshot* snapshot) override;
@@ -90,6 +93,8 @@ class RocksEngine final : public Engine {
   void degrade(const rocksdb::Status& cause);
 
  private:
+  Status read(const rocksdb::ReadOptions& options, std::string_view key, ReadTier tier,
+              std::string* value);
   Status get_around_damage(std::string_view key, std::string* value);
 
   /// What RocksDB does by itself.
@@ -106,7 +111,7 @@ class RocksEngine final : public Engine {
   rocksdb::Status resume();
   /// One attempt to recover.
   rocksdb::Status move_to_new_files();
-  rocksdb::Status leave_log_behind(const rocksdb::LogFile& failed);
+  rocksdb::Status count_recovery();
   rocksdb::Status flush_memtables();
   uint64_t failures_so_far() const;
   uint64_t property(const std::string& name) const;
@@ -114,16 +119,14 @@ class RocksEngine final : public Engine {
 
   Parts parts_;
   const rocksdb::ReadOptions read_options_;
-  const rocksdb::WriteOptions write_options_;
+  const rocksdb::WriteOptions write_options_ = unlogged_write_options();
 
   std::mutex recovery_mutex_;
   std::shared_mutex gate_;
   std::atomic<bool> degraded_{false};
   mutable std::mutex health_mutex_;
   Status health_;
-  uint64_t failures_ = 0;                     // calls of degrade(); guarded by health_mutex_
-  std::atomic<uint64_t> durable_through_{0};  // sequence number
-  std::atomic<uint64_t> recoveries_{0};
+  uint64_t failures_ = 0;  // calls of degrade(); guarded by health_mutex_
 
   std::atomic<int> checkpoints_{0};  // being made
 
@@ -144,9 +147,8 @@ class RocksEngine final : public Engine {
 ///
 /// Lost flushes. RocksDB 7.8 forgets a flush that was scheduled and had not begun when an error of
 /// another thread stopped background work; DB::Resume() then waits for it forever. So no other
-/// thread's error reaches RocksDB: there is one flushing thread (rocks_setup.cc), errors of
-/// compactions are kept from it here, and those of the log below it (RecoverableFileSystem). Ours
-/// stop the writes all the same, but for a compaction that couldn't read its files.
+/// thread's error reaches RocksDB: there is one flushing thread (rocks_setup.cc), and errors of
+/// compactions are kept from it here. Ours stop the writes all the same, but for a compaction that couldn't read its files.
 class RocksWatch final : public rocksdb::EventListener {
  public:
   explicit RocksWatch(std::shared_ptr<DamagedBlocks> damage) : damage_(std::move(damage)) {}

@@ -1,10 +1,6 @@
 #include "storage/engine/rocks/rocks_file_system.h"
 
-#include <algorithm>
-#include <atomic>
 #include <utility>
-
-#include "storage/engine/rocks/rocks_names.h"
 
 namespace syntropy {
 
@@ -16,26 +12,6 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
-
-// What is known of a log. The file goes away before the state does.
-struct LogState {
-  LogState(std::string log_path, uint64_t log_number, FSWritableFile* log_file)
-      : path(std::move(log_path)), number(log_number), file(log_file) {}
-
-  const std::string path;
-  const uint64_t number;
-  std::atomic<uint64_t> appended{0};  // bytes
-  std::atomic<bool> torn{false};      // an append failed
-  // Null once RocksDB has closed it: its rows are in table files. Used and closed under `mutex`; who
-  // begins the next log only looks whether it is there, and so waits for no sync.
-  std::atomic<FSWritableFile*> file;
-
-  std::mutex mutex;          // guards all below; held while the file is synced or closed
-  uint64_t synced = 0;       // bytes
-  bool name_synced = false;  // the directory knows of it
-  bool abandoned = false;
-  IOStatus failure;  // the first failed append or sync
-};
 
 namespace {
 
@@ -56,7 +32,7 @@ std::string_view without_slashes(std::string_view path) {
 
 std::string_view no_space_text() { return "the disk is full"; }
 
-class RecoverableFileSystem::File : public rocksdb::FSWritableFileOwnerWrapper {
+class RecoverableFileSystem::File final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   explicit File(std::unique_ptr<FSWritableFile>&& file)
       : FSWritableFileOwnerWrapper(std::move(file)) {}
@@ -95,65 +71,6 @@ class RecoverableFileSystem::File : public rocksdb::FSWritableFileOwnerWrapper {
                      IODebugContext* dbg) override {
     return plain(target()->RangeSync(offset, bytes, options, dbg));
   }
-};
-
-class RecoverableFileSystem::Log final : public File {
- public:
-  Log(RecoverableFileSystem& owner, std::unique_ptr<FSWritableFile>&& file,
-      std::shared_ptr<LogState> state)
-      : File(std::move(file)), owner_(owner), state_(std::move(state)) {}
-  ~Log() override { forget_file(); }
-
-  IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* dbg) override {
-    if (state_->torn) return IOStatus::OK();
-    return keep(File::Append(data, options, dbg), data.size());
-  }
-  IOStatus Append(const Slice& data, const IOOptions& options, const DataVerificationInfo& info,
-                  IODebugContext* dbg) override {
-    if (state_->torn) return IOStatus::OK();
-    return keep(File::Append(data, options, info, dbg), data.size());
-  }
-  IOStatus Flush(const IOOptions& options, IODebugContext* dbg) override {
-    if (state_->torn) return IOStatus::OK();
-    return keep(File::Flush(options, dbg), 0);
-  }
-  // The two that follow are for the writes that opening makes, before there is anybody to ask
-  // log_torn(): they must not seem to have worked.
-  IOStatus Sync(const IOOptions& options, IODebugContext* dbg) override {
-    return state_->torn ? owner_.log_failure() : File::Sync(options, dbg);
-  }
-  IOStatus Fsync(const IOOptions& options, IODebugContext* dbg) override {
-    return state_->torn ? owner_.log_failure() : File::Fsync(options, dbg);
-  }
-  IOStatus Close(const IOOptions& options, IODebugContext* dbg) override {
-    forget_file();
-    // RocksDB closes a log once its rows are in table files, or at its own end.
-    File::Close(options, dbg).PermitUncheckedError();
-    return IOStatus::OK();
-  }
-
- private:
-  // Says that an append has worked, whether or not it has.
-  IOStatus keep(const IOStatus& appended, uint64_t bytes) {
-    state_->appended.fetch_add(bytes);
-    if (!appended.ok()) {
-      state_->torn = true;
-      {
-        const std::lock_guard lock(state_->mutex);
-        if (state_->failure.ok()) state_->failure = appended;
-      }
-      owner_.note_torn(appended);
-    }
-    return IOStatus::OK();
-  }
-
-  void forget_file() {
-    const std::lock_guard lock(state_->mutex);
-    state_->file = nullptr;
-  }
-
-  RecoverableFileSystem& owner_;
-  const std::shared_ptr<LogState> state_;
 };
 
 // Takes everything, and keeps what the disk has room for.
@@ -210,56 +127,6 @@ RecoverableFileSystem::RecoverableFileSystem(const std::shared_ptr<rocksdb::File
     : FileSystemWrapper(base), dir_(without_slashes(dir)) {}
 
 RecoverableFileSystem::~RecoverableFileSystem() = default;
-
-IOStatus RecoverableFileSystem::sync_logs() {
-  // Noted before waiting for a sync that is under way: it may turn out to have covered this.
-  std::vector<std::pair<std::shared_ptr<LogState>, uint64_t>> wanted;
-  {
-    const std::lock_guard lock(mutex_);
-    for (const auto& log : logs_) wanted.emplace_back(log, log->appended.load());
-  }
-  const std::lock_guard one_at_a_time(sync_mutex_);
-  for (const auto& [log, size] : wanted) {
-    const std::lock_guard lock(log->mutex);
-    if (log->file == nullptr || log->abandoned) continue;
-    if (!log->failure.ok()) return log->failure;
-    if (log->synced >= size && log->name_synced) continue;
-    const uint64_t covered = log->appended.load();
-    IOStatus status = plain(log->file.load()->Sync(IOOptions(), nullptr));
-    if (status.ok() && !log->name_synced) status = sync_name(log->path);
-    if (!status.ok()) return log->failure = status;
-    log->synced = covered;
-    log->name_synced = true;
-  }
-  return IOStatus::OK();
-}
-
-IOStatus RecoverableFileSystem::log_failure() {
-  const std::lock_guard lock(mutex_);
-  return log_failure_;
-}
-
-void RecoverableFileSystem::note_torn(const IOStatus& failure) {
-  const std::lock_guard lock(mutex_);
-  if (log_failure_.ok()) log_failure_ = failure;
-  log_torn_.store(true, std::memory_order_release);
-}
-
-void RecoverableFileSystem::abandon_logs_below(uint64_t number) {
-  const std::lock_guard lock(mutex_);
-  bool torn = false;
-  for (const auto& log : logs_) {
-    const std::lock_guard log_lock(log->mutex);
-    if (log->number < number) {
-      log->abandoned = true;
-    } else {
-      torn = torn || log->torn;
-    }
-  }
-  if (torn) return;
-  log_failure_ = IOStatus::OK();
-  log_torn_.store(false, std::memory_order_release);
-}
 
 RecoverableFileSystem::KeepsFiles::KeepsFiles(RecoverableFileSystem& files) : files_(files) {
   const std::lock_guard lock(files_.mutex_);
@@ -345,16 +212,7 @@ IOStatus RecoverableFileSystem::wrap(IOStatus status, const std::string& path,
     return IOStatus::OK();
   }
   if (!status.ok()) return plain(std::move(status));
-  const uint64_t number = log_file_number(name);
-  if (number == 0) {
-    *file = std::make_unique<File>(std::move(*file));
-    return status;
-  }
-  auto state = std::make_shared<LogState>(path, number, file->get());
-  *file = std::make_unique<Log>(*this, std::move(*file), state);
-  const std::lock_guard lock(mutex_);
-  std::erase_if(logs_, [](const auto& log) { return log->file == nullptr; });
-  logs_.push_back(std::move(state));
+  *file = std::make_unique<File>(std::move(*file));
   return status;
 }
 
@@ -363,17 +221,6 @@ std::string_view RecoverableFileSystem::name_in_store(std::string_view path) con
   const size_t slash = path.rfind('/');
   if (slash == std::string_view::npos || without_slashes(path.substr(0, slash)) != dir_) return {};
   return path.substr(slash + 1);
-}
-
-IOStatus RecoverableFileSystem::sync_name(const std::string& path) {
-  std::unique_ptr<FSDirectory> directory;
-  const std::string parent = path.substr(0, path.rfind('/'));
-  IOStatus status = NewDirectory(parent, IOOptions(), &directory, nullptr);
-  if (status.ok()) {
-    const rocksdb::DirFsyncOptions new_file(rocksdb::DirFsyncOptions::FsyncReason::kNewFileSynced);
-    status = directory->FsyncWithDirOptions(IOOptions(), nullptr, new_file);
-  }
-  return status;
 }
 
 }  // namespace syntropy

@@ -1,5 +1,4 @@
-// RecoverableFileSystem: a layer under RocksDB that makes every failed write survivable, and syncs
-// the write-ahead logs in RocksDB's place.
+// RecoverableFileSystem: a layer under RocksDB that makes every failed write survivable.
 //
 // RocksDB stops for good at most write errors: it can't know whether the disk will be well again.
 // Our engine decides that itself (Engine::recover), so this layer
@@ -8,21 +7,10 @@
 //      (no_space_text()); of those marked as retryable it would remember the severity when
 //      RocksWatch keeps them from it, and then take no notice of a failed flush, for which somebody
 //      waits;
-//   2. keeps it from RocksDB that an append to a log failed. RocksDB asserts that nobody touches a
-//      log after that, does so itself (in DB::Resume() when its memtable is empty), and is built
-//      with assertions on by distributions. So the log is *torn*: RocksDB is told that all went
-//      well and applies the batch, what it appends to that log from then on is swallowed (behind
-//      half a record it could not be read back), and whoever writes asks log_torn() afterwards.
-//      Logs begun later may hold records that come after the lost ones: see storage/engine/rocks/wal_audit.h;
-//   3. never lets a log that failed be taken for good again. A log whose sync failed is not synced
-//      again: the kernel may have dropped the pages and report success next time;
-//   4. keeps files that a checkpoint may be about to link. RocksDB has a count of those who need
+//   2. keeps files that a checkpoint may be about to link. RocksDB has a count of those who need
 //      them, and sets it to none when it resumes after an error;
-//   5. drops what RocksDB's diary (the file LOG) has no room for. RocksDB would write on to it, and
-//      has the same assertion there.
-//
-// RocksEngine::recover() makes RocksDB begin a new log, and calls abandon_logs_below() with its
-// number. DB::SyncWAL is not used: RocksDB would hear of failed syncs.
+//   3. drops what RocksDB's diary (the file LOG) has no room for. RocksDB would write on to it, and
+//      asserts that nobody touches a file after an error. Distributions build it with assertions.
 //
 // For files of storage/ and tests only: RocksDB stays out of other headers.
 //
@@ -32,13 +20,11 @@
 #include <rocksdb/file_system.h>
 
 #include <atomic>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace syntropy {
 
@@ -47,22 +33,9 @@ std::string_view no_space_text();
 
 class RecoverableFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  /// `dir` is the store's: logs elsewhere belong to checkpoints and are files like others.
+  /// `dir` is the store's.
   RecoverableFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base, std::string_view dir);
   ~RecoverableFileSystem() override;
-
-  /// Makes durable what was appended to any log before this call. Concurrent calls share one sync
-  /// of the disk where it covers them all. An error stays until the log is abandoned.
-  rocksdb::IOStatus sync_logs();
-
-  /// Whether an append to a log that isn't abandoned has failed. Costs one load. A thread that
-  /// comes from DB::Write() sees what happened to its batch.
-  bool log_torn() const { return log_torn_.load(std::memory_order_acquire); }
-  /// The first such failure; ok when there is none.
-  rocksdb::IOStatus log_failure();
-
-  /// Logs with a smaller number have nothing that matters any more: sync_logs() passes them over.
-  void abandon_logs_below(uint64_t number);
 
   /// While one lives, files aren't deleted; then those are that should have been.
   class KeepsFiles {
@@ -100,27 +73,20 @@ class RecoverableFileSystem final : public rocksdb::FileSystemWrapper {
 
  private:
   class File;
-  class Log;
   class Diary;
   class Directory;
 
   rocksdb::IOStatus wrap(rocksdb::IOStatus status, const std::string& path,
                          std::unique_ptr<rocksdb::FSWritableFile>* file);
   std::string_view name_in_store(std::string_view path) const;
-  rocksdb::IOStatus sync_name(const std::string& path);
-  void note_torn(const rocksdb::IOStatus& failure);
   /// The path is that of another file from now on.
   void forget_doom(const std::string& path);
 
   const std::string dir_;  // without a slash at its end
   std::atomic<bool> has_diary_{false};
-  std::mutex sync_mutex_;  // one sync at a time; taken before mutex_
-  std::mutex mutex_;       // guards all below; taken before those of the logs
-  std::vector<std::shared_ptr<struct LogState>> logs_;
-  rocksdb::IOStatus log_failure_;
+  std::mutex mutex_;              // guards all below
   int keepers_ = 0;               // KeepsFiles that live
   std::set<std::string> doomed_;  // paths of files to be deleted after them
-  std::atomic<bool> log_torn_{false};
 };
 
 }  // namespace syntropy

@@ -7,9 +7,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
 #include "storage/engine/rocks/rocks_names.h"
 #include "storage/engine/rocks/rocks_open.h"
+#include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/rocks_versions.h"
 #include "storage/engine/rocks/salvage_mark.h"
@@ -123,16 +125,33 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
   }
   std::sort(inspection->table_files_.begin(), inspection->table_files_.end(),
             [](const File& a, const File& b) { return a.path < b.path; });
-  inspection->engine_ = std::make_unique<RocksEngine>(std::move(parts), *std::move(db));
+  const Status replayed =
+      inspection->replay(dir, std::make_shared<RocksEngine>(std::move(parts), *std::move(db)));
+  if (!replayed.ok()) return replayed;
   return inspection;
 }
 
+Status RocksInspection::replay(const std::string& dir, std::shared_ptr<Engine> tables) {
+  Result<std::unique_ptr<LoggedEngine>> engine = LoggedEngine::open_read_only(
+      std::move(tables), segment_files_in(dir, rocksdb::FileSystem::Default()));
+  if (!engine.ok()) return engine.status();
+  const LogSurvey& survey = (*engine)->survey();
+  log_.files += survey.segments;
+  log_.records += survey.commits;
+  log_.lost_tail = log_.lost_tail || survey.lost_tail;
+  if (log_.damage.ok()) log_.damage = survey.damage;
+  log_.breaks_tables = survey.breaks_tables;
+  engine_ = *std::move(engine);
+  return {};
+}
+
+// RocksDB's own log, which older versions wrote.
 Status RocksInspection::judge_log(const std::string& dir, uint64_t first_log) {
   Result<std::vector<std::string>> logs = list_logs(store_disk(), dir, first_log);
   if (!logs.ok()) return logs.status();
   Result<WalSurvey> survey = survey_wal(store_disk(), *logs);
   if (!survey.ok()) return survey.status();
-  log_.files = logs->size();
+  if (survey->records != 0) log_.files = logs->size();
   log_.records = survey->records;
   log_.lost_tail = survey->damaged && !survey->lost_durable;
   if (survey->lost_durable) {

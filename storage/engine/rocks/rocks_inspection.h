@@ -53,6 +53,7 @@ class RocksInspection {
     uint64_t records = 0;    // readable ones
     bool lost_tail = false;  // what was lost at its end had never been synced: no damage
     Status damage;           // ok, or which file has lost records that had been synced
+    bool breaks_tables = false;  // the table files hold a part of what is lost: see LogSurvey
   };
   const Log& log() const { return log_; }
 
@@ -60,6 +61,7 @@ class RocksInspection {
   class Lock;
   RocksInspection();
   Status judge_log(const std::string& dir, uint64_t first_log);
+  Status replay(const std::string& dir, std::shared_ptr<Engine> tables);
 
   std::unique_ptr<Lock> lock_;
   std::vector<File> table_files_;

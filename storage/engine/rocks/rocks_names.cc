@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::string_view kDigits = "0123456789";
 constexpr size_t kLeastDigits = 6;
+constexpr std::string_view kSegmentPrefix = "changes-";
 
 uint64_t number_before(std::string_view suffix, std::string_view name) {
   if (!name.ends_with(suffix)) return 0;
@@ -26,18 +27,31 @@ bool seems_numbered(std::string_view name) {
 
 }  // namespace
 
+std::string segment_file_name(uint64_t segment) {
+  std::string number = std::to_string(segment);
+  number.insert(0, kLeastDigits - std::min(kLeastDigits, number.size()), '0');
+  return std::string(kSegmentPrefix) + number + ".log";
+}
+
+uint64_t segment_file_number(std::string_view name) {
+  if (!name.starts_with(kSegmentPrefix)) return 0;
+  return number_before(".log", name.substr(kSegmentPrefix.size()));
+}
+
 uint64_t log_file_number(std::string_view name) { return number_before(".log", name); }
 
 uint64_t table_file_number(std::string_view name) { return number_before(".sst", name); }
 
 bool is_store_file(std::string_view name) {
-  return log_file_number(name) != 0 || table_file_number(name) != 0 || name == "CURRENT" ||
+  return log_file_number(name) != 0 || table_file_number(name) != 0 ||
+         segment_file_number(name) != 0 || name == "CURRENT" ||
          (name.starts_with("MANIFEST-") && number_before("", name.substr(9)) != 0);
 }
 
 std::string find_trace_of_store(const std::vector<std::string>& names) {
   const auto found = std::find_if(names.begin(), names.end(), [](const std::string& name) {
-    return log_file_number(name) != 0 || table_file_number(name) != 0;
+    return log_file_number(name) != 0 || table_file_number(name) != 0 ||
+           segment_file_number(name) != 0;
   });
   return found == names.end() ? std::string() : *found;
 }

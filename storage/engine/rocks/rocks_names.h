@@ -1,8 +1,9 @@
-// The names of RocksDB's files. A data directory holds others as well: a server's own log file,
+// The names of a store's files. A data directory holds others as well: a server's own log file,
 // what a user has put there.
 //
-//   log   := number ".log"
-//   table := number ".sst"
+//   log     := number ".log"                   RocksDB's own; only older versions wrote to it
+//   table   := number ".sst"
+//   segment := "changes-" number ".log"        of our write-ahead log
 //   number: at least six digits, and no zero in front of more
 //
 // RocksDB itself takes any number for one of its own, reads such a file and removes it: "6379.log".
@@ -24,7 +25,10 @@
 
 namespace syntropy {
 
-/// The number in the name of a log (table) file; 0 for every other name. `name` has no directory.
+std::string segment_file_name(uint64_t segment);
+
+/// The number in the name of such a file; 0 for every other name. `name` has no directory.
+uint64_t segment_file_number(std::string_view name);
 uint64_t log_file_number(std::string_view name);
 uint64_t table_file_number(std::string_view name);
 /// The same for a name that may have a directory.
@@ -32,11 +36,11 @@ inline uint64_t table_number_of_path(std::string_view path) {
   return table_file_number(path.substr(path.rfind('/') + 1));
 }
 
-/// Whether it is a file of which a store is made: a log, a table, a manifest or CURRENT.
+/// Whether it is a file of which a store is made: one of the above, a manifest or CURRENT.
 bool is_store_file(std::string_view name);
 
-/// The first of `names` that only a directory with a CURRENT gets: a log or a table. Empty: there
-/// is none.
+/// The first of `names` that only a directory with a CURRENT gets: a log, a table or a segment.
+/// Empty: there is none.
 std::string find_trace_of_store(const std::vector<std::string>& names);
 
 /// The name, without its directory, of the first file of a store that an error of RocksDB tells by

@@ -7,11 +7,13 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/engine/logged/logged_engine.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
 #include "storage/engine/rocks/rocks_file_system.h"
 #include "storage/engine/rocks/rocks_names.h"
+#include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/engine/rocks/rocks_setup.h"
 #include "storage/engine/rocks/rocks_versions.h"
 #include "storage/engine/rocks/salvage_mark.h"
@@ -88,7 +90,7 @@ Status explain_lock(const rocksdb::Status& status, const std::string& dir) {
 
 namespace {
 
-// Opens the store, after judging its log.
+// Opens RocksDB, after judging what an older version has left in its log.
 class Opening {
  public:
   Opening(const RocksOptions& options, rocksdb::Options rocks)
@@ -96,7 +98,7 @@ class Opening {
 
   Result<std::unique_ptr<rocksdb::DB>> open() {
     const bool exists = rocks_.env->FileExists(ours_.dir + "/CURRENT").ok();
-    if (exists && ours_.wal_recovery == WalRecovery::kStrict) {
+    if (exists && ours_.wal_recovery == WalRecovery::kStrict && has_logged_bytes()) {
       const Status judged = judge_log();
       if (!judged.ok()) return judged;
     }
@@ -110,6 +112,14 @@ class Opening {
   bool dropped_tail() const { return survey_.damaged; }
 
  private:
+  bool has_logged_bytes() const {
+    const Result<std::vector<std::string>> logs = list_logs(*rocks_.env, ours_.dir, 0);
+    return !logs.ok() || std::any_of(logs->begin(), logs->end(), [&](const std::string& log) {
+      uint64_t bytes = 0;
+      return !rocks_.env->GetFileSize(log, &bytes).ok() || bytes != 0;
+    });
+  }
+
   // Refuses a log that has lost what was durable.
   Status judge_log() {
     LogNumberFilter numbers;
@@ -182,15 +192,17 @@ Result<std::shared_ptr<rocksdb::Logger>> prepare_directory(const rocksdb::Option
   return log;
 }
 
-// Checks the store's format number, or writes it into a new store.
-Status check_format(rocksdb::DB& db, const std::string& dir) {
-  const Status judged = judge_format(db, dir);
-  if (!judged.is(StatusCode::kNotFound)) return judged;
-  std::string value;
-  put_fixed32_le(&value, kFirstStoreFormat);
-  rocksdb::WriteOptions synced;
-  synced.sync = true;
-  return from_rocks(db.Put(synced, meta_key("format"), value));
+// An older version would ignore the write-ahead log, so it must refuse the store.
+// The first checkpoint makes the number durable.
+Status raise_format(Engine& tables) {
+  std::string format;
+  const Status read = tables.get(meta_key("format"), ReadTier::kDisk, &format);
+  if (!read.ok() && !read.is(StatusCode::kNotFound)) return read;
+  if (format == encode_format(kStoreFormat)) return {};
+  const std::unique_ptr<EngineBatch> batch = tables.new_batch();
+  if (format == encode_format(kPartsStoreFormat)) batch->put(parts_record_key(), {});
+  batch->put(meta_key("format"), encode_format(kStoreFormat));
+  return tables.write(*batch);
 }
 
 // For DescriptorPool: 0 where the process may have many times as many as the store has tables, so
@@ -205,6 +217,12 @@ size_t most_descriptors(const RocksOptions& options) {
   const uint64_t half = limit.rlim_cur / 2;
   const bool ample = half >= kManyTimes * count_table_files(options.dir) + kManyTables;
   return ample ? 0 : std::max(kLeast, half);
+}
+
+LogDamagePolicy damage_policy(const RocksOptions& options, Mark mark) {
+  if (mark == Mark::kTaken) return LogDamagePolicy::kKeepAll;
+  return options.wal_recovery == WalRecovery::kSalvage ? LogDamagePolicy::kKeepPrefix
+                                                       : LogDamagePolicy::kRefuse;
 }
 
 Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const PurgeFilter* purge,
@@ -240,9 +258,18 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   Result<std::unique_ptr<rocksdb::DB>> db = opening.open();
   if (!db.ok()) return db.status();
   parts.dropped_tail = opening.dropped_tail();
-  status = check_format(**db, options.dir);
+  status = judge_format(**db, options.dir);
+  if (!status.ok() && !status.is(StatusCode::kNotFound)) return status;
+  auto tables = std::make_shared<RocksEngine>(std::move(parts), *std::move(db));
+  status = raise_format(*tables);
   if (!status.ok()) return status;
-  return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(std::move(parts), *std::move(db)));
+  Result<std::unique_ptr<LoggedEngine>> engine =
+      LoggedEngine::open(std::move(tables), segment_files_in(options.dir, file_system),
+                         {.buffer_bytes = options.write_buffer_bytes,
+                          .on_damage = damage_policy(options, mark),
+                          .purge = purge});
+  if (!engine.ok()) return engine.status();
+  return std::unique_ptr<Engine>(*std::move(engine));
 }
 
 }  // namespace

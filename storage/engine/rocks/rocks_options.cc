@@ -37,7 +37,6 @@ Status validate(const RocksOptions& options) {
   const Bounds bounds[] = {
       {"block_cache_bytes", options.block_cache_bytes, kMiB, UINT64_MAX >> 1},
       {"write_buffer_bytes", options.write_buffer_bytes, 64 * kKiB, kGiB},
-      {"max_write_buffers", options.max_write_buffers, 2, 64},
       {"max_background_jobs", options.max_background_jobs, 1, 64},
       {"block_bytes", options.block_bytes, kKiB, kMiB},
       {"target_file_bytes", options.target_file_bytes, 64 * kKiB, kGiB},

@@ -1,8 +1,8 @@
 // RocksOptions: how RocksEngine uses disk and memory. Plain values; RocksDB stays out of here.
 //
-// Memory: at most block_cache_bytes (data, indexes and filters of table files) plus
-// write_buffer_bytes * max_write_buffers (rows not yet in table files), plus a few KiB per file.
-// Restart: at most write_buffer_bytes * max_write_buffers of log is replayed.
+// Memory: at most block_cache_bytes (data, indexes and filters of table files) plus three times
+// write_buffer_bytes, plus a few KiB per file. The three are the dirty keys of the segment that is being
+// filled, those of the segment that is being written back, and RocksDB's copy of the latter.
 //
 // Thread safety: a value.
 #pragma once
@@ -25,8 +25,7 @@ struct RocksOptions {
   std::string dir;  // made if missing; its parent must exist
 
   uint64_t block_cache_bytes = uint64_t{256} << 20;  // at least 1 MiB
-  uint64_t write_buffer_bytes = uint64_t{32} << 20;  // flushed as one file; 64 KiB .. 1 GiB
-  uint32_t max_write_buffers = 3;    // in memory, while the first is flushed; 2 .. 64
+  uint64_t write_buffer_bytes = uint64_t{32} << 20;  // written back as one file; 64 KiB .. 1 GiB
   uint32_t max_background_jobs = 2;  // flushes and compactions at once; 1 .. 64
 
   // "none", "snappy", "zlib", "lz4" or "zstd", as far as the RocksDB in use was built with it.

@@ -79,8 +79,8 @@ Status check_format(rocksdb::DB& db, const std::string& dir) {
     }
   }
   if (!at->status().ok()) return from_rocks(at->status());
-  put_fixed32_le(&value, kStoreFormat);
-  return from_rocks(db.Put(rocksdb::WriteOptions(), meta_key("format"), value));
+  return from_rocks(
+      db.Put(rocksdb::WriteOptions(), meta_key("format"), encode_format(kPartsStoreFormat)));
 }
 
 /// Lists anew what is left, and merges it.
@@ -127,6 +127,7 @@ Result<std::vector<std::string>> RocksSalvage::find_damage(
     if (!sound.ok()) damage.emplace_back(sound.message());
   }
   const Status& log = (*store)->log().damage;
+  if ((*store)->log().breaks_tables) damage.emplace_back(log.message());
   if (damage.empty() && !log.ok()) {
     return Status::invalid_argument(
         std::string(log.message()) +
@@ -172,9 +173,7 @@ Status RocksSalvage::find_lost_files(const std::set<std::string>& tables) {
 }
 
 Status RocksSalvage::finish() {
-  Status status = engine_->sync();
-  if (status.ok()) status = engine_->flush();
-  if (status.ok()) status = engine_->health();
+  const Status status = engine_->close();
   if (!status.ok()) return status;
   engine_.reset();
   return from_rocks(store_disk().DeleteFile(salvage_mark(dir_)));

@@ -10,7 +10,6 @@
 #include <map>
 #include <utility>
 
-#include "storage/engine/rocks/memtable/rocks_memtable.h"
 #include "storage/engine/rocks/rocks_block_cache.h"
 #include "storage/engine/rocks/rocks_file_system.h"
 #include "storage/engine/rocks/rocks_versions.h"
@@ -29,10 +28,6 @@ constexpr uint64_t kMetadataBlockBytes = uint64_t{16} << 10;
 constexpr size_t kDeletionWindow = 16384;
 constexpr double kDeletedShare = 0.3;
 
-// The index of a memtable of this size fits into the processor's cache. Several memtables are flushed
-// as one file.
-constexpr uint64_t kMostMemtableBytes = uint64_t{4} << 20;
-
 // Flushed files that are compacted together, and what the next level holds at least, in such files:
 // with half as many each row would be compacted more often. Larger compactions need more free space.
 constexpr int kFirstLevelFiles = 8;
@@ -40,16 +35,6 @@ constexpr int kFirstLevelFiles = 8;
 // A compaction reads so much at once: with a read for each block it takes twice the processor time.
 // It fits into the processor's cache.
 constexpr size_t kCompactionReadBytes = size_t{256} << 10;
-
-void set_write_buffers(const RocksOptions& options, rocksdb::Options* rocks) {
-  const uint64_t memtables = std::max<uint64_t>(1, options.write_buffer_bytes / kMostMemtableBytes);
-  rocks->write_buffer_size = options.write_buffer_bytes / memtables;
-  rocks->min_write_buffer_number_to_merge = static_cast<int>(memtables);
-  rocks->max_write_buffer_number = static_cast<int>(options.max_write_buffers * memtables);
-  rocks->memtable_whole_key_filtering = true;
-  rocks->memtable_prefix_bloom_size_ratio = 0.02;
-  rocks->memtable_factory = rocks_memtable_factory(options.write_buffer_bytes);
-}
 
 rocksdb::BlockBasedTableOptions table_setup(const RocksOptions& options,
                                              std::shared_ptr<rocksdb::Cache> block_cache) {
@@ -119,9 +104,10 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
   rocks.paranoid_checks = true;
   rocks.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table_setup(options, std::move(block_cache))));
 
-  set_write_buffers(options, &rocks);
-  // Writers are serialized above us; what makes room for several of them only costs. Our memtable
-  // takes one at a time.
+  // A write-back fills one memtable in the order of its keys, and waits for the flush.
+  rocks.write_buffer_size = options.write_buffer_bytes;
+  rocks.max_write_buffer_number = 2;
+  // There is one writer; what makes room for several of them only costs.
   rocks.allow_concurrent_memtable_write = false;
   rocks.enable_write_thread_adaptive_yield = false;
 
@@ -143,8 +129,6 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
   allow_compactions_to_skip_blocks(&rocks);
   rocks.max_open_files = -1;  // descriptors are another matter: storage/engine/descriptor_pool.h
 
-  // A recycled log could not tell its torn tail from the records of its former life.
-  rocks.recycle_log_file_num = 0;
   rocks.avoid_flush_during_shutdown = true;
   rocks.skip_stats_update_on_db_open = true;
   // Engine::recover() decides when to resume, RocksDB never by itself.
@@ -163,6 +147,12 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
 rocksdb::ReadOptions iteration_options() {
   rocksdb::ReadOptions options;
   options.ignore_range_deletions = true;
+  return options;
+}
+
+rocksdb::WriteOptions unlogged_write_options() {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
   return options;
 }
 

@@ -28,6 +28,9 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
 /// none: EngineBatch can't make them, and no version of ours ever did.
 rocksdb::ReadOptions iteration_options();
 
+/// For every write: RocksDB's own log is off.
+rocksdb::WriteOptions unlogged_write_options();
+
 /// The same failure as a Status of ours. Ok for ok.
 Status from_rocks(const rocksdb::Status& status);
 

@@ -165,13 +165,6 @@ uint64_t first_sequence(const rocksdb::WriteBatch& batch) {
 
 }  // namespace
 
-void add_claim(uint64_t durable_through, rocksdb::WriteBatch* batch) {
-  char claim[1 + sizeof(uint64_t)] = {kClaimTag};
-  store_le<uint64_t>(claim + 1, durable_through);
-  // Fails only for a batch with a limit on its size.
-  batch->PutLogData(rocksdb::Slice(claim, sizeof(claim))).PermitUncheckedError();
-}
-
 uint32_t crc32c(std::string_view bytes) {
   const auto* p = reinterpret_cast<const unsigned char*>(bytes.data());
   size_t left = bytes.size();

@@ -1,4 +1,5 @@
-// WalAudit: tells, before a store is opened, whether its write-ahead log is whole, has lost a tail
+// WalAudit: for stores of older versions, which wrote RocksDB's own log and may have been killed with
+// rows in it. It tells, before such a store is opened, whether that log is whole, has lost a tail
 // that was never synced, or has lost records that were; and keeps RocksDB from applying what lies
 // behind a hole.
 //
@@ -39,9 +40,6 @@
 #include "storage/base/status.h"
 
 namespace syntropy {
-
-/// Adds a claim to `batch`.
-void add_claim(uint64_t durable_through, rocksdb::WriteBatch* batch);
 
 /// CRC-32C of `bytes`. Check: crc32c("123456789") == 0xE3069283.
 uint32_t crc32c(std::string_view bytes);

@@ -59,7 +59,6 @@ Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   index_field_expiry(store_);
   counts_.measure();
-  batch_->clear();
   fill_batch(*batch_);
   ReplicationLog* const log = shared_.log.load();
   Status written = log != nullptr ? stage_log(*log) : Status();
@@ -130,7 +129,7 @@ Status TickCommit::write_batch() {
 }
 
 void TickCommit::fill_batch(EngineBatch& batch) {
-  // In the order of keys: the memtable finds each place next to the last one. Their first eight
+  // In the order of keys, as the replication log and the counts of slots want them. Their first eight
   // bytes (slot, database, hash) nearly always tell them apart.
   sorted_.clear();
   rows_.overlay().for_each([&](Overlay::Entry& entry) {
@@ -155,31 +154,32 @@ void TickCommit::fill_batch(EngineBatch& batch) {
 
 void TickCommit::fill_part_records(EngineBatch& batch) {
   rows_.records().for_each([&](const Overlay::Entry& entry) {
-    if (entry.removed()) return batch.erase(entry.current->key());
-    batch.put(entry.current->key(), entry.current->value());
+    if (entry.removed()) return batch.erase_block(entry.current, PriorValue::kUnknown);
+    batch.put_block(entry.current, PriorValue::kSimilar);
   });
   const auto is_head = [](const auto& row) {
     return kind_of_parts(row.second->current->value()).has_value();
   };
   raises_format_ = !shared_.parts.any && (!rows_.records().empty() ||
                                           std::any_of(sorted_.begin(), sorted_.end(), is_head));
-  if (!raises_format_) return;
-  std::string format;
-  put_fixed32_le(&format, kStoreFormat);
-  batch.put(meta_key("format"), format);
+  if (raises_format_) batch.put(parts_record_key(), {});
 }
 
 void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   const std::string_view row_key = entry.current->key();
   const uint64_t old_expiry = entry.base_expires_at_ms;
+  // Where a file is damaged, a row may seem absent that is not (TickRows::load()).
+  const bool was_absent = !entry.base && !rows_.follows_log() && !ReadAroundDamage::active();
+  const PriorValue prior = was_absent ? PriorValue::kAbsent : PriorValue::kUnknown;
   if (entry.removed()) {
-    batch.erase(row_key);
+    batch.erase_block(entry.current, prior);
     if (old_expiry != 0) batch.erase(expiry_key(old_expiry, row_key));
     return;
   }
-  batch.put(row_key, entry.current->value());
   Result<RowView> row = decode_row(entry.current->value());
   assert(row.ok());
+  const bool is_edited = entry.base && is_collection(row->kind);
+  batch.put_block(entry.current, is_edited ? PriorValue::kSimilar : prior);
   const bool indexed = row->expires_at_ms != 0 && store_.counts(*row, entry.db, row_key);
   if (old_expiry != 0 && !(indexed && old_expiry == row->expires_at_ms)) {
     batch.erase(expiry_key(old_expiry, row_key));
@@ -268,6 +268,7 @@ void TickCommit::forget_writes() {
   if (epoch % 2 != 0 || std::any_of(sorted_.begin(), sorted_.end(), is_library)) {
     epoch = (epoch | 1) + 1;
   }
+  batch_->clear();
   rows_.clear();
   databases_.restore({});
   expiry_.clear();

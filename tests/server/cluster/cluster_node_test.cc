@@ -79,12 +79,12 @@ TEST_F(ClusterNodeTest, VoterGivesOneVotePerEpoch) {
 TEST_F(ClusterNodeTest, SlotThatIsNotStoredIsNotConfirmed) {
   form(3, 3);
   SimNode& target = node(1);
-  target.engine().fail_next_sync(Status::io_error("the disk fails"));
+  target.disk().log().fail_next_sync(Status::io_error("the disk fails"));
   ASSERT_TRUE(target.membership().set_slot_owner(0, target.id(), target.now()).ok());
   EXPECT_FALSE(target.cluster().commit_membership().ok());
   EXPECT_FALSE(target.cluster().commit_membership().ok()) << "nor when it is asked again";
   EXPECT_FALSE(remembered(target).ownership.slots.contains(0));
-  target.engine().mend();
+  target.disk().mend();
   EXPECT_TRUE(target.cluster().commit_membership().ok());
   EXPECT_TRUE(remembered(target).ownership.slots.contains(0));
 }

@@ -88,9 +88,10 @@ class ClusterScene : public ::testing::Test {
   /// recover once a second (VirtualWork).
   static void fail_disk(SimNode& node) {
     const Status error = Status::io_error("the disk fails");
-    node.engine().fail_next_sync(error);
+    node.disk().log().fail_next_sync(error);
+    (void)testing::erase(node.engine(), meta_key("something to sync"));
     (void)node.engine().sync();
-    node.engine().fail_next_recover(error);
+    node.disk().log().fail_next_create(error);
   }
 
   static Status put(SimNode& node, const std::string& key) {
@@ -112,12 +113,12 @@ class ClusterScene : public ::testing::Test {
   /// The same, after the loss of power.
   static bool has_durable(SimNode& node, const std::string& key) {
     std::string value;
-    return node.engine().get_durable(row_key_of(key), &value).ok();
+    return node.disk().get_durable(row_key_of(key), &value).ok();
   }
   /// What a node would remember after the loss of power.
   static MembershipState remembered(SimNode& node) {
     std::string bytes;
-    EXPECT_TRUE(node.engine().get_durable(meta_key("cluster/state"), &bytes).ok());
+    EXPECT_TRUE(node.disk().get_durable(meta_key("cluster/state"), &bytes).ok());
     return *decode_membership_state(bytes);
   }
   /// So many keys of slots among `slots`.

@@ -164,9 +164,7 @@ TEST_F(RocksDamage, HoleInTheUnsyncedTailDropsWhatIsBehindIt) {
     const Opened opened = open(copy);
     ASSERT_TRUE(opened.ok()) << "lost " << lost << ": " << opened.status().message();
     EXPECT_EQ(prefix(**opened), lost);
-    const auto more = (*opened)->stats().more;
-    const std::pair<std::string, std::string> said{"rocksdb_unsynced_tail_dropped_at_start", "1"};
-    EXPECT_THAT(more, ::testing::Contains(said));
+    EXPECT_TRUE((*opened)->stats().dropped_tail);
     ASSERT_TRUE(put(**opened, "k" + std::to_string(lost), value_of(lost)).ok());
   }
 }
@@ -517,11 +515,44 @@ TEST_F(RocksDamage, NewerStoreIsRefused) {
     std::string format;
     put_fixed32_le(&format, kStoreFormat + 1);
     ASSERT_TRUE(put(**opened, meta_key("format"), format).ok());
+    ASSERT_TRUE((*opened)->flush().ok());
   }
   const Opened opened = open(dir);
   ASSERT_TRUE(opened.status().is(StatusCode::kInvalidArgument));
   EXPECT_THAT(std::string(opened.status().message()),
               AllOf(HasSubstr(dir), HasSubstr("newer version")));
+}
+
+// An older version knows nothing of the log, and would start without the writes that are in it.
+TEST_F(RocksDamage, OlderVersionsCanOpenAStoreOnlyAfterACleanStop) {
+  const std::string dir = make_store(3, 3);
+  const auto stored_format = [&] {
+    std::unique_ptr<rocksdb::DB> db;
+    std::string format;
+    EXPECT_TRUE(open_database_read_only(rocksdb::Options(), dir, &db).ok());
+    EXPECT_TRUE(db->Get({}, meta_key("format"), &format).ok());
+    return format;
+  };
+  EXPECT_EQ(stored_format(), encode_format(kStoreFormat));
+  ASSERT_TRUE((*open(dir))->close().ok());
+  EXPECT_EQ(stored_format(), encode_format(kFirstStoreFormat));
+  {
+    const Opened opened = open(dir);
+    EXPECT_EQ(prefix(**opened), 3);
+    ASSERT_TRUE(put(**opened, parts_record_key(), "").ok());
+    ASSERT_TRUE((*opened)->close().ok());
+  }
+  EXPECT_EQ(stored_format(), encode_format(kPartsStoreFormat));
+  EXPECT_EQ(newest(dir, "changes-"), "");
+}
+
+TEST_F(RocksDamage, MissingSegmentStopsTheStartAndIsNamed) {
+  const std::string dir = make_store(3, 3);
+  const std::string segment = newest(dir, "changes-");
+  fs::remove(segment);
+  EXPECT_THAT(refusal(dir), AllOf(HasSubstr(segment + " is missing"), HasSubstr("salvage")));
+  EXPECT_THAT(std::string((*RocksInspection::open(dir))->log().damage.message()),
+              HasSubstr(segment));
 }
 
 TEST_F(RocksDamage, DatabaseOfAnotherProgramIsRefused) {

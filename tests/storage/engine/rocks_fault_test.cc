@@ -227,7 +227,7 @@ TEST_F(RocksFaultPlain, FailedSyncIsNeverRetriedInPlace) {
   EXPECT_FALSE(engine_->sync().ok());
   EXPECT_EQ(disk_->syncs(FileKind::kLog), log_syncs);
   ASSERT_TRUE(engine_->recover().ok());
-  EXPECT_EQ(disk_->syncs(FileKind::kLog), log_syncs);
+  EXPECT_EQ(disk_->syncs(FileKind::kLog), log_syncs + 1) << "of the new segment alone";
   crash();
   EXPECT_EQ(get(*engine_, "b"), "1");
 }
@@ -243,7 +243,6 @@ TEST_F(RocksFaultPlain, FirstWriteOfAllMayFail) {
   EXPECT_EQ(get(*engine_, "b"), "1");
 }
 
-// Nothing is in memory then that would make RocksDB leave that log.
 TEST_F(RocksFaultPlain, FirstAppendToAFreshLogMayFail) {
   for (const Fault fault : {Fault::kNoSpace, Fault::kIoError, Fault::kPartialWrite}) {
     ASSERT_TRUE(put(*engine_, "before", "1").ok());

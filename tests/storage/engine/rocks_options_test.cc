@@ -32,7 +32,6 @@ TEST(RocksOptions, NamesTheFieldThatIsOutOfBounds) {
   using O = RocksOptions;
   EXPECT_THAT(complaint([](O& o) { o.block_cache_bytes = 1; }), HasSubstr("block_cache_bytes"));
   EXPECT_THAT(complaint([](O& o) { o.write_buffer_bytes = 1; }), HasSubstr("write_buffer_bytes"));
-  EXPECT_THAT(complaint([](O& o) { o.max_write_buffers = 1; }), HasSubstr("max_write_buffers"));
   EXPECT_THAT(complaint([](O& o) { o.max_background_jobs = 0; }), HasSubstr("max_background_jobs"));
   EXPECT_THAT(complaint([](O& o) { o.block_bytes = 10; }), HasSubstr("block_bytes"));
   EXPECT_THAT(complaint([](O& o) { o.target_file_bytes = 10; }), HasSubstr("target_file_bytes"));

@@ -26,7 +26,9 @@ class LogWriter {
   void add(size_t bytes, uint64_t claim) {
     rocksdb::WriteBatch batch;
     ASSERT_TRUE(batch.Put("key", std::string(bytes, 'v')).ok());
-    add_claim(claim, &batch);
+    std::string blob = "s";
+    put_fixed64_le(&blob, claim);
+    EXPECT_TRUE(batch.PutLogData(blob).ok());
     std::string data = batch.Data();
     store_le<uint64_t>(data.data(), next_sequence_++);
     const size_t begin = log_.size();

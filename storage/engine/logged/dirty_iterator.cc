@@ -1,0 +1,83 @@
+#include "storage/engine/logged/dirty_iterator.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace syntropy {
+
+DirtyIterator::DirtyIterator(std::shared_ptr<const DirtySet::View> view,
+                             std::unique_ptr<EngineIterator> stored, std::string lower,
+                             std::string upper)
+    : view_(std::move(view)),
+      stored_(std::move(stored)),
+      lower_(std::move(lower)),
+      upper_(std::move(upper)) {
+  for (size_t layer = 0; layer < view_->tables().size(); ++layer) {
+    cursor_.add(view_->tables()[layer]->runs(lower_, upper_), layer);
+  }
+}
+
+void DirtyIterator::seek(std::string_view key) {
+  // `key` may point into the current row, so the cursor goes first and the row is released last.
+  cursor_.seek(std::max<std::string_view>(key, lower_));
+  stored_->seek(key);
+  take_next_dirty();
+  settle();
+}
+
+void DirtyIterator::next() {
+  if (source_ == Source::kDirty) {
+    take_next_dirty();
+  } else {
+    stored_->next();
+  }
+  settle();
+}
+
+std::string_view DirtyIterator::key() const {
+  return source_ == Source::kDirty ? dirty_->key() : stored_->key();
+}
+
+std::string_view DirtyIterator::value() const {
+  return source_ == Source::kDirty ? dirty_row_->value() : stored_->value();
+}
+
+void DirtyIterator::take_next_dirty() {
+  dirty_ = nullptr;
+  for (; cursor_.valid(); cursor_.next()) {
+    const DirtyEntry& entry = cursor_.entry();
+    if (dirty_ != nullptr) {
+      if (entry.key() != dirty_->key()) return;
+      continue;  // an older table has the same key
+    }
+    if (!upper_.empty() && entry.key() >= upper_) return;
+    if (std::optional<RowRef> row = view_->value_of(entry, cursor_.layer())) {
+      dirty_ = &entry;
+      dirty_row_ = *std::move(row);
+    }
+  }
+}
+
+// Chooses the lower key of both sides. An error of the tables ends the walk, or keys would be missing.
+void DirtyIterator::settle() {
+  while (stored_->valid() || stored_->status().ok()) {
+    if (dirty_ == nullptr) {
+      source_ = stored_->valid() ? Source::kStored : Source::kNone;
+      return;
+    }
+    const int order = stored_->valid() ? stored_->key().compare(dirty_->key()) : 1;
+    if (order < 0) {
+      source_ = Source::kStored;
+      return;
+    }
+    if (order == 0) stored_->next();
+    if (dirty_row_) {
+      source_ = Source::kDirty;
+      return;
+    }
+    take_next_dirty();
+  }
+  source_ = Source::kNone;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,45 @@
+// DirtyIterator: walks the tables through the dirty keys. A dirty value hides the tables' value of its
+// key, and an erased key is left out.
+//
+// Thread safety: as EngineIterator.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "storage/engine/engine.h"
+#include "storage/engine/logged/dirty_set.h"
+
+namespace syntropy {
+
+class DirtyIterator final : public EngineIterator {
+ public:
+  /// `stored` walks the same range of the tables, as of the view's moment. Empty `upper`: no bound.
+  DirtyIterator(std::shared_ptr<const DirtySet::View> view, std::unique_ptr<EngineIterator> stored,
+                std::string lower, std::string upper);
+
+  void seek(std::string_view key) override;
+  void next() override;
+  bool valid() const override { return source_ != Source::kNone; }
+  std::string_view key() const override;
+  std::string_view value() const override;
+  Status status() const override { return stored_->status(); }
+
+ private:
+  enum class Source { kNone, kDirty, kStored };
+
+  void take_next_dirty();
+  void settle();
+
+  const std::shared_ptr<const DirtySet::View> view_;
+  const std::unique_ptr<EngineIterator> stored_;
+  const std::string lower_;
+  const std::string upper_;
+  DirtyCursor cursor_;                 // behind dirty_
+  const DirtyEntry* dirty_ = nullptr;  // the next dirty key of the view; null: there is none
+  RowRef dirty_row_;                   // its value; empty if it is erased
+  Source source_ = Source::kNone;      // of the current key
+};
+
+}  // namespace syntropy

@@ -1,0 +1,95 @@
+// DirtySet: all that the log holds and the tables may lack, as readers see it. It is a stack of
+// DirtyTables, one for each segment. Commits change the *active* one on top. The others are *frozen*,
+// and wait for their write-back.
+//
+// The rule for readers: a commit stages its keys, appends itself to the log, and only then applies
+// its values, all in one moment. So a reader sees whole commits, and only those that a sync covers.
+//
+// Invariants
+//   1. A frozen table never changes.
+//   2. A frozen table leaves the stack only when the tables hold all of it.
+//
+// Thread safety: one thread at a time stages, applies and pushes; it may read the entries of the
+// active table without the lock. All other functions are for any thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "storage/engine/engine.h"
+#include "storage/engine/logged/dirty_table.h"
+
+namespace syntropy {
+
+struct DirtyChange {
+  RowRef block;  // the key, and the value unless it is erased
+  bool erases = false;
+  PriorValue prior = PriorValue::kUnknown;
+  DirtyEntry* entry = nullptr;  // set by DirtySet::stage()
+};
+
+class DirtySet {
+ public:
+  using Tables = std::vector<std::shared_ptr<DirtyTable>>;  // the newest first
+
+  /// The dirty keys as of one commit. While it lives, it keeps its tables and their versions in memory.
+  class View {
+   public:
+    View(DirtySet& set, Tables tables, uint64_t sequence)
+        : set_(set), tables_(std::move(tables)), sequence_(sequence) {}
+    ~View();
+    View(const View&) = delete;
+    View& operator=(const View&) = delete;
+
+    const Tables& tables() const { return tables_; }
+    /// As DirtySet::find().
+    std::optional<RowRef> find(std::string_view key) const;
+    /// The same of an entry of tables()[layer].
+    std::optional<RowRef> value_of(const DirtyEntry& entry, size_t layer) const;
+
+   private:
+    DirtySet& set_;
+    const Tables tables_;
+    const uint64_t sequence_;
+  };
+
+  /// `table` becomes the active one. It has the outcome of the commits up to `sequence`.
+  DirtySet(std::shared_ptr<DirtyTable> table, uint64_t sequence)
+      : tables_{std::move(table)}, sequence_(sequence) {}
+
+  /// nullopt: the key is not dirty, so the tables have its value. An empty reference: it is erased.
+  std::optional<RowRef> find(std::string_view key) const;
+  /// No table leaves the stack while `at_that_moment` runs: it may take a snapshot of the tables that
+  /// fits the view. The view must be gone before this set is.
+  std::shared_ptr<const View> view(const std::function<void()>& at_that_moment);
+  Tables tables() const;
+
+  /// Finds or makes the entry of each change in the active table. Readers see nothing of that.
+  void stage(std::span<DirtyChange> changes);
+  /// Shows the staged changes to readers, as the commit `sequence`.
+  void apply(std::span<const DirtyChange> changes, uint64_t sequence);
+  /// Freezes the active table. `table` takes its place, and has the commits up to `sequence`.
+  void push(std::shared_ptr<DirtyTable> table, uint64_t sequence);
+
+  /// Takes the oldest table, which is frozen, off the stack.
+  void retire_oldest();
+  /// Frees the retired tables that no view uses any more. That takes long, so readers leave it to this.
+  void free_retired();
+  /// The memory of all tables, also of the retired ones that views still use.
+  size_t bytes() const;
+
+ private:
+  mutable std::mutex mutex_;  // guards all below, and the active table
+  Tables tables_;
+  Tables retired_;
+  uint64_t sequence_;                // the last commit that readers see
+  std::vector<uint64_t> snapshots_;  // the sequence number of each view, ascending
+};
+
+}  // namespace syntropy

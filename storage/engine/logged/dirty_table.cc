@@ -1,0 +1,149 @@
+#include "storage/engine/logged/dirty_table.h"
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <new>
+#include <utility>
+
+#include "storage/base/coding.h"
+#include "storage/base/compare_short.h"
+#include "storage/row/local_keys.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kMinDirtySlots = 64;
+// A place is the number of a chunk, counted from 1, and an offset in units of the alignment.
+constexpr size_t kEntryAlignment = alignof(DirtyEntry);
+constexpr int kChunkOffsetBits = 14;
+constexpr size_t kEntryChunkBytes = kEntryAlignment << kChunkOffsetBits;
+constexpr size_t kMaxEntryChunks = (size_t{1} << (32 - kChunkOffsetBits)) - 1;
+// What an entry takes on average in the slots and in the order.
+constexpr size_t kIndexBytesPerEntry = 20 + sizeof(OrderedEntry);
+
+size_t footprint_of(const RowRef& row) { return row ? row->footprint() : 0; }
+
+// Whether a snapshot was taken at `from` or later, and before `to`.
+bool has_snapshot_between(std::span<const uint64_t> snapshots, uint64_t from, uint64_t to) {
+  const auto first = std::lower_bound(snapshots.begin(), snapshots.end(), from);
+  return first != snapshots.end() && *first < to;
+}
+
+}  // namespace
+
+DirtyTable::DirtyTable(size_t expected_entries)
+    : slots_(std::bit_ceil(std::max(kMinDirtySlots, expected_entries * 3 / 2))) {}
+
+DirtyTable::~DirtyTable() {
+  constexpr size_t kAhead = 16;
+  for (size_t i = 0; i < slots_.size(); ++i) {
+    const uint32_t ahead = slots_[(i + kAhead) & (slots_.size() - 1)].place;
+    if (ahead != 0) __builtin_prefetch(entry_at(ahead));
+    if (slots_[i].place != 0) entry_at(slots_[i].place)->~DirtyEntry();
+  }
+}
+
+DirtyEntry* DirtyTable::entry_at(uint32_t place) const {
+  const size_t offset = (place & ((1U << kChunkOffsetBits) - 1)) * kEntryAlignment;
+  return reinterpret_cast<DirtyEntry*>(chunks_[(place >> kChunkOffsetBits) - 1].get() + offset);
+}
+
+// The slot of the key, or the free one where it belongs.
+size_t DirtyTable::slot_of(uint64_t hash, std::string_view key) const {
+  for (size_t i = home_of(hash);; i = (i + 1) & (slots_.size() - 1)) {
+    const Slot& slot = slots_[i];
+    if (slot.place == 0) return i;
+    if (slot.hash == hash >> 32 && equal_short(entry_at(slot.place)->key(), key)) return i;
+  }
+}
+
+DirtyEntry* DirtyTable::find(uint64_t hash, std::string_view key) const {
+  const uint32_t place = slots_[slot_of(hash, key)].place;
+  return place == 0 ? nullptr : entry_at(place);
+}
+
+void DirtyTable::prefetch_entry(uint64_t hash) const {
+  for (size_t i = home_of(hash); slots_[i].place != 0; i = (i + 1) & (slots_.size() - 1)) {
+    if (slots_[i].hash != hash >> 32) continue;
+    const DirtyEntry* const entry = entry_at(slots_[i].place);
+    __builtin_prefetch(entry);
+    __builtin_prefetch(entry + 1);
+    return;
+  }
+}
+
+// An entry that is larger than a chunk gets one of its own.
+uint32_t DirtyTable::allocate(size_t bytes) {
+  if (chunks_.empty() || chunk_used_ + bytes > kEntryChunkBytes) {
+    assert(chunks_.size() < kMaxEntryChunks);
+    chunks_.push_back(std::make_unique_for_overwrite<char[]>(std::max(bytes, kEntryChunkBytes)));
+    chunk_used_ = 0;
+  }
+  const size_t offset = std::exchange(chunk_used_, chunk_used_ + bytes);
+  return static_cast<uint32_t>(chunks_.size() << kChunkOffsetBits | offset / kEntryAlignment);
+}
+
+DirtyEntry& DirtyTable::find_or_add(uint64_t hash, std::string_view key) {
+  if (3 * entries() >= 2 * slots_.size()) grow();
+  Slot& slot = slots_[slot_of(hash, key)];
+  if (slot.place != 0) return *entry_at(slot.place);
+  const size_t entry_bytes =
+      (sizeof(DirtyEntry) + key.size() + kEntryAlignment - 1) / kEntryAlignment * kEntryAlignment;
+  slot = {static_cast<uint32_t>(hash >> 32), allocate(entry_bytes)};
+  auto* const entry = new (entry_at(slot.place)) DirtyEntry;
+  entry->key_bytes = static_cast<uint32_t>(key.size());
+  entry->number = static_cast<uint32_t>(entries());
+  assert(entry->number == entries());
+  ByteWriter(reinterpret_cast<char*>(entry + 1)).write_bytes(key);
+  orders_[key >= kLocalKeysBegin ? 1 : 0].add(entry);
+  entries_.store(entries() + 1, std::memory_order_relaxed);
+  count_bytes(entry_bytes + kIndexBytesPerEntry, 0);
+  return *entry;
+}
+
+void DirtyTable::grow() {
+  std::vector<Slot> old(2 * slots_.size());
+  old.swap(slots_);
+  for (const Slot& slot : old) {
+    if (slot.place == 0) continue;
+    size_t i = slot.hash & (slots_.size() - 1);
+    while (slots_[i].place != 0) i = (i + 1) & (slots_.size() - 1);
+    slots_[i] = slot;
+  }
+}
+
+void DirtyTable::set(DirtyEntry& entry, RowRef row, uint64_t sequence,
+                     std::span<const uint64_t> snapshots) {
+  DirtyVersion& newest = entry.newest;
+  assert(sequence >= newest.sequence && sequence != 0);
+  if (newest.sequence != 0 && has_snapshot_between(snapshots, newest.sequence, sequence)) {
+    auto kept = std::make_unique<DirtyVersion>(std::move(newest));
+    newest = {.older = std::move(kept)};
+    count_bytes(sizeof(DirtyVersion), 0);
+  }
+  count_bytes(footprint_of(row), footprint_of(newest.row));
+  newest.row = std::move(row);
+  newest.sequence = sequence;
+  for (DirtyVersion* newer = &newest; newer->older != nullptr;) {
+    if (has_snapshot_between(snapshots, newer->older->sequence, newer->sequence)) {
+      newer = newer->older.get();
+      continue;
+    }
+    const std::unique_ptr<DirtyVersion> unseen = std::move(newer->older);
+    newer->older = std::move(unseen->older);
+    count_bytes(0, sizeof(DirtyVersion) + footprint_of(unseen->row));
+  }
+}
+
+DirtyRuns DirtyTable::runs(std::string_view lower, std::string_view upper) {
+  DirtyRuns found;
+  if (lower < kLocalKeysBegin) found = orders_[0].runs();
+  if (upper.empty() || upper > kLocalKeysBegin) {
+    const DirtyRuns local = orders_[1].runs();
+    found.insert(found.end(), local.begin(), local.end());
+  }
+  return found;
+}
+
+}  // namespace syntropy

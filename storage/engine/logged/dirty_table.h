@@ -1,0 +1,81 @@
+// DirtyTable: the keys that one segment of the log has changed, with their newest values. A key
+// stands in it once, however often it is written.
+//
+// It is a hash table over entries that never move, and that stay until the table goes.
+//
+// Thread safety: runs() from any thread. DirtySet (dirty_set.h) says who may call the rest.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "storage/engine/logged/dirty_entry.h"
+#include "storage/engine/logged/dirty_order.h"
+
+namespace syntropy {
+
+class DirtyTable {
+ public:
+  /// Has room for so many entries before it has to grow.
+  explicit DirtyTable(size_t expected_entries = 0);
+  ~DirtyTable();
+  DirtyTable(const DirtyTable&) = delete;
+  DirtyTable& operator=(const DirtyTable&) = delete;
+
+  size_t entries() const { return entries_.load(std::memory_order_relaxed); }
+  /// The memory that the entries, their values and the order take. Any thread.
+  size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+
+  // `hash` is XXH3-64 of the key, as in RowBlock.
+  /// Null if the key has no entry.
+  DirtyEntry* find(uint64_t hash, std::string_view key) const;
+  /// A new entry has no version yet.
+  DirtyEntry& find_or_add(uint64_t hash, std::string_view key);
+  // Ask the processor for the memory that a lookup reads: the slot, and some time later the entry.
+  void prefetch_slot(uint64_t hash) const { __builtin_prefetch(&slots_[home_of(hash)]); }
+  void prefetch_entry(uint64_t hash) const;
+
+  /// Gives the entry a new version; an empty `row` erases the key. Of the older versions, those stay
+  /// that one of the `snapshots` sees. These are sequence numbers below `sequence`, ascending.
+  void set(DirtyEntry& entry, RowRef row, uint64_t sequence, std::span<const uint64_t> snapshots);
+
+  /// In no particular order.
+  template <class Visit>
+  void for_each(const Visit& visit) const {
+    for (const Slot& slot : slots_) {
+      if (slot.place != 0) visit(*entry_at(slot.place));
+    }
+  }
+  /// Runs that have all entries with lower <= key < upper, and maybe others. Empty `upper`: no bound.
+  DirtyRuns runs(std::string_view lower, std::string_view upper);
+
+ private:
+  struct Slot {
+    uint32_t hash = 0;   // the upper half
+    uint32_t place = 0;  // the entry's chunk and its offset there; 0: the slot is free
+  };
+
+  size_t home_of(uint64_t hash) const { return (hash >> 32) & (slots_.size() - 1); }
+  size_t slot_of(uint64_t hash, std::string_view key) const;
+  DirtyEntry* entry_at(uint32_t place) const;
+  uint32_t allocate(size_t bytes);
+  void grow();
+  void count_bytes(size_t added, size_t freed) {
+    bytes_.store(bytes() + added - freed, std::memory_order_relaxed);
+  }
+
+  std::vector<Slot> slots_;  // open addressing; a power of two
+  std::vector<std::unique_ptr<char[]>> chunks_;
+  size_t chunk_used_ = 0;  // bytes of the last chunk
+  // Rows and local records apart: the timers that walk local records needn't sort the rows.
+  std::array<DirtyOrder, 2> orders_;
+  std::atomic<size_t> entries_{0};
+  std::atomic<size_t> bytes_{0};
+};
+
+}  // namespace syntropy

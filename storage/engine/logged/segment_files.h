@@ -1,0 +1,48 @@
+// SegmentFiles: the place where the write-ahead log keeps its segments, which are numbered from 1 on.
+// It is a directory in a server, and memory in the simulation.
+//
+// Errors are kIoError or kNoSpace, and name the file.
+//
+// Thread safety: any thread. One thread may sync a SegmentFile while another one appends to it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+class SegmentFile {
+ public:
+  virtual ~SegmentFile() = default;
+  /// Ok: the bytes survive the end of the process. After an error a part of them may be there.
+  virtual Status append(std::string_view bytes) = 0;
+  /// Ok: what was appended before the call survives the loss of power.
+  virtual Status sync() = 0;
+};
+
+class SegmentFiles {
+ public:
+  virtual ~SegmentFiles() = default;
+
+  /// The numbers of the segments that exist, ascending.
+  virtual Result<std::vector<uint64_t>> list() = 0;
+  /// All bytes of the segment.
+  virtual Result<std::string> read(uint64_t segment) = 0;
+  /// Makes an empty segment, also where one exists. Its name is durable when this returns.
+  virtual Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) = 0;
+  /// Makes a segment durable that an earlier process has written.
+  virtual Status sync(uint64_t segment) = 0;
+  /// A segment that could not be removed, or that comes back after a crash, is removed at a start.
+  virtual void remove(uint64_t segment) = 0;
+  /// Makes a durable copy of the segment in another directory, which exists.
+  virtual Status copy(uint64_t segment, const std::string& dir) = 0;
+  /// What messages call the segment.
+  virtual std::string path(uint64_t segment) const = 0;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,157 @@
+#include "storage/engine/logged/value_patch.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <cstring>
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kWordBytes = sizeof(uint64_t);
+constexpr size_t kCompareBlockBytes = 256;
+constexpr size_t kMaxSpliceOverhead = 3 * kMaxVarint64Bytes;
+constexpr uint64_t kSpliceIsLast = 1;
+constexpr uint64_t kSpliceResizes = 2;
+constexpr int kSpliceFlagBits = 2;
+
+// The elements of a collection have many bytes in common. So in a long value a word that is equal
+// says little about where the two values run in step again.
+constexpr size_t kLongRestBytes = 512;
+constexpr size_t kLongMatchBytes = 32;
+// A thorough search looks so far ahead in the old value.
+constexpr size_t kSearchWindowBytes = 4096;
+
+// How many bytes are equal from the beginnings on.
+size_t equal_prefix(std::string_view a, std::string_view b) {
+  const size_t size = std::min(a.size(), b.size());
+  size_t at = 0;
+  while (size - at >= kCompareBlockBytes &&
+         std::memcmp(a.data() + at, b.data() + at, kCompareBlockBytes) == 0) {
+    at += kCompareBlockBytes;
+  }
+  for (; size - at >= kWordBytes; at += kWordBytes) {
+    const uint64_t differs = load_le<uint64_t>(a.data() + at) ^ load_le<uint64_t>(b.data() + at);
+    if (differs != 0) return at + static_cast<size_t>(std::countr_zero(differs)) / 8;
+  }
+  while (at < size && a[at] == b[at]) ++at;
+  return at;
+}
+
+// How many bytes are equal from the ends back.
+size_t equal_suffix(std::string_view a, std::string_view b) {
+  const size_t size = std::min(a.size(), b.size());
+  const auto before = [](std::string_view text, size_t bytes) {
+    return text.data() + text.size() - bytes;
+  };
+  size_t at = 0;
+  while (size - at >= kCompareBlockBytes &&
+         std::memcmp(before(a, at + kCompareBlockBytes), before(b, at + kCompareBlockBytes),
+                     kCompareBlockBytes) == 0) {
+    at += kCompareBlockBytes;
+  }
+  for (; size - at >= kWordBytes; at += kWordBytes) {
+    const uint64_t differs = load_le<uint64_t>(before(a, at + kWordBytes)) ^
+                             load_le<uint64_t>(before(b, at + kWordBytes));
+    if (differs != 0) return at + static_cast<size_t>(std::countl_zero(differs)) / 8;
+  }
+  while (at < size && *before(a, at + 1) == *before(b, at + 1)) ++at;
+  return at;
+}
+
+// A stretch in which the values differ.
+struct Difference {
+  size_t dropped = 0;  // bytes of the old value
+  size_t added = 0;    // bytes of the new value
+};
+
+// Some place, not always the first, at which the values run in step again. Steps grow with the
+// distance, so values that have nothing in common cost few looks.
+Difference probe_for_match(std::string_view before, std::string_view after, PatchSearch search) {
+  const size_t needed = after.size() > kLongRestBytes ? kLongMatchBytes : kWordBytes;
+  const auto matches = [&](size_t dropped, size_t added) {
+    return dropped + needed <= before.size() &&
+           load_le<uint64_t>(before.data() + dropped) == load_le<uint64_t>(after.data() + added) &&
+           std::memcmp(before.data() + dropped, after.data() + added, needed) == 0;
+  };
+  size_t next_search = kLongMatchBytes;
+  for (size_t added = 0; added + needed <= after.size(); added += std::max(kWordBytes, added / 4)) {
+    if (matches(added, added)) return {added, added};
+    const size_t rest = after.size() - added;
+    if (rest <= before.size() && matches(before.size() - rest, added)) {
+      return {before.size() - rest, added};
+    }
+    if (search == PatchSearch::kQuick || added < next_search || rest < kLongMatchBytes) continue;
+    next_search = 2 * added;
+    const size_t window = std::min(before.size(), added + kSearchWindowBytes);
+    const void* found = ::memmem(before.data(), window, after.data() + added, kLongMatchBytes);
+    if (found != nullptr) {
+      return {static_cast<size_t>(static_cast<const char*>(found) - before.data()), added};
+    }
+  }
+  return {before.size(), after.size()};
+}
+
+// The values differ in their first bytes, or one of them is empty.
+Difference first_difference(std::string_view before, std::string_view after, PatchSearch search) {
+  const Difference probed = probe_for_match(before, after, search);
+  const size_t passed =
+      equal_suffix(before.substr(0, probed.dropped), after.substr(0, probed.added));
+  return {probed.dropped - passed, probed.added - passed};
+}
+
+}  // namespace
+
+std::optional<WrittenPatch> write_patch(std::string_view before, std::string_view after,
+                                        PatchSearch search, char* room) {
+  const size_t limit = after.size();
+  const size_t suffix = equal_suffix(before, after);
+  before.remove_suffix(suffix);
+  after.remove_suffix(suffix);
+  WrittenPatch patch;
+  for (bool is_last = false; !is_last;) {
+    const size_t kept = equal_prefix(before, after);
+    before.remove_prefix(kept);
+    after.remove_prefix(kept);
+    const Difference difference = first_difference(before, after, search);
+    is_last = difference.dropped == before.size() && difference.added == after.size();
+    const bool resizes = difference.dropped != difference.added;
+
+    char head[kMaxSpliceOverhead];
+    ByteWriter splice(head);
+    splice.write_varint(kept);
+    splice.write_varint(difference.added << kSpliceFlagBits | (resizes ? kSpliceResizes : 0) |
+                        (is_last ? kSpliceIsLast : 0));
+    if (resizes) splice.write_varint(difference.dropped);
+    const auto head_bytes = static_cast<size_t>(splice.end() - head);
+    if (patch.bytes + head_bytes + difference.added >= limit) return std::nullopt;
+    ByteWriter out(room + patch.bytes);
+    out.write_bytes({head, head_bytes});
+    out.write_bytes(after.substr(0, difference.added));
+
+    patch.bytes += head_bytes + difference.added;
+    patch.moves_bytes = patch.moves_bytes || resizes;
+    before.remove_prefix(difference.dropped);
+    after.remove_prefix(difference.added);
+  }
+  return patch;
+}
+
+bool apply_patch(ByteReader* patch, std::string* value) {
+  size_t at = 0;
+  for (uint64_t head = 0; (head & kSpliceIsLast) == 0;) {
+    uint64_t kept = 0;
+    patch->read_varint64(&kept);
+    patch->read_varint64(&head);
+    uint64_t dropped = head >> kSpliceFlagBits;
+    if ((head & kSpliceResizes) != 0) patch->read_varint64(&dropped);
+    std::string_view added;
+    if (!patch->read_bytes(head >> kSpliceFlagBits, &added)) return false;
+    if (kept > value->size() - at || dropped > value->size() - at - kept) return false;
+    value->replace(at + kept, dropped, added);
+    at += kept + added.size();
+  }
+  return true;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,90 @@
+#include "storage/engine/logged/write_ahead_log.h"
+
+#include <cassert>
+#include <utility>
+
+namespace syntropy {
+
+WriteAheadLog::WriteAheadLog(uint64_t sequence, uint64_t segment, std::unique_ptr<SegmentFile> file)
+    : sequence_(sequence),
+      durable_(sequence),
+      segment_(segment),
+      newest_(std::move(file)),
+      unsynced_{newest_} {}
+
+Status WriteAheadLog::health() const {
+  const std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+Status WriteAheadLog::fail(Status failure) {
+  const std::lock_guard lock(mutex_);
+  if (failure_.ok()) failure_ = std::move(failure);
+  return failure_;
+}
+
+WriteAheadLog::Appended WriteAheadLog::append(CommitBuilder& commit) {
+  const uint64_t next = sequence() + 1;
+  const std::string_view bytes =
+      commit.finish({.sequence = next, .durable = durable()}, {segment(), newest_bytes_});
+  Status status = health();
+  if (status.ok()) status = newest_->append(bytes);
+  // A sync that sees the new number must see the failure too.
+  if (!status.ok()) status = fail(status);
+  newest_bytes_ += bytes.size();
+  sequence_.store(next, std::memory_order_release);
+  return {status, bytes.size()};
+}
+
+Status WriteAheadLog::sync() {
+  const uint64_t wanted = sequence();
+  const std::lock_guard one_at_a_time(sync_mutex_);
+  // Every commit up to `covered` lies in one of the files, because those are noted afterwards.
+  const uint64_t covered = sequence();
+  std::vector<std::shared_ptr<SegmentFile>> files;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!failure_.ok()) return failure_;
+    if (durable() >= wanted && unsynced_.size() == 1) return {};
+    files = unsynced_;
+  }
+  for (const std::shared_ptr<SegmentFile>& file : files) {
+    if (const Status synced = file->sync(); !synced.ok()) return fail(synced);
+  }
+  assert(covered >= durable());
+  durable_.store(covered, std::memory_order_release);
+  const std::lock_guard lock(mutex_);
+  unsynced_.erase(unsynced_.begin(), unsynced_.begin() + std::ssize(files) - 1);
+  return {};
+}
+
+void WriteAheadLog::switch_segment(std::unique_ptr<SegmentFile> file) {
+  newest_ = std::move(file);
+  newest_bytes_ = 0;
+  segment_.fetch_add(1);
+  const std::lock_guard lock(mutex_);
+  unsynced_.push_back(newest_);
+}
+
+WriteAheadLog::Appended WriteAheadLog::restart(std::unique_ptr<SegmentFile> file,
+                                               CommitBuilder& commit) {
+  assert(!health().ok());
+  const std::lock_guard no_sync(sync_mutex_);
+  const uint64_t next = sequence() + 1;
+  const std::string_view bytes = commit.finish(
+      {.kind = CommitKind::kRestart, .sequence = next, .durable = durable()}, {segment() + 1, 0});
+  Status status = file->append(bytes);
+  if (status.ok()) status = file->sync();
+  if (!status.ok()) return {status};
+  newest_ = std::move(file);
+  newest_bytes_ = bytes.size();
+  segment_.fetch_add(1);
+  sequence_.store(next);
+  durable_.store(next);
+  const std::lock_guard lock(mutex_);
+  unsynced_ = {newest_};
+  failure_ = Status();
+  return {Status(), bytes.size()};
+}
+
+}  // namespace syntropy

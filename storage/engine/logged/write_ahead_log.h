@@ -1,0 +1,72 @@
+// WriteAheadLog: numbers commits, appends them to the newest segment, and knows how far they are durable.
+//
+// Failure. After an append or a sync has failed, nothing more is written to those files, and they are
+// never synced again: the kernel may have dropped their pages, and would report success. restart()
+// goes on in a new segment.
+//
+// Invariants
+//   1. durable() <= sequence(), and neither falls.
+//   2. A segment's name is durable before anything is appended to it.
+//
+// Thread safety: sync(), health(), sequence(), durable() and segment() from any thread. The caller
+// serializes append(), switch_segment() and restart().
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "storage/base/status.h"
+#include "storage/engine/logged/log_format.h"
+#include "storage/engine/logged/segment_files.h"
+
+namespace syntropy {
+
+class WriteAheadLog {
+ public:
+  /// Continues the commit `sequence`, which is durable, in `file`: the empty segment of that number.
+  WriteAheadLog(uint64_t sequence, uint64_t segment, std::unique_ptr<SegmentFile> file);
+
+  /// The last commit, whether or not the file took it.
+  uint64_t sequence() const { return sequence_.load(std::memory_order_acquire); }
+  /// The last commit that is known to survive the loss of power.
+  uint64_t durable() const { return durable_.load(std::memory_order_acquire); }
+  /// The newest segment.
+  uint64_t segment() const { return segment_.load(std::memory_order_acquire); }
+  /// Ok, or the failure that only restart() ends.
+  Status health() const;
+
+  struct Appended {
+    Status status;
+    size_t bytes = 0;
+  };
+  /// The commit gets the next sequence number, also if the result is an error.
+  Appended append(CommitBuilder& commit);
+  /// Makes every commit durable that was appended before the call. Concurrent calls share a sync.
+  Status sync();
+
+  /// Goes on in `file`: the empty segment with the next number.
+  void switch_segment(std::unique_ptr<SegmentFile> file);
+  /// The same after a failure. `commit` repeats the outcome of all commits after durable(). It is
+  /// synced; on an error nothing has changed.
+  Appended restart(std::unique_ptr<SegmentFile> file, CommitBuilder& commit);
+
+ private:
+  Status fail(Status failure);
+
+  std::atomic<uint64_t> sequence_;
+  std::atomic<uint64_t> durable_;
+  std::atomic<uint64_t> segment_;
+  // Of the thread that appends.
+  std::shared_ptr<SegmentFile> newest_;
+  uint64_t newest_bytes_ = 0;
+
+  std::mutex sync_mutex_;                               // one sync at a time; taken before mutex_
+  mutable std::mutex mutex_;                            // guards all below
+  std::vector<std::shared_ptr<SegmentFile>> unsynced_;  // oldest first; the last is newest_
+  Status failure_;
+};
+
+}  // namespace syntropy

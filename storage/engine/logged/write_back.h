@@ -1,0 +1,51 @@
+// WriteBack: moves one frozen DirtyTable into the tables, in the order of its keys and in small steps.
+//
+//   1. The checkpoint record says that the write-back has begun.
+//   2. The values follow. A key that came and went within the segment is never written.
+//   3. The checkpoint record moves behind the segment.
+//   4. The tables are synced.
+//
+// The tables keep a prefix of these writes over a crash. Until the third is among them, a start
+// replays the whole segment again, which overwrites whatever part was written. So the segment must be
+// durable before the first step.
+//
+// Thread safety: one thread at a time.
+#pragma once
+
+#include <memory>
+
+#include "storage/engine/engine.h"
+#include "storage/engine/logged/dirty_table.h"
+#include "storage/engine/logged/log_format.h"
+
+namespace syntropy {
+
+class WriteBack {
+ public:
+  /// `from` is the tables' checkpoint now, and `to` the one behind `table`. `purge` may be null: then
+  /// dead rows are written like others. `tables` and `purge` must outlive this.
+  WriteBack(Engine& tables, const PurgeFilter* purge, std::shared_ptr<DirtyTable> table,
+            const LogCheckpoint& from, const LogCheckpoint& to);
+
+  /// Writes about `bytes`, or syncs. After an error of the tables, the same step may be tried again.
+  Status step(size_t bytes);
+  bool is_done() const { return stage_ == Stage::kDone; }
+  const LogCheckpoint& checkpoint() const { return to_; }
+
+ private:
+  // A step moves on to the next stage when it has nothing left to do in this one.
+  enum class Stage { kWriting, kSyncing, kDone };
+
+  void fill_batch(size_t bytes);
+  void add_to_batch(const DirtyEntry& entry);
+
+  Engine& tables_;
+  const PurgeFilter* const purge_;
+  const std::shared_ptr<DirtyTable> table_;
+  const LogCheckpoint to_;
+  DirtyCursor cursor_;                        // at the first entry that is not in a batch yet
+  const std::unique_ptr<EngineBatch> batch_;  // what the tables have yet to take
+  Stage stage_ = Stage::kWriting;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,114 @@
+#include "storage/engine/rocks/rocks_segment_files.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/engine/rocks/rocks_names.h"
+#include "storage/engine/rocks/rocks_setup.h"
+
+namespace syntropy {
+namespace {
+
+// The file system reserves so much at once, which makes appends and syncs cheaper.
+constexpr size_t kSegmentReserveBytes = size_t{1} << 20;
+
+class SegmentOnDisk final : public SegmentFile {
+ public:
+  explicit SegmentOnDisk(std::unique_ptr<rocksdb::FSWritableFile> file) : file_(std::move(file)) {
+    file_->SetPreallocationBlockSize(kSegmentReserveBytes);
+  }
+  ~SegmentOnDisk() override { file_->Close({}, nullptr).PermitUncheckedError(); }
+
+  Status append(std::string_view bytes) override {
+    file_->PrepareWrite(bytes_, bytes.size(), {}, nullptr);
+    bytes_ += bytes.size();
+    return from_rocks(file_->Append(bytes, {}, nullptr));
+  }
+  Status sync() override { return from_rocks(file_->Sync({}, nullptr)); }
+
+ private:
+  const std::unique_ptr<rocksdb::FSWritableFile> file_;
+  size_t bytes_ = 0;
+};
+
+class SegmentsInDirectory final : public SegmentFiles {
+ public:
+  SegmentsInDirectory(std::string dir, std::shared_ptr<rocksdb::FileSystem> file_system)
+      : dir_(std::move(dir)), disk_(std::move(file_system)) {}
+
+  Result<std::vector<uint64_t>> list() override {
+    std::vector<std::string> names;
+    const rocksdb::IOStatus listed = disk_->GetChildren(dir_, {}, &names, nullptr);
+    if (!listed.ok()) return from_rocks(listed);
+    std::vector<uint64_t> segments;
+    for (const std::string& name : names) {
+      if (const uint64_t segment = segment_file_number(name)) segments.push_back(segment);
+    }
+    std::ranges::sort(segments);
+    return segments;
+  }
+
+  Result<std::string> read(uint64_t segment) override {
+    uint64_t size = 0;
+    std::unique_ptr<rocksdb::FSSequentialFile> file;
+    rocksdb::IOStatus status = disk_->GetFileSize(path(segment), {}, &size, nullptr);
+    if (status.ok()) status = disk_->NewSequentialFile(path(segment), {}, &file, nullptr);
+    if (!status.ok()) return from_rocks(status);
+    std::string bytes(size, '\0');
+    rocksdb::Slice got;
+    status = file->Read(size, {}, &got, bytes.data(), nullptr);
+    if (!status.ok()) return from_rocks(status);
+    bytes.resize(got.size());
+    return bytes;
+  }
+
+  Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override {
+    std::unique_ptr<rocksdb::FSWritableFile> file;
+    rocksdb::IOStatus status = disk_->NewWritableFile(path(segment), {}, &file, nullptr);
+    if (!status.ok()) return from_rocks(status);
+    std::unique_ptr<SegmentFile> made = std::make_unique<SegmentOnDisk>(std::move(file));
+    std::unique_ptr<rocksdb::FSDirectory> directory;
+    status = disk_->NewDirectory(dir_, {}, &directory, nullptr);
+    if (status.ok()) status = directory->Fsync({}, nullptr);
+    if (!status.ok()) return from_rocks(status);
+    return made;
+  }
+
+  Status sync(uint64_t segment) override {
+    std::unique_ptr<rocksdb::FSWritableFile> file;
+    rocksdb::IOStatus status = disk_->ReopenWritableFile(path(segment), {}, &file, nullptr);
+    if (status.ok()) status = file->Sync({}, nullptr);
+    return from_rocks(status);
+  }
+
+  void remove(uint64_t segment) override {
+    disk_->DeleteFile(path(segment), {}, nullptr).PermitUncheckedError();
+  }
+
+  Status copy(uint64_t segment, const std::string& dir) override {
+    const Result<std::string> bytes = read(segment);
+    if (!bytes.ok()) return bytes.status();
+    const Result<std::unique_ptr<SegmentFile>> file =
+        SegmentsInDirectory(dir, disk_).create(segment);
+    if (!file.ok()) return file.status();
+    const Status written = bytes->empty() ? Status() : (*file)->append(*bytes);
+    return written.ok() ? (*file)->sync() : written;
+  }
+
+  std::string path(uint64_t segment) const override {
+    return dir_ + "/" + segment_file_name(segment);
+  }
+
+ private:
+  const std::string dir_;
+  const std::shared_ptr<rocksdb::FileSystem> disk_;
+};
+
+}  // namespace
+
+std::shared_ptr<SegmentFiles> segment_files_in(std::string dir,
+                                               std::shared_ptr<rocksdb::FileSystem> file_system) {
+  return std::make_shared<SegmentsInDirectory>(std::move(dir), std::move(file_system));
+}
+
+}  // namespace syntropy

@@ -1,0 +1,66 @@
+// Segments of the write-ahead log, as a start reads them, and the patches in them.
+//
+// Properties: replay never reads past the end, and gives a table or an error; a patch between any two
+// values gives the second one.
+
+#include <xxhash.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "storage/engine/logged/log_replay.h"
+#include "tests/fuzz/check.h"
+#include "tests/support/memory_segments.h"
+
+namespace syntropy {
+namespace {
+
+// A mutation never passes the checksums, so the input also becomes the body of an intact commit.
+std::string commit_around(std::string_view body) {
+  std::string fields;
+  for (const uint64_t field : {uint64_t{body.size()}, uint64_t{1}, uint64_t{0},
+                               uint64_t{XXH3_64bits(body.data(), body.size())}}) {
+    put_fixed64_le(&fields, field);
+  }
+  std::string commit = {CommitHeader::kFirstByte, '\0'};
+  put_fixed32_le(&commit, static_cast<uint32_t>(XXH3_64bits_withSeed(fields.data(), fields.size(),
+                                                                     uint64_t{1} << 40)));
+  return commit + fields + std::string(body);
+}
+
+Result<ReplayedLog> replay_segment(const std::string& bytes) {
+  testing::MemorySegments files;
+  SYNTROPY_CHECK((*files.create(1))->append(bytes).ok());
+  return replay_log(files, {.first_segment = 1, .last_segment = 1}, ReplayScope::kPrefix);
+}
+
+void check_replay(std::string_view input) {
+  (void)replay_segment(std::string(input));
+  const Result<ReplayedLog> replayed = replay_segment(commit_around(input) + std::string(input));
+  if (!replayed.ok()) {
+    SYNTROPY_CHECK(replayed.status().is(StatusCode::kCorruption));
+    return;
+  }
+  SYNTROPY_CHECK(replayed->sequence >= 1 && replayed->table->entries() <= 2 * input.size());
+}
+
+void check_patch(std::string_view before, std::string_view after) {
+  std::vector<char> room(after.size());
+  const auto patch = write_patch(before, after, PatchSearch::kThorough, room.data());
+  if (!patch) return;
+  ByteReader reader({room.data(), patch->bytes});
+  std::string value(before);
+  SYNTROPY_CHECK(apply_patch(&reader, &value) && reader.at_end() && value == after);
+}
+
+}  // namespace
+}  // namespace syntropy
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  syntropy::check_replay(input);
+  syntropy::check_patch(input.substr(0, size / 2), input.substr(size / 2));
+  (void)syntropy::decode_checkpoint(input);
+  return 0;
+}

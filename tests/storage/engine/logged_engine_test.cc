@@ -1,0 +1,349 @@
+// The log, the dirty set and the write-back on a disk in memory, against a map.
+#include "storage/engine/logged/logged_engine.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <xxhash.h>
+
+#include <algorithm>
+#include <map>
+#include <thread>
+
+#include "tests/support/engine_helpers.h"
+#include "tests/support/memory_disk.h"
+#include "tests/support/soak.h"
+
+namespace syntropy {
+namespace {
+
+using ::testing::HasSubstr;
+using testing::MemoryDisk;
+using Contents = std::map<std::string, std::string>;
+
+Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
+  Contents contents;
+  for (auto& [key, value] : testing::scan(engine, {}, {}, snapshot)) {
+    EXPECT_TRUE(contents.empty() || contents.rbegin()->first < key);
+    if (key != checkpoint_record_key()) contents[key] = value;
+  }
+  return contents;
+}
+
+// Random batches, with every state that the store has had since it was last durable.
+class LoggedModel {
+ public:
+  explicit LoggedModel(uint64_t seed) : random_(seed), disk_(seed, nullptr) {}
+
+  void step() {
+    const uint64_t draw = random_.below(200);
+    if (draw < 150) return write();
+    if (draw < 160) return note_durable(engine().sync());
+    if (draw < 170) return read();
+    if (draw < 178) return take_or_check_snapshot();
+    if (draw < 180) return note_durable(engine().flush());
+    if (draw < 186) return plant_fault();
+    if (draw < 195) return recover();
+    crash(draw < 197);
+  }
+
+ private:
+  Engine& engine() { return disk_.engine(); }
+
+  // Rows and local records, some of which differ only behind the first 16 bytes.
+  std::string any_key() {
+    const char* const prefixes[] = {"a", "a long common beginning ", "\x81"};
+    return prefixes[random_.below(3)] + std::to_string(random_.below(25));
+  }
+
+  void write() {
+    Contents next = states_.back();
+    const std::unique_ptr<EngineBatch> batch = engine().new_batch();
+    for (uint64_t changes = 1 + random_.below(4); changes > 0; --changes) {
+      const std::string key = any_key();
+      const PriorValue prior = next.contains(key) ? PriorValue::kSimilar : PriorValue::kAbsent;
+      std::string value = next[key];
+      value.replace(random_.below(value.size() + 1), random_.below(value.size() > 300 ? 99 : 9),
+                    std::to_string(random_.next()));
+      const RowRef block = RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value);
+      if (random_.one_in(4)) {
+        batch->erase_block(block, prior);
+        next.erase(key);
+      } else {
+        batch->put_block(block, prior);
+        next[key] = value;
+      }
+    }
+    if (!engine().write(*batch).ok()) return;
+    states_.push_back(std::move(next));
+    if (engine().health().ok()) acknowledged_ = states_.size() - 1;
+  }
+
+  void read() {
+    const Contents& now = states_.back();
+    const std::string from = any_key();
+    const std::string to = std::max(from, any_key());
+    const auto found = now.find(from);
+    EXPECT_EQ(testing::get(engine(), from),
+              found == now.end() ? std::nullopt : std::optional(found->second));
+    testing::Pairs scanned = testing::scan(engine(), from, to);
+    std::erase_if(scanned, [](const auto& pair) { return pair.first == checkpoint_record_key(); });
+    EXPECT_EQ(scanned, testing::Pairs(now.lower_bound(from), now.lower_bound(to)));
+  }
+
+  void take_or_check_snapshot() {
+    auto& [snapshot, then] = snapshots_[random_.below(snapshots_.size())];
+    if (snapshot != nullptr) {
+      EXPECT_EQ(contents_of(engine(), snapshot.get()), then);
+      const std::string key = any_key();
+      std::string value;
+      EXPECT_EQ(engine().get_at(*snapshot, key, &value).ok(), then.contains(key));
+      EXPECT_TRUE(!then.contains(key) || then[key] == value);
+    }
+    snapshot = random_.one_in(4) ? nullptr : engine().snapshot();
+    then = states_.back();
+  }
+
+  void plant_fault() {
+    const Status error = Status::io_error("the disk fails");
+    const uint64_t draw = random_.below(4);
+    if (draw == 0) disk_.log().fail_next_append(error);
+    if (draw == 1) disk_.log().fail_next_sync(error);
+    if (draw == 2) disk_.log().fail_next_create(error);
+    disk_.maybe_fail_tables(error);
+  }
+
+  void recover() {
+    if (!engine().health().ok()) note_durable(engine().recover());
+  }
+
+  void note_durable(const Status& outcome) {
+    if (!outcome.ok()) return;
+    states_.erase(states_.begin(), states_.end() - 1);
+    acknowledged_ = 0;
+  }
+
+  void crash(bool keeps_power) {
+    for (auto& [snapshot, then] : snapshots_) snapshot.reset();
+    keeps_power ? disk_.kill() : disk_.lose_power();
+    const Status opened = disk_.open();
+    ASSERT_TRUE(opened.ok()) << opened.message();
+    const Contents found = contents_of(engine());
+    const auto oldest = states_.begin() + static_cast<ptrdiff_t>(keeps_power ? acknowledged_ : 0);
+    EXPECT_NE(std::find(oldest, states_.end(), found), states_.end())
+        << "the store is no prefix of the writes, or one that is too short";
+    states_ = {found};
+    acknowledged_ = 0;
+  }
+
+  SeededRandom random_;
+  MemoryDisk disk_;
+  std::vector<Contents> states_{1};  // the first one is durable
+  size_t acknowledged_ = 0;          // the state of the last write that survives the process
+  std::array<std::pair<std::unique_ptr<EngineSnapshot>, Contents>, 3> snapshots_;
+};
+
+TEST(LoggedEngineModel, AgreesWithAMapOverFaultsAndCrashes) {
+  for (uint64_t seed = 1; seed <= testing::soak_rounds(40) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    LoggedModel model(seed);
+    for (int i = 0; i < 2000 && !HasFailure(); ++i) model.step();
+  }
+}
+
+class LoggedEngineTest : public ::testing::Test {
+ protected:
+  LoggedEngineTest() { reopen(1 << 20); }
+
+  void reopen(uint64_t buffer_bytes) {
+    disk_.kill();
+    disk_.options().buffer_bytes = buffer_bytes;
+    ASSERT_TRUE(disk_.open().ok());
+    ASSERT_TRUE(engine().flush().ok());
+  }
+  LoggedEngine& engine() { return disk_.engine(); }
+  uint64_t newest_segment() { return disk_.log().list()->back(); }
+  void put_synced(int keys) {
+    for (int i = 0; i < keys; ++i) {
+      ASSERT_TRUE(testing::put(engine(), "k" + std::to_string(i), "value").ok());
+      ASSERT_TRUE(engine().sync().ok());
+    }
+  }
+  std::string refusal() {
+    const Status opened = disk_.open();
+    EXPECT_TRUE(opened.is(StatusCode::kCorruption));
+    return std::string(opened.message());
+  }
+
+  MemoryDisk disk_{1, nullptr};
+};
+
+TEST_F(LoggedEngineTest, SmallChangeOfALongValueLogsTheChange) {
+  std::string value(10'000, 'v');
+  ASSERT_TRUE(testing::put(engine(), "key", value).ok());
+  const uint64_t before = disk_.log().appended_bytes();
+  value.insert(5000, "new");
+  ASSERT_TRUE(testing::put(engine(), "key", value).ok());
+  EXPECT_LE(disk_.log().appended_bytes() - before, CommitHeader::kBytes + 10);
+  disk_.kill();
+  EXPECT_EQ(testing::get(engine(), "key"), value);
+}
+
+TEST_F(LoggedEngineTest, TablesGetAKeyOnceAndNeverOneThatCameAndWent) {
+  const uint64_t writes = disk_.tables().writes();
+  for (int i = 0; i < 1000; ++i) {
+    const std::string key = "passing" + std::to_string(i);
+    const RowRef block = RowBlock::make(XXH3_64bits(key.data(), key.size()), key, "v");
+    const std::unique_ptr<EngineBatch> batch = engine().new_batch();
+    batch->put_block(block, PriorValue::kAbsent);
+    batch->put("hot", std::to_string(i));
+    ASSERT_TRUE(engine().write(*batch).ok());
+    ASSERT_TRUE(testing::erase(engine(), key).ok());
+  }
+  // An erasure of the key would remove this.
+  ASSERT_TRUE(testing::put(disk_.tables(), "passing7", "witness").ok());
+  ASSERT_TRUE(engine().flush().ok());
+  EXPECT_EQ(disk_.tables().writes(), writes + 2);
+  EXPECT_EQ(contents_of(disk_.tables()), (Contents{{"hot", "999"}, {"passing7", "witness"}}));
+}
+
+TEST_F(LoggedEngineTest, EveryDamagedByteOfSyncedCommitsIsNamed) {
+  put_synced(4);
+  const uint64_t segment = newest_segment();
+  const size_t synced_bytes = disk_.log().bytes(segment).size();
+  ASSERT_TRUE(testing::put(engine(), "last", "says that the others were synced").ok());
+  disk_.kill();
+  for (size_t at = 0; at < synced_bytes; ++at) {
+    disk_.log().bytes(segment)[at] ^= 1;
+    EXPECT_THAT(refusal(), HasSubstr(disk_.log().path(segment) + " is damaged")) << at;
+    disk_.log().bytes(segment)[at] ^= 1;
+  }
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_EQ(contents_of(engine()).size(), 5U);
+}
+
+TEST_F(LoggedEngineTest, MissingSegmentIsNamedAndCanBeGivenUp) {
+  ASSERT_TRUE(testing::put(engine(), "in the tables", "1").ok());
+  ASSERT_TRUE(engine().flush().ok());
+  put_synced(2);
+  disk_.kill();
+  const uint64_t segment = newest_segment();
+  disk_.log().remove(segment);
+  EXPECT_THAT(refusal(), HasSubstr(disk_.log().path(segment) + " is missing"));
+
+  disk_.options().on_damage = LogDamagePolicy::kKeepPrefix;
+  ASSERT_TRUE(disk_.open().ok());
+  disk_.options().on_damage = LogDamagePolicy::kRefuse;
+  disk_.lose_power();
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_EQ(contents_of(engine()), (Contents{{"in the tables", "1"}}));
+}
+
+TEST_F(LoggedEngineTest, DamageUnderAHalfDoneWriteBackNeedsASalvage) {
+  reopen(8192);
+  const uint64_t segment = newest_segment();
+  for (const uint64_t writes = disk_.tables().writes(); disk_.tables().writes() == writes;) {
+    const std::string key = std::to_string(disk_.log().appended_bytes());
+    ASSERT_TRUE(testing::put(engine(), key, std::string(100, 'v')).ok());
+  }
+  ASSERT_TRUE(disk_.tables().sync().ok());
+  disk_.kill();
+  disk_.log().bytes(segment).resize(200);
+  disk_.options().on_damage = LogDamagePolicy::kKeepPrefix;
+  EXPECT_THAT(refusal(), HasSubstr("syntropy salvage"));
+  disk_.options().on_damage = LogDamagePolicy::kKeepAll;
+  EXPECT_TRUE(disk_.open().ok());
+}
+
+TEST_F(LoggedEngineTest, CopyOfAHeaderInAValuePromisesNothing) {
+  MemoryDisk other(2, nullptr);
+  for (int i = 0; i < 5; ++i) {
+    ASSERT_TRUE(testing::put(other.engine(), "k", "v").ok() && other.engine().sync().ok());
+  }
+  ASSERT_TRUE(testing::put(engine(), "copy", other.log().bytes(other.log().list()->back())).ok());
+  disk_.kill();
+  disk_.log().bytes(newest_segment())[0] = '\0';
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_TRUE(engine().survey().lost_tail);
+}
+
+TEST_F(LoggedEngineTest, CleanStopLeavesNoLog) {
+  put_synced(3);
+  ASSERT_TRUE(engine().close().ok());
+  EXPECT_FALSE(testing::put(engine(), "late", "1").ok());
+  disk_.lose_power();
+  EXPECT_TRUE(disk_.log().list()->empty());
+  EXPECT_EQ(testing::scan(disk_.tables()).size(), 3U);
+}
+
+TEST_F(LoggedEngineTest, QuietNodeWritesItsLogBack) {
+  ASSERT_TRUE(testing::put(engine(), "k", std::string(100'000, 'v')).ok());
+  const auto tend_and_work = [&](uint64_t now_ms) {
+    engine().tend(now_ms);
+    for (int i = 0; i < 5; ++i) ASSERT_TRUE(testing::put(engine(), "trickle", "1").ok());
+  };
+  tend_and_work(1000);
+  tend_and_work(11'000);
+  EXPECT_EQ(testing::get(disk_.tables(), "k"), std::nullopt);
+  tend_and_work(21'000);
+  EXPECT_NE(testing::get(disk_.tables(), "k"), std::nullopt);
+  EXPECT_EQ(disk_.log().list()->size(), 1U);
+}
+
+// Writers are faster than the write-back, and readers walk the store meanwhile.
+TEST_F(LoggedEngineTest, MemoryStaysBoundedAndReadersSeeWholeCommitsWithAThread) {
+  constexpr uint64_t kBufferBytes = 64 << 10;
+  disk_.options().background = true;
+  reopen(kBufferBytes);
+  std::atomic<bool> is_done = false;
+  std::thread reader([&] {
+    while (!is_done) {
+      const testing::Pairs twins = testing::scan(engine(), "twin", "twio");
+      EXPECT_TRUE(twins.empty() || (twins.size() == 2 && twins[0].second == twins[1].second));
+    }
+  });
+  uint64_t most_segments = 0;
+  for (int i = 0; i < 5000; ++i) {
+    const std::unique_ptr<EngineBatch> batch = engine().new_batch();
+    for (const char* twin : {"twin a", "twin b"}) batch->put(twin, std::to_string(i));
+    batch->put("k" + std::to_string(i), std::string(500, 'v'));
+    EXPECT_TRUE(engine().write(*batch).ok());
+    most_segments = std::max<uint64_t>(most_segments, disk_.log().list()->size());
+    const uint64_t unwritten = disk_.log().read(newest_segment())->size();
+    EXPECT_LE(unwritten, kBufferBytes + 1000);
+  }
+  is_done = true;
+  reader.join();
+  EXPECT_LE(most_segments, 3U);
+  disk_.kill();
+  EXPECT_EQ(contents_of(engine()).size(), 5002U);
+}
+
+TEST(DirtyOrder, ManyAdditionsMakeFewRuns) {
+  DirtyTable table;
+  size_t most_runs = 0;
+  for (int i = 0; i < 20'000; ++i) {
+    const std::string key = std::to_string(i * 7919 % 20'000);
+    table.find_or_add(XXH3_64bits(key.data(), key.size()), key);
+    if (i % 3 == 0) most_runs = std::max(most_runs, table.runs({}, {}).size());
+  }
+  EXPECT_LE(most_runs, 14U);
+  DirtyCursor cursor;
+  cursor.add(table.runs({}, {}), 0);
+  std::vector<std::string_view> keys;
+  for (cursor.seek({}); cursor.valid(); cursor.next()) keys.push_back(cursor.entry().key());
+  EXPECT_EQ(keys.size(), 20'000U);
+  EXPECT_TRUE(std::ranges::is_sorted(keys));
+}
+
+TEST(WritePacer, DelayGrowsAsTheRoomShrinksAndIsBounded) {
+  WritePacer pacer;
+  EXPECT_EQ(pacer.delay(0.4, 0.01).count(), 0);
+  const WritePacer::Duration early = pacer.delay(0.6, 0.005);
+  const WritePacer::Duration late = pacer.delay(0.9, 0.005);
+  EXPECT_GT(early.count(), 0);
+  EXPECT_GT(late, 3 * early);
+  EXPECT_EQ(pacer.delay(1.2, 0.3), WritePacer::kMaxDelay);
+}
+
+}  // namespace
+}  // namespace syntropy

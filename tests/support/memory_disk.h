@@ -1,0 +1,61 @@
+// MemoryDisk: a node's own engine, with its log and its write-back, on tables and segments in memory.
+// Nothing runs in the background, so a seed replays it exactly. Its buffer is tiny, so that crashes
+// meet write-backs.
+//
+// Thread safety: none.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "storage/base/random.h"
+#include "storage/engine/logged/logged_engine.h"
+#include "tests/support/memory_engine.h"
+#include "tests/support/memory_segments.h"
+
+namespace syntropy::testing {
+
+class MemoryDisk {
+ public:
+  /// An empty disk, which is open. `purge` may be null; it must outlive the disk.
+  MemoryDisk(uint64_t seed, const PurgeFilter* purge);
+
+  /// Between a crash and open() it is read-only, and shows what a start would find.
+  /// Each of those calls replaces it.
+  LoggedEngine& engine() { return *engine_; }
+  MemoryEngine& tables() { return *tables_; }
+  MemorySegments& log() { return *log_; }
+  LoggedEngineOptions& options() { return options_; }
+
+  /// Starts the engine on a disk that works; nothing if it is running. After an error it stays read-only.
+  Status open();
+  /// The end of the process: the log stays, and the tables may lose what they had in memory.
+  void kill();
+  void lose_power();
+
+  /// No fault is pending any more, and a running engine has recovered.
+  void mend();
+  /// Lets one of the tables' next calls fail, or none.
+  void maybe_fail_tables(const Status& error);
+
+  /// What engine().get() says after the worst loss of power.
+  Status get_durable(std::string_view key, std::string* value);
+  /// Another disk with what engine() shows now, all of it durable.
+  std::unique_ptr<MemoryDisk> copy();
+
+ private:
+  void open_read_only();
+
+  SeededRandom random_;
+  LoggedEngineOptions options_;
+  const std::shared_ptr<MemoryEngine> tables_;
+  const std::shared_ptr<MemorySegments> log_ = std::make_shared<MemorySegments>();
+  std::unique_ptr<LoggedEngine> engine_;
+  bool is_running_ = false;
+  // For get_durable(): the replay of the synced log, as of so many syncs.
+  std::shared_ptr<DirtyTable> durable_;
+  uint64_t durable_syncs_ = 0;
+};
+
+}  // namespace syntropy::testing

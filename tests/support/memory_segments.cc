@@ -1,0 +1,115 @@
+#include "tests/support/memory_segments.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace syntropy::testing {
+
+class MemorySegments::File final : public SegmentFile {
+ public:
+  File(MemorySegments& disk, uint64_t segment) : disk_(disk), segment_(segment) {}
+
+  Status append(std::string_view bytes) override {
+    const std::lock_guard lock(disk_.mutex_);
+    const Status status = std::exchange(disk_.next_append_, {});
+    if (!status.ok()) bytes = bytes.substr(0, bytes.size() / 2);
+    disk_.segments_.at(segment_).bytes.append(bytes);
+    disk_.appended_bytes_ += bytes.size();
+    return status;
+  }
+
+  Status sync() override {
+    const std::lock_guard lock(disk_.mutex_);
+    const Status status = std::exchange(disk_.next_sync_, {});
+    has_failed_ = has_failed_ || !status.ok();
+    const auto found = disk_.segments_.find(segment_);
+    if (!has_failed_ && found != disk_.segments_.end()) {
+      found->second.synced = found->second.bytes.size();
+      ++disk_.syncs_;
+    }
+    return status;
+  }
+
+ private:
+  MemorySegments& disk_;
+  const uint64_t segment_;
+  bool has_failed_ = false;
+};
+
+Result<std::vector<uint64_t>> MemorySegments::list() {
+  const std::lock_guard lock(mutex_);
+  std::vector<uint64_t> numbers;
+  for (const auto& [number, segment] : segments_) numbers.push_back(number);
+  return numbers;
+}
+
+Result<std::string> MemorySegments::read(uint64_t segment) {
+  const std::lock_guard lock(mutex_);
+  return segments_.at(segment).bytes;
+}
+
+Result<std::unique_ptr<SegmentFile>> MemorySegments::create(uint64_t segment) {
+  const std::lock_guard lock(mutex_);
+  if (const Status status = std::exchange(next_create_, {}); !status.ok()) return status;
+  segments_[segment] = {};
+  ++syncs_;
+  return std::unique_ptr<SegmentFile>(std::make_unique<File>(*this, segment));
+}
+
+Status MemorySegments::sync(uint64_t segment) { return File(*this, segment).sync(); }
+
+void MemorySegments::remove(uint64_t segment) {
+  const std::lock_guard lock(mutex_);
+  segments_.erase(segment);
+  ++syncs_;
+}
+
+Status MemorySegments::copy(uint64_t, const std::string& dir) {
+  return Status::io_error("segments in memory cannot be copied to " + dir);
+}
+
+void MemorySegments::fail_next_append(Status status) {
+  const std::lock_guard lock(mutex_);
+  next_append_ = std::move(status);
+}
+
+void MemorySegments::fail_next_sync(Status status) {
+  const std::lock_guard lock(mutex_);
+  next_sync_ = std::move(status);
+}
+
+void MemorySegments::fail_next_create(Status status) {
+  const std::lock_guard lock(mutex_);
+  next_create_ = std::move(status);
+}
+
+void MemorySegments::mend() {
+  const std::lock_guard lock(mutex_);
+  next_append_ = next_sync_ = next_create_ = Status();
+}
+
+void MemorySegments::lose_unsynced(Random& random) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [number, segment] : segments_) {
+    const size_t left =
+        random.one_in(2) ? 0 : random.below(segment.bytes.size() - segment.synced + 1);
+    segment.bytes.resize(segment.synced + left);
+    if (left != 0 && random.one_in(2)) {
+      const size_t hole = random.below(left);
+      std::fill_n(&segment.bytes[segment.synced + hole], 1 + random.below(left - hole), '\0');
+    }
+    segment.synced = segment.bytes.size();
+  }
+  ++syncs_;
+}
+
+std::unique_ptr<MemorySegments> MemorySegments::synced_copy() const {
+  const std::lock_guard lock(mutex_);
+  auto copy = std::make_unique<MemorySegments>();
+  for (const auto& [number, segment] : segments_) {
+    copy->segments_[number] = {segment.bytes.substr(0, segment.synced), segment.synced};
+  }
+  return copy;
+}
+
+}  // namespace syntropy::testing

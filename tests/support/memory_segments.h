@@ -1,0 +1,65 @@
+// MemorySegments: the segments of a write-ahead log in memory, on a disk that fails on demand.
+//
+// As a kernel may, it reports a failed sync once. Later syncs of that open file succeed, and store nothing.
+//
+// Thread safety: any thread. It must outlive the files that it has made.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "storage/base/random.h"
+#include "storage/engine/logged/segment_files.h"
+
+namespace syntropy::testing {
+
+class MemorySegments final : public SegmentFiles {
+ public:
+  Result<std::vector<uint64_t>> list() override;
+  Result<std::string> read(uint64_t segment) override;
+  Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override;
+  Status sync(uint64_t segment) override;
+  void remove(uint64_t segment) override;
+  Status copy(uint64_t segment, const std::string& dir) override;
+  std::string path(uint64_t segment) const override { return "segment " + std::to_string(segment); }
+
+  // The next such call fails with `status`. An append leaves half of its bytes.
+  void fail_next_append(Status status);
+  void fail_next_sync(Status status);
+  void fail_next_create(Status status);
+  /// None of them fails any more.
+  void mend();
+
+  /// The loss of power. Of the unsynced bytes of each segment a random part stays, which may have a
+  /// hole of zeros. No file may be open.
+  void lose_unsynced(Random& random);
+  /// A disk with what is synced, and nothing else.
+  std::unique_ptr<MemorySegments> synced_copy() const;
+
+  /// The bytes of a segment, to be damaged.
+  std::string& bytes(uint64_t segment) { return segments_.at(segment).bytes; }
+  /// All that was ever appended.
+  uint64_t appended_bytes() const { return appended_bytes_; }
+  /// Grows whenever synced_copy() changes.
+  uint64_t syncs() const { return syncs_; }
+
+ private:
+  class File;
+  struct Segment {
+    std::string bytes = {};
+    size_t synced = 0;
+  };
+
+  mutable std::mutex mutex_;  // guards all below
+  std::map<uint64_t, Segment> segments_;
+  Status next_append_;
+  Status next_sync_;
+  Status next_create_;
+  uint64_t appended_bytes_ = 0;
+  uint64_t syncs_ = 0;
+};
+
+}  // namespace syntropy::testing
