@@ -3,7 +3,7 @@
 
 crash_load.cc writes (single keys, MSET, transactions, overwrites, counters, hashes, sets, deletions)
 and judges.
-SYNTROPY_SOAK=1 runs 25 rounds instead of 5. Between some rounds the server is killed again while it
+SYNTROPY_SOAK=1 runs 50 rounds instead of 5. Between some rounds the server is killed again while it
 recovers.
 """
 
@@ -16,7 +16,7 @@ import time
 from harness.case import E2ETest, main
 from harness.server import power_can_fail
 
-ROUNDS = 25 if os.environ.get("SYNTROPY_SOAK") == "1" else 5
+ROUNDS = 50 if os.environ.get("SYNTROPY_SOAK") == "1" else 5
 CLIENTS = 32
 EVERYSEC_MAY_LOSE_MS = 2000
 
@@ -30,6 +30,13 @@ class Crash(E2ETest):
         seed = random.randrange(1 << 32)
         print(f"seed of the moments: {seed}", flush=True)
         self.random = random.Random(seed)
+
+    def start_with_small_buffer(self, **settings):
+        """Such a node is nearly always writing its log back."""
+        server = self.new_server(appendfsync="always", **settings)
+        if not server.is_redis:
+            server.args += ["--write-buffer-size", "1mb"]
+        return server.start()
 
     def load_and_end(self, server, end, round_number, most_operations, at_least_ms=0):
         """Calls `end` once a random number of operations is acknowledged; when (ms)."""
@@ -54,7 +61,7 @@ class Crash(E2ETest):
         return finished.stdout.strip()
 
     def test_always_loses_nothing(self):
-        server = self.start_server(appendfsync="always")
+        server = self.start_with_small_buffer()
         for round_number in range(ROUNDS):
             self.load_and_end(server, server.kill, round_number, most_operations=6000)
             if round_number % 3 == 1:
@@ -66,7 +73,7 @@ class Crash(E2ETest):
         print("all rounds:", self.verify(server), flush=True)
 
     def test_always_loses_nothing_without_power(self):
-        server = self.start_server(appendfsync="always", environment=[power_can_fail()])
+        server = self.start_with_small_buffer(environment=[power_can_fail()])
         for round_number in range(ROUNDS):
             self.load_and_end(server, server.cut_power, round_number, most_operations=6000)
             lost = server.bytes_not_synced()

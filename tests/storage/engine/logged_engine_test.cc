@@ -221,6 +221,22 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfSyncedCommitsIsNamed) {
   EXPECT_EQ(contents_of(engine()).size(), 5U);
 }
 
+TEST_F(LoggedEngineTest, SegmentBehindALostTailIsDropped) {
+  reopen(8192);
+  const uint64_t segment = newest_segment();
+  for (int i = 0; newest_segment() == segment; ++i) {
+    ASSERT_TRUE(testing::put(engine(), std::to_string(i), std::string(100, 'v')).ok());
+  }
+  // The next step of the write-back would sync the first segment.
+  disk_.log().fail_next_sync(Status::io_error("the disk fails"));
+  (void)testing::put(engine(), "behind the hole", "v");
+  disk_.kill();
+  disk_.log().bytes(segment).clear();
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_TRUE(engine().survey().lost_tail);
+  EXPECT_EQ(contents_of(engine()), Contents());
+}
+
 TEST_F(LoggedEngineTest, MissingSegmentIsNamedAndCanBeGivenUp) {
   ASSERT_TRUE(testing::put(engine(), "in the tables", "1").ok());
   ASSERT_TRUE(engine().flush().ok());
