@@ -6,6 +6,7 @@ syntropy_library(
           commit/commit_listener.cc
           commit/commit_view.cc
           commit/derived_events.cc
+          dead_space.cc
           field_expiry.cc
           format_gate.cc
           key_counts.cc

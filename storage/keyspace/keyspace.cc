@@ -17,10 +17,6 @@
 namespace syntropy {
 namespace {
 
-// Bytes that a compaction may rewrite for one that it frees: no more than the compactions that every
-// byte goes through once it is written.
-constexpr uint64_t kRewrittenPerFreed = 10;
-
 Result<WriterId> writer_id_of(Engine& engine, WriterId new_id, bool replicated) {
   Result<uint64_t> stored = read_number(engine, writer_record_key());
   if (!stored.ok()) return stored;
@@ -191,6 +187,22 @@ Status Keyspace::load_watermark() {
 }
 
 Result<bool> Keyspace::settle_purge() {
+  Result<bool> flushed = settle_marks();
+  if (!flushed.ok()) return flushed;
+  DeadSpace::Moment moment{.now_ms = shared_.clock.monotonic_us() / 1000,
+                           .expired_keys = shared_.expiry.expired_keys.load()};
+  for (uint32_t db = 0; db < databases(); ++db) moment.keys += key_count(static_cast<uint16_t>(db));
+  const bool deleted = shared_.dead_space.take_if_due(moment, [this] { return stored_row_bytes(); });
+  return (*flushed && flushes_pay_for_compaction()) || deleted;
+}
+
+uint64_t Keyspace::stored_row_bytes() const {
+  const std::vector<uint64_t> all = shared_.engine.sizes({std::string(), kRowKeysEnd});
+  return all.empty() ? 0 : all.front();
+}
+
+// Returns whether there was a flush among what it has settled.
+Result<bool> Keyspace::settle_marks() {
   uint64_t watermark_ms = 0;
   std::vector<std::pair<uint16_t, HlcStamp>> flushed;
   uint64_t discards = 0;
@@ -203,7 +215,7 @@ Result<bool> Keyspace::settle_purge() {
   if (watermark_ms == 0 && flushed.empty()) return false;
   const Status synced = shared_.engine.sync();
   if (!synced.ok()) return synced;
-  std::unique_lock lock(shared_.unsettled.mutex);
+  const std::lock_guard lock(shared_.unsettled.mutex);
   shared_.purge.set_drained_watermark(watermark_ms);
   if (discards != shared_.unsettled.discards) return false;
   for (const auto& [db, stamp] : flushed) shared_.purge.set_flush_stamp(db, stamp);
@@ -211,12 +223,11 @@ Result<bool> Keyspace::settle_purge() {
   shared_.unsettled.flush_stamps.erase(
       shared_.unsettled.flush_stamps.begin(),
       shared_.unsettled.flush_stamps.begin() + static_cast<std::ptrdiff_t>(flushed.size()));
-  lock.unlock();
-  return !flushed.empty() && compaction_pays();
+  return !flushed.empty();
 }
 
 // By the bytes of each flushed database, as far as its keys are dead ones.
-bool Keyspace::compaction_pays() {
+bool Keyspace::flushes_pay_for_compaction() {
   std::map<uint16_t, uint64_t> flushed;
   {
     const std::lock_guard lock(shared_.unsettled.mutex);
@@ -230,8 +241,7 @@ bool Keyspace::compaction_pays() {
     dead_bytes += static_cast<uint64_t>(static_cast<double>(bytes_of(shared_.engine, db)) * dead /
                                         (dead + alive));
   }
-  const std::vector<uint64_t> all = shared_.engine.sizes({std::string(), kRowKeysEnd});
-  if (dead_bytes == 0 || all.empty() || dead_bytes * kRewrittenPerFreed < all.front()) return false;
+  if (dead_bytes == 0 || dead_bytes * DeadSpace::kRewrittenPerFreed < stored_row_bytes()) return false;
   const std::lock_guard lock(shared_.unsettled.mutex);
   shared_.unsettled.flushed_keys.clear();
   return true;
@@ -342,6 +352,7 @@ KeyspaceStats Keyspace::stats() const {
   KeyspaceStats stats;
   stats.row_cache = shared_.cache.stats();
   stats.expired_keys = shared_.expiry.expired_keys.load(std::memory_order_relaxed);
+  stats.write_lock_us = shared_.lock.held_us();
   stats.writer_id = shared_.versions.writer();
   stats.clock_refusals = shared_.versions.refusals();
   stats.clock_worst_drift_ms = shared_.versions.worst_drift_ms();

@@ -85,6 +85,7 @@ struct KeyspaceStats {
   uint64_t clock_refusals = 0;  // remote stamps too far ahead to be followed
   uint64_t clock_worst_drift_ms = 0;
   uint64_t expired_keys = 0;  // drained since the start
+  uint64_t write_lock_us = 0;  // for which writers have held the lock since the start
   WriterId writer_id = 0;
 };
 
@@ -114,8 +115,8 @@ class Keyspace {
   void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
-  /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether a
-  /// flush has killed so much that it is worth compacting the whole store at once.
+  /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether
+  /// flushes, deletions or expiry have killed so much that it is worth compacting the whole store now.
   Result<bool> settle_purge();
 
   /// The purge watermark: 0 when nothing was ever purged. Stored in the same write as the removals
@@ -192,7 +193,9 @@ class Keyspace {
   Status load_databases();
   Status load_database_map();
   Status load_watermark();
-  bool compaction_pays();
+  Result<bool> settle_marks();
+  bool flushes_pay_for_compaction();
+  uint64_t stored_row_bytes() const;
 
   SharedState shared_;
   std::unique_ptr<ReplicationLog> log_;  // that shared_ points to

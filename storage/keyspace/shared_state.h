@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -20,6 +21,7 @@
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/commit/key_changes.h"
 #include "storage/keyspace/commit/row_changes.h"
+#include "storage/keyspace/dead_space.h"
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/version_clock.h"
@@ -38,13 +40,18 @@ class KeyspaceLock {
   ~KeyspaceLock() { pthread_rwlock_destroy(&lock_); }
   KeyspaceLock(const KeyspaceLock&) = delete;
   KeyspaceLock& operator=(const KeyspaceLock&) = delete;
-  void lock() { pthread_rwlock_wrlock(&lock_); }
-  void unlock() { pthread_rwlock_unlock(&lock_); }
+  void lock();
+  void unlock();
   void lock_shared() { pthread_rwlock_rdlock(&lock_); }
   void unlock_shared() { pthread_rwlock_unlock(&lock_); }
 
+  /// For how long it has been held exclusively, in all. Any thread.
+  uint64_t held_us() const { return held_ns_.load(std::memory_order_relaxed) / 1000; }
+
  private:
   pthread_rwlock_t lock_;
+  std::chrono::steady_clock::time_point locked_at_;
+  std::atomic<uint64_t> held_ns_{0};
 };
 
 struct CommittedDatabases {
@@ -133,6 +140,7 @@ struct SharedState {
   FormatGate formats{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{};
+  DeadSpace dead_space{};
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
   KeyInterest interest{};

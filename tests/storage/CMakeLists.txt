@@ -50,4 +50,5 @@ syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK 
 syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/value_patch_test.cc
               LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
+                                   keyspace/dead_space_test.cc
               LINK memory_engine syntropy_upkeep)

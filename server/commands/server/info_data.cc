@@ -80,6 +80,7 @@ void info_storage(const Call& call, InfoSection& out) {
   out.flag("storage_rocksdb_unsynced_tail_dropped_at_start", engine.dropped_tail);
   for (const auto& [name, value] : engine.more) out.text("storage_" + name, value);
   const KeyspaceStats keyspace = call.server.keyspace.stats();
+  out.field("storage_write_lock_us", keyspace.write_lock_us);
   out.field("row_cache_rows", keyspace.row_cache.rows);
   out.field("row_cache_bytes", keyspace.row_cache.bytes);
   out.field("row_cache_capacity", keyspace.row_cache.capacity);

@@ -27,6 +27,17 @@ bool stays_deleted(const Overlay::Entry& entry) {
   return is_deleted(entry.current) && is_deleted(entry.base);
 }
 
+// How much shorter the row has become, if it was deleted or has lost most of its bytes.
+uint64_t deleted_bytes_of(const Overlay::Entry& entry) {
+  if (!entry.base) return 0;
+  const size_t before = entry.base->value().size();
+  if (entry.removed()) return entry.base->key().size() + before;
+  const size_t after = entry.current->value().size();
+  if (after >= before) return 0;
+  if (is_deleted(entry.current)) return entry.base->key().size() + before;
+  return 2 * after < before ? before - after : 0;
+}
+
 }  // namespace
 
 void TickCommit::change_log(LogChange change) {
@@ -139,7 +150,12 @@ void TickCommit::fill_batch(EngineBatch& batch) {
     if (a.first != b.first) return a.first < b.first;
     return a.second->current->key() < b.second->current->key();
   });
-  for (const auto& [position, entry] : sorted_) fill_row(batch, *entry);
+  uint64_t deleted_bytes = 0;
+  for (const auto& [position, entry] : sorted_) {
+    fill_row(batch, *entry);
+    deleted_bytes += deleted_bytes_of(*entry);
+  }
+  if (deleted_bytes != 0) shared_.dead_space.note_deleted(deleted_bytes);
   fill_part_records(batch);
   expiry_.save(batch);
   counts_.save(batch);
