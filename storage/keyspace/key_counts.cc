@@ -1,5 +1,7 @@
 #include "storage/keyspace/key_counts.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <cassert>
 
@@ -14,6 +16,61 @@ bool KeyCounts::base_survives(const Overlay::Entry& entry) const {
   return base.ok() && is_there(*base, databases_.flush_stamp(entry.db));
 }
 
+void KeyCounts::add(Overlay::Entry& entry) {
+  entry.keys_delta = entry.expiring_delta = 0;
+  // Libraries and parts are no keys.
+  if (entry.db >= shared_.databases.count || has_subkey(entry.current->key())) return;
+  if (base_survives(entry)) {
+    entry.keys_delta = entry.base_counted ? -1 : 0;
+    entry.expiring_delta = entry.base_expiring ? -1 : 0;
+  }
+  if (!entry.removed()) {
+    Result<RowView> row = decode_row(entry.current->value());
+    assert(row.ok());
+    if (store_.counts(*row, entry.db, entry.current->key())) {
+      ++entry.keys_delta;
+      if (row->expires_at_ms != 0) ++entry.expiring_delta;
+    }
+  }
+  CountDelta& delta = delta_of(entry.db);
+  delta.keys += entry.keys_delta;
+  delta.expiring += entry.expiring_delta;
+}
+
+void KeyCounts::add_again(Overlay::Entry& entry) {
+  if (entry.db >= shared_.databases.count) return;
+  CountDelta& delta = delta_of(entry.db);
+  delta.keys -= entry.keys_delta;
+  delta.expiring -= entry.expiring_delta;
+  add(entry);
+}
+
+void KeyCounts::update() {
+  Overlay& overlay = rows_.overlay();
+  Overlay& records = rows_.records();
+  // Only a tick that holds the lock may read the watermark, and only rows depend on it.
+  Terms terms{databases_.changes().flush_stamp,
+              overlay.empty() ? 0 : expiry_.watermark().expires_at_ms, expiry_.drained().size(),
+              expiry_.recounted().size()};
+  if (overlay.empty() || !overlay.tracks_changes() || !records.tracks_changes() ||
+      terms != terms_) {
+    measure();
+  } else {
+    overlay.for_each_changed([&](Overlay::Entry& entry) { add_again(entry); });
+    // A spread collection is a key while its summary lists an element.
+    records.for_each_changed([&](const Overlay::Entry& record) {
+      const std::string_view key = record.current->key();
+      if (key.front() != kPartSummaryPrefix) return;
+      const std::string_view head = key.substr(1, key.size() - 2);
+      Overlay::Entry* const entry = overlay.find(XXH3_64bits(head.data(), head.size()), head);
+      if (entry != nullptr) add_again(*entry);
+    });
+  }
+  terms_ = std::move(terms);
+  overlay.track_changes();
+  records.track_changes();
+}
+
 // What the tick changes of the counts. A database that it flushes starts from what survives that
 // (nothing, if the flush is our own), so there only what is live after the flush adds to it.
 void KeyCounts::measure() {
@@ -22,25 +79,7 @@ void KeyCounts::measure() {
   for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
     if (databases_.changes().flush_stamp[db] != 0) delta_of(static_cast<uint16_t>(db));
   }
-  rows_.overlay().for_each([&](Overlay::Entry& entry) {
-    entry.keys_delta = 0;
-    // Libraries and parts are no keys.
-    if (entry.db >= shared_.databases.count || has_subkey(entry.current->key())) return;
-    CountDelta& delta = delta_of(entry.db);
-    if (base_survives(entry)) {
-      entry.keys_delta = entry.base_counted ? -1 : 0;
-      delta.expiring -= entry.base_expiring;
-    }
-    if (!entry.removed()) {
-      Result<RowView> row = decode_row(entry.current->value());
-      assert(row.ok());
-      if (store_.counts(*row, entry.db, entry.current->key())) {
-        ++entry.keys_delta;
-        delta.expiring += row->expires_at_ms != 0;
-      }
-    }
-    delta.keys += entry.keys_delta;
-  });
+  rows_.overlay().for_each([&](Overlay::Entry& entry) { add(entry); });
   for (DueKey& due : expiry_.drained()) {
     due.leaves_count = false;
     if (due.stamp <= databases_.flush_stamp(due.db)) continue;

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <cassert>
+#include <utility>
 
 #include "storage/base/compare_short.h"
 
 namespace syntropy {
 namespace {
 
-constexpr size_t kInitialSlots = 256;
+constexpr size_t kInitialSlots = 128;
 
 }  // namespace
 
@@ -18,18 +19,18 @@ constexpr size_t kInitialSlots = 256;
 size_t Overlay::slot_of(uint64_t hash, std::string_view row_key) const {
   const size_t mask = table_.size() - 1;
   size_t slot = hash & mask;
-  while (table_[slot] != 0) {
-    const Entry& entry = entries_[table_[slot] - 1];
+  for (; table_[slot].entry != 0; slot = (slot + 1) & mask) {
+    if (table_[slot].hash != static_cast<uint32_t>(hash)) continue;
+    const Entry& entry = entries_[table_[slot].entry - 1];
     const RowRef& row = entry.current ? entry.current : entry.base;
-    if (row && row->hash() == hash && equal_short(row->key(), row_key)) return slot;
-    slot = (slot + 1) & mask;
+    if (row && equal_short(row->key(), row_key)) break;
   }
   return slot;
 }
 
 Overlay::Entry* Overlay::find(uint64_t hash, std::string_view row_key) {
   if (live_ == 0) return nullptr;
-  const uint32_t index = table_[slot_of(hash, row_key)];
+  const uint32_t index = table_[slot_of(hash, row_key)].entry;
   if (index == 0) return nullptr;
   Entry& entry = entries_[index - 1];
   return entry.current ? &entry : nullptr;
@@ -39,17 +40,21 @@ Overlay::Entry& Overlay::set(const Entry& fresh, RowRef current, HlcStamp remove
   if (table_.size() < 2 * (entries_.size() + 1)) grow();
   const size_t slot = slot_of(current->hash(), current->key());
   bytes_ += current->footprint();
-  if (table_[slot] == 0) {
+  if (table_[slot].entry == 0) {
     entries_.push_back(fresh);
+    table_[slot] = {static_cast<uint32_t>(current->hash()), static_cast<uint32_t>(entries_.size())};
     entries_.back().current = std::move(current);
     entries_.back().removed_up_to = removed_up_to;
-    table_[slot] = static_cast<uint32_t>(entries_.size());
-    undo_.push_back({table_[slot] - 1, RowRef(), 0});
+    undo_.push_back({table_[slot].entry - 1, RowRef(), 0});
     entries_.back().saved_at = undo_.size();
     ++live_;
     return entries_.back();
   }
-  const uint32_t index = table_[slot] - 1;
+  const uint32_t index = table_[slot].entry - 1;
+  if (index < tracked_) {
+    set_again_.push_back(index);
+    if (set_again_.size() > entries_.size()) stop_tracking();
+  }
   Entry& entry = entries_[index];
   if (!entry.current) {  // an undone entry comes to life again
     entry = fresh;
@@ -90,6 +95,7 @@ bool Overlay::is_saved(uint32_t index) const {
 
 void Overlay::undo_to(size_t mark) {
   marked_ = mark;
+  if (undo_.size() > mark) stop_tracking();
   for (; undo_.size() > mark; undo_.pop_back()) {
     Undo& last = undo_.back();
     if (last.entry == kPatch) {
@@ -120,28 +126,56 @@ void Overlay::prefetch() const {
   }
 }
 
+const Overlay::KeyOrder& Overlay::by_key() {
+  for (; ordered_ < entries_.size(); ++ordered_) {
+    const Entry& entry = entries_[ordered_];
+    const RowRef& row = entry.current ? entry.current : entry.base;
+    // An undone entry without a base is never used again. A later entry may have its key.
+    if (row) by_key_.insert_or_assign(std::string(row->key()), static_cast<uint32_t>(ordered_));
+  }
+  return by_key_;
+}
+
+void Overlay::track_changes() {
+  tracks_changes_ = true;
+  tracked_ = entries_.size();
+  set_again_.clear();
+}
+
+void Overlay::stop_tracking() {
+  tracks_changes_ = false;
+  tracked_ = 0;
+}
+
 void Overlay::clear() {
+  stop_tracking();
   if (entries_.empty()) return;
+  // After a large tick, the small ones that follow must not each clear its table.
+  const bool is_sparse = table_.size() > std::max(kInitialSlots, 32 * entries_.size());
   entries_.clear();
+  by_key_.clear();
+  ordered_ = 0;
   undo_.clear();
   marked_ = 0;
   live_ = 0;
   bytes_ = 0;
-  if (table_.size() > 64 * kInitialSlots) {
-    table_.assign(kInitialSlots, 0);
-    table_.shrink_to_fit();
+  if (table_.size() > 128 * kInitialSlots) {
+    table_ = std::vector<Slot>(kInitialSlots);
   } else {
-    std::fill(table_.begin(), table_.end(), 0);
+    if (is_sparse) table_.resize(table_.size() / 2);
+    std::fill(table_.begin(), table_.end(), Slot{});
   }
 }
 
 void Overlay::grow() {
-  table_.assign(std::max(kInitialSlots, table_.size() * 2), 0);
-  for (size_t i = 0; i < entries_.size(); ++i) {
-    const Entry& entry = entries_[i];
-    const RowRef& row = entry.current ? entry.current : entry.base;
-    if (!row) continue;  // undone, and there was nothing below: nobody can ask for it
-    table_[slot_of(row->hash(), row->key())] = static_cast<uint32_t>(i + 1);
+  const std::vector<Slot> old =
+      std::exchange(table_, std::vector<Slot>(std::max(kInitialSlots, table_.size() * 2)));
+  const size_t mask = table_.size() - 1;
+  for (const Slot& taken : old) {
+    if (taken.entry == 0) continue;
+    size_t slot = taken.hash & mask;
+    while (table_[slot].entry != 0) slot = (slot + 1) & mask;
+    table_[slot] = taken;
   }
 }
 

@@ -4,11 +4,16 @@
 // incremented a thousand times in a tick costs one put. A row that the tick removes for good stands
 // in it as well, until it writes it again.
 //
+// A script may write millions of rows in one tick. So no command may loop over all entries: it uses
+// by_key() or for_each_changed(). A tick that calls neither pays nothing for them.
+//
 // Thread safety: one thread.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -27,6 +32,7 @@ class Overlay {
     bool base_counted = false;   // the base was in the database's key count...
     bool base_expiring = false;  // ...and in its count of keys with an expiry
     int8_t keys_delta = 0;       // by which the tick changes the count, when it is measured
+    int8_t expiring_delta = 0;   // the same for the count of keys with an expiry
     uint64_t base_expires_at_ms = 0;
     size_t saved_at = 0;  // how many undos there were once what it was last was saved
 
@@ -71,7 +77,28 @@ class Overlay {
     }
   }
 
+  /// Row keys, with the numbers of their entries. An entry that was undone has no `current`.
+  using KeyOrder = std::map<std::string, uint32_t, std::less<>>;
+  /// Valid until the next change. Takes time only for the entries that are new since the last call.
+  const KeyOrder& by_key();
+  const Entry& entry(uint32_t number) const { return entries_[number]; }
+
+  /// Starts to note which entries are set. An undo ends that, and so do clear() and more changes than
+  /// there are entries.
+  void track_changes();
+  bool tracks_changes() const { return tracks_changes_; }
+  /// While tracks_changes(): visits the entries that were set since track_changes(), some of them twice.
+  template <class Visit>
+  void for_each_changed(Visit&& visit) {
+    for (const uint32_t number : set_again_) visit(entries_[number]);
+    for (size_t number = tracked_; number < entries_.size(); ++number) visit(entries_[number]);
+  }
+
  private:
+  struct Slot {
+    uint32_t hash = 0;   // the lower half, so that a search reads only the row that it looks for
+    uint32_t entry = 0;  // the entry's number + 1; 0: the slot is free
+  };
   struct Undo {
     uint32_t entry;
     RowRef previous;  // empty: the entry was made then
@@ -86,13 +113,21 @@ class Overlay {
   size_t slot_of(uint64_t hash, std::string_view row_key) const;
   bool is_saved(uint32_t index) const;
   void grow();
+  void stop_tracking();
 
   std::vector<Entry> entries_;
-  std::vector<uint32_t> table_;  // open addressing; 0: free, else the entry's index + 1
+  std::vector<Slot> table_;  // open addressing
   std::vector<Undo> undo_;
   size_t marked_ = 0;
   size_t live_ = 0;
   size_t bytes_ = 0;
+
+  KeyOrder by_key_;
+  size_t ordered_ = 0;  // so many entries have been put into by_key_
+
+  bool tracks_changes_ = false;
+  size_t tracked_ = 0;               // how many entries there were at track_changes()
+  std::vector<uint32_t> set_again_;  // of those
 };
 
 }  // namespace syntropy

@@ -49,6 +49,7 @@ void Tick::end_shared() {
   if (!rows_.is_frozen()) return;
   rows_.read_from(nullptr);
   snapshot_.reset();
+  databases_.thaw();
 }
 
 bool Tick::allow_long_read(uint64_t parts) {
@@ -60,6 +61,7 @@ bool Tick::allow_long_read(uint64_t parts) {
   } else if (lock_ == Lock::kShared) {
     snapshot_ = shared_.engine.snapshot();
     rows_.read_from(snapshot_.get());
+    databases_.freeze();
     unlock();
   }
   return !is_too_long_;
@@ -120,7 +122,8 @@ uint64_t Tick::expiring_count(uint16_t db) { return counts_of(db).expiring; }
 
 DatabaseCounts Tick::counts_of(uint16_t db) {
   if (has_writes()) rows_.note_uncommitted();
-  return commit_.counts_of(databases_.physical(db));
+  counts_.update();
+  return counts_.of(databases_.physical(db));
 }
 
 void Tick::warm(uint16_t db, std::string_view key) {
@@ -233,35 +236,39 @@ uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
 }
 
 Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, uint64_t budget,
-                                               const Visitor& visit) {
+                                               const Visitor& visit, uint16_t end_slot) {
   if (has_writes()) rows_.note_uncommitted();
   const uint16_t physical_db = databases_.physical(db);
   const TickRows::UseDisk disk(rows_);
   // As in get().
   const bool shared = lock_ == Lock::kNone && shared_.expiry.overrun_ms.load() != 0;
   if (shared) begin_shared();
-  Result<std::optional<ScanPosition>> next = scan_on(physical_db, from, budget, visit);
+  Result<std::optional<ScanPosition>> next = scan_on(physical_db, from, budget, visit, end_slot);
   if (shared) end_shared();
   return next;
 }
 
 Result<std::optional<ScanPosition>> Tick::scan_on(uint16_t physical_db, ScanPosition from,
-                                                  uint64_t budget, const Visitor& visit) {
+                                                  uint64_t budget, const Visitor& visit,
+                                                  uint16_t end_slot) {
   std::string lower;
   encode_row_position(from.slot, physical_db, from.hash, &lower);
-  TickScan walk(shared_.engine, rows_.overlay(), physical_db, std::move(lower));
+  TickScan walk(shared_.engine, rows_.overlay(), physical_db, lower, end_slot);
   std::optional<ScanPosition> group;
   bool stop = false;
-  for (uint64_t visited = 0; walk.valid(); walk.next(), ++visited) {
+  uint64_t visited = 0;
+  for (uint64_t passed = 0; walk.valid(); walk.next(), ++passed) {
     const RowKeyView& at = walk.key();
     const bool same_group = group && group->slot == at.slot && group->hash == at.hash;
-    if (!same_group && (stop || visited >= budget))
-      return std::optional(ScanPosition{at.slot, at.hash});
+    const bool is_spent = visited >= budget || passed - std::min(passed, kMaxDeadRows) >= budget;
+    if (!same_group && (stop || is_spent)) return std::optional(ScanPosition{at.slot, at.hash});
     group = ScanPosition{at.slot, at.hash};
     if (!at.subkey.empty() || stop) continue;
     Result<RowView> row = decode_row(walk.value());
     if (!row.ok()) return row.status();
-    if (store_.live(*row, physical_db, walk.row_key()) && !visit(at.key, *row)) stop = true;
+    if (!store_.live(*row, physical_db, walk.row_key())) continue;
+    ++visited;
+    stop = !visit(at.key, *row);
   }
   if (!walk.status().ok()) return walk.status();
   return std::optional<ScanPosition>();

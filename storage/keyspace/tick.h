@@ -38,9 +38,11 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/slot.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/commit/tick_commit.h"
+#include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
@@ -169,14 +171,16 @@ class Tick {
   /// Those of them that have an expiry.
   uint64_t expiring_count(uint16_t db);
 
-  /// Visits live keys in (slot, hash) order from `from`, at least `budget` rows (live or dead)
-  /// further, all keys of one (slot, hash) always in the same call. Returns where to go on, or
+  /// Visits live keys in (slot, hash) order from `from`, before `end_slot`, until it has visited
+  /// `budget` of them or has passed `budget` + kMaxDeadRows rows. All keys of one (slot, hash) are
+  /// visited in the same call. Returns where to go on, or
   /// nullopt at the end. `visit` returns false to stop early; the position returned is then behind
   /// the (slot, hash) of the key visited last. Reads the disk whatever the tier. Sees uncommitted
   /// writes of this tick. A key that is there throughout a scan is visited at least once.
   using Visitor = std::function<bool(std::string_view key, const RowView& row)>;
   Result<std::optional<ScanPosition>> scan(uint16_t db, ScanPosition from, uint64_t budget,
-                                           const Visitor& visit);
+                                           const Visitor& visit, uint16_t end_slot = kSlotCount);
+  static constexpr uint64_t kMaxDeadRows = 8192;  // some milliseconds
 
   // --- writing (after begin_write) ---------------------------------------------------------------
 
@@ -245,7 +249,8 @@ class Tick {
 
   std::optional<RowView> get_once(uint16_t db, std::string_view key);
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,
-                                              uint64_t budget, const Visitor& visit);
+                                              uint64_t budget, const Visitor& visit,
+                                              uint16_t end_slot);
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   void bury_unheard(RowPlace& at);
@@ -261,6 +266,7 @@ class Tick {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
   TickCommit commit_{store_, this};
+  KeyCounts counts_{store_};  // for commands; the commit measures for itself
   Lock lock_ = Lock::kNone;
 
   // The current command.

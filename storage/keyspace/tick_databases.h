@@ -34,6 +34,7 @@ class TickDatabases {
   uint16_t physical(uint16_t db) const {
     assert(db < committed_.count);
     if (!changes_.physical.empty()) return changes_.physical[db];
+    if (!frozen_.empty()) return frozen_[db].physical;
     return committed_.physical[db].load(std::memory_order_relaxed);
   }
   /// The reverse. nullopt: clients don't see that database.
@@ -48,6 +49,7 @@ class TickDatabases {
   HlcStamp flush_stamp(uint16_t db) const {
     if (db >= committed_.count) return 0;  // storage/row/library_row.h
     if (flushed_here(db)) return changes_.flush_stamp[db];
+    if (!frozen_.empty()) return frozen_[db].flush_stamp;
     return committed_.at[db].flush_stamp.load(std::memory_order_relaxed);
   }
   bool flushed_here(uint16_t db) const {
@@ -86,9 +88,24 @@ class TickDatabases {
   /// Goes back to what changes() once was.
   void restore(Changes changes) { changes_ = std::move(changes); }
 
+  /// For a tick that goes on with a snapshot: until thaw(), it doesn't see what other ticks flush or
+  /// exchange. The keyspace's lock is held.
+  void freeze() {
+    frozen_.resize(committed_.count);
+    for (size_t db = 0; db < frozen_.size(); ++db)
+      frozen_[db] = {committed_.physical[db].load(), committed_.at[db].flush_stamp.load()};
+  }
+  void thaw() { frozen_.clear(); }
+
  private:
+  struct Frozen {
+    uint16_t physical = 0;     // of the client's database of that number
+    HlcStamp flush_stamp = 0;  // of the physical database of that number
+  };
+
   const CommittedDatabases& committed_;
   Changes changes_;
+  std::vector<Frozen> frozen_;  // empty: not frozen
 };
 
 }  // namespace syntropy

@@ -127,12 +127,11 @@ void TickRows::patch_record(const RowBlock& record, size_t offset, std::string_v
 
 void TickRows::walk(const std::string& begin, const std::string& end, const Visitor& visit) {
   std::vector<RowRef> written;  // what is removed has an empty value
-  (is_row_key(begin) ? overlay_ : records_).for_each([&](const Overlay::Entry& entry) {
-    const std::string_view key = entry.current->key();
-    if (key >= begin && key < end) written.push_back(entry.current);
-  });
-  std::sort(written.begin(), written.end(),
-            [](const RowRef& a, const RowRef& b) { return a->key() < b->key(); });
+  Overlay& overlay = is_row_key(begin) ? overlay_ : records_;
+  const Overlay::KeyOrder& order = overlay.by_key();
+  for (auto at = order.lower_bound(begin); at != order.end() && at->first < end; ++at) {
+    if (const RowRef& row = overlay.entry(at->second).current) written.push_back(row);
+  }
   const std::unique_ptr<EngineIterator> stored = engine_.iterate(begin, end, snapshot_);
   stored->seek(begin);
   for (auto next = written.begin(); stored->valid() || next != written.end();) {

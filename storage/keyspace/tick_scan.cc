@@ -1,29 +1,26 @@
 #include "storage/keyspace/tick_scan.h"
 
-#include <algorithm>
-
-#include "storage/base/slot.h"
+#include "storage/base/coding.h"
 
 namespace syntropy {
 namespace {
 
-// Above all rows: no slot is that large, and node-local records begin here.
-std::string end_of_rows() {
-  std::string end;
-  encode_row_position(static_cast<uint16_t>(kSlotCount), 0, 0, &end);
-  return end;
+std::string begin_of_stretch(uint16_t slot, uint16_t db) {
+  std::string position;
+  encode_row_position(slot, db, 0, &position);
+  return position;
 }
 
 }  // namespace
 
-TickScan::TickScan(Engine& engine, Overlay& overlay, uint16_t physical_db, std::string lower)
-    : db_(physical_db), stored_(engine.iterate(lower, end_of_rows(), nullptr)) {
-  overlay.for_each([&](const Overlay::Entry& entry) {
-    const std::string_view key = entry.current->key();
-    if (entry.db == db_ && key >= lower && !has_subkey(key)) written_.push_back(&entry);
-  });
-  std::sort(written_.begin(), written_.end(),
-            [](const auto* a, const auto* b) { return a->current->key() < b->current->key(); });
+TickScan::TickScan(Engine& engine, Overlay& overlay, uint16_t physical_db, const std::string& lower,
+                   uint16_t end_slot)
+    : db_(physical_db),
+      end_(begin_of_stretch(end_slot, 0)),
+      stored_(engine.iterate(lower, end_, nullptr)),
+      overlay_(overlay),
+      order_(overlay.by_key()),
+      written_(order_.lower_bound(lower)) {
   stored_->seek(lower);
   find_current();
 }
@@ -33,13 +30,17 @@ void TickScan::next() {
     stored_->next();
   } else {
     // The written row replaces a stored one of the same key.
-    const std::string_view key = written_[next_written_++]->current->key();
-    if (stored_->valid() && stored_->key() == key) stored_->next();
+    if (stored_->valid() && stored_->key() == written_->first) stored_->next();
+    ++written_;
   }
   find_current();
 }
 
 // Rows are ordered by slot first, so each slot has a stretch of this database.
+std::string TickScan::next_stretch(uint16_t slot, uint16_t area) const {
+  return begin_of_stretch(static_cast<uint16_t>(area < db_ ? slot : slot + 1), db_);
+}
+
 void TickScan::skip_other_databases() {
   while (stored_->valid()) {
     Result<RowKeyView> at = decode_row_key(stored_->key());
@@ -49,38 +50,44 @@ void TickScan::skip_other_databases() {
     }
     const uint16_t area = at->subkey.empty() ? at->db : kPartsArea;
     if (area == db_) return;
-    const uint16_t slot = static_cast<uint16_t>(area < db_ ? at->slot : at->slot + 1);
-    std::string target;
-    encode_row_position(slot, db_, 0, &target);
-    stored_->seek(target);
+    stored_->seek(next_stretch(at->slot, area));
   }
   status_ = stored_->status();
 }
 
-// Rows that the tick has removed hide those that are still stored.
-void TickScan::skip_removed() {
-  while (status_.ok() && next_written_ < written_.size() && written_[next_written_]->removed()) {
-    const std::string_view key = written_[next_written_]->current->key();
-    if (stored_->valid() && stored_->key() < key) return;
-    if (stored_->valid() && stored_->key() == key) {
+bool TickScan::is_written_next() const {
+  return status_.ok() && written_ != order_.end() && written_->first < end_ &&
+         (!stored_->valid() || written_->first <= stored_->key());
+}
+
+// Goes no further than the next stored row, so that a short scan passes few entries.
+void TickScan::skip_written() {
+  while (is_written_next()) {
+    const std::string& key = written_->first;
+    const auto area = load_be<uint16_t>(key.data() + sizeof(uint16_t));
+    if (area != db_) {
+      written_ = order_.lower_bound(next_stretch(load_be<uint16_t>(key.data()), area));
+      continue;
+    }
+    const Overlay::Entry& entry = overlay_.entry(written_->second);
+    if (entry.current && !entry.removed()) return;
+    // A row that the tick has removed hides the one that is still stored.
+    if (entry.current && stored_->valid() && stored_->key() == key) {
       stored_->next();
       skip_other_databases();
     }
-    ++next_written_;
+    ++written_;
   }
 }
 
 void TickScan::find_current() {
   skip_other_databases();
-  skip_removed();
-  const bool has_stored = status_.ok() && stored_->valid();
-  const bool has_written = status_.ok() && next_written_ < written_.size();
-  at_end_ = !has_stored && !has_written;
+  skip_written();
+  at_written_ = is_written_next();
+  at_end_ = !at_written_ && !(status_.ok() && stored_->valid());
   if (at_end_) return;
-  at_written_ =
-      has_written && (!has_stored || written_[next_written_]->current->key() <= stored_->key());
-  row_key_ = at_written_ ? written_[next_written_]->current->key() : stored_->key();
-  value_ = at_written_ ? written_[next_written_]->current->value() : stored_->value();
+  row_key_ = at_written_ ? std::string_view(written_->first) : stored_->key();
+  value_ = at_written_ ? overlay_.entry(written_->second).current->value() : stored_->value();
   Result<RowKeyView> key = decode_row_key(row_key_);
   if (!key.ok()) {
     status_ = key.status();

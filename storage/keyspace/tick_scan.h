@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "storage/base/slot.h"
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/overlay.h"
@@ -18,8 +18,10 @@ namespace syntropy {
 
 class TickScan {
  public:
-  /// Starts at the first row of the database whose encoded key is not below `lower`.
-  TickScan(Engine& engine, Overlay& overlay, uint16_t physical_db, std::string lower);
+  /// Starts at the first row of the database whose encoded key is not below `lower`, and ends
+  /// before `end_slot`.
+  TickScan(Engine& engine, Overlay& overlay, uint16_t physical_db, const std::string& lower,
+           uint16_t end_slot = kSlotCount);
 
   bool valid() const { return !at_end_; }
   void next();
@@ -30,15 +32,19 @@ class TickScan {
   Status status() const { return status_; }
 
  private:
+  std::string next_stretch(uint16_t slot, uint16_t area) const;
   void skip_other_databases();
+  bool is_written_next() const;
+  void skip_written();
   void find_current();
-  void skip_removed();
 
   const uint16_t db_;
+  const std::string end_;
   std::unique_ptr<EngineIterator> stored_;
-  std::vector<const Overlay::Entry*> written_;  // by row key
-  size_t next_written_ = 0;
-  bool at_written_ = false;  // the current row is written_[next_written_]
+  const Overlay& overlay_;
+  const Overlay::KeyOrder& order_;
+  Overlay::KeyOrder::const_iterator written_;
+  bool at_written_ = false;  // the current row is that of written_
   bool at_end_ = false;
   std::string_view row_key_;
   RowKeyView key_;

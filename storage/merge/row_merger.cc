@@ -191,7 +191,7 @@ Status RowMerger::clear_survivors(uint16_t physical_db) {
   std::vector<std::string> row_keys;
   std::string lower;
   encode_row_position(0, physical_db, 0, &lower);
-  TickScan rows(shared_.engine, rows_.overlay(), physical_db, std::move(lower));
+  TickScan rows(shared_.engine, rows_.overlay(), physical_db, lower);
   const HlcStamp flushed = databases_.flush_stamp(physical_db);
   for (; rows.valid(); rows.next()) {
     const Result<RowView> row = decode_row(rows.value());
@@ -220,7 +220,7 @@ Result<DatabaseCounts> RowMerger::count_survivors(uint16_t physical_db) {
   Overlay none;
   std::string lower;
   encode_row_position(0, physical_db, 0, &lower);
-  TickScan rows(shared_.engine, none, physical_db, std::move(lower));
+  TickScan rows(shared_.engine, none, physical_db, lower);
   std::string row_key;
   for (; rows.valid(); rows.next()) {
     if (!rows.key().subkey.empty()) continue;

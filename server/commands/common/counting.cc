@@ -33,7 +33,8 @@ void drain_expired(Call& call) {
 bool visit_keys(Call& call, uint16_t slot, const std::function<bool(std::string_view)>& visit) {
   const auto scanned = call.tick.scan(
       0, {slot, 0}, std::numeric_limits<uint64_t>::max(),
-      [&](std::string_view key, const RowView&) { return slot_of(key) == slot && visit(key); });
+      [&](std::string_view key, const RowView&) { return visit(key); },
+      static_cast<uint16_t>(slot + 1));
   if (scanned.ok()) return true;
   call.reply.error("ERR reading the database failed: " + std::string(scanned.status().message()));
   return false;
