@@ -1,5 +1,6 @@
 #include "storage/upkeep/part_sweeper.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,30 @@ std::vector<std::string> find_dead_parts(TickStore& store, std::string* from) {
   return dead;
 }
 
+// The names on a page of the directory, or in a node of the order index, that is no longer in use.
+std::vector<std::string> leftover_names(TickRows& rows, const Parts& parts, const PartOwner& owner,
+                                        uint64_t number) {
+  if (!is_sequence(owner.kind)) {
+    const PartDirectory::Page page = parts.directory().read(number);
+    return {page.names.begin(), page.names.end()};
+  }
+  std::string key = order_node_key(owner.head_key(), owner.kind);
+  store_be<uint32_t>(&key[key.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+  const RowRef record = rows.record(key);
+  if (!record) return {};
+  const std::string_view bytes = decode_part_record(record->value()).value_or(PartRecord{}).body;
+  if (!OrderNode::is_well_formed(bytes)) return {};
+  const OrderNode node(bytes);
+  std::vector<std::string> names;
+  for (size_t i = 0; i < node.size() && node.level() == 0; ++i) names.emplace_back(node.key(i));
+  return names;
+}
+
+bool has_dead_parts(TickStore& store, std::string_view sweep_record) {
+  const Parts parts(store, *owner_of_record(sweep_record));
+  return parts.summary().rows > parts.summary().listed;
+}
+
 void remove_if_dead(TickStore& store, const std::string& row_key) {
   const RowKeyView key = *decode_row_key(row_key);
   Parts parts(store, owner_of(key));
@@ -81,25 +106,93 @@ Result<bool> PartSweeper::step() {
     return false;
   Tick tick(keyspace_);
   tick.begin_command(shared.clock.wall_ms(), ReadTier::kDisk);
-  const uint16_t at_slot = swept_to_.empty() ? 0 : load_be<uint16_t>(swept_to_.data());
-  if (swept_to_ < parts_begin(at_slot)) {
-    tick.begin_shared();  // waits until a tick that has set `unswept` has committed
-    shared.parts.unswept = false;
-    tick.end_shared();
-    std::optional<uint16_t> slot = slot_to_sweep(tick.store(), at_slot);
-    if (!slot && at_slot != 0) slot = slot_to_sweep(tick.store(), 0);
-    if (!slot && tick.error().ok()) return false;
-    shared.parts.unswept = true;
-    if (!slot) return tick.error();
-    swept_to_ = parts_begin(*slot);
+  if (pass_ == Pass::kNone) {
+    const Result<bool> chosen = choose_slot(tick);
+    if (!chosen.ok() || !*chosen) return chosen;
   }
-  const std::vector<std::string> dead = find_dead_parts(tick.store(), &swept_to_);
-  if (const Status fetched = keyspace_.fetch(dead); !fetched.ok()) return fetched;
-  tick.begin_write();
+  const Result<Batch> batch =
+      pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
+  if (!batch.ok()) return batch.status();
+  if (const Status fetched = keyspace_.fetch(batch->row_keys); !fetched.ok()) return fetched;
+  if (!batch->row_keys.empty()) tick.begin_write();
   if (shared.has_copies()) return false;
-  for (const std::string& row_key : dead) remove_if_dead(tick.store(), row_key);
+  for (const std::string& row_key : batch->row_keys) remove_if_dead(tick.store(), row_key);
+  for (const std::string& record : batch->finished)
+    needs_walk_ = needs_walk_ || has_dead_parts(tick.store(), record);
+  end_pass();
   const Status done = tick.error().ok() ? tick.commit() : tick.error();
   return done.ok() ? Result<bool>(true) : done;
+}
+
+// False: there is nothing to sweep.
+Result<bool> PartSweeper::choose_slot(Tick& tick) {
+  CommittedParts& parts = keyspace_.shared().parts;
+  tick.begin_shared();  // waits until a tick that has set `unswept` has committed
+  parts.unswept = false;
+  tick.end_shared();
+  std::optional<uint16_t> slot = slot_to_sweep(tick.store(), slot_);
+  if (!slot && slot_ != 0) slot = slot_to_sweep(tick.store(), 0);
+  if (!slot && tick.error().ok()) return false;
+  parts.unswept = true;
+  if (!slot) return tick.error();
+  pass_ = Pass::kByName;
+  slot_ = *slot;
+  next_ = part_records_of_slot(kPartSweepPrefix, slot_);
+  needs_walk_ = false;
+  return true;
+}
+
+// Reads without the lock, so a page may be gone or in use again. Such a page is no error: the names
+// are only hints. The last page comes first, because pages are erased from the end as parts go.
+Result<PartSweeper::Batch> PartSweeper::find_by_name() {
+  TickStore store(keyspace_.shared());
+  TickRows& rows = store.rows();
+  rows.begin_command(ReadTier::kDisk);
+  const std::string from = std::exchange(next_, part_records_of_slot(kPartSweepPrefix, slot_ + 1));
+  std::vector<std::string> records;
+  rows.walk(from, next_, [&](std::string_view key, std::string_view) {
+    const Result<PartOwner> owner = owner_of_record(key);
+    if (owner.ok() && owner->db < keyspace_.databases()) records.emplace_back(key);
+    return records.size() <= kSweptPerStep;
+  });
+  if (!rows.ok()) return rows.outcome();
+  Batch batch;
+  size_t reads = 0;
+  const auto is_full = [&] { return std::max(reads, batch.row_keys.size()) >= kSweptPerStep; };
+  for (std::string& record : records) {
+    const PartOwner owner = *owner_of_record(record);
+    const Parts parts(store, owner);
+    const PartSummary& summary = parts.summary();
+    const uint64_t used = is_sequence(owner.kind) ? summary.nodes : summary.pages;
+    uint64_t number = is_sequence(owner.kind) ? summary.stored_nodes : summary.stored_pages;
+    if (record == from) number = std::min(number, read_to_);
+    for (; number > used && !is_full(); ++reads) {
+      for (const std::string& name : leftover_names(rows, parts, owner, --number))
+        batch.row_keys.push_back(owner.part_key(name));
+    }
+    if (number > used || batch.finished.size() == kSweptPerStep) {
+      next_ = std::move(record);
+      read_to_ = number;
+      break;
+    }
+    batch.finished.push_back(std::move(record));
+  }
+  return batch;
+}
+
+// If the pass has reached its end, goes on to the next pass or slot.
+void PartSweeper::end_pass() {
+  const auto slot = static_cast<uint16_t>(slot_);
+  const bool by_name = pass_ == Pass::kByName;
+  if (next_ < (by_name ? part_records_of_slot(kPartSweepPrefix, slot_ + 1) : parts_end(slot)))
+    return;
+  if (by_name && needs_walk_) {
+    pass_ = Pass::kByWalk;
+    next_ = parts_begin(slot);
+  } else {
+    pass_ = Pass::kNone;
+    ++slot_;
+  }
 }
 
 Result<uint64_t> count_listed_parts(Keyspace& keyspace) {

@@ -1,6 +1,12 @@
 // PartSweeper: removes the parts of large values that were deleted, overwritten or have expired
 // (storage/keyspace/large/parts.h). It works only in a store without peers; others purge by proof.
 //
+// It takes one slot at a time, in two passes:
+//   1. The pages and nodes that a deleted value has left still name its parts. The sweeper looks these
+//      up, so the cost doesn't depend on what else the slot holds.
+//   2. If dead parts remain, it walks all parts of the slot. That happens if a new value at the key has
+//      reused the pages.
+//
 // Invariant: a part is removed only if it is found dead while the keyspace's lock is held exclusively.
 //
 // Thread safety: step() from one thread at a time, which may wait for the disk and doesn't hold the
@@ -9,12 +15,14 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "storage/base/status.h"
 
 namespace syntropy {
 
 class Keyspace;
+class Tick;
 
 class PartSweeper {
  public:
@@ -28,8 +36,26 @@ class PartSweeper {
   Result<bool> step();
 
  private:
+  enum class Pass : uint8_t {
+    kNone,    // until a slot has a sweep record
+    kByName,  // until all sweep records of the slot are done
+    kByWalk,  // until the end of the slot
+  };
+  struct Batch {
+    std::vector<std::string> row_keys;  // of parts that may be dead
+    std::vector<std::string> finished;  // sweep records whose names have all been read
+  };
+
+  Result<bool> choose_slot(Tick& tick);
+  Result<Batch> find_by_name();
+  void end_pass();
+
   Keyspace& keyspace_;
-  std::string swept_to_;  // where the next step goes on: a row key, or the end of a slot
+  Pass pass_ = Pass::kNone;
+  uint32_t slot_ = 0;        // with kNone, the first one to look at
+  std::string next_;         // where the pass goes on: a sweep record, or a row key
+  uint64_t read_to_ = 0;     // the lowest page or node of `next_` that has been read
+  bool needs_walk_ = false;  // the first pass has left dead parts in the slot
 };
 
 /// How many parts belong to values, and so are not dead. Reads one record for each value that has parts.
