@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cassert>
+#include <iterator>
+#include <string>
+#include <vector>
 
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/parts.h"
@@ -135,6 +138,9 @@ Result<bool> RowPurger::remove_value(std::string_view row_key, HlcStamp stamp) {
   if (!removed.ok() || !*removed) return removed;
   const RowKeyView key = *decode_row_key(row_key);
   if (!has_stored_parts(key)) return true;
+  if (const Status purged = purge_listed_parts(key, stamp); !purged.ok()) return purged;
+  if (!has_stored_parts(key)) return true;
+  // No directory lists dead parts.
   rows_.walk(parts_begin(key.slot), parts_end(key.slot),
              [&](std::string_view part_key, std::string_view) {
                const Result<RowKeyView> part = decode_row_key(part_key);
@@ -144,6 +150,22 @@ Result<bool> RowPurger::remove_value(std::string_view row_key, HlcStamp stamp) {
              });
   if (!removed.ok()) return removed;
   return rows_.ok() ? Result<bool>(true) : rows_.outcome();
+}
+
+Status RowPurger::purge_listed_parts(const RowKeyView& key, HlcStamp stamp) {
+  for (size_t number = 0; number < kKindEntries.size(); ++number) {
+    const PartOwner owner{key.db, key.key, static_cast<RowKind>(number)};
+    if (!may_have_parts(owner.kind)) continue;
+    const Parts parts(store_, owner);
+    std::vector<std::string> names;
+    for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.ok();)
+      std::ranges::move(parts.names_from(&position), std::back_inserter(names));
+    for (const std::string& name : names) {
+      const Result<bool> purged = purge_row(owner.part_key(name), stamp, LiveRow::kRemove);
+      if (!purged.ok()) return purged.status();
+    }
+  }
+  return rows_.outcome();
 }
 
 bool RowPurger::has_stored_parts(const RowKeyView& key) {
@@ -159,10 +181,9 @@ bool RowPurger::restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor,
   const PartOwner owner{at.db, decode_row_key(at.row_key)->key, head.kind};
   if (layout_of(head.kind) == Layout::kLongString) {
     // Pieces have the version of their head, so all get it at once.
-    const StringPieces pieces(store_, owner.db, owner.key, head);
-    std::string bytes;
-    pieces.read(0, pieces.size(), &bytes);
-    StringPieces::create(store_, at, owner.key, bytes, head.expires_at_ms, floor);
+    StringPieces::create(store_, at, owner.key,
+                         StringPieces(store_, owner.db, owner.key, head).read_sparse(),
+                         head.expires_at_ms, floor);
     return true;
   }
   Parts parts(store_, owner);

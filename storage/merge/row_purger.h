@@ -63,6 +63,7 @@ class RowPurger {
                   LiveRow alive);
   void note_spreading_settled(const PartOwner& owner, const RowView& row);
   bool has_stored_parts(const RowKeyView& key);
+  Status purge_listed_parts(const RowKeyView& key, HlcStamp stamp);
   bool restamp_parts(RowPlace& at, const RowView& head, HlcStamp floor, Version version);
 
   TickStore& store_;

@@ -1,8 +1,7 @@
 #include "storage/types/string_reader.h"
 
 #include <algorithm>
-
-#include "storage/keyspace/large/string_pieces.h"
+#include <utility>
 
 namespace syntropy {
 
@@ -26,13 +25,11 @@ std::string_view StringReader::read(uint64_t offset, uint64_t count) {
   count = std::min(count, size_ - offset);
   if (!tick_.allow_long_read(count / kPieceBytes)) return {};
   buffer_.clear();
-  StringPieces(tick_.store(), value_.physical_db, value_.key, value_.row)
-      .read(offset, count, &buffer_);
+  pieces().read(offset, count, &buffer_);
   return buffer_;
 }
 
-void StringReader::read_chunks(uint64_t offset, uint64_t count,
-                               const std::function<bool(uint64_t, std::string_view)>& visit) {
+void StringReader::read_chunks(uint64_t offset, uint64_t count, const ChunkVisitor& visit) {
   constexpr uint64_t kChunkBytes = 16 * kPieceBytes;
   for (const uint64_t end = offset + count; offset < end;) {
     const std::string_view chunk =
@@ -40,6 +37,45 @@ void StringReader::read_chunks(uint64_t offset, uint64_t count,
     if (chunk.empty() || !visit(offset, chunk)) return;
     offset += chunk.size();
   }
+}
+
+void StringReader::read_stored_chunks(uint64_t offset, uint64_t count, const ChunkVisitor& visit) {
+  const bool is_mostly_holes =
+      value_.row.kind == RowKind::kLongString && count / kPieceBytes > 2 * pieces().count();
+  if (!is_mostly_holes) return read_chunks(offset, count, visit);
+  if (!tick_.allow_long_read(pieces().count())) return;
+  for (const uint64_t number : pieces().numbers()) {
+    const uint64_t from = std::max(number * kPieceBytes, offset);
+    const uint64_t to = std::min((number + 1) * kPieceBytes, offset + count);
+    if (from >= to) continue;
+    const std::string_view chunk = read(from, to - from);
+    if (chunk.empty() || !visit(from, chunk)) return;
+  }
+}
+
+SparseString StringReader::read_sparse() {
+  if (value_.row.kind == RowKind::kLongString)
+    return tick_.allow_long_read(pieces().count()) ? pieces().read_sparse() : SparseString{};
+  SparseString string{size_};
+  for (uint64_t offset = 0; offset < size_; offset += kPieceBytes)
+    string.pieces.emplace(offset / kPieceBytes, whole_.substr(offset, kPieceBytes));
+  return string;
+}
+
+void put_sparse(Tick& tick, uint16_t db, std::string_view key, SparseString string,
+                uint64_t expires_at_ms) {
+  TickStore& store = tick.store_to_write();
+  if (string.size <= store.shared().part_limits.string_bytes ||
+      !store.shared().formats.allows(FormatLevel::kAllTypes)) {
+    std::string whole(string.size, '\0');
+    for (const auto& [number, bytes] : string.pieces)
+      bytes.copy(whole.data() + number * kPieceBytes, bytes.size());
+    return tick.put(db, key, RowKind::kString, whole, expires_at_ms);
+  }
+  tick.put(db, key, RowKind::kString, {}, expires_at_ms);  // counts as the change, and as the use
+  RowPlace& at = store.locate(db, key);
+  if (!at.known || (expires_at_ms != 0 && expires_at_ms <= tick.now_ms())) return;
+  StringPieces::create(store, at, key, std::move(string), expires_at_ms);
 }
 
 void write_range(Tick& tick, uint16_t db, std::string_view key, uint64_t offset,

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/keyspace/large/string_pieces.h"
 #include "storage/keyspace/tick.h"
 #include "storage/types/stored_value.h"
 #include "storage/types/string_value.h"
@@ -38,11 +39,18 @@ class StringReader {
   std::string_view read(uint64_t offset, uint64_t count);
   std::string_view all() { return read(0, size_); }
   /// The same in chunks of bounded size, while `visit(offset, bytes)` returns true.
-  void read_chunks(uint64_t offset, uint64_t count,
-                   const std::function<bool(uint64_t, std::string_view)>& visit);
+  using ChunkVisitor = std::function<bool(uint64_t, std::string_view)>;
+  void read_chunks(uint64_t offset, uint64_t count, const ChunkVisitor& visit);
+  /// As read_chunks(), but may leave out stretches of zero bytes.
+  void read_stored_chunks(uint64_t offset, uint64_t count, const ChunkVisitor& visit);
+  /// The whole string. Takes time and memory only for the pieces that are stored.
+  SparseString read_sparse();
 
  private:
   void open(const StoredValue& value);
+  StringPieces pieces() const {
+    return {tick_.store(), value_.physical_db, value_.key, value_.row};
+  }
 
   Tick& tick_;
   StoredValue value_;
@@ -51,6 +59,10 @@ class StringReader {
   DigitsBuffer digits_{};
   std::string buffer_;
 };
+
+/// Tick::put() of a string. A long one takes no room for pieces of zero bytes.
+void put_sparse(Tick& tick, uint16_t db, std::string_view key, SparseString string,
+                uint64_t expires_at_ms);
 
 /// Writes `bytes` at `offset` of the string, which grows by zero bytes as needed and keeps its expiry.
 /// The key holds a string or nothing, and the end is within kMostStringBytes.

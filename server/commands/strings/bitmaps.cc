@@ -1,5 +1,6 @@
 // Commands on the bits of a string.
 #include <algorithm>
+#include <utility>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
@@ -45,16 +46,40 @@ std::optional<BitRange> to_bit_range(int64_t first, int64_t last, IndexUnit unit
 
 // Calls `visit(bytes, bits, before)` for chunks of the string while it returns true. `bits`: those of the
 // range, counted from the chunk's start. `before`: how many bits the string has in front of the chunk.
+// Chunks without the bit `wanted` may be left out.
 template <class Visit>
-void walk_bits(StringReader& string, BitRange range, const Visit& visit) {
-  string.read_chunks(range.first / 8, range.last / 8 - range.first / 8 + 1,
-                     [&](uint64_t offset, std::string_view bytes) {
-                       const uint64_t before = 8 * offset;
-                       const BitRange bits{
-                           std::max(range.first, before) - before,
-                           std::min<uint64_t>(range.last - before, 8 * bytes.size() - 1)};
-                       return visit(bytes, bits, before);
-                     });
+void walk_bits(StringReader& string, BitRange range, bool wanted, const Visit& visit) {
+  const auto visit_chunk = [&](uint64_t offset, std::string_view bytes) {
+    const uint64_t before = 8 * offset;
+    const BitRange bits{std::max(range.first, before) - before,
+                        std::min<uint64_t>(range.last - before, 8 * bytes.size() - 1)};
+    return visit(bytes, bits, before);
+  };
+  const uint64_t first = range.first / 8;
+  const uint64_t count = range.last / 8 - first + 1;
+  if (wanted) return string.read_stored_chunks(first, count, visit_chunk);
+  string.read_chunks(first, count, visit_chunk);
+}
+
+void combine_strings(BitOperation operation, const SparseString& source, SparseString* target) {
+  target->size = std::max(target->size, source.size);
+  const bool is_and = operation == BitOperation::kAnd;
+  if (is_and) {
+    std::erase_if(target->pieces,
+                  [&](const auto& piece) { return !source.pieces.contains(piece.first); });
+  }
+  for (const auto& [number, bytes] : source.pieces) {
+    if (!is_and || target->pieces.contains(number))
+      combine_bits(operation, bytes, &target->pieces[number]);
+  }
+}
+
+void invert_string(SparseString* string) {
+  for (uint64_t offset = 0; offset < string->size; offset += kPieceBytes) {
+    std::string& piece = string->pieces[offset / kPieceBytes];
+    piece.resize(std::min<uint64_t>(kPieceBytes, string->size - offset));
+    invert_bits(&piece);
+  }
 }
 
 void setbit_command(Call& call) {
@@ -108,7 +133,7 @@ void bitcount_command(Call& call) {
   const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
   if (!range) return call.reply.integer(0);
   uint64_t count = 0;
-  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t) {
+  walk_bits(string, *range, true, [&](std::string_view bytes, BitRange bits, uint64_t) {
     count += count_bits(bytes, bits.first, bits.last);
     return true;
   });
@@ -142,7 +167,7 @@ void bitpos_command(Call& call) {
   const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
   if (!range) return call.reply.integer(-1);
   std::optional<uint64_t> found;
-  walk_bits(string, *range, [&](std::string_view bytes, BitRange bits, uint64_t before) {
+  walk_bits(string, *range, *bit == 1, [&](std::string_view bytes, BitRange bits, uint64_t before) {
     found = find_bit(bytes, *bit == 1, bits.first, bits.last);
     if (found) *found += before;
     return !found;
@@ -169,24 +194,25 @@ void bitop_command(Call& call) {
     return call.reply.error("ERR BITOP NOT must be called with a single source key.");
   }
 
-  std::string result;
+  SparseString result;
   for (size_t i = 3; i < call.argc(); ++i) {
     StringReader string(call.tick, call.db(), call.args[i]);
     if (!check_type(call, string)) return;
     if (i == 3) {
-      result.assign(string.all());
+      result = string.read_sparse();
     } else {
-      combine_bits(operation, string.all(), &result);
+      combine_strings(operation, string.read_sparse(), &result);
     }
   }
-  if (invert) invert_bits(&result);
-  notify_store(call, kStringEvent, "set", call.args[2], result.size());
-  if (result.empty()) {
+  if (invert) invert_string(&result);
+  const uint64_t size = result.size;
+  notify_store(call, kStringEvent, "set", call.args[2], size);
+  if (size == 0) {
     call.tick.erase(call.db(), call.args[2]);
   } else {
-    call.tick.put(call.db(), call.args[2], RowKind::kString, result, 0);
+    put_sparse(call.tick, call.db(), call.args[2], std::move(result), 0);
   }
-  call.reply.integer(static_cast<int64_t>(result.size()));
+  call.reply.integer(static_cast<int64_t>(size));
 }
 
 constexpr CommandSpec kBitmapsSpecs[] = {

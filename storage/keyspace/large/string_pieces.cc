@@ -12,25 +12,57 @@ StringPieces::StringPieces(TickStore& store, uint16_t physical_db, std::string_v
       head_(*parse_long_string(head)),
       parts_(store, {physical_db, key, RowKind::kLongString}) {}
 
-void StringPieces::create(TickStore& store, RowPlace& at, std::string_view key,
-                          std::string_view bytes, uint64_t expires_at_ms, HlcStamp floor) {
+// Of an empty string. Returns it.
+std::string StringPieces::write_new_head(TickStore& store, RowPlace& at, uint64_t expires_at_ms,
+                                         HlcStamp floor) {
   Version version = store.next_version(at);
   floor = std::max(floor, store.part_summary(at.row_key, RowKind::kLongString).newest.stamp);
   if (version.stamp <= floor) version.stamp = store.stamp_above(floor);
-  const std::string head = encode_long_string({version, expires_at_ms, version, version, 0, 0});
+  std::string head = encode_long_string({version, expires_at_ms, version, version, 0, 0});
   store.write_encoded(at, head);
+  return head;
+}
+
+void StringPieces::create(TickStore& store, RowPlace& at, std::string_view key,
+                          std::string_view bytes, uint64_t expires_at_ms) {
+  const std::string head = write_new_head(store, at, expires_at_ms, 0);
   StringPieces(store, at.db, key, *decode_row(head)).write(at, 0, bytes);
+}
+
+void StringPieces::create(TickStore& store, RowPlace& at, std::string_view key, SparseString string,
+                          uint64_t expires_at_ms, HlcStamp floor) {
+  const std::string head = write_new_head(store, at, expires_at_ms, floor);
+  StringPieces pieces(store, at.db, key, *decode_row(head));
+  pieces.begin_change(at);
+  pieces.parts_.follow_head();
+  // As in a string that has grown by writes, a piece holds the last byte.
+  if (string.size != 0) {
+    const uint64_t last = string.size - 1;
+    string.pieces[last / kPieceBytes].resize(last % kPieceBytes + 1);
+  }
+  for (auto& left = string.pieces; !left.empty(); left.erase(left.begin())) {
+    const auto& [number, bytes] = *left.begin();
+    if (left.size() == 1 || bytes.find_first_not_of('\0') != std::string::npos)
+      pieces.write_pieces(number * kPieceBytes, bytes);
+  }
+  assert(pieces.head_.bytes == string.size);
+  pieces.end_write(at);
+}
+
+// Fails the command unless a piece that isn't here was never written.
+void StringPieces::check_complete() const {
+  const PartSummary& summary = parts_.summary();
+  if ((summary.listed < head_.pieces || summary.newest > head_.version) && store_.rows().ok()) {
+    store_.rows().fail_at(
+        key_, Status::unavailable("pieces of the string have not reached this node yet"));
+  }
 }
 
 // Without bytes or a version if the string has none there.
 Piece StringPieces::piece_at(const RowPlace& at) const {
   const std::optional<RowView> row = parts_.row_at(at);
   if (row && row->version == head_.version) return *parse_piece(*row);
-  const PartSummary& summary = parts_.summary();
-  if ((summary.listed < head_.pieces || summary.newest > head_.version) && store_.rows().ok()) {
-    store_.rows().fail_at(
-        key_, Status::unavailable("pieces of the string have not reached this node yet"));
-  }
+  check_complete();
   return {};
 }
 
@@ -48,16 +80,45 @@ void StringPieces::read(uint64_t offset, uint64_t count, std::string* out) const
   }
 }
 
+std::vector<uint64_t> StringPieces::numbers() const {
+  std::vector<uint64_t> found;
+  for (uint64_t position = 0; position < PartDirectory::kEnd && store_.rows().error().ok();) {
+    for (const std::string& name : parts_.names_from(&position)) {
+      // A piece may have come ahead of the head that makes the string longer.
+      if (name.size() == kPieceNameBytes && piece_number(name) * kPieceBytes < head_.bytes)
+        found.push_back(piece_number(name));
+    }
+  }
+  if (found.size() * kPieceBytes < head_.bytes) check_complete();
+  std::ranges::sort(found);
+  return found;
+}
+
+SparseString StringPieces::read_sparse() const {
+  SparseString string{head_.bytes};
+  for (const uint64_t number : numbers()) {
+    const RowPlace at = parts_.find(piece_name(number));
+    string.pieces.emplace_hint(string.pieces.end(), number,
+                               piece_at(at).bytes.substr(0, head_.bytes - number * kPieceBytes));
+  }
+  return string;
+}
+
 void StringPieces::begin_change(const RowPlace& at) {
   head_.changed = {store_.stamp_above(std::max(store_.write_floor(at), head_.changed.stamp)),
                    store_.shared().versions.writer()};
 }
 
 void StringPieces::write(RowPlace& at, uint64_t offset, std::string_view bytes) {
-  assert(offset + bytes.size() <= kMostStringBytes);
   begin_change(at);
-  head_.bytes = std::max(head_.bytes, offset + bytes.size());
   parts_.follow_head();
+  write_pieces(offset, bytes);
+  end_write(at);
+}
+
+void StringPieces::write_pieces(uint64_t offset, std::string_view bytes) {
+  assert(offset + bytes.size() <= kMostStringBytes);
+  head_.bytes = std::max(head_.bytes, offset + bytes.size());
   std::string row;
   while (!bytes.empty()) {
     const size_t from = offset % kPieceBytes;
@@ -75,6 +136,9 @@ void StringPieces::write(RowPlace& at, uint64_t offset, std::string_view bytes) 
     patch.copy(row.data() + begin, patch.size());
     parts_.write(place, name, row);
   }
+}
+
+void StringPieces::end_write(RowPlace& at) {
   parts_.save();
   head_.pieces = std::max(head_.pieces, static_cast<uint32_t>(parts_.summary().listed));
   store_.write_head(at, encode_long_string(head_));

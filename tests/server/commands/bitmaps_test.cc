@@ -131,6 +131,25 @@ TEST_F(BitmapsTest, Bitop) {
   EXPECT_EQ(run("GET a"), bulk("goofevgh"));
 }
 
+TEST_F(BitmapsTest, BitopKeepsLongStringsSparse) {
+  for (const char* bit : {"a 9", "a 100000", "a 4294967295", "b 100000", "b 2000000"})
+    run(std::string("SETBIT ") + bit + " 1");
+  const auto expect = [&](const std::string& operation, int64_t count, int64_t first) {
+    EXPECT_EQ(run("BITOP " + operation + " d b a"), integer(int64_t{1} << 29));
+    EXPECT_EQ(run("STRLEN d"), integer(int64_t{1} << 29));
+    EXPECT_EQ(run("BITCOUNT d"), integer(count)) << operation;
+    EXPECT_EQ(run("BITPOS d 1 10 -1 BIT"), integer(first)) << operation;
+    EXPECT_LT(std::stoll(show("MEMORY USAGE d")), 20'000) << operation;
+  };
+  expect("OR", 4, 100'000);
+  expect("XOR", 3, 2'000'000);
+  expect("AND", 1, 100'000);
+  run("SETBIT b 3000000 0");
+  EXPECT_EQ(run("BITOP NOT d b"), integer(375'001));
+  EXPECT_EQ(run("BITCOUNT d"), integer(8 * 375'001 - 2));
+  EXPECT_EQ(run("BITPOS d 0"), integer(100'000));
+}
+
 TEST_F(BitmapsTest, BitopReplacesTheTarget) {
   run("SET a x");
   run("SET d v EX 100");
