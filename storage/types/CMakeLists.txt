@@ -19,6 +19,8 @@ syntropy_library(
           string_reader.cc
           string_value.cc
           types.cc
+          lookup/member_lookup.cc
+          lookup/name_table.cc
   LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

@@ -33,7 +33,6 @@ void CollectionReader::read(const StoredValue& value) {
   exists_ = true;
 }
 
-// Null: the elements are in the row.
 const SpreadCollection* CollectionReader::spread() const {
   if (view_.head.spread != 0 && !spread_)
     spread_ = std::make_shared<SpreadCollection>(*tick_, owner_);
@@ -87,6 +86,16 @@ void CollectionReader::for_each(const Visitor& visit) const {
     const RowView row = element.row();
     if (is_alive(row)) visit(element.name, row);
   }
+}
+
+void CollectionReader::for_each_name(const std::function<bool(std::string_view)>& visit) const {
+  constexpr uint64_t kNamesPerStep = 256;
+  bool goes_on = true;
+  const Visitor take = [&](std::string_view name, const RowView&) {
+    goes_on = goes_on && visit(name);
+  };
+  uint64_t cursor = scan(0, kNamesPerStep, take);
+  while (cursor != 0 && goes_on) cursor = scan(cursor, kNamesPerStep, take);
 }
 
 uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {

@@ -44,6 +44,10 @@ class CollectionReader {
   /// The key holds something that isn't of that kind. Then there are no elements.
   bool is_other_type() const { return is_other_type_; }
   bool exists() const { return exists_; }
+  /// Of one that exists().
+  RowKind kind() const { return owner_.kind; }
+  /// For storage/types/ alone. Null: the elements are in the row.
+  const SpreadCollection* spread() const;
   /// Constant time, unless elements expire.
   size_t size() const;
 
@@ -51,8 +55,11 @@ class CollectionReader {
   std::optional<RowView> find(std::string_view name) const;
   bool contains(std::string_view name) const;
 
-  /// Visits all, as many as size() says. Those in one row ascend by name.
+  /// Visits all, as many as size() says. Those in one row ascend by name. Of a member of a set or
+  /// sorted set, only the payload of the row is given.
   void for_each(const Visitor& visit) const;
+  /// The same with the names, while `visit` returns true. It reads little beyond the last one.
+  void for_each_name(const std::function<bool(std::string_view name)>& visit) const;
   /// Visits about `count` from `cursor` on, which is 0 at first; all, if they are in one row. Returns
   /// where to go on, or 0 at the end. An element that is there throughout is visited at least once.
   uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;
@@ -65,7 +72,6 @@ class CollectionReader {
 
  private:
   void read(const StoredValue& value);
-  const SpreadCollection* spread() const;
   std::vector<NamedValue> all() const;
   bool is_alive(const RowView& row) const {
     return row.kind != RowKind::kTombstone && !row.expired(tick_->now_ms());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "storage/types/lookup/member_lookup.h"
+
 namespace syntropy {
 namespace {
 
@@ -13,6 +15,37 @@ std::vector<ElementChange> changes_of(std::span<const Name> names, ElementChange
     changes[i].what = what;
   }
   return changes;
+}
+
+using MemberVisitor = std::function<void(std::string_view member)>;
+
+// Shows at most `limit` members of `first`: those that all `others` have, or else those that none has.
+void filter_members(const CollectionReader& first, std::span<const CollectionReader* const> others,
+                    bool in_all, uint64_t limit, const MemberVisitor& visit) {
+  uint64_t budget_bytes = MemberLookup::kBudgetBytes;
+  std::vector<MemberLookup> lookups;
+  lookups.reserve(others.size());
+  for (const CollectionReader* const set : others) {
+    const uint64_t certain = lookups.empty() ? std::min<uint64_t>(first.size(), limit) : 0;
+    lookups.emplace_back(*set, certain, budget_bytes);
+  }
+  const auto look_at = [&](std::string_view member) {
+    for (MemberLookup& other : lookups) {
+      if (other.score_of(member).has_value() != in_all) return true;
+    }
+    visit(member);
+    return --limit != 0;
+  };
+  if (limit != UINT64_MAX) return first.for_each_name(look_at);
+  first.for_each([&](std::string_view member, const RowView&) { look_at(member); });
+}
+
+void intersect(std::span<const CollectionReader> sets, uint64_t limit, const MemberVisitor& visit) {
+  if (sets.empty()) return;
+  std::vector<const CollectionReader*> by_size;
+  for (const CollectionReader& set : sets) by_size.push_back(&set);
+  std::ranges::stable_sort(by_size, {}, &CollectionReader::size);
+  filter_members(*by_size.front(), std::span(by_size).subspan(1), /*in_all=*/true, limit, visit);
 }
 
 }  // namespace
@@ -39,23 +72,16 @@ void put_members(Tick& tick, uint16_t db, std::string_view key,
   tick.put_elements(db, key, RowKind::kSet, changes, 0);
 }
 
-std::vector<std::string> intersection(std::span<const CollectionReader> sets, size_t most) {
+std::vector<std::string> intersection(std::span<const CollectionReader> sets) {
   std::vector<std::string> found;
-  const auto smallest = std::min_element(
-      sets.begin(), sets.end(),
-      [](const CollectionReader& a, const CollectionReader& b) { return a.size() < b.size(); });
-  if (smallest == sets.end()) return found;
-  const auto look_at = [&](std::string_view member, const RowView&) {
-    if (found.size() == most) return;
-    const bool in_all = std::all_of(sets.begin(), sets.end(), [&](const CollectionReader& set) {
-      return &set == &*smallest || set.contains(member);
-    });
-    if (in_all) found.emplace_back(member);
-  };
-  constexpr uint64_t kStep = 256;
-  uint64_t cursor = smallest->scan(0, kStep, look_at);
-  while (cursor != 0 && found.size() < most) cursor = smallest->scan(cursor, kStep, look_at);
+  intersect(sets, UINT64_MAX, [&](std::string_view member) { found.emplace_back(member); });
   return found;
+}
+
+uint64_t intersection_size(std::span<const CollectionReader> sets, uint64_t limit) {
+  uint64_t size = 0;
+  intersect(sets, limit, [&](std::string_view) { ++size; });
+  return size;
 }
 
 std::vector<std::string> set_union(std::span<const CollectionReader> sets) {
@@ -71,13 +97,10 @@ std::vector<std::string> set_union(std::span<const CollectionReader> sets) {
 std::vector<std::string> difference(std::span<const CollectionReader> sets) {
   std::vector<std::string> found;
   if (sets.empty()) return found;
-  const std::span<const CollectionReader> others = sets.subspan(1);
-  sets.front().for_each([&](std::string_view member, const RowView&) {
-    const bool elsewhere =
-        std::any_of(others.begin(), others.end(),
-                    [&](const CollectionReader& set) { return set.contains(member); });
-    if (!elsewhere) found.emplace_back(member);
-  });
+  std::vector<const CollectionReader*> others;
+  for (const CollectionReader& set : sets.subspan(1)) others.push_back(&set);
+  filter_members(sets.front(), others, /*in_all=*/false, UINT64_MAX,
+                 [&](std::string_view member) { found.emplace_back(member); });
   return found;
 }
 

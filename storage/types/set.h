@@ -29,9 +29,9 @@ void put_members(Tick& tick, uint16_t db, std::string_view key,
 
 // Members of several sets, each once. An absent set is empty.
 
-/// `most`: no more are looked for.
-std::vector<std::string> intersection(std::span<const CollectionReader> sets,
-                                      size_t most = SIZE_MAX);
+std::vector<std::string> intersection(std::span<const CollectionReader> sets);
+/// How many members intersection() has. No more than `limit` are looked for; it isn't 0.
+uint64_t intersection_size(std::span<const CollectionReader> sets, uint64_t limit);
 std::vector<std::string> set_union(std::span<const CollectionReader> sets);
 /// Those of the first one that no other has.
 std::vector<std::string> difference(std::span<const CollectionReader> sets);

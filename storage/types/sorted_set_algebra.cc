@@ -4,14 +4,15 @@
 #include <cmath>
 #include <list>
 #include <tuple>
-#include <unordered_map>
 
+#include "storage/types/lookup/member_lookup.h"
+#include "storage/types/lookup/name_table.h"
 #include "storage/types/sorted_set.h"
 
 namespace syntropy {
 namespace {
 
-using Scores = std::unordered_map<std::string, double>;
+using ScoreVisitor = std::function<void(std::string_view member, double score)>;
 
 double or_zero(double number) { return std::isnan(number) ? 0 : number; }
 
@@ -25,28 +26,27 @@ class Operand {
  public:
   Operand(Tick& tick, const Combination::Input& input) : weight_(input.weight) {
     if (!input.value) return;
-    if (input.value->row.kind == RowKind::kSet) {
-      size_ = set_.emplace(tick, *input.value).size();
-    } else {
-      size_ = sorted_.emplace(tick, *input.value).size();
-    }
+    size_ = members_.emplace(tick, *input.value).size();
+    if (has_scores(input.value->row.kind)) sorted_.emplace(tick, *input.value);
   }
 
   uint64_t size() const { return size_; }
 
-  std::optional<double> score_of(std::string_view member) const {
-    if (set_ && set_->contains(member)) return weight_;
-    const std::optional<std::string_view> score = sorted_ ? sorted_->find(member) : std::nullopt;
-    return score ? std::optional(weight_ * decode_score(*score)) : std::nullopt;
+  /// Before score_of(). The arguments are those of MemberLookup.
+  void prepare_lookups(uint64_t certain, uint64_t& budget_bytes) {
+    if (members_) lookup_.emplace(*members_, certain, budget_bytes);
+  }
+  std::optional<double> score_of(std::string_view member) {
+    const std::optional<double> score = lookup_ ? lookup_->score_of(member) : std::nullopt;
+    return score ? std::optional(weight_ * *score) : std::nullopt;
   }
 
   /// While `visit` returns true.
   void for_each(const std::function<bool(std::string_view member, double score)>& visit) const {
-    bool more = true;
-    if (set_)
-      set_->for_each(
-          [&](std::string_view member, const RowView&) { more = more && visit(member, weight_); });
-    if (!sorted_) return;
+    if (!members_) return;
+    if (!sorted_)
+      return members_->for_each_name(
+          [&](std::string_view member) { return visit(member, weight_); });
     sorted_->walk(sorted_->all(), false, [&](std::string_view member, std::string_view score) {
       return visit(member, or_zero(weight_ * decode_score(score)));
     });
@@ -55,53 +55,77 @@ class Operand {
  private:
   double weight_;
   uint64_t size_ = 0;
-  std::optional<CollectionReader> set_;
-  std::optional<OrderedReader> sorted_;
+  std::optional<CollectionReader> members_;
+  std::optional<OrderedReader> sorted_;  // unless it is a set
+  std::optional<MemberLookup> lookup_;
 };
 
-Scores unite(const std::list<Operand>& operands, Combination::Aggregate how) {
-  Scores scores;
+void unite(const std::list<Operand>& operands, Combination::Aggregate how,
+           const ScoreVisitor& visit) {
+  NameTable members;
+  std::vector<double> scores;  // by the number of the member
   for (const Operand& operand : operands) {
     operand.for_each([&](std::string_view member, double score) {
-      const auto [at, is_new] = scores.emplace(member, score);
-      if (!is_new) at->second = aggregate(how, at->second, score);
+      const auto [number, is_new] = members.add(member);
+      if (is_new) {
+        scores.push_back(score);
+      } else {
+        scores[number] = aggregate(how, scores[number], score);
+      }
       return true;
     });
   }
-  return scores;
+  for (size_t number = 0; number < scores.size(); ++number)
+    visit(members.name(number), scores[number]);
 }
 
 // The members of the first operand that all others have, or none of them.
-Scores filter(const std::list<Operand>& operands, const Combination& combination) {
+void filter(std::list<Operand>& operands, const Combination& combination,
+            const ScoreVisitor& visit) {
   const bool in_all = combination.operation == Combination::Operation::kIntersection;
-  Scores scores;
+  const auto second = std::next(operands.begin());
+  uint64_t left = combination.most;
+  uint64_t budget_bytes = MemberLookup::kBudgetBytes;
+  for (auto other = second; other != operands.end(); ++other)
+    other->prepare_lookups(other == second ? std::min(operands.front().size(), left) : 0,
+                           budget_bytes);
   operands.front().for_each([&](std::string_view member, double score) {
-    for (auto other = std::next(operands.begin()); other != operands.end(); ++other) {
+    for (auto other = second; other != operands.end(); ++other) {
       const std::optional<double> its = other->score_of(member);
       if (its.has_value() != in_all) return true;
       if (its) score = aggregate(combination.aggregate, score, *its);
     }
-    scores.emplace(member, score);
-    return scores.size() < combination.most;
+    visit(member, score);
+    return --left != 0;
   });
-  return scores;
 }
 
-}  // namespace
-
-std::vector<NamedValue> combine(Tick& tick, const Combination& combination) {
+// Shows each member of the result once, in no order.
+void visit_combination(Tick& tick, const Combination& combination, const ScoreVisitor& visit) {
   using Operation = Combination::Operation;
   std::list<Operand> operands;
   for (const Combination::Input& input : combination.inputs) operands.emplace_back(tick, input);
   // The smallest first. Sums depend on their order, and this is Redis'.
   if (combination.operation != Operation::kDifference)
     operands.sort([](const Operand& a, const Operand& b) { return a.size() < b.size(); });
-  const Scores scores = combination.operation == Operation::kUnion
-                            ? unite(operands, combination.aggregate)
-                            : filter(operands, combination);
+  if (combination.operation == Operation::kUnion)
+    return unite(operands, combination.aggregate, visit);
+  filter(operands, combination, visit);
+}
+
+}  // namespace
+
+uint64_t combination_size(Tick& tick, const Combination& combination) {
+  uint64_t size = 0;
+  visit_combination(tick, combination, [&](std::string_view, double) { ++size; });
+  return size;
+}
+
+std::vector<NamedValue> combine(Tick& tick, const Combination& combination) {
   std::vector<NamedValue> members;
-  members.reserve(scores.size());
-  for (const auto& [member, score] : scores) members.push_back({member, encode_score(score)});
+  visit_combination(tick, combination, [&](std::string_view member, double score) {
+    members.push_back({std::string(member), encode_score(score)});
+  });
   std::sort(members.begin(), members.end(), [](const NamedValue& a, const NamedValue& b) {
     return std::tie(a.value, a.name) < std::tie(b.value, b.name);
   });

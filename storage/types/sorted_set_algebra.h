@@ -27,5 +27,7 @@ struct Combination {
 
 /// The members with their encoded scores, in order. What would be NaN is 0.
 std::vector<NamedValue> combine(Tick& tick, const Combination& combination);
+/// How many members combine() has. It neither copies nor sorts them.
+uint64_t combination_size(Tick& tick, const Combination& combination);
 
 }  // namespace syntropy

@@ -4,6 +4,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/large/part_expiry.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 
@@ -93,16 +94,36 @@ void SpreadCollection::walk_slot(const Visitor& visit) const {
              });
 }
 
+// The order index of a sorted set has the scores, so no part is read.
+void SpreadCollection::walk_order(const Visitor& visit) const {
+  const auto visit_leaf = [&](const OrderNode& leaf, size_t from, size_t to) {
+    for (; from < to && leaf.key(from).size() >= kScoreBytes; ++from) {
+      const std::string_view key = leaf.key(from);
+      visit(key.substr(kScoreBytes), RowView{RowKind::kString, {}, 0, key.substr(0, kScoreBytes)});
+    }
+    return true;
+  };
+  parts_.order().walk(0, parts_.summary().listed, false, visit_leaf);
+}
+
 void SpreadCollection::for_each(const Visitor& visit) const {
-  if (!tick_.allow_long_read(parts_.summary().listed)) return;
+  if (tick_.allow_long_read(parts_.summary().listed)) visit_all(visit);
+}
+
+void SpreadCollection::list_members(const Visitor& visit) const {
+  if (tick_.allow_long_read(parts_.summary().listed / kMembersPerRead)) visit_all(visit);
+}
+
+void SpreadCollection::visit_all(const Visitor& visit) const {
   uint64_t visited = 0;
   const Visitor counting = [&](std::string_view name, const RowView& row) {
     ++visited;
     visit(name, row);
   };
-  // A snapshot is read without the row cache.
-  if (rows_.is_frozen() && kind_entry(owner_.kind).has_values && fills_its_slot()) {
-    walk_slot(counting);
+  if (has_scores(owner_.kind)) {
+    walk_order(counting);
+  } else if (rows_.is_frozen() && kind_entry(owner_.kind).has_values && fills_its_slot()) {
+    walk_slot(counting);  // a snapshot is read without the row cache
   } else {
     walk_directory(0, UINT64_MAX, counting);
   }

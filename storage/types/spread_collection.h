@@ -21,10 +21,17 @@ class SpreadCollection {
   SpreadCollection(Tick& tick, const PartOwner& owner)
       : tick_(tick), owner_(owner), parts_(tick.store(), owner) {}
 
+  /// Listing so many members of a set or sorted set costs about as much as reading one part.
+  static constexpr uint64_t kMembersPerRead = 8;
+
   uint64_t size() const;
+  /// Of all names together.
+  uint64_t name_bytes() const { return parts_.summary().name_bytes; }
   std::optional<RowView> find(std::string_view name) const;
   bool contains(std::string_view name) const { return living(parts_.find(name)).has_value(); }
   void for_each(const Visitor& visit) const;
+  /// for_each() of a set or sorted set, for a caller that does little with each member.
+  void list_members(const Visitor& visit) const;
   uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;
   /// One at random; size() isn't 0. nullopt: the command can't go on.
   std::optional<NamedValue> any(Random& random) const;
@@ -36,6 +43,8 @@ class SpreadCollection {
   uint64_t walk_directory(uint64_t position, uint64_t count, const Visitor& visit) const;
   bool fills_its_slot() const;
   void walk_slot(const Visitor& visit) const;
+  void walk_order(const Visitor& visit) const;
+  void visit_all(const Visitor& visit) const;
   void fail() const;
 
   Tick& tick_;

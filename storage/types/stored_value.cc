@@ -44,6 +44,11 @@ void reset_use(Tick& tick, uint16_t db, std::string_view key, std::optional<KeyU
   if (use) store.shared().uses->give(hash, tick.now_ms(), *use);
 }
 
+uint64_t part_count(Tick& tick, const StoredValue& value) {
+  if (!has_parts(value.row)) return 0;
+  return Parts(tick.store(), {value.physical_db, value.key, value.row.kind}).summary().listed;
+}
+
 uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples) {
   if (!has_parts(value.row)) return 0;
   const Parts parts(tick.store(), {value.physical_db, value.key, value.row.kind});

@@ -43,6 +43,9 @@ KeyUses::Use use_of(Tick& tick, uint16_t db, std::string_view key, const RowView
 /// Forgets the key's uses, and records `use` instead if there is one.
 void reset_use(Tick& tick, uint16_t db, std::string_view key, std::optional<KeyUses::Use> use);
 
+/// How many parts belong to it. Reads one record.
+uint64_t part_count(Tick& tick, const StoredValue& value);
+
 /// The bytes of its parts with their row keys, estimated from at least `samples` of them, and exact if
 /// it has no more. 0 if it has none.
 uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples);

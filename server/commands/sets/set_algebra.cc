@@ -13,8 +13,6 @@ namespace {
 using Members = std::vector<std::string>;
 using Operation = Members (*)(std::span<const CollectionReader>);
 
-Members all_in_common(std::span<const CollectionReader> sets) { return intersection(sets); }
-
 /// Nothing after replying kWrongType.
 std::optional<std::vector<CollectionReader>> sets_at(Call& call,
                                                      std::span<const std::string_view> keys) {
@@ -49,10 +47,10 @@ void store_members(Call& call, Operation operation) {
   call.reply.integer(static_cast<int64_t>(members.size()));
 }
 
-void sinter_command(Call& call) { reply_members(call, all_in_common); }
+void sinter_command(Call& call) { reply_members(call, intersection); }
 void sunion_command(Call& call) { reply_members(call, set_union); }
 void sdiff_command(Call& call) { reply_members(call, difference); }
-void sinterstore_command(Call& call) { store_members(call, all_in_common); }
+void sinterstore_command(Call& call) { store_members(call, intersection); }
 void sunionstore_command(Call& call) { store_members(call, set_union); }
 void sdiffstore_command(Call& call) { store_members(call, difference); }
 
@@ -73,8 +71,8 @@ void sintercard_command(Call& call) {
   }
   const auto sets = sets_at(call, call.args.subspan(2, keys));
   if (!sets) return;
-  const size_t most = limit == 0 ? SIZE_MAX : static_cast<size_t>(limit);
-  call.reply.integer(static_cast<int64_t>(intersection(*sets, most).size()));
+  const uint64_t most = limit == 0 ? UINT64_MAX : static_cast<uint64_t>(limit);
+  call.reply.integer(static_cast<int64_t>(intersection_size(*sets, most)));
 }
 
 constexpr std::string_view kCost = "O(N) where N is the number of members of all sets.";

@@ -68,8 +68,8 @@ void answer_combination(Call& call, Operation operation, Output output) {
   const std::string_view error =
       parse_combination(call.args.subspan(first + keys), output, &combination, &with_scores);
   if (!error.empty()) return call.reply.error(error);
+  if (output == Output::kCount) return reply_count(call, combination_size(call.tick, combination));
   const std::vector<NamedValue> members = combine(call.tick, combination);
-  if (output == Output::kCount) return reply_count(call, members.size());
   if (output == Output::kStore) return store_scored(call, call.args[1], members, call.spec.name);
   reply_scored(call, members, score_shape(call, with_scores));
 }
