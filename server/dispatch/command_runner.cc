@@ -13,6 +13,7 @@
 #include "server/services/stats/redaction.h"
 #include "server/services/stats/slowlog.h"
 #include "storage/base/clock.h"
+#include "storage/types/stored_value.h"
 
 namespace syntropy {
 namespace {
@@ -34,6 +35,37 @@ bool load_rows(const Client& client, Tick& tick) {
     for_each_key(spec, args, [&](std::string_view key) { (void)tick.get(client.db, key); });
   });
   return tick.misses().empty();
+}
+
+bool may_read_long(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,
+                   Tick& tick) {
+  constexpr uint64_t kFewParts = 512;
+  bool is_large = false;
+  for_each_key(spec, args, [&](std::string_view key) {
+    const std::optional<StoredValue> value = find_value(tick, db, key);
+    // Of the fast commands, only those on strings read a whole value.
+    if (!value || ((spec.flags & kFast) != 0 && is_collection(value->row.kind))) return;
+    is_large = is_large || part_count(tick, *value) > kFewParts;
+  });
+  return is_large;
+}
+
+// For a transaction that only reads: tries its commands on large values, and drops their replies.
+// False: they miss rows, or read too much for an I/O thread, and the tick says so.
+bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
+  Tick& tick = turn.tick;
+  client.in_transaction = true;  // so that no command waits
+  client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
+    if ((spec.flags & kReadOnly) == 0 || tick.is_too_long()) return;
+    if (!may_read_long(spec, args, client.db, tick)) return;
+    std::string dropped;
+    ReplyWriter writer(&dropped, client.protocol);
+    Call call{args, spec, client, tick, writer, server, turn.now_ms};
+    spec.handler(call);
+    tick.set_touching(false);
+  });
+  client.in_transaction = false;
+  return tick.misses().empty() && !tick.is_too_long();
 }
 
 bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
@@ -105,6 +137,9 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
   if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
   const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
   if (!is_aborted && !load_rows(client, turn.tick)) return;
+  const bool may_leave =
+      !is_aborted && tier == ReadTier::kMemory && lock_of(exec) == RunLock::kShared;
+  if (may_leave && !try_large_reads(server_, client, turn)) return;
   const Transaction::Contents transaction = client.transaction.take();
   if (is_aborted) return reply.error("EXECABORT Transaction discarded because of previous errors.");
   // What was loaded may have been evicted again; from here on only scripts are tried twice.

@@ -140,6 +140,37 @@ TEST_F(TransactionTest, AbortedExecReadsNothing) {
   EXPECT_EQ(node_.stat(kFetches), 0u);
 }
 
+// --- Large values --------------------------------------------------------------------------------
+
+TEST_F(TransactionTest, OnlyALongReadLeavesTheIoThread) {
+  std::vector<std::string> push = {"RPUSH", "l"};
+  push.resize(9002, std::string(300, 'v'));  // too long for the order index
+  send(request(push));
+  const auto wait_of = [&](const std::string& commands) {
+    send("MULTI\r\n" + commands);
+    node_.begin_tick();
+    node_.run(session_, "EXEC\r\n");
+    EXPECT_TRUE(node_.end_tick().ok());
+    const Session::Wait wait = session_.wait();
+    if (wait == Session::Wait::kNone) TestNode::take_output(session_);
+    return wait;
+  };
+  EXPECT_EQ(wait_of("LLEN l\r\nLRANGE l 0 9\r\n"), Session::Wait::kNone);
+  EXPECT_EQ(wait_of("SET k 1\r\nLPOS l x\r\n"), Session::Wait::kNone);
+  ASSERT_EQ(wait_of("LPOS l x\r\nGET k\r\n"), Session::Wait::kWorker);
+  EXPECT_EQ(other("SET k 2\r\n"), ok_);
+  node_.serve_worker(session_);
+  EXPECT_EQ(send(""), array({std::string(kNull), bulk("2")}));
+  EXPECT_EQ(node_.command_totals("lrange").calls, 1u);
+  EXPECT_EQ(node_.command_totals("lpos").calls, 2u);
+
+  send("WATCH k\r\n");
+  ASSERT_EQ(wait_of("LPOS l x\r\n"), Session::Wait::kWorker);
+  other("SET k 3\r\n");
+  node_.serve_worker(session_);
+  EXPECT_EQ(send(""), kNullArray);
+}
+
 // --- CLIENT REPLY --------------------------------------------------------------------------------
 
 std::string confirmation(std::string_view kind, std::string_view verb, std::string_view name,
