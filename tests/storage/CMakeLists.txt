@@ -52,3 +52,4 @@ syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/va
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
                                    keyspace/dead_space_test.cc
               LINK memory_engine syntropy_upkeep)
+syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc types/costs_test.cc LINK memory_engine syntropy_types)

@@ -1,0 +1,469 @@
+// A command costs what it concerns. These tests count what the engine is asked, with no row cache.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/merge/row_purger.h"
+#include "storage/row/score.h"
+#include "storage/types/list.h"
+#include "storage/types/set.h"
+#include "storage/types/sorted_set.h"
+#include "storage/types/sorted_set_algebra.h"
+#include "storage/types/string_reader.h"
+#include "storage/types/types.h"
+#include "storage/upkeep/part_sweeper.h"
+#include "tests/storage/keyspace/derived_records.h"
+#include "tests/support/manual_clock.h"
+#include "tests/support/memory_engine.h"
+
+namespace syntropy::testing {
+namespace {
+
+struct Work {
+  uint64_t reads = 0;  // lookups, seeks and steps
+  uint64_t bytes_written = 0;
+};
+
+class CountingIterator final : public EngineIterator {
+ public:
+  CountingIterator(std::unique_ptr<EngineIterator> inner, Work& work)
+      : inner_(std::move(inner)), work_(work) {}
+
+  void seek(std::string_view key) override {
+    ++work_.reads;
+    inner_->seek(key);
+  }
+  void next() override {
+    ++work_.reads;
+    inner_->next();
+  }
+  bool valid() const override { return inner_->valid(); }
+  std::string_view key() const override { return inner_->key(); }
+  std::string_view value() const override { return inner_->value(); }
+  Status status() const override { return inner_->status(); }
+
+ private:
+  const std::unique_ptr<EngineIterator> inner_;
+  Work& work_;
+};
+
+class CountingEngine final : public Engine {
+ public:
+  Work work;
+
+  Status get(std::string_view key, ReadTier tier, std::string* value) override {
+    ++work.reads;
+    return memory_.get(key, tier, value);
+  }
+  std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
+                                          const EngineSnapshot* snapshot) override {
+    return std::make_unique<CountingIterator>(
+        memory_.iterate(std::move(lower), std::move(upper), snapshot), work);
+  }
+  Status write(EngineBatch& batch) override {
+    work.bytes_written += batch.bytes();
+    return memory_.write(batch);
+  }
+
+  std::unique_ptr<EngineBatch> new_batch() override { return memory_.new_batch(); }
+  Status sync() override { return memory_.sync(); }
+  Status health() const override { return memory_.health(); }
+  Status recover() override { return memory_.recover(); }
+  std::unique_ptr<EngineSnapshot> snapshot() override { return memory_.snapshot(); }
+  Status checkpoint(const std::string& dir) override { return memory_.checkpoint(dir); }
+  Status flush() override { return memory_.flush(); }
+  Status compact(std::string_view lower, std::string_view upper,
+                 std::atomic<bool>* cancelled) override {
+    return memory_.compact(lower, upper, cancelled);
+  }
+  EngineStats stats() const override { return memory_.stats(); }
+  std::vector<uint64_t> sizes(const std::vector<std::string>& bounds) const override {
+    return memory_.sizes(bounds);
+  }
+
+ private:
+  MemoryEngine memory_;
+};
+
+std::vector<std::string> numbered(int from, int to) {
+  std::vector<std::string> names;
+  for (int i = from; i < to; ++i) names.push_back(std::to_string(i));
+  return names;
+}
+
+// A member's score is its number.
+void put_numbers(Tick& tick, std::string_view key, RowKind kind, int from, int to) {
+  const std::vector<std::string> names = numbered(from, to);
+  if (kind == RowKind::kSet) return put_members(tick, 0, key, names);
+  if (kind == RowKind::kList)
+    return put_list(tick, 0, key, std::vector<std::string_view>(names.begin(), names.end()), 0);
+  std::vector<NamedValue> members;
+  for (const std::string& name : names) members.push_back({name, encode_score(std::stod(name))});
+  put_sorted_set(tick, 0, key, members);
+}
+
+class CostsTest : public ::testing::Test {
+ protected:
+  CostsTest() {
+    KeyspaceOptions options;
+    options.databases = 3;
+    options.new_writer_id = 1;
+    keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
+    keyspace_->set_row_cache_bytes(0);
+  }
+
+  /// One tick that may write.
+  template <class Body>
+  Work run(const Body& body) {
+    engine_.work = {};
+    Tick tick(*keyspace_);
+    tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    body(tick);
+    EXPECT_TRUE(tick.error().ok()) << tick.error().message();
+    EXPECT_TRUE(tick.commit().ok());
+    return engine_.work;
+  }
+  Work fill(std::string_view key, RowKind kind, int from, int to) {
+    return run([&](Tick& tick) { put_numbers(tick, key, kind, from, to); });
+  }
+  Work sweep() {
+    engine_.work = {};
+    for (int step = 0; step < 1000 && sweeper_->has_work(); ++step)
+      EXPECT_TRUE(sweeper_->step().ok());
+    EXPECT_FALSE(sweeper_->has_work());
+    return engine_.work;
+  }
+  size_t stored_parts(std::string_view key) {
+    return scan(engine_, parts_begin(slot_of(key)), parts_end(slot_of(key))).size();
+  }
+  void SetUp() override { sweeper_.emplace(*keyspace_); }
+  void TearDown() override { check_derived(*keyspace_, clock_.wall_ms()); }
+
+  CountingEngine engine_;
+  ManualClock clock_;
+  PurgePolicy purge_{PurgePolicy::Mode::kImmediate};
+  std::unique_ptr<Keyspace> keyspace_;
+  std::optional<PartSweeper> sweeper_;
+};
+
+// --- Scans and counts ----------------------------------------------------------------------------
+
+// All keys of a scan in pages of ten. Counts the calls.
+std::set<std::string> scan_keys(Tick& tick, uint16_t db, int* calls) {
+  std::set<std::string> keys;
+  const auto add = [&](std::string_view key, const RowView&) { return keys.emplace(key).second; };
+  for (std::optional<ScanPosition> at = ScanPosition{}; at; ++*calls)
+    at = *tick.scan(db, *at, 10, add);
+  return keys;
+}
+
+TEST_F(CostsTest, AScanPassesManyDeadRowsInOneCallButNotAll) {
+  run([](Tick& tick) {
+    for (const std::string& key : numbered(0, Tick::kMaxDeadRows + 1000))
+      tick.put(0, key, RowKind::kString, "v", 0);
+  });
+  run([](Tick& tick) { tick.flush_db(0); });
+  run([](Tick& tick) {
+    for (const std::string& key : numbered(0, 3)) tick.put(0, key, RowKind::kString, "v", 0);
+    int calls = 0;
+    EXPECT_EQ(scan_keys(tick, 0, &calls).size(), 3U);
+    EXPECT_EQ(calls, 2);
+  });
+}
+
+TEST_F(CostsTest, AScanOfOneSlotReadsNoOther) {
+  run([](Tick& tick) {
+    for (const std::string& key : numbered(0, 500)) tick.put(0, key, RowKind::kString, "v", 0);
+  });
+  const Work work = run([](Tick& tick) {
+    const auto fail = [](std::string_view key, const RowView&) {
+      ADD_FAILURE() << key;
+      return true;
+    };
+    tick.put(0, "written", RowKind::kString, "v", 0);
+    EXPECT_FALSE(tick.scan(0, {}, UINT64_MAX, fail, /*end_slot=*/1)->has_value());
+  });
+  EXPECT_LT(work.reads, 5U);
+}
+
+TEST_F(CostsTest, ScansAndCountsFollowEachCommandOfALongTick) {
+  SeededRandom random(1);
+  std::vector<std::set<std::string>> model(3);
+  const auto change = [&](Tick& tick) {
+    const auto db = static_cast<uint16_t>(random.below(3));
+    const std::string key = (random.one_in(2) ? "{t}" : "") + std::to_string(random.below(20));
+    if (random.one_in(50)) {
+      tick.flush_db(db);
+      model[db].clear();
+    } else if (random.one_in(3)) {
+      tick.erase(db, key);
+      model[db].erase(key);
+    } else {
+      const bool is_spread = random.one_in(10);
+      const std::vector<std::string_view> values(is_spread ? 40 : 1, "v");
+      put_list(tick, db, key, values, 0);
+      model[db].insert(key);
+    }
+  };
+  for (int round = 0; round < 5; ++round) {
+    run([&](Tick& tick) {
+      for (int command = 0; command < 100; ++command) {
+        tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+        const auto before = model;
+        change(tick);
+        if (random.one_in(2)) (void)tick.key_count(0);
+        if (random.one_in(8)) {
+          tick.rollback_command();
+          model = before;
+        }
+        const auto db = static_cast<uint16_t>(random.below(3));
+        int calls = 0;
+        ASSERT_EQ(scan_keys(tick, db, &calls), model[db]);
+        ASSERT_EQ(tick.key_count(db), model[db].size());
+      }
+    });
+  }
+}
+
+// To count a spread value, the tick reads its summary.
+TEST_F(CostsTest, CountingAgainLooksOnlyAtWhatHasChanged) {
+  const std::vector<std::string> keys = numbered(0, 60);
+  for (const std::string& key : keys) fill(key, RowKind::kList, 0, 40);
+  const Work work = run([&](Tick& tick) {
+    uint64_t expiring = 0;
+    for (const std::string& key : keys) {
+      tick.set_expiry(0, key, clock_.wall_ms() + 1000);
+      EXPECT_EQ(tick.expiring_count(0), ++expiring);
+    }
+  });
+  EXPECT_LT(work.reads, 10 * keys.size());
+}
+
+TEST_F(CostsTest, CountingAgainSeesThatTheLastPartHasGone) {
+  fill("k", RowKind::kSet, 0, 200);
+  run([&](Tick& tick) {
+    tick.set_expiry(0, "k", clock_.wall_ms() + 1000);
+    EXPECT_EQ(tick.key_count(0), 1U);
+    for (const std::string& name : numbered(0, 200)) {
+      const std::string part = PartOwner{0, "k", RowKind::kSet}.part_key(name);
+      ASSERT_TRUE(
+          *RowPurger(tick).purge_row(part, tick.latest_stamp(), RowPurger::LiveRow::kRemove));
+    }
+    EXPECT_EQ(tick.key_count(0), 0U);
+  });
+}
+
+// --- Small values beside a large one -------------------------------------------------------------
+
+TEST_F(CostsTest, SweepingASmallValueDoesNotReadItsSlot) {
+  const auto reads_of_sweeps = [&] {
+    uint64_t reads = 0;
+    for (const RowKind kind : {RowKind::kSet, RowKind::kSortedSet, RowKind::kList}) {
+      fill("{t}small", kind, 0, 200);
+      run([](Tick& tick) { tick.erase(0, "{t}small"); });
+      reads += sweep().reads;
+    }
+    return reads;
+  };
+  const uint64_t alone = reads_of_sweeps();
+  fill("{t}large", RowKind::kSet, 0, 2000);
+  EXPECT_LT(reads_of_sweeps(), alone + 100);
+  EXPECT_EQ(stored_parts("t"), 2000U);
+}
+
+TEST_F(CostsTest, TheSweepFindsPartsWhoseNamesWereOverwritten) {
+  fill("{t}k", RowKind::kSet, 0, 200);
+  fill("{t}k", RowKind::kSet, 1000, 1300);
+  sweep();
+  EXPECT_EQ(stored_parts("t"), 300U);
+}
+
+TEST_F(CostsTest, TheSweepTakesManyValuesOfOneSlot) {
+  for (const std::string& key : numbered(0, 140)) fill("{t}" + key, RowKind::kList, 0, 33);
+  run([](Tick& tick) {
+    for (const std::string& key : numbered(1, 140)) tick.erase(0, "{t}" + key);
+  });
+  sweep();
+  EXPECT_EQ(stored_parts("t"), 33U);
+}
+
+TEST_F(CostsTest, RemovingAMigratedValueDoesNotReadItsSlot) {
+  const auto reads_of_removal = [&] {
+    fill("{t}small", RowKind::kSet, 0, 200);
+    const std::string head = PartOwner{0, "{t}small", RowKind::kSet}.head_key();
+    return run([&](Tick& tick) {
+             EXPECT_TRUE(*RowPurger(tick).remove_value(head, tick.latest_stamp()));
+           })
+        .reads;
+  };
+  const uint64_t alone = reads_of_removal();
+  fill("{t}large", RowKind::kSet, 0, 2000);
+  EXPECT_LT(reads_of_removal(), alone + 100);
+  EXPECT_EQ(stored_parts("t"), 2000U);
+}
+
+// --- Algebra -------------------------------------------------------------------------------------
+
+std::vector<CollectionReader> two_sets(Tick& tick, std::string_view first,
+                                       std::string_view second) {
+  return {{tick, 0, first, RowKind::kSet}, {tick, 0, second, RowKind::kSet}};
+}
+
+Combination intersection_of(Tick& tick, std::string_view first, std::string_view second) {
+  return {.operation = Combination::Operation::kIntersection,
+          .inputs = {{find_value(tick, 0, first)}, {find_value(tick, 0, second), 2}}};
+}
+
+std::set<std::string> as_set(const std::vector<std::string>& names) {
+  return {names.begin(), names.end()};
+}
+
+TEST_F(CostsTest, SetsOfLikeSizeAreComparedByTheirDirectories) {
+  fill("a", RowKind::kSet, 0, 2000);
+  fill("b", RowKind::kSet, 1500, 4000);
+  const Work work = run([](Tick& tick) {
+    EXPECT_EQ(as_set(intersection(two_sets(tick, "b", "a"))), as_set(numbered(1500, 2000)));
+    EXPECT_EQ(as_set(difference(two_sets(tick, "a", "b"))), as_set(numbered(0, 1500)));
+    EXPECT_EQ(intersection_size(two_sets(tick, "a", "b"), UINT64_MAX), 500U);
+  });
+  EXPECT_LT(work.reads, 3U * 500);
+}
+
+TEST_F(CostsTest, ALargeSetIsNotListedForFewLookups) {
+  fill("large", RowKind::kSet, 0, 4000);
+  fill("scored", RowKind::kSortedSet, 0, 4001);
+  fill("small", RowKind::kSet, 3995, 4005);
+  const auto reads = [&](const auto& body) { return run(body).reads; };
+  EXPECT_LT(reads([](Tick& tick) {
+              EXPECT_EQ(intersection(two_sets(tick, "large", "small")).size(), 5U);
+              EXPECT_EQ(difference(two_sets(tick, "small", "large")).size(), 5U);
+            }),
+            40U);
+  EXPECT_LT(reads([](Tick& tick) {
+              EXPECT_EQ(intersection_size(two_sets(tick, "large", "large"), 10), 10U);
+            }),
+            60U);
+  EXPECT_LT(reads([](Tick& tick) {
+              Combination combination = intersection_of(tick, "large", "scored");
+              combination.most = 10;
+              EXPECT_EQ(combination_size(tick, combination), 10U);
+            }),
+            60U);
+}
+
+TEST_F(CostsTest, ALimitThatIsNotReachedCostsNoLookupForEachMember) {
+  fill("a", RowKind::kSet, 0, 2000);
+  fill("b", RowKind::kSet, 1997, 4000);
+  const Work work =
+      run([](Tick& tick) { EXPECT_EQ(intersection_size(two_sets(tick, "a", "b"), 10), 3U); });
+  EXPECT_LT(work.reads, 700U);
+}
+
+TEST_F(CostsTest, ScoresComeFromTheOrderIndex) {
+  fill("a", RowKind::kSortedSet, 0, 2000);
+  fill("b", RowKind::kSortedSet, 1500, 4000);
+  const Work work = run([](Tick& tick) {
+    const std::vector<NamedValue> members = combine(tick, intersection_of(tick, "a", "b"));
+    EXPECT_EQ(members.size(), 500U);
+    for (const auto& [name, score] : members) ASSERT_EQ(decode_score(score), 3 * std::stod(name));
+  });
+  EXPECT_LT(work.reads, 300U);
+}
+
+// --- Sparse strings ------------------------------------------------------------------------------
+
+constexpr uint64_t kFarOffset = (uint64_t{1} << 29) - 1;
+
+TEST_F(CostsTest, ASparseStringIsCopiedAndRestampedByItsPieces) {
+  run([](Tick& tick) {
+    write_range(tick, 0, "b", kFarOffset, "z");
+    write_range(tick, 0, "b", kPieceBytes - 1, "xy");
+  });
+  const Work work = run([&](Tick& tick) {
+    put_sparse(tick, 0, "c", StringReader(tick, 0, "b").read_sparse(), clock_.wall_ms() + 1000);
+    const std::string head = PartOwner{0, "c", RowKind::kLongString}.head_key();
+    EXPECT_TRUE(*RowPurger(tick).restamp_row(head, tick.latest_stamp()));
+  });
+  EXPECT_LT(work.reads, 50U);
+  EXPECT_LT(work.bytes_written, 4 * kPieceBytes);
+  run([&](Tick& tick) {
+    StringReader copy(tick, 0, "c");
+    EXPECT_EQ(copy.size(), kFarOffset + 1);
+    EXPECT_EQ(copy.expires_at_ms(), clock_.wall_ms() + 1000);
+    EXPECT_EQ(copy.read(kPieceBytes - 2, 4), std::string_view("\0xy\0", 4));
+    EXPECT_EQ(copy.read(kFarOffset - 1, 9), std::string_view("\0z", 2));
+  });
+}
+
+TEST_F(CostsTest, AStringThatLacksAPieceIsNotCopiedWithAHole) {
+  run([](Tick& tick) {
+    write_range(tick, 0, "b", kFarOffset, "z");
+    write_range(tick, 0, "b", 0, "a");
+  });
+  run([](Tick& tick) {
+    const std::string piece = PartOwner{0, "b", RowKind::kLongString}.part_key(piece_name(0));
+    EXPECT_TRUE(
+        *RowPurger(tick).purge_row(piece, tick.latest_stamp(), RowPurger::LiveRow::kRemove));
+  });
+  Tick tick(*keyspace_);
+  tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+  StringReader(tick, 0, "b").read_sparse();
+  EXPECT_TRUE(tick.error().is(StatusCode::kUnavailable));
+}
+
+TEST_F(CostsTest, HolesOfAStringAreNotLookedUp) {
+  run([](Tick& tick) {
+    for (const uint64_t offset : {kFarOffset, uint64_t{4}, uint64_t{5}, kFarOffset - 1})
+      write_range(tick, 0, "b", offset, "x");
+  });
+  std::vector<uint64_t> found;
+  const Work work = run([&](Tick& tick) {
+    StringReader(tick, 0, "b")
+        .read_stored_chunks(5, kFarOffset - 5, [&](uint64_t offset, std::string_view bytes) {
+          for (const char byte : bytes) {
+            if (byte != 0) found.push_back(offset);
+            ++offset;
+          }
+          return true;
+        });
+  });
+  EXPECT_EQ(found, (std::vector<uint64_t>{5, kFarOffset - 1}));
+  EXPECT_LT(work.reads, 20U);
+}
+
+TEST_F(CostsTest, AnExpiryAndAByteCostTheSameInAnyLongString) {
+  const auto change = [&](std::string_view key, size_t bytes) {
+    run([&](Tick& tick) { tick.put(0, key, RowKind::kString, std::string(bytes, 'x'), 0); });
+    const Work expiry = run([&](Tick& tick) { tick.set_expiry(0, key, clock_.wall_ms() + 1000); });
+    const Work byte = run([&](Tick& tick) { write_range(tick, 0, key, 100'000, "y"); });
+    EXPECT_LT(expiry.bytes_written, 500U);
+    EXPECT_LT(byte.bytes_written, kPieceBytes + 500);
+    return expiry.reads + byte.reads;
+  };
+  EXPECT_EQ(change("a", 300'000), change("b", 3'000'000));
+}
+
+// --- Snapshots -----------------------------------------------------------------------------------
+
+TEST_F(CostsTest, ALongReadSeesNoLaterFlushOrSwap) {
+  run([](Tick& tick) { tick.put(0, "k", RowKind::kString, "v", 0); });
+  Tick reader(*keyspace_);
+  reader.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+  reader.begin_shared();
+  ASSERT_TRUE(reader.allow_long_read(UINT32_MAX));
+  run([](Tick& tick) { tick.flush_db(0); });
+  EXPECT_TRUE(reader.get(0, "k"));
+  run([](Tick& tick) { tick.swap_dbs(0, 1); });
+  EXPECT_TRUE(reader.get(0, "k"));
+  reader.end_shared();
+  EXPECT_FALSE(reader.get(0, "k") || reader.get(1, "k"));
+}
+
+}  // namespace
+}  // namespace syntropy::testing
