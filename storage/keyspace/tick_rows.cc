@@ -157,7 +157,11 @@ void TickRows::fail_at(std::string_view key, const Status& error) {
 
 void TickRows::set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
                    HlcStamp removed_up_to) {
-  RowRef row = RowBlock::make(at.hash, at.row_key, value);
+  set_block(at, fresh, RowBlock::make(at.hash, at.row_key, value), removed_up_to);
+}
+
+void TickRows::set_block(RowPlace& at, const Overlay::Entry& fresh, RowRef row,
+                         HlcStamp removed_up_to) {
   row->note_checked();
   at.row = removed_up_to == 0 ? row : RowRef();
   at.written = true;

@@ -67,6 +67,8 @@ class TickRows {
   /// what is replaced, and counts only if the tick hasn't written there before.
   void set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
            HlcStamp removed_up_to = 0);
+  /// The same without a copy. `row` has the hash and the key of the place.
+  void set_block(RowPlace& at, const Overlay::Entry& fresh, RowRef row, HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
 

@@ -192,18 +192,26 @@ void TickStore::write_row(RowPlace& at, const RowView& row) {
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
+  write_block(at, RowBlock::make(at.hash, at.row_key, row));
+}
+
+void TickStore::write_block(RowPlace& at, RowRef block) {
   constexpr RowKind kNone = RowKind::kTombstone;
   const RowKind had = at.row ? kind_of_parts(at.row->value()).value_or(kNone) : kNone;
-  const RowKind has = kind_of_parts(row).value_or(kNone);
-  write_head(at, row);
+  const RowKind has = kind_of_parts(block->value()).value_or(kNone);
+  set_row(at, std::move(block));
   if (had != kNone) follow_head(*this, at.row_key, had);
   if (has != kNone && has != had) follow_head(*this, at.row_key, has);
 }
 
 void TickStore::write_head(RowPlace& at, std::string_view row) {
-  admit_format(shared_, rows_, at, row);
-  note_filled(at.row_key, row);
-  rows_.set(at, entry_over(at), row);
+  set_row(at, RowBlock::make(at.hash, at.row_key, row));
+}
+
+void TickStore::set_row(RowPlace& at, RowRef block) {
+  admit_format(shared_, rows_, at, block->value());
+  note_filled(at.row_key, block->value());
+  rows_.set_block(at, entry_over(at), std::move(block));
 }
 
 void TickStore::note_filled(std::string_view row_key, std::string_view row) {

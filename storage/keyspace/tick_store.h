@@ -74,7 +74,9 @@ class TickStore {
   // The place is known, and the row well-formed. Parts are written through Parts.
   void write_row(RowPlace& at, const RowView& row);
   void write_encoded(RowPlace& at, std::string_view row);
-  /// The same, where no part lives or dies by the change.
+  /// write_encoded() without a copy. `block` has the hash and the key of the place.
+  void write_block(RowPlace& at, RowRef block);
+  /// write_encoded(), where no part lives or dies by the change.
   void write_head(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
@@ -87,6 +89,7 @@ class TickStore {
   PartSummary decode_summary(const RowRef& record);
   void note_filled(std::string_view row_key, std::string_view row);
 
+  void set_row(RowPlace& at, RowRef block);
   Overlay::Entry entry_over(const RowPlace& replaced);
 
   SharedState& shared_;
