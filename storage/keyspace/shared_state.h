@@ -104,15 +104,31 @@ struct UnsettledPurge {
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
 struct PartLimits {
   /// A collection with more elements, dead ones too, or with a longer row.
-  size_t elements = 128;
-  size_t collection_bytes = size_t{16} << 10;
-  /// A sorted set or list sooner: one row is sorted for each read, and a queue's is written often.
+  size_t elements = 512;
+  size_t collection_bytes = size_t{40} << 10;
+  /// A sorted set sooner: a read of a range sorts its row.
+  size_t scored_elements = 128;
+  /// In a replicated store sooner, because each change sends the whole row to the replicas...
+  size_t replicated_elements = 128;
+  size_t replicated_bytes = size_t{16} << 10;
+  /// ...and a sorted set or list there sooner still: a queue's row is changed often.
   size_t ordered_elements = 32;
   size_t ordered_bytes = size_t{2} << 10;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
   size_t string_bytes = size_t{256} << 10;
+
+  /// Whether a collection of that kind may be one row of so many elements and bytes.
+  bool fits_row(RowKind kind, size_t count, size_t bytes, bool has_copies) const {
+    if (kind_entry(kind).is_always_spread || count > elements || bytes > collection_bytes ||
+        (has_scores(kind) && count > scored_elements)) {
+      return false;
+    }
+    if (!has_copies) return true;
+    return is_ordered(kind) ? count <= ordered_elements && bytes <= ordered_bytes
+                            : count <= replicated_elements && bytes <= replicated_bytes;
+  }
 };
 
 struct CommittedParts {

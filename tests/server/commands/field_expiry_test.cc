@@ -18,7 +18,8 @@ class FieldExpiry : public CommandFixture,
                     public ::testing::WithParamInterface<bool> {
  protected:
   FieldExpiry() {
-    run_args({"HSET", "h", "a", std::string(GetParam() ? 20'000 : 1, 'x'), "b", "1", "c", "1"});
+    const size_t bytes = GetParam() ? PartLimits().collection_bytes : 1;
+    run_args({"HSET", "h", "a", std::string(bytes, 'x'), "b", "1", "c", "1"});
     server().keyspace.listeners().add(this);
     ++server().keyspace.interest().in_events;
   }

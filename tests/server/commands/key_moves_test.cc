@@ -59,7 +59,7 @@ class KeyMoves : public CommandFixture, public ::testing::WithParamInterface<std
 
 INSTANTIATE_TEST_SUITE_P(Commands, KeyMoves,
                          ::testing::Combine(::testing::Range(0, int{std::size(kMovedTypes)}),
-                                            ::testing::Values(3, 150)),
+                                            ::testing::Values(3, 550)),
                          [](const auto& test) {
                            return kMovedTypes[std::get<0>(test.param)].name +
                                   std::to_string(std::get<1>(test.param));

@@ -15,10 +15,9 @@ class OrderedValues : public CommandFixture, public ::testing::WithParamInterfac
     run("ZADD z 1 a 2 b 2 c 4 d");
     if (!GetParam()) return;
     // A value stays spread when it shrinks.
-    for (int i = 0; i < 50; ++i) {
-      run("RPUSH l filler");
-      run("ZADD z 9 " + std::to_string(i));
-    }
+    const std::string filler(PartLimits().collection_bytes, 'f');
+    run_args({"RPUSH", "l", filler});
+    run_args({"ZADD", "z", "9", filler});
     run("LTRIM l 0 4");
     run("ZREMRANGEBYSCORE z 9 9");
   }

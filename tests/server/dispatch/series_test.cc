@@ -103,7 +103,7 @@ class SeriesTest : public ::testing::Test {
 };
 
 TEST_F(SeriesTest, ColdElementsAreFetchedAtOnce) {
-  const std::string value(1000, 'v');
+  const std::string value(PartLimits().collection_bytes / 20, 'v');  // so that the list is spread
   node_.exchange(a_, repeated(request({"RPUSH", "q", value}), 30));
   node_.keyspace->set_row_cache_bytes(0);
   node_.keyspace->set_row_cache_bytes(TestNode::kRowCacheBytes);
