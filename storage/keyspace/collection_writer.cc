@@ -49,12 +49,20 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   if (terms_.version.stamp <= terms_.cleared.stamp) {
     terms_.version.stamp = store_.stamp_above(terms_.cleared.stamp);
   }
-  const EditedCollection edited = edit_collection(owner_.kind, present, changes, terms_);
+  RowRef block;
+  const auto room = [this, &block](size_t bytes, uint32_t elements) -> char* {
+    if (!fits_row(bytes, elements)) return nullptr;
+    block = RowBlock::make_draft(at_.hash, at_.row_key, bytes);
+    return block->draft();
+  };
+  const EditedCollection edited = edit_collection(owner_.kind, present, changes, terms_, room);
   if (edited.changed == 0) return 0;
-  if (edited.living != 0 || terms_.has_copies) {
-    store_row(edited.row, edited.count);
-  } else if (at_.row) {
-    store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
+  if (edited.living == 0 && !terms_.has_copies) {
+    if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
+  } else if (block) {
+    store_.write_block(at_, std::move(block));
+  } else {
+    spread(*decode_row(edited.row));
   }
   return edited.changed;
 }
@@ -118,18 +126,16 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
     made.row =
         expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
   }
-  store_row(made.row, made.count);
+  if (fits_row(made.row.size(), made.count)) {
+    store_.write_encoded(at_, made.row);
+  } else {
+    spread(*decode_row(made.row));
+  }
   return true;
 }
 
-void CollectionWriter::store_row(std::string_view row, uint32_t elements) {
-  const PartLimits& limits = store_.shared().part_limits;
-  const bool needs_index = is_ordered(owner_.kind) && (elements > limits.ordered_elements ||
-                                                       row.size() > limits.ordered_bytes);
-  if (kind_entry(owner_.kind).is_always_spread || needs_index || elements > limits.elements ||
-      row.size() > limits.collection_bytes)
-    return spread(*decode_row(row));
-  store_.write_encoded(at_, row);
+bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
+  return store_.shared().part_limits.fits_row(owner_.kind, elements, bytes, terms_.has_copies);
 }
 
 void CollectionWriter::spread(RowView row) {

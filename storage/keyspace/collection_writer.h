@@ -27,7 +27,7 @@ class CollectionWriter {
  private:
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
-  void store_row(std::string_view row, uint32_t elements);
+  bool fits_row(size_t bytes, uint32_t elements) const;
   void spread(RowView row);
 
   TickStore& store_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
 #include "storage/row/merge.h"
 #include "storage/row/score.h"
@@ -142,14 +143,36 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
 
 }  // namespace
 
-bool ElementReader::next_long(ElementView* element) {
-  ByteReader reader(rest_);
+ElementReader::Lengths ElementReader::long_lengths(std::string_view element) {
+  ByteReader reader(element);
   uint32_t name_bytes = 0, value_bytes = 0;
-  const bool is_whole = reader.read_varint32(&name_bytes) && reader.read_varint32(&value_bytes) &&
-                        reader.read_bytes(name_bytes, &element->name) &&
-                        reader.read_bytes(value_bytes, &element->value);
-  if (is_whole) rest_ = reader.rest();
-  return is_whole;
+  if (!reader.read_varint32(&name_bytes) || !reader.read_varint32(&value_bytes)) return {};
+  Lengths lengths;
+  lengths.name_at = element.size() - reader.rest().size();
+  lengths.name_bytes = name_bytes;
+  lengths.bytes = lengths.name_at + name_bytes + value_bytes;
+  if (lengths.name_at <= sizeof(uint32_t)) {
+    lengths.mask = UINT32_MAX >> (32 - 8 * lengths.name_at);
+    lengths.encoded = load_le<uint32_t>(element.data()) & lengths.mask;
+  }
+  return lengths;
+}
+
+[[gnu::flatten]] void ElementReader::skip_below(std::string_view name) {
+  ElementReader at = *this;  // a copy, which the compiler keeps in registers
+  while (at.read_lengths() &&
+         compare_short({at.rest_.data() + at.lengths_.name_at, at.lengths_.name_bytes}, name) < 0) {
+    at.rest_.remove_prefix(at.lengths_.bytes);
+  }
+  *this = at;
+}
+
+std::optional<std::string_view> ElementReader::find(std::string_view name) {
+  skip_below(name);
+  const std::string_view place = rest_;
+  if (ElementView element; next(&element) && equal_short(element.name, name)) return element.value;
+  rest_ = place;
+  return std::nullopt;
 }
 
 void CollectionHead::see(Version version) {
@@ -292,23 +315,29 @@ uint64_t key_expiry(const RowView& row) {
   return view.ok() ? view->head.expires_at_ms : row.expires_at_ms;
 }
 
-void CollectionBuilder::add(std::string_view name, std::string_view value, const RowView& row) {
-  ByteWriter writer = append_room(&elements_, varint_size(name.size()) + varint_size(value.size()) +
-                                                  name.size() + value.size());
-  writer.write_varint(name.size());
-  writer.write_varint(value.size());
-  writer.write_bytes(name);
-  writer.write_bytes(value);
-  ++count_;
-  may_expire_ = may_expire_ || row.expires_at_ms != 0;
-  if (row.kind == RowKind::kTombstone) return;
-  ++living_;
-  expiring_ += row.expires_at_ms != 0;
-  last_expiry_ms_ = std::max(last_expiry_ms_, row.expires_at_ms);
+void ElementTally::add(const RowView& element) {
+  ++count;
+  may_expire = may_expire || element.expires_at_ms != 0;
+  if (element.kind == RowKind::kTombstone) return;
+  ++living;
+  expiring += element.expires_at_ms != 0;
+  last_expiry_ms = std::max(last_expiry_ms, element.expires_at_ms);
 }
 
-void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead head,
-                               std::string* out) const {
+void write_element(ByteWriter* writer, std::string_view name, std::string_view value) {
+  writer->write_varint(name.size());
+  writer->write_varint(value.size());
+  writer->write_bytes(name);
+  writer->write_bytes(value);
+}
+
+size_t max_head_bytes(const CollectionHead& head) {
+  constexpr size_t kFixedBytes = 96;  // with all that a flag can add, but the versions of `seen`
+  return kFixedBytes + head.seen.size() * sizeof(Version);
+}
+
+void write_collection_head(ByteWriter* writer, RowKind kind, Version version, CollectionHead head,
+                           const ElementTally& tally) {
   if (head.expiry_version <= head.cleared) {
     head.expiry_version = {};
     head.expires_at_ms = 0;
@@ -327,52 +356,41 @@ void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead hea
   if (head.spread != 0) flags |= kSpread;
   if (!head.seen.empty()) flags |= kSeen;
   if (seen_itself) flags |= kSeenItself;
-  if (may_expire_) flags |= kMayExpire;
+  if (tally.may_expire) flags |= kMayExpire;
 
-  uint64_t dies_at_ms = living_ == 0 && head.spread == 0 ? 0 : head.expires_at_ms;
-  if (living_ != 0 && expiring_ == living_) {
-    dies_at_ms = dies_at_ms == 0 ? last_expiry_ms_ : std::min(dies_at_ms, last_expiry_ms_);
+  uint64_t dies_at_ms = tally.living == 0 && head.spread == 0 ? 0 : head.expires_at_ms;
+  if (tally.living != 0 && tally.expiring == tally.living) {
+    dies_at_ms =
+        dies_at_ms == 0 ? tally.last_expiry_ms : std::min(dies_at_ms, tally.last_expiry_ms);
   }
-  char fixed[96];  // with all that a flag can add, but `seen`
-  ByteWriter writer(fixed);
-  write_row(&writer, {kind, version, dies_at_ms, {}});
-  writer.write_le<uint32_t>(living_);
-  writer.write_le<uint32_t>(count_);
-  writer.write_le<uint8_t>(flags);
-  if ((flags & kCleared) != 0) write_version(&writer, head.cleared);
+  write_row(writer, {kind, version, dies_at_ms, {}});
+  writer->write_le<uint32_t>(tally.living);
+  writer->write_le<uint32_t>(tally.count);
+  writer->write_le<uint8_t>(flags);
+  if ((flags & kCleared) != 0) write_version(writer, head.cleared);
   if ((flags & kExpiry) != 0) {
-    write_version(&writer, head.expiry_version);
-    writer.write_le<uint64_t>(head.expires_at_ms);
+    write_version(writer, head.expiry_version);
+    writer->write_le<uint64_t>(head.expires_at_ms);
   }
-  if ((flags & kPurged) != 0) writer.write_le<uint64_t>(head.purged);
-  if ((flags & kSpread) != 0) writer.write_le<uint64_t>(head.spread);
-  out->reserve(out->size() + sizeof(fixed) + head.seen.size() * sizeof(Version) + elements_.size());
-  out->append(fixed, static_cast<size_t>(writer.end() - fixed));
-  if ((flags & kSeen) != 0) {
-    put_varint64(out, head.seen.size());
-    for (const Version& seen : head.seen) put_version(out, seen);
-  }
-  out->append(elements_);
+  if ((flags & kPurged) != 0) writer->write_le<uint64_t>(head.purged);
+  if ((flags & kSpread) != 0) writer->write_le<uint64_t>(head.spread);
+  if ((flags & kSeen) != 0) writer->write_varint(head.seen.size());
+  for (const Version& seen : head.seen) write_version(writer, seen);
 }
 
-std::string splice_element(const RowView& row, std::string_view replaced, std::string_view name,
-                           const RowView& element) {
-  const size_t value_bytes = encoded_bytes(element);
-  std::string spliced(encoded_bytes(row) - replaced.size() + varint_size(name.size()) +
-                          varint_size(value_bytes) + name.size() + value_bytes,
-                      '\0');
-  ByteWriter writer(spliced.data());
-  write_row(&writer, {row.kind, element.version, row.expires_at_ms, {}});
-  const uint32_t added = replaced.empty() ? 1 : 0;
-  writer.write_le<uint32_t>(load_le<uint32_t>(row.payload.data()) + added);
-  writer.write_le<uint32_t>(load_le<uint32_t>(row.payload.data() + sizeof(uint32_t)) + added);
-  writer.write_bytes({row.payload.begin() + kFlagsAt, replaced.begin()});
-  writer.write_varint(name.size());
-  writer.write_varint(value_bytes);
-  writer.write_bytes(name);
-  write_row(&writer, element);
-  writer.write_bytes({replaced.end(), row.payload.end()});
-  return spliced;
+void CollectionBuilder::add(std::string_view name, std::string_view value, const RowView& row) {
+  ByteWriter writer = append_room(&elements_, element_bytes(name, value));
+  write_element(&writer, name, value);
+  tally_.add(row);
+}
+
+void CollectionBuilder::finish(RowKind kind, Version version, CollectionHead head,
+                               std::string* out) const {
+  out->reserve(out->size() + max_head_bytes(head) + elements_.size());
+  ByteWriter writer = append_room(out, max_head_bytes(head));
+  write_collection_head(&writer, kind, version, std::move(head), tally_);
+  out->resize(static_cast<size_t>(writer.end() - out->data()));
+  out->append(elements_);
 }
 
 void clear_collection(const RowView& row, Version cleared, std::string* out) {

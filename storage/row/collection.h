@@ -85,6 +85,8 @@ struct ElementView {
   std::string_view name;
   std::string_view value;  // an encoded row
 
+  /// Of a checked collection. Decodes nothing else.
+  bool is_tombstone() const { return value[1] == static_cast<char>(RowKind::kTombstone); }
   /// Decoded; of a damaged collection it may be a tombstone without a version.
   RowView row() const {
     const Result<RowView> decoded = decode_row(value);
@@ -98,23 +100,56 @@ class ElementReader {
   explicit ElementReader(std::string_view elements) : rest_(elements) {}
 
   /// False behind the last one.
-  bool next(ElementView* element) {
-    // Nearly always both lengths take one byte.
-    if (rest_.size() < 2 || ((rest_[0] | rest_[1]) & 0x80) != 0) return next_long(element);
-    const size_t name_bytes = static_cast<uint8_t>(rest_[0]);
-    const size_t value_bytes = static_cast<uint8_t>(rest_[1]);
-    if (rest_.size() < 2 + name_bytes + value_bytes) return false;
-    *element = {{rest_.data() + 2, name_bytes}, {rest_.data() + 2 + name_bytes, value_bytes}};
-    rest_.remove_prefix(2 + name_bytes + value_bytes);
+  [[gnu::always_inline]] bool next(ElementView* element) {
+    if (!read_lengths()) return false;
+    const char* const name = rest_.data() + lengths_.name_at;
+    *element = {{name, lengths_.name_bytes},
+                {name + lengths_.name_bytes, rest_.data() + lengths_.bytes}};
+    rest_.remove_prefix(lengths_.bytes);
     return true;
+  }
+  /// Passes over the elements whose names are below `name`.
+  void skip_below(std::string_view name);
+  /// Passes over the elements up to `name`, and returns the encoded row of that one. nullopt: there
+  /// is none, and next() gives the first element above it.
+  std::optional<std::string_view> find(std::string_view name);
+  /// Asks the processor for the elements ahead, all at once: for who will pass over most of them.
+  void prefetch() const {
+    constexpr size_t kLineBytes = 64;
+    constexpr size_t kMaxBytes = size_t{16} << 10;  // more would push each other out
+    for (size_t at = 0; at < rest_.size() && at < kMaxBytes; at += kLineBytes)
+      __builtin_prefetch(rest_.data() + at);
   }
   /// The elements that next() hasn't given.
   std::string_view rest() const { return rest_; }
 
  private:
-  bool next_long(ElementView* element);
+  // What the two varints of an element say.
+  struct Lengths {
+    uint32_t mask = 0;     // of the element's first four bytes: those that hold the varints...
+    uint32_t encoded = 1;  // ...and what they hold. At first no element matches.
+    size_t name_at = 0;
+    size_t name_bytes = 0;
+    size_t bytes = SIZE_MAX;  // of the whole element
+  };
+
+  // Neighbours often have the same lengths. The processor predicts that, and goes on to the next
+  // element while this one is still on its way from memory.
+  [[gnu::always_inline]] bool read_lengths() {
+    if (rest_.size() < sizeof(uint32_t)) return false;
+    const auto first = load_le<uint32_t>(rest_.data());
+    if ((first & lengths_.mask) != lengths_.encoded) {
+      const size_t name_bytes = first & 0xFF;
+      lengths_ = (first & 0x8080) != 0 ? long_lengths(rest_)
+                                       : Lengths{0xFFFF, first & 0xFFFF, 2, name_bytes,
+                                                 2 + name_bytes + (first >> 8 & 0xFF)};
+    }
+    return lengths_.bytes <= rest_.size();
+  }
+  static Lengths long_lengths(std::string_view element);
 
   std::string_view rest_;
+  Lengths lengths_;
 };
 
 /// A decoded payload; `elements` points into the row.
@@ -143,6 +178,30 @@ bool has_older_elements(const RowView& row, HlcStamp flushed);
 /// When the key of the row expires by itself; 0: never. That isn't always when the row dies.
 uint64_t key_expiry(const RowView& row);
 
+/// What a row says about its elements as a whole.
+struct ElementTally {
+  uint32_t living = 0;  // as in CollectionView
+  uint32_t count = 0;
+  uint32_t expiring = 0;  // of the living ones
+  bool may_expire = false;
+  uint64_t last_expiry_ms = 0;  // of the living ones that expire
+
+  void add(const RowView& element);
+};
+
+/// How long an encoded element is. `value` is an encoded row.
+inline size_t element_bytes(std::string_view name, std::string_view value) {
+  return varint_size(name.size()) + varint_size(value.size()) + name.size() + value.size();
+}
+void write_element(ByteWriter* writer, std::string_view name, std::string_view value);
+
+/// write_collection_head() writes no more than that.
+size_t max_head_bytes(const CollectionHead& head);
+/// Writes a collection's row up to its first element. What of the head is as old as its `cleared` is
+/// left out.
+void write_collection_head(ByteWriter* writer, RowKind kind, Version version, CollectionHead head,
+                           const ElementTally& tally);
+
 /// Makes a collection's row out of its elements.
 class CollectionBuilder {
  public:
@@ -151,33 +210,16 @@ class CollectionBuilder {
   /// `value` is an encoded row, `row` the same decoded. Names ascend.
   void add(std::string_view name, std::string_view value, const RowView& row);
 
-  /// So many encoded elements, which are alive and don't expire.
-  void add_living(std::string_view elements, uint32_t count) {
-    if (count != 0) elements_.append(elements);
-    count_ += count;
-    living_ += count;
-  }
-
-  uint32_t count() const { return count_; }
-  uint32_t living() const { return living_; }
+  uint32_t count() const { return tally_.count; }
+  uint32_t living() const { return tally_.living; }
 
   /// Appends the row to `out`. What of the head is as old as its `cleared` is left out.
   void finish(RowKind kind, Version version, CollectionHead head, std::string* out) const;
 
  private:
   std::string elements_;
-  uint32_t living_ = 0;
-  uint32_t count_ = 0;
-  uint32_t expiring_ = 0;  // of the living ones
-  bool may_expire_ = false;
-  uint64_t last_expiry_ms_ = 0;  // of the living ones that expire
+  ElementTally tally_;
 };
-
-/// The encoded row, with a living element that doesn't expire in the place of the encoded element
-/// `replaced`, which is such a one and lies in the payload. If that is empty, the element is inserted
-/// there. The row gets the element's version, and its head stays as it is.
-std::string splice_element(const RowView& row, std::string_view replaced, std::string_view name,
-                           const RowView& element);
 
 /// merge() where one of the rows, or both, is_collection().
 void merge_collections(const RowView& a, const RowView& b, std::string* out);

@@ -1,6 +1,7 @@
 #include "storage/row/collection_edit.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <numeric>
 #include <utility>
 #include <vector>
@@ -71,7 +72,8 @@ class Element {
     write_row(&writer, row);
     owned_ = std::move(encoded);
     bytes_ = owned_;
-    row_ = *decode_row(bytes_);
+    row_ = {row.kind, row.version, row.expires_at_ms,
+            bytes_.substr(bytes_.size() - row.payload.size())};
     is_there_ = true;
     changed_ = true;
   }
@@ -171,47 +173,6 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
   }
 }
 
-// Whether all elements are alive, and for ever. Then those that stay needn't be decoded.
-bool all_live_on(const CollectionView& view, const EditTerms& terms) {
-  return view.living == view.count && !view.may_expire && terms.cleared <= view.head.cleared;
-}
-
-// Whether note_edit() would leave the encoded head of a row with living elements as it is.
-bool keeps_head(const RowView& present, const CollectionHead& head, const EditTerms& terms) {
-  if (terms.unheard != 0) return false;
-  if (!terms.has_copies) return head.seen.empty();
-  return present.version.writer == terms.version.writer && present.version.stamp > head.purged &&
-         head.has_seen(present.version) && head.seen.size() <= kManyWriters;
-}
-
-// The encoded element of that name; or else no bytes, where it belongs.
-[[gnu::flatten]] std::string_view place_of(std::string_view elements, std::string_view name) {
-  ElementReader reader(elements);
-  for (ElementView element; reader.next(&element); elements = reader.rest()) {
-    const int order = compare_short(element.name, name);
-    if (order == 0) return {elements.begin(), element.value.end()};
-    if (order > 0) break;
-  }
-  return elements.substr(0, 0);
-}
-
-// What most HSETs, SADDs and ZADDs do, with fewer copies than an Edit. nullopt: it is another case.
-std::optional<EditedCollection> put_one(const RowView& present, const CollectionView& view,
-                                        ElementChange* change, const EditTerms& terms) {
-  const bool puts = change->what == What::kPut || change->what == What::kAdd;
-  if (!puts || change->expires_at_ms != 0 || view.living == 0 || !all_live_on(view, terms) ||
-      !keeps_head(present, view.head, terms))
-    return std::nullopt;
-  const std::string_view replaced = place_of(view.elements, change->name);
-  change->was_there = !replaced.empty();
-  if (change->was_there && change->what == What::kAdd)
-    return EditedCollection{.row = {}, .living = view.living};
-  const uint32_t count = view.count + (change->was_there ? 0 : 1);
-  return EditedCollection{splice_element(present, replaced, change->name,
-                                         {RowKind::kString, terms.version, 0, change->value}),
-                          count, count, 1};
-}
-
 // The indexes of the changes; those of one name stay in their order. Empty: they are in order.
 std::vector<uint32_t> order_by_name(std::span<const ElementChange> changes) {
   if (std::ranges::is_sorted(changes, {}, &ElementChange::name)) return {};
@@ -221,136 +182,179 @@ std::vector<uint32_t> order_by_name(std::span<const ElementChange> changes) {
   return order;
 }
 
-// One edit: the elements of the old row and the changed ones, in the order of their names.
-class Edit {
+// The elements of an edited row, before they are copied: stretches of the old row, and new bytes.
+class Stretches {
  public:
-  Edit(const CollectionView& view, const EditTerms& terms, size_t expected_bytes)
-      : terms_(terms), head_(view.head), builder_(expected_bytes), element_(terms, head_) {
-    all_alive_ = all_live_on(view, terms);
-    head_.cleared = std::max(head_.cleared, terms.cleared);
+  void reserve_new(size_t bytes) { new_bytes_.reserve(bytes); }
+  size_t bytes() const { return bytes_; }
+
+  void add_old(std::string_view elements) {
+    if (elements.empty()) return;
+    stretches_.push_back({elements.data(), elements.size()});
+    bytes_ += elements.size();
   }
 
-  void run(const CollectionView& view, std::span<ElementChange> changes) {
-    const std::vector<uint32_t> sorted = order_by_name(changes);
-    const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
-    passed_ = view.elements.substr(0, 0);
-    uint32_t left = view.count;  // `present` and those behind it
-    ElementReader reader(view.elements);
-    ElementView present;
-    bool has_present = reader.next(&present);
-    for (size_t i = 0; i < changes.size();) {
-      const std::string_view name = change_at(i)->name;
-      for (; has_present && compare_short(present.name, name) < 0; --left) {
-        keep(present);
-        has_present = reader.next(&present);
-      }
-      const bool is_present = has_present && compare_short(present.name, name) == 0;
-      copy_passed();
-      if (is_present) passed_ = present.value.substr(present.value.size());
-      const bool counts = is_present && present.row().version > head_.cleared;
-      element_.begin(counts ? std::optional(present.value) : std::nullopt);
-      living_before_ += element_.is_alive();
-      for (; i < changes.size() && compare_short(change_at(i)->name, name) == 0; ++i) {
-        element_.apply(change_at(i));
-      }
-      changed_ += element_.changed();
-      if (element_.is_there()) {
-        living_ += element_.is_alive();
-        builder_.add(name, element_.bytes(), element_.row());
-      }
-      if (is_present) has_present = reader.next(&present);
-      left -= is_present ? 1 : 0;
-    }
-    if (all_alive_) {
-      passed_ = {passed_.begin(), view.elements.end()};
-      passed_count_ = left;
-    } else {
-      for (; has_present; has_present = reader.next(&present)) keep(present);
-    }
-    copy_passed();
+  void add_new(std::string_view name, std::string_view value) {
+    const size_t size = element_bytes(name, value);
+    new_bytes_.resize(new_bytes_.size() + size, boost::container::default_init);
+    ByteWriter writer(new_bytes_.data() + new_bytes_.size() - size);
+    write_element(&writer, name, value);
+    if (stretches_.empty() || stretches_.back().old != nullptr) stretches_.push_back({});
+    stretches_.back().bytes += size;
+    bytes_ += size;
   }
 
-  size_t changed() const { return changed_; }
-  uint32_t count() const { return builder_.count(); }
-  uint32_t living() const { return living_; }
-
-  std::string finish(RowKind kind, const std::optional<RowView>& present) {
-    // Nobody else has what is older, except a node that was forgotten or has lost its disk.
-    if (terms_.has_copies) head_.purged = std::max(head_.purged, forgotten_);
-    note_edit(present, living_before_ == 0, terms_, &head_);
-    std::string row;
-    builder_.finish(kind, terms_.version, std::move(head_), &row);
-    return row;
+  void write(ByteWriter* writer) const {
+    const char* next_new = new_bytes_.data();
+    for (const auto& [old, size] : stretches_)
+      writer->write_bytes({old != nullptr ? old : std::exchange(next_new, next_new + size), size});
   }
 
  private:
-  void copy_passed() {
-    builder_.add_living(passed_, passed_count_);
-    living_ += passed_count_;
-    living_before_ += std::exchange(passed_count_, 0);
-    passed_.remove_prefix(passed_.size());
+  struct Stretch {
+    const char* old = nullptr;  // null: the next of new_bytes_
+    size_t bytes = 0;
+  };
+
+  boost::container::small_vector<Stretch, 8> stretches_;
+  boost::container::small_vector<char, 256> new_bytes_;
+  size_t bytes_ = 0;
+};
+
+// One edit: the elements of the old row and the changed ones, in the order of their names. It begins
+// with the counts of the old row, and decodes only the elements that may change them.
+class Edit {
+ public:
+  Edit(CollectionView view, const EditTerms& terms)
+      : terms_(terms),
+        head_(std::move(view.head)),
+        old_elements_(view.elements),
+        element_(terms, head_),
+        any_may_be_dead_(view.may_expire || terms.cleared > head_.cleared),
+        tombstones_ahead_(view.count - view.living),
+        living_before_(view.living) {
+    head_.cleared = std::max(head_.cleared, terms.cleared);
+    tally_.living = view.living;
+    tally_.count = view.count;
   }
 
-  // What no change is about.
-  void keep(const ElementView& element) {
-    if (all_alive_) {
-      passed_ = {passed_.begin(), element.value.end()};
-      ++passed_count_;
-      return;
+  void run(std::span<ElementChange> changes) {
+    constexpr size_t kElementBytes = 40;  // around its name and value
+    size_t new_bytes = 0;
+    for (const ElementChange& change : changes)
+      new_bytes += change.name.size() + change.value.size() + kElementBytes;
+    stretches_.reserve_new(new_bytes);
+
+    const std::vector<uint32_t> sorted = order_by_name(changes);
+    const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
+    ElementReader reader(old_elements_);
+    reader.prefetch();
+    for (size_t i = 0; i < changes.size();) {
+      const std::string_view name = change_at(i)->name;
+      const std::string_view ahead = reader.rest();
+      const std::optional<std::string_view> present = reader.find(name);
+      const size_t passed = ahead.size() - reader.rest().size();
+      keep(ahead.substr(0, passed - (present ? element_bytes(name, *present) : 0)));
+      element_.begin(present && take_out(*decode_row(*present)) ? present : std::nullopt);
+      for (; i < changes.size() && equal_short(change_at(i)->name, name); ++i) {
+        element_.apply(change_at(i));
+      }
+      changed_ += element_.changed();
+      if (!element_.is_there()) continue;
+      put_in(element_.row());
+      stretches_.add_new(name, element_.bytes());
     }
-    keep_unless_forgotten(element);
+    keep(reader.rest());
   }
 
-  void keep_unless_forgotten(const ElementView& element) {
-    const RowView row = element.row();
-    if (row.version <= head_.cleared) return;
+  EditedCollection finish(RowKind kind, const std::optional<RowView>& present,
+                          const RowRoom& room) {
+    EditedCollection edited{{}, tally_.living - expired_, tally_.count, changed_};
+    if (changed_ == 0) return edited;
+    // Nobody else has what is older, except a node that was forgotten or has lost its disk.
+    if (terms_.has_copies) head_.purged = std::max(head_.purged, forgotten_);
+    note_edit(present, living_before_ == 0, terms_, &head_);
+    boost::container::small_vector<char, 160> head(max_head_bytes(head_),
+                                                   boost::container::default_init);
+    ByteWriter head_writer(head.data());
+    write_collection_head(&head_writer, kind, terms_.version, std::move(head_), tally_);
+    const std::string_view head_bytes(head.data(), head_writer.end());
+
+    const size_t bytes = head_bytes.size() + stretches_.bytes();
+    char* const given = room ? room(bytes, tally_.count) : nullptr;
+    ByteWriter writer = given != nullptr ? ByteWriter(given) : append_room(&edited.row, bytes);
+    writer.write_bytes(head_bytes);
+    stretches_.write(&writer);
+    return edited;
+  }
+
+ private:
+  // Takes an old element off the counts. False if it was cleared.
+  bool take_out(const RowView& row) {
+    const bool counts = row.version > head_.cleared;
+    --tally_.count;
+    if (row.kind == RowKind::kTombstone) {
+      --tombstones_ahead_;
+    } else {
+      --tally_.living;
+      living_before_ -= !counts || row.expired(terms_.now_ms);
+    }
+    return counts;
+  }
+
+  void put_in(const RowView& row) {
+    tally_.add(row);
+    expired_ += row.expired(terms_.now_ms);
+  }
+
+  // Old elements that no change is about.
+  void keep(std::string_view elements) {
+    const char* from = elements.data();
+    ElementReader reader(elements);
+    for (ElementView old; (any_may_be_dead_ || tombstones_ahead_ != 0) && reader.next(&old);) {
+      if (!any_may_be_dead_ && !old.is_tombstone()) continue;
+      if (stays(*decode_row(old.value))) continue;
+      const char* const end = reader.rest().data();
+      stretches_.add_old({from, end - element_bytes(old.name, old.value)});
+      from = end;
+    }
+    stretches_.add_old({from, elements.data() + elements.size()});
+  }
+
+  bool stays(const RowView& row) {
+    if (!take_out(row)) return false;
     const bool is_alive = row.kind != RowKind::kTombstone && !row.expired(terms_.now_ms);
-    living_ += is_alive;
-    living_before_ += is_alive;
     if (!is_alive && (!terms_.has_copies || newest_stamp(row) <= terms_.settled)) {
       forgotten_ = std::max(forgotten_, newest_stamp(row));
-      return;
+      return false;
     }
-    builder_.add(element.name, element.value, row);
+    put_in(row);
+    return true;
   }
 
   const EditTerms& terms_;
   CollectionHead head_;
-  CollectionBuilder builder_;
+  const std::string_view old_elements_;
   Element element_;
-  bool all_alive_ = false;   // all_live_on()
-  std::string_view passed_;  // such elements, which are yet to be copied
-  uint32_t passed_count_ = 0;
+  const bool any_may_be_dead_;  // false: of the old elements only the tombstones are dead
+  uint32_t tombstones_ahead_;   // old ones that take_out() hasn't had
+  uint32_t living_before_;
 
+  Stretches stretches_;
+  ElementTally tally_;
+  uint32_t expired_ = 0;    // of those that the tally calls living
   HlcStamp forgotten_ = 0;  // of the settled deaths the last
-  uint32_t living_before_ = 0;
-  uint32_t living_ = 0;
   size_t changed_ = 0;
 };
 
 }  // namespace
 
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
-                                 std::span<ElementChange> changes, const EditTerms& terms) {
-  const Result<CollectionView> parsed = present ? parse_collection(*present) : CollectionView();
-  const CollectionView& view = *parsed;
-  if (present && changes.size() == 1) {
-    if (auto edited = put_one(*present, view, changes.data(), terms)) return *std::move(edited);
-  }
-  size_t more_bytes = 0;
-  for (const ElementChange& change : changes)
-    more_bytes += change.name.size() + change.value.size();
-  constexpr size_t kElementBytes = 40;  // around its name and value
-  Edit edit(view, terms, view.elements.size() + more_bytes + changes.size() * kElementBytes);
-  edit.run(view, changes);
-
-  EditedCollection edited;
-  edited.living = edit.living();
-  edited.changed = edit.changed();
-  if (edited.changed == 0) return edited;
-  edited.row = edit.finish(kind, present);
-  edited.count = edit.count();
-  return edited;
+                                 std::span<ElementChange> changes, const EditTerms& terms,
+                                 const RowRoom& room) {
+  Edit edit(present ? *parse_collection(*present) : CollectionView(), terms);
+  edit.run(changes);
+  return edit.finish(kind, present, room);
 }
 
 std::optional<std::string> edit_element(std::optional<std::string_view> present,

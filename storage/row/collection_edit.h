@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -44,16 +45,21 @@ struct EditTerms {
 };
 
 struct EditedCollection {
-  std::string row;      // encoded; its version is that of the terms
+  std::string row;      // encoded, unless a RowRoom took it; its version is that of the terms
   uint32_t living = 0;  // elements; 0: the key is gone
   uint32_t count = 0;   // with the dead ones that the row keeps
-  size_t changed = 0;   // changes that made a difference; 0: all is as it was, and `row` is empty
+  size_t changed = 0;   // changes that made a difference; 0: all is as it was, and no row is made
 };
+
+/// Gives memory for an edited row of so many bytes and elements, so that the row is copied only once.
+/// Null: the row goes into EditedCollection::row.
+using RowRoom = std::function<char*(size_t bytes, uint32_t count)>;
 
 /// Applies the changes in their order. `present`: a checked row of that kind; nullopt: there is none,
 /// or what is there says nothing of the new one.
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
-                                 std::span<ElementChange> changes, const EditTerms& terms);
+                                 std::span<ElementChange> changes, const EditTerms& terms,
+                                 const RowRoom& room = {});
 
 /// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
 /// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -210,31 +212,104 @@ TEST(Collection, ADamagedOneIsFound) {
   }
 }
 
-// A single change may take a shorter way than several.
-TEST(Collection, OneChangeGivesTheBytesThatTheSameChangeGivesTwice) {
+// What edit_collection() does, the plain way: every element is decoded, and the row is built anew.
+std::string edit_plainly(const std::string& row, std::vector<ElementChange> changes,
+                         const EditTerms& terms) {
+  const RowView present = *decode_row(row);
+  const CollectionView view = *parse_collection(present);
+  CollectionHead head = view.head;
+  head.cleared = std::max(head.cleared, terms.cleared);
+  const auto is_alive = [&](const RowView& element) {
+    return element.kind != RowKind::kTombstone && !element.expired(terms.now_ms);
+  };
+  std::map<std::string, std::string> elements;
+  bool was_empty = true;
+  ElementReader reader(view.elements);
+  for (ElementView element; reader.next(&element);) {
+    if (element.row().version <= head.cleared) continue;
+    elements.emplace(element.name, element.value);
+    was_empty = was_empty && !is_alive(element.row());
+  }
+  bool changed = false;
+  std::set<std::string> named;
+  for (ElementChange& change : changes) {
+    const std::string name(*named.emplace(change.name).first);
+    std::optional<std::string_view> before;
+    if (elements.contains(name)) before = elements[name];
+    const std::optional<std::string> after = edit_element(before, &change, head, terms);
+    if (!after) continue;
+    changed = true;
+    after->empty() ? void(elements.erase(name)) : void(elements[name] = *after);
+  }
+  if (!changed) return row;
+  CollectionBuilder builder;
+  for (const auto& [name, value] : elements) {
+    const RowView element = *decode_row(value);
+    const HlcStamp newest = *newest_stamp_of(element);
+    if (named.contains(name) || is_alive(element) || (terms.has_copies && newest > terms.settled)) {
+      builder.add(name, value, element);
+    } else if (terms.has_copies) {
+      head.purged = std::max(head.purged, newest);
+    }
+  }
+  const std::string new_head = edit_head(present, head, was_empty, terms);
+  std::string edited;
+  builder.finish(present.kind, terms.version, parse_collection(*decode_row(new_head))->head,
+                 &edited);
+  return edited;
+}
+
+TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
   SeededRandom random(1);
-  for (int history = 0; history < 500; ++history) {
-    std::string row;
+  // Their lengths take one, two or three bytes.
+  const std::string values[] = {"", "7", "12", std::string(200, '1'), std::string(17'000, '2')};
+  std::vector<std::string> names;
+  for (const size_t bytes : {0, 1, 9, 130})
+    for (const char letter : {'a', 'b', 'c'}) names.emplace_back(bytes, letter);
+  for (int history = 0; history < 300; ++history) {
     EditTerms now = terms(100, 1, random.one_in(2));
+    std::string row = edit({}, {put("a", "1")}, now);
     for (int step = 0; step < 40; ++step) {
       ++now.version.stamp;
+      now.now_ms += random.below(3);
       if (random.one_in(history % 2 == 0 ? 10 : 1)) now.version.writer = 1 + random.below(30);
       if (random.one_in(20)) now.has_copies = !now.has_copies;
-      if (random.one_in(5)) now.settled = now.version.stamp - 1;
+      if (random.one_in(8)) now.settled = now.version.stamp - 1 - random.below(4);
       if (random.one_in(30)) now.cleared = all_up_to(now.version.stamp - 1 - random.below(3));
       now.unheard = random.one_in(20) ? now.version.stamp - 1 : 0;
-      const std::string name(random.below(4) * 60, static_cast<char>('a' + random.below(3)));
-      const std::string value(random.below(3) * 100, 'v');
-      ElementChange change = put(name, value, random.one_in(40) ? 2 * kNowMs : 0);
-      if (random.one_in(3)) change.what = random.one_in(5) ? What::kRemove : What::kAdd;
-      const std::string twice = edit(row, {change, change}, now);
-      row = edit(row, {change}, now);
-      ASSERT_EQ(to_hex(row), to_hex(twice)) << history << ' ' << step;
-      if (row.empty() || !random.one_in(20)) continue;
+      std::vector<ElementChange> changes(random.one_in(2) ? 1 : 1 + random.below(6));
+      for (ElementChange& change : changes) {
+        change =
+            put(names[random.below(names.size())], values[random.below(random.one_in(9) ? 5 : 4)],
+                history % 3 == 0 && random.one_in(4) ? now.now_ms + random.below(9) : 0);
+        change.what = static_cast<What>(random.below(4));
+        // These names are counters. An edit has one increment at most, as HINCRBY has.
+        const bool counts = &change == changes.data() && change.what != What::kRemove;
+        if (change.name.ends_with('c')) change.what = counts ? What::kCount : What::kRemove;
+        change.delta = 3;
+      }
+      const std::string expected = edit_plainly(row, changes, now);
+      row = edit(row, changes, now);
+      ASSERT_TRUE(row == expected) << history << ' ' << step;
+      if (!random.one_in(20)) continue;
       ++now.version.stamp;
       row = expire_collection(*decode_row(row), now.version, 3 * kNowMs, now.has_copies);
     }
   }
+}
+
+TEST(Collection, AnEditWritesIntoTheRoomThatItIsGiven) {
+  const std::string row = edit({}, {put("a", "1"), put("c", "3")}, terms(10));
+  ElementChange change = put("b", "2");
+  std::string room;
+  const EditedCollection edited = edit_collection(RowKind::kHash, *decode_row(row), {&change, 1},
+                                                  terms(20), [&](size_t bytes, uint32_t count) {
+                                                    EXPECT_EQ(count, 3U);
+                                                    room.resize(bytes);
+                                                    return room.data();
+                                                  });
+  EXPECT_EQ(edited.row, "");
+  EXPECT_EQ(room, edit(row, {change}, terms(20)));
 }
 
 }  // namespace
