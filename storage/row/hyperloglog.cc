@@ -4,8 +4,12 @@
 #include <bit>
 #include <cmath>
 #include <numbers>
+#include <optional>
+#include <utility>
+#include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/row_digest.h"
 #include "storage/row/kinds.h"
 
 namespace syntropy {
@@ -46,9 +50,135 @@ Observation observe(std::string_view element) {
 }
 
 // Four registers share three bytes. They are read with the byte before them, which is always there.
-uint8_t dense_register(std::string_view encoded, size_t index) {
-  const auto four = load_le<uint32_t>(encoded.data() + kHeaderBytes - 1 + index / 4 * 3);
-  return static_cast<uint8_t>((four >> (8 + 6 * (index % 4))) & 0x3F);
+uint32_t dense_four(const char* encoded, size_t index) {
+  return load_le<uint32_t>(encoded + kHeaderBytes - 1 + index / 4 * 3) >> 8;
+}
+
+uint8_t dense_register(const char* encoded, size_t index) {
+  return static_cast<uint8_t>((dense_four(encoded, index) >> (6 * (index % 4))) & 0x3F);
+}
+
+// False if the register is that high already.
+bool raise_dense(char* encoded, Observation seen) {
+  const uint32_t present = dense_register(encoded, seen.index);
+  if (present >= seen.rank) return false;
+  char* const word = encoded + kHeaderBytes - 1 + seen.index / 4 * 3;
+  store_le<uint32_t>(
+      word, load_le<uint32_t>(word) + ((seen.rank - present) << (8 + 6 * (seen.index % 4))));
+  return true;
+}
+
+// Neighbouring registers of one value.
+struct RegisterRun {
+  size_t value = 0;
+  size_t length = 0;
+};
+
+// Reads the code at `*at` of a well-formed sparse one, and moves behind it.
+[[gnu::always_inline]] inline RegisterRun read_run(std::string_view encoded, size_t* at) {
+  const size_t code = static_cast<uint8_t>(encoded[(*at)++]);
+  if ((code & 0xC0) == 0x40) [[unlikely]] {
+    return {0, ((code & 0x3F) << 8) + static_cast<uint8_t>(encoded[(*at)++]) + 1};
+  }
+  // Without a branch, which the processor would often predict wrongly.
+  const size_t has_value = code >> 7;
+  return {has_value * ((code & 0x7F) / 4 + 1), (code & (0x3F >> (4 * has_value))) + 1};
+}
+
+// The canonical codes of a run that no neighbour continues.
+void append_run(RegisterRun run, std::string* out) {
+  while (run.length != 0) {
+    const size_t more = (run.value == 0 ? run.length : std::min<size_t>(run.length, 4)) - 1;
+    if (more >= 0x40) out->push_back(static_cast<char>(0x40 | (more >> 8)));
+    out->push_back(static_cast<char>(run.value == 0 ? more : 0x80 | ((run.value - 1) << 2) | more));
+    run.length -= more + 1;
+  }
+}
+
+// The code of a sparse one that has a certain register.
+struct SparsePlace {
+  size_t previous_begin = 0;  // of the code before it; `begin` if there is none
+  size_t begin = 0;
+  size_t end = 0;
+  RegisterRun run;
+  size_t offset = 0;  // of the register in the run
+};
+
+// Eight codes of one byte each, which are added up at once.
+struct EightCodes {
+  static constexpr size_t kBytes = 8;
+  size_t registers = 0;
+  size_t used = 0;  // registers that aren't zero
+};
+
+// nullopt: fewer codes are left, or one of them has two bytes.
+[[gnu::always_inline]] inline std::optional<EightCodes> peek_eight(std::string_view encoded,
+                                                                   size_t at) {
+  constexpr uint64_t kEachByte = 0x0101010101010101;
+  if (at + EightCodes::kBytes > encoded.size()) return std::nullopt;
+  const auto codes = load_le<uint64_t>(encoded.data() + at);
+  if ((codes & ~(codes >> 1) & 0x40 * kEachByte) != 0) return std::nullopt;
+  const auto sum = [](uint64_t bytes) {
+    constexpr uint64_t kEvenBytes = 0x00FF00FF00FF00FF;
+    return ((bytes + (bytes >> 8)) & kEvenBytes) * 0x0001000100010001 >> 48;
+  };
+  const uint64_t has_value = codes >> 7 & kEachByte;
+  const uint64_t lengths = (codes & (0x3F * kEachByte ^ 0x3C * has_value)) + kEachByte;
+  return EightCodes{sum(lengths), sum(lengths & 0xFF * has_value)};
+}
+
+SparsePlace find_sparse(std::string_view encoded, size_t index) {
+  for (size_t previous = kHeaderBytes, at = kHeaderBytes;;) {
+    if (const auto eight = peek_eight(encoded, at); eight && eight->registers <= index) {
+      index -= eight->registers;
+      at += EightCodes::kBytes;
+      previous = at - 1;
+      continue;
+    }
+    const size_t begin = at;
+    const RegisterRun run = read_run(encoded, &at);
+    if (index < run.length) return {previous, begin, at, run, index};
+    index -= run.length;
+    previous = begin;
+  }
+}
+
+// Whether one more register of a sparse one may be set.
+bool has_room_for_register(std::string_view encoded) {
+  if (4 * (encoded.size() - kHeaderBytes) < kMostSparseRegisters) return true;
+  size_t used = 0;
+  for (size_t at = kHeaderBytes; at < encoded.size();) {
+    if (const auto eight = peek_eight(encoded, at)) {
+      used += eight->used;
+      at += EightCodes::kBytes;
+    } else if (const RegisterRun run = read_run(encoded, &at); run.value != 0) {
+      used += run.length;
+    }
+  }
+  return used < kMostSparseRegisters;
+}
+
+// Encodes anew the register's code, the code before it, and those behind it that continue the last run.
+void raise_sparse(std::string* encoded, const SparsePlace& place, size_t rank) {
+  std::string codes;
+  RegisterRun last;
+  const auto add = [&](RegisterRun run) {
+    if (run.length == 0) return;
+    if (run.value != last.value) append_run(std::exchange(last, {run.value, 0}), &codes);
+    last.length += run.length;
+  };
+  if (size_t at = place.previous_begin; at != place.begin) add(read_run(*encoded, &at));
+  add({place.run.value, place.offset});
+  add({rank, 1});
+  add({place.run.value, place.run.length - place.offset - 1});
+  size_t end = place.end;
+  for (size_t at = end; at < encoded->size(); end = at) {
+    const RegisterRun next = read_run(*encoded, &at);
+    if (next.value != last.value) break;
+    add(next);
+  }
+  append_run(last, &codes);
+  encoded->replace(place.previous_begin, end - place.previous_begin, codes);
 }
 
 // Calls `visit(index, value)` for the registers that aren't zero. False: damaged.
@@ -93,6 +223,49 @@ double tau(double x) {
   return sum / 3;
 }
 
+// How many registers have each value.
+using RegisterCounts = std::array<uint32_t, 64>;
+
+RegisterCounts count_dense(const char* encoded) {
+  std::array<RegisterCounts, 4> counts{};  // so that an increment needn't wait for the one before
+  for (size_t index = 0; index < kRegisters; index += 4) {
+    const uint32_t four = dense_four(encoded, index);
+    ++counts[0][four & 0x3F];
+    ++counts[1][four >> 6 & 0x3F];
+    ++counts[2][four >> 12 & 0x3F];
+    ++counts[3][four >> 18];
+  }
+  for (size_t value = 0; value < counts[0].size(); ++value)
+    counts[0][value] += counts[1][value] + counts[2][value] + counts[3][value];
+  return counts[0];
+}
+
+RegisterCounts count_sparse(std::string_view encoded) {
+  RegisterCounts counts{};
+  for (size_t at = kHeaderBytes; at < encoded.size();) {
+    const RegisterRun run = read_run(encoded, &at);
+    counts[run.value] += static_cast<uint32_t>(run.length);
+  }
+  return counts;
+}
+
+uint64_t estimate_from(const RegisterCounts& histogram) {
+  constexpr double kAll = kRegisters;
+  double sum = kAll * tau(1 - histogram[kRankBits + 1] / kAll);
+  for (size_t rank = kRankBits; rank > 0; --rank) sum = (sum + histogram[rank]) / 2;
+  sum += kAll * sigma(histogram[0] / kAll);
+  const double count = std::round(kAll * kAll / (2 * std::numbers::ln2) / sum);
+  return count < 0x1p63 ? static_cast<uint64_t>(count) : INT64_MAX;
+}
+
+std::string canonical_header(bool is_dense) {
+  std::string header = "HYLL";
+  header.resize(kHeaderBytes);
+  header[kEncodingAt] = is_dense ? 0 : 1;
+  header.back() = '\x80';
+  return header;
+}
+
 }  // namespace
 
 Status HyperLogLog::unite(std::string_view encoded) {
@@ -106,7 +279,14 @@ Status HyperLogLog::unite(std::string_view encoded) {
   if (!has_header || encoded[kEncodingAt] != 0 || encoded.size() != kHeaderBytes + kDenseBytes) {
     return Status::invalid_argument("the string is not a HyperLogLog");
   }
-  for (size_t index = 0; index < kRegisters; ++index) raise(index, dense_register(encoded, index));
+  std::array<uint8_t, kRegisters> other;
+  for (size_t index = 0; index < kRegisters; index += 4) {
+    const uint32_t four = dense_four(encoded.data(), index);
+    store_le<uint32_t>(
+        reinterpret_cast<char*>(&other[index]),
+        (four & 0x3F) | (four << 2 & 0x3F00) | (four << 4 & 0x3F0000) | (four << 6 & 0x3F000000));
+  }
+  for (size_t index = 0; index < kRegisters; ++index) raise(index, other[index]);
   return {};
 }
 
@@ -117,25 +297,55 @@ bool HyperLogLog::add(std::string_view element) {
   return true;
 }
 
+bool HyperLogLog::is_dense(std::string_view canonical) { return canonical[kEncodingAt] == 0; }
+
 bool HyperLogLog::would_change(std::string_view canonical, std::string_view element) {
   const Observation seen = observe(element);
-  if (canonical[kEncodingAt] == 0) return dense_register(canonical, seen.index) < seen.rank;
-  uint8_t present = 0;
-  walk_sparse(canonical, [&](size_t index, uint8_t value) {
-    if (index == seen.index) present = value;
-  });
-  return present < seen.rank;
+  if (is_dense(canonical)) return dense_register(canonical.data(), seen.index) < seen.rank;
+  return find_sparse(canonical, seen.index).run.value < seen.rank;
+}
+
+void HyperLogLog::add_to_dense(char* canonical, std::string_view element) {
+  raise_dense(canonical, observe(element));
+}
+
+bool HyperLogLog::add_to(std::string* canonical, std::string_view element) {
+  const Observation seen = observe(element);
+  if (is_dense(*canonical)) return raise_dense(canonical->data(), seen);
+  const SparsePlace place = find_sparse(*canonical, seen.index);
+  if (place.run.value >= seen.rank) return false;
+  if (seen.rank <= kMostSparseValue &&
+      (place.run.value != 0 || has_room_for_register(*canonical))) {
+    raise_sparse(canonical, place, seen.rank);
+    return true;
+  }
+  HyperLogLog registers;  // it becomes dense
+  (void)registers.unite(*canonical);
+  registers.add(element);
+  *canonical = registers.encode();
+  return true;
 }
 
 uint64_t HyperLogLog::estimate() const {
-  constexpr double kAll = kRegisters;
-  std::array<uint32_t, 64> histogram{};
-  for (const uint8_t value : registers_) ++histogram[value];
-  double sum = kAll * tau(1 - histogram[kRankBits + 1] / kAll);
-  for (size_t rank = kRankBits; rank > 0; --rank) sum = (sum + histogram[rank]) / 2;
-  sum += kAll * sigma(histogram[0] / kAll);
-  const double count = std::round(kAll * kAll / (2 * std::numbers::ln2) / sum);
-  return count < 0x1p63 ? static_cast<uint64_t>(count) : INT64_MAX;
+  RegisterCounts counts{};
+  for (const uint8_t value : registers_) ++counts[value];
+  return estimate_from(counts);
+}
+
+uint64_t HyperLogLog::estimate_of(std::string_view canonical) {
+  struct Known {
+    RowDigest digest;
+    uint64_t estimate = 0;
+  };
+  constexpr size_t kRemembered = 4096;
+  thread_local std::vector<Known> remembered(kRemembered);
+  const RowDigest digest = digest_row(0, canonical);
+  Known& known = remembered[digest.low % kRemembered];
+  if (known.digest.low != digest.low || known.digest.high != digest.high) {
+    known = {digest, estimate_from(is_dense(canonical) ? count_dense(canonical.data())
+                                                       : count_sparse(canonical))};
+  }
+  return known.estimate;
 }
 
 std::string HyperLogLog::encode() const {
@@ -145,15 +355,9 @@ std::string HyperLogLog::encode() const {
     used += value != 0 ? 1 : 0;
     highest = std::max(highest, value);
   }
-  std::string out = "HYLL";
-  out.resize(kHeaderBytes);
-  out.back() = '\x80';
-  if (used > kMostSparseRegisters || highest > kMostSparseValue) {
-    encode_dense(&out);
-  } else {
-    out[kEncodingAt] = 1;
-    encode_sparse(&out);
-  }
+  const bool must_be_dense = used > kMostSparseRegisters || highest > kMostSparseValue;
+  std::string out = canonical_header(must_be_dense);
+  must_be_dense ? encode_dense(&out) : encode_sparse(&out);
   return out;
 }
 
@@ -171,17 +375,19 @@ void HyperLogLog::encode_sparse(std::string* out) const {
   for (size_t index = 0; index < kRegisters;) {
     const size_t value = registers_[index];
     const size_t first = index;
-    const size_t end = value == 0 ? kRegisters : std::min(index + 4, kRegisters);
-    while (index < end && registers_[index] == value) ++index;
-    const size_t more = index - first - 1;
-    if (more >= 0x40) out->push_back(static_cast<char>(0x40 | (more >> 8)));
-    out->push_back(static_cast<char>(value == 0 ? more : 0x80 | ((value - 1) << 2) | more));
+    while (index < kRegisters && registers_[index] == value) ++index;
+    append_run({value, index - first}, out);
   }
 }
 
 namespace {
 
 Status check_registers(std::string_view state) {
+  // Any bytes are registers here, so a dense one that is too full to be sparse needs no decoding.
+  if (state.size() == kHeaderBytes + kDenseBytes && state.starts_with(canonical_header(true)) &&
+      kRegisters - count_dense(state.data())[0] > kMostSparseRegisters) {
+    return {};
+  }
   HyperLogLog registers;
   if (registers.unite(state).ok() && registers.encode() == state) return {};
   return Status::corruption("a HyperLogLog is damaged");

@@ -35,8 +35,16 @@ class HyperLogLog {
   /// The canonical form.
   std::string encode() const;
 
-  /// Whether add() would change a canonical one. Decodes no more than it must.
+  // These work on a canonical one as it is encoded, and decode no more than they must.
+  static bool is_dense(std::string_view canonical);
+  /// Whether add() would change it.
   static bool would_change(std::string_view canonical, std::string_view element);
+  /// add(), in place. A dense one stays dense.
+  static void add_to_dense(char* canonical, std::string_view element);
+  /// add(), for one of either encoding.
+  static bool add_to(std::string* canonical, std::string_view element);
+  /// estimate(). The format has no valid count, so each thread remembers its latest results.
+  static uint64_t estimate_of(std::string_view canonical);
 
  private:
   void encode_dense(std::string* out) const;

@@ -6,11 +6,66 @@
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
+namespace {
+
+Status unite_string(StringReader& string, HyperLogLog* registers) {
+  constexpr uint64_t kEnoughBytes = 3 * HyperLogLog::kRegisters;  // no good one is that long
+  return string.exists() ? registers->unite(string.read(0, kEnoughBytes)) : Status();
+}
+
+// As write_state(), but the registers are copied only once: into the new row, where they are raised.
+void raise_in_new_row(Tick& tick, uint16_t db, std::string_view key, Joinable sketch,
+                      std::span<const std::string_view> elements) {
+  TickStore& store = tick.store_to_write();
+  RowPlace& at = store.locate(db, key);
+  sketch.changed = {store.stamp_above(std::max(store.write_floor(at), sketch.changed.stamp)),
+                    store.shared().versions.writer()};
+  const std::string_view registers = std::exchange(sketch.state, {});
+  const std::string head = encode_joinable(RowKind::kSketch, sketch);
+  RowRef block = RowBlock::make_draft(at.hash, at.row_key, head.size() + registers.size());
+  ByteWriter writer(block->draft());
+  writer.write_bytes(head);
+  writer.write_bytes(registers);
+  for (const std::string_view element : elements)
+    HyperLogLog::add_to_dense(block->draft() + head.size(), element);
+  store.write_block(at, std::move(block));
+  tick.set_changes(tick.take_changes() + 1);
+}
+
+bool observe_dense(Tick& tick, uint16_t db, std::string_view key, const Joinable& sketch,
+                   std::span<const std::string_view> elements) {
+  const auto news = std::ranges::find_if(elements, [&](std::string_view element) {
+    return HyperLogLog::would_change(sketch.state, element);
+  });
+  if (news == elements.end()) return false;
+  raise_in_new_row(tick, db, key, sketch, {news, elements.end()});
+  return true;
+}
+
+bool observe_sparse(Tick& tick, uint16_t db, std::string_view key, std::string state,
+                    std::span<const std::string_view> elements) {
+  bool changed = false;
+  for (const std::string_view element : elements) changed |= HyperLogLog::add_to(&state, element);
+  if (changed) write_state(tick, db, key, RowKind::kSketch, state);
+  return changed;
+}
+
+}  // namespace
 
 Status read_registers(Tick& tick, uint16_t db, std::string_view key, HyperLogLog* registers) {
-  constexpr uint64_t kEnoughBytes = 3 * HyperLogLog::kRegisters;  // no good one is that long
   StringReader string(tick, db, key);
-  return string.exists() ? registers->unite(string.read(0, kEnoughBytes)) : Status();
+  return unite_string(string, registers);
+}
+
+Result<uint64_t> estimate_elements(Tick& tick, uint16_t db, std::string_view key) {
+  const std::optional<StoredValue> value = find_value(tick, db, key);
+  if (!value) return uint64_t{0};
+  if (value->row.kind == RowKind::kSketch)
+    return HyperLogLog::estimate_of(parse_joinable(value->row)->state);
+  StringReader string(tick, *value);
+  HyperLogLog registers;
+  if (const Status read = unite_string(string, &registers); !read.ok()) return read;
+  return registers.estimate();
 }
 
 void write_registers(Tick& tick, uint16_t db, std::string_view key, const HyperLogLog& registers) {
@@ -19,14 +74,13 @@ void write_registers(Tick& tick, uint16_t db, std::string_view key, const HyperL
 
 Result<bool> observe_elements(Tick& tick, uint16_t db, std::string_view key,
                               std::span<const std::string_view> elements) {
-  constexpr size_t kFewElements = 8;
+  constexpr size_t kFewElements = 16;  // each walks a sparse one; for more, decoding it is quicker
   const std::optional<RowView> row = tick.get(db, key);
-  if (row && row->kind == RowKind::kSketch && elements.size() <= kFewElements) {
-    const std::string_view bytes = parse_joinable(*row)->state;
-    const auto is_news = [&](std::string_view element) {
-      return HyperLogLog::would_change(bytes, element);
-    };
-    if (std::ranges::none_of(elements, is_news)) return false;
+  if (row && row->kind == RowKind::kSketch) {
+    const Joinable sketch = *parse_joinable(*row);
+    if (HyperLogLog::is_dense(sketch.state)) return observe_dense(tick, db, key, sketch, elements);
+    if (elements.size() <= kFewElements)
+      return observe_sparse(tick, db, key, std::string(sketch.state), elements);
   }
   HyperLogLog registers;
   if (const Status read = read_registers(tick, db, key, &registers); !read.ok()) return read;

@@ -14,6 +14,8 @@ namespace syntropy {
 
 /// Unites `registers` with those at the key, if it exists.
 Status read_registers(Tick& tick, uint16_t db, std::string_view key, HyperLogLog* registers);
+/// What read_registers() would estimate of this key alone.
+Result<uint64_t> estimate_elements(Tick& tick, uint16_t db, std::string_view key);
 /// `registers` include those at the key. It keeps its expiry.
 void write_registers(Tick& tick, uint16_t db, std::string_view key, const HyperLogLog& registers);
 /// True if the key is new or a register has changed.

@@ -33,7 +33,15 @@ void pfadd_command(Call& call) {
   call.reply.integer(*changed ? 1 : 0);
 }
 
+void reply_estimate(Call& call, std::string_view key) {
+  if (!check_type(call, StringReader(call.tick, call.db(), key))) return;
+  const Result<uint64_t> estimate = estimate_elements(call.tick, call.db(), key);
+  if (!estimate.ok()) return reply_bad_registers(call, estimate.status());
+  reply_count(call, *estimate);
+}
+
 void pfcount_command(Call& call) {
+  if (call.argc() == 2) return reply_estimate(call, call.args[1]);
   HyperLogLog registers;
   if (unite_registers(call, &registers)) reply_count(call, registers.estimate());
 }
