@@ -21,11 +21,6 @@ RankRange RankRange::between(int64_t start, int64_t stop, bool backwards) const 
   return part(static_cast<uint64_t>(start), static_cast<uint64_t>(stop - start) + 1, backwards);
 }
 
-bool OrderedReader::Element::operator<(const Element& other) const {
-  const int order = score.compare(other.score);
-  return order != 0 ? order < 0 : name < other.name;
-}
-
 OrderedReader::OrderedReader(Tick& tick, uint16_t db, std::string_view key, RowKind kind)
     : tick_(tick) {
   const std::optional<StoredValue> value = find_value(tick, db, key);
@@ -38,56 +33,26 @@ void OrderedReader::open(const StoredValue& value) {
   if (is_spread(value.row)) {
     parts_.emplace(tick_.store(), owner_);
   } else {
-    view_ = *parse_collection(value.row);
+    row_ = RowOrder(value.row.kind, *parse_collection(value.row));
   }
-}
-
-size_t OrderedReader::score_bytes() const { return has_scores(owner_.kind) ? kScoreBytes : 0; }
-
-const std::vector<OrderedReader::Element>& OrderedReader::sorted() const {
-  if (!sorted_.empty()) return sorted_;
-  sorted_.reserve(view_.living);
-  ElementReader reader(view_.elements);
-  for (ElementView element; reader.next(&element);) {
-    const RowView row = element.row();
-    if (row.kind != RowKind::kTombstone)
-      sorted_.push_back({row.payload.substr(0, score_bytes()), element.name, row.payload});
-  }
-  if (has_scores(owner_.kind)) std::sort(sorted_.begin(), sorted_.end());
-  return sorted_;
 }
 
 std::optional<std::string_view> OrderedReader::find(std::string_view name) const {
-  if (parts_) {
-    const RowPlace at = parts_->find(name);
-    const std::optional<RowView> part = parts_->row_at(at);
-    if (!part || parts_->life(*part, at.row_key) != Life::kCounted) return std::nullopt;
-    tick_.store().rows().pin(at.row);
-    return part->payload;
-  }
-  ElementReader reader(view_.elements);
-  for (ElementView element; reader.next(&element);) {
-    if (element.name != name) continue;
-    const RowView row = element.row();
-    if (row.kind != RowKind::kTombstone) return row.payload;
-  }
-  return std::nullopt;
+  if (!parts_) return row_.find(name);
+  const RowPlace at = parts_->find(name);
+  const std::optional<RowView> part = parts_->row_at(at);
+  if (!part || parts_->life(*part, at.row_key) != Life::kCounted) return std::nullopt;
+  tick_.store().rows().pin(at.row);
+  return part->payload;
 }
 
 uint64_t OrderedReader::rank(std::string_view key) const {
-  if (parts_) return std::min(parts_->order().rank(key), size());
-  const std::vector<Element>& elements = sorted();
-  const Element wanted{key.substr(0, score_bytes()), key.substr(score_bytes()), {}};
-  return static_cast<uint64_t>(std::lower_bound(elements.begin(), elements.end(), wanted) -
-                               elements.begin());
+  return parts_ ? std::min(parts_->order().rank(key), size()) : row_.rank(key);
 }
 
 void OrderedReader::walk(RankRange ranks, bool backwards, const Visitor& visit) const {
   if (parts_) return walk_index(ranks, backwards, /*with_values=*/true, visit);
-  for (uint64_t i = 0; i < ranks.size(); ++i) {
-    const Element& element = sorted()[backwards ? ranks.to - 1 - i : ranks.from + i];
-    if (!visit(element.name, element.value)) return;
-  }
+  row_.walk(ranks.from, ranks.to, backwards, visit);
 }
 
 void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values,

@@ -13,6 +13,7 @@
 
 #include "storage/keyspace/large/parts.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/row_order.h"
 
 namespace syntropy {
 
@@ -41,14 +42,15 @@ class OrderedReader {
 
   /// The key holds something that isn't of that kind. Then there are no elements.
   bool is_other_type() const { return is_other_type_; }
-  uint64_t size() const { return parts_ ? parts_->summary().listed : view_.living; }
+  uint64_t size() const { return parts_ ? parts_->summary().listed : row_.size(); }
   /// Whether a name that no element has may still have a row.
   bool has_dead_parts() const { return parts_ && parts_->summary().rows != size(); }
   RankRange all() const { return {0, size()}; }
 
   /// The value of an element, valid until the command ends.
   std::optional<std::string_view> find(std::string_view name) const;
-  /// How many elements sort below `key`: an encoded score and a member, or a place. O(log n).
+  /// How many elements sort below `key`: an encoded score and a member, or a place. O(log n) if
+  /// the value is spread.
   uint64_t rank(std::string_view key) const;
   /// `ranks` lie within all().
   void walk(RankRange ranks, bool backwards, const Visitor& visit) const;
@@ -63,26 +65,15 @@ class OrderedReader {
   Tick& tick() const { return tick_; }
 
  private:
-  struct Element {
-    std::string_view score;  // empty in a list
-    std::string_view name;
-    std::string_view value;
-
-    bool operator<(const Element& other) const;
-  };
-
   void open(const StoredValue& value);
-  const std::vector<Element>& sorted() const;
   void walk_index(RankRange ranks, bool backwards, bool with_values, const Visitor& visit) const;
   bool visit_part(std::string_view place, const Visitor& visit) const;
-  size_t score_bytes() const;
 
   Tick& tick_;
   PartOwner owner_;
   bool is_other_type_ = false;
-  CollectionView view_;
-  std::optional<Parts> parts_;           // if it is spread
-  mutable std::vector<Element> sorted_;  // if it isn't; made when first needed
+  std::optional<Parts> parts_;  // if it is spread
+  RowOrder row_;                // if it isn't
 };
 
 }  // namespace syntropy

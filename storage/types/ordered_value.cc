@@ -1,8 +1,6 @@
 #include "storage/types/ordered_value.h"
 
-#include <algorithm>
-
-#include "storage/row/list_place.h"
+#include <boost/container/small_vector.hpp>
 
 namespace syntropy {
 
@@ -22,22 +20,22 @@ std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
 
 void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
   const RankRange ranks = all().part(0, count, from_end);
-  std::string names;  // one after the other
-  std::vector<size_t> ends;
-  ends.reserve(ranks.size());
-  walk(ranks, from_end, [&](std::string_view name, std::string_view value) {
-    if (names.empty()) names.reserve(ranks.size() * std::min(name.size(), kStepBytes));
-    ends.push_back(names.append(name).size());
+  boost::container::small_vector<char, 64> names;  // one after the other
+  boost::container::small_vector<size_t, 2> ends;
+  const auto take = [&](std::string_view name, std::string_view value) {
+    names.insert(names.end(), name.begin(), name.end());
+    ends.push_back(names.size());
     return visit(name, value);
-  });
-  std::vector<ElementChange> changes;
+  };
+  walk(ranks, from_end, std::cref(take));
+  boost::container::small_vector<ElementChange, 2> changes;
   changes.reserve(ends.size());
   for (size_t begin = 0; const size_t end : ends) {
     const std::string_view name(names.data() + begin, end - begin);
     changes.push_back({name, ElementChange::What::kRemove, {}});
     begin = end;
   }
-  change(changes);
+  change({changes.data(), changes.size()});
 }
 
 void OrderedValue::remove(std::span<const std::string> names) {

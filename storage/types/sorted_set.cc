@@ -1,5 +1,6 @@
 #include "storage/types/sorted_set.h"
 
+#include <boost/container/small_vector.hpp>
 #include <cmath>
 #include <map>
 
@@ -28,7 +29,7 @@ uint64_t SortedSet::count_below(std::string_view member, bool or_equal) const {
 Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rules) {
   Added added;
   std::map<std::string_view, double> pending;  // a member may be named twice
-  std::vector<ElementChange> changes;
+  boost::container::small_vector<ElementChange, 2> changes;
   std::string scores;
   scores.reserve(members.size() * kScoreBytes);
   for (auto [score, member] : members) {
@@ -47,7 +48,7 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
     changes.push_back({member, old == score ? ElementChange::What::kAdd : ElementChange::What::kPut,
                        std::string_view(scores).substr(scores.size() - kScoreBytes)});
   }
-  change(changes);
+  change({changes.data(), changes.size()});
   return added;
 }
 

@@ -6,10 +6,12 @@
 #include <set>
 
 #include "storage/merge/purge_scan.h"
+#include "storage/row/joinable.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/geo.h"
 #include "storage/types/hash.h"
 #include "storage/types/list.h"
+#include "storage/types/row_order.h"
 #include "storage/types/sorted_set.h"
 #include "tests/storage/merge/merging_node.h"
 
@@ -166,7 +168,7 @@ TEST(List, PlacesStayShortWhereverElementsAreInserted) {
 }
 
 TEST(List, ACommandThatMissesRowsIsRolledBackWhole) {
-  MergingNode node(1, {}, /*replicated=*/false);
+  MergingNode node(1, {.elements = 32}, /*replicated=*/false);
   node.engine().set_cold(true);
   SeededRandom random(1);
   Texts model;
@@ -192,6 +194,141 @@ TEST(List, ACommandThatMissesRowsIsRolledBackWhole) {
   }
   EXPECT_EQ(texts_of(node), model);
   node.check_derived();
+}
+
+using OrderKeys = std::vector<std::pair<std::string, std::string>>;  // score, if any, and name
+
+// A row with tombstones and equal scores. Adds its living elements to `keys`, sorted.
+std::string random_ordered_row(RowKind kind, Random& random, OrderKeys* keys) {
+  std::set<std::string> names;
+  for (uint64_t left = random.below(60); left > 0; --left)
+    names.insert(std::to_string(random.below(200)));
+  CollectionBuilder builder;
+  for (const std::string& name : names) {
+    const std::string score = encode_score(static_cast<double>(random.below(20)) - 10);
+    const bool is_dead = random.one_in(5);
+    const std::string payload = has_scores(kind) ? score : name + "!";
+    const RowView element = is_dead ? RowView{RowKind::kTombstone, {1, 1}, 0, {}}
+                                    : RowView{RowKind::kString, {1, 1}, 0, payload};
+    std::string value;
+    encode_row(element, &value);
+    builder.add(name, value, element);
+    if (!is_dead) keys->emplace_back(has_scores(kind) ? score : "", name);
+  }
+  std::sort(keys->begin(), keys->end());
+  std::string row;
+  builder.finish(kind, {1, 1}, {}, &row);
+  return row;
+}
+
+TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
+  SeededRandom random(1);
+  for (int round = 0; round < 600; ++round) {
+    const RowKind kind = round % 3 == 0 ? RowKind::kList : RowKind::kSortedSet;
+    OrderKeys keys;
+    const std::string row = random_ordered_row(kind, random, &keys);
+    const RowOrder order(kind, *parse_collection(*decode_row(row)));
+    ASSERT_EQ(order.size(), keys.size());
+    for (int read = 0; read < 3; ++read) {
+      const RankRange ranks = RankRange{0, keys.size()}.part(
+          random.below(random.one_in(2) ? 3 : 60), random.below(20), random.one_in(2));
+      const bool backwards = random.one_in(2);
+      OrderKeys seen;
+      order.walk(ranks.from, ranks.to, backwards,
+                 [&](std::string_view name, std::string_view value) {
+                   EXPECT_EQ(order.find(name), value);
+                   seen.emplace_back(has_scores(kind) ? value : "", name);
+                   return true;
+                 });
+      if (backwards) std::reverse(seen.begin(), seen.end());
+      ASSERT_EQ(seen, OrderKeys(keys.begin() + static_cast<ptrdiff_t>(ranks.from),
+                                keys.begin() + static_cast<ptrdiff_t>(ranks.to)));
+      const OrderKeys::value_type key(
+          has_scores(kind) ? encode_score(static_cast<double>(random.below(20)) - 10) : "",
+          std::to_string(random.below(200)));
+      ASSERT_EQ(order.rank(key.first + key.second),
+                static_cast<uint64_t>(std::ranges::lower_bound(keys, key) - keys.begin()));
+      ASSERT_EQ(order.find(key.second).has_value(),
+                std::ranges::count(keys, key.second, &OrderKeys::value_type::second) != 0);
+    }
+  }
+}
+
+TEST(List, StaysOneRowForLongerWhereNoReplicaGetsItsRows) {
+  for (const bool replicated : {false, true}) {
+    MergingNode node(1, {}, replicated);
+    const std::string value(100, 'v');
+    const auto push = [&](size_t count) {
+      const std::vector<std::string_view> values(count, value);
+      node.run([&](Tick& tick) { List(tick, 0, "k").push(ListEnd::kRight, values); });
+    };
+    push(200);
+    EXPECT_EQ(node.rows().size(), replicated ? 201U : 1U);
+    push(200);
+    EXPECT_EQ(node.rows().size(), 401U);
+    node.check_derived();
+  }
+}
+
+// About 1,200 registers, in runs of equal values with short gaps between them.
+HyperLogLog crowded_registers(Random& random) {
+  std::string sparse = HyperLogLog().encode().substr(0, 16);
+  size_t index = 0;
+  while (index < 1400) {
+    const size_t more = random.one_in(2) ? 3 : random.below(4);
+    const bool is_gap = random.one_in(7);
+    sparse.push_back(static_cast<char>(is_gap ? more : 0x80 | random.below(2) << 2 | more));
+    index += more + 1;
+  }
+  put_fixed16_be(&sparse, static_cast<uint16_t>(0x4000 | (HyperLogLog::kRegisters - index - 1)));
+  HyperLogLog registers;
+  EXPECT_TRUE(registers.unite(sparse).ok());
+  return registers;
+}
+
+TEST(HyperLogLog, AddingToTheEncodedFormGivesTheBytesOfThePlainWay) {
+  SeededRandom random(1);
+  for (int round = 0; round < 8; ++round) {
+    HyperLogLog registers = round == 0 ? HyperLogLog() : crowded_registers(random);
+    std::string encoded = registers.encode();
+    for (int dense_steps = 0; dense_steps < 20; dense_steps += HyperLogLog::is_dense(encoded)) {
+      const std::string element = std::to_string(random.next());
+      const bool changes = registers.add(element);
+      ASSERT_EQ(HyperLogLog::would_change(encoded, element), changes);
+      ASSERT_EQ(HyperLogLog::add_to(&encoded, element), changes);
+      ASSERT_TRUE(encoded == registers.encode()) << round;
+      if (!random.one_in(20)) continue;
+      ASSERT_EQ(HyperLogLog::estimate_of(encoded), registers.estimate());
+      ASSERT_EQ(HyperLogLog::estimate_of(encoded), registers.estimate());
+      ASSERT_TRUE(kHyperLogLogRules.check(encoded).ok());
+    }
+  }
+}
+
+TEST(HyperLogLog, AStoredOneHasTheRegistersOfAllItsElements) {
+  MergingNode node(1);
+  SeededRandom random(1);
+  HyperLogLog model;
+  for (int step = 0; step < 200; ++step) {
+    Texts elements(random.one_in(3) ? 1 + random.below(150) : 1 + random.below(3));
+    bool changes = false;
+    for (std::string& element : elements) {
+      element = std::to_string(random.below(4000));
+      changes |= model.add(element);
+    }
+    const Change change = node.run([&](Tick& tick) {
+      const std::vector<std::string_view> views(elements.begin(), elements.end());
+      ASSERT_EQ(*observe_elements(tick, 0, "k", views), changes);
+      ASSERT_EQ(*estimate_elements(tick, 0, "k"), model.estimate());
+    });
+    ASSERT_EQ(change.rows.size(), changes ? 1U : 0U);
+    for (const auto& [key, row] : change.rows) {
+      const Joinable sketch = *parse_joinable(*decode_row(row));
+      ASSERT_TRUE(sketch.state == model.encode());
+      ASSERT_EQ(sketch.changed.stamp, node.keyspace().latest_stamp());
+    }
+  }
+  EXPECT_TRUE(HyperLogLog::is_dense(model.encode()));
 }
 
 TEST(Geo, AnAreaIsCoveredAtThePolesAndTheDateLine) {

@@ -1,0 +1,59 @@
+// RowOrder: the living elements of a sorted set or list that lies in one row, by rank.
+//
+// The row has them in the order of their names. That is the order of a list. Of a sorted set only as
+// much is sorted as a read needs: nothing for a rank, and one end for a short range there.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "storage/row/collection.h"
+
+namespace syntropy {
+
+class RowOrder {
+ public:
+  /// As OrderedReader::Visitor.
+  using Visitor = std::function<bool(std::string_view name, std::string_view value)>;
+
+  /// Without elements.
+  RowOrder() = default;
+  /// `view` is of a checked row, which must outlive this.
+  RowOrder(RowKind kind, const CollectionView& view)
+      : has_scores_(has_scores(kind)), size_(view.living), elements_(view.elements) {}
+
+  uint64_t size() const { return size_; }
+  /// The value of a living element.
+  std::optional<std::string_view> find(std::string_view name) const;
+  /// How many elements sort below `key`: an encoded score and a member, or a place.
+  uint64_t rank(std::string_view key) const;
+  /// Visits the ranks from `from` on, before `to`, which must exist.
+  void walk(uint64_t from, uint64_t to, bool backwards, const Visitor& visit) const;
+
+ private:
+  struct Entry {
+    uint64_t score;  // sorts as the encoded one does; 0 in a list
+    ElementView element;
+
+    // Names ascend through the row, so their addresses sort as they do.
+    bool operator<(const Entry& other) const {
+      return score != other.score ? score < other.score
+                                  : element.name.data() < other.element.name.data();
+    }
+  };
+
+  void put_in_order(uint64_t from, uint64_t to) const;
+
+  bool has_scores_ = false;
+  uint32_t size_ = 0;
+  std::string_view elements_;
+  mutable std::vector<Entry> entries_;  // made when first needed
+  mutable bool is_sorted_ = false;      // all of entries_
+};
+
+}  // namespace syntropy
