@@ -19,6 +19,7 @@ constexpr Version PartSummary::*kVersions[] = {&PartSummary::newest, &PartSummar
 
 constexpr size_t kSummaryBytes =
     (std::size(kNumbers) + 2 * std::size(kVersions)) * sizeof(uint64_t);
+static_assert(kPartSummaryRecordBytes == kPartRecordHeaderBytes + kSummaryBytes);
 
 // Zero bytes follow the owner.
 std::string key_of_owner(char prefix, std::string_view head_row_key, RowKind kind, size_t zeros) {
@@ -40,6 +41,10 @@ std::string order_node_key(std::string_view head_row_key, RowKind kind) {
   std::string key = key_of_owner(kPartPagePrefix, head_row_key, kind, kNodeBytes);
   key[key.size() - kNodeBytes] = '\xFF';
   return key;
+}
+
+std::string directory_page_key(std::string_view head_row_key, RowKind kind) {
+  return key_of_owner(kPartPagePrefix, head_row_key, kind, sizeof(uint32_t));
 }
 
 std::string part_records_of_slot(char prefix, uint32_t slot) {
@@ -69,12 +74,15 @@ std::string encode_part_record(const PartRecord& record) {
   return value;
 }
 
-std::string encode_part_summary(uint16_t db, const PartSummary& summary) {
-  std::string value(kPartRecordHeaderBytes + kSummaryBytes, '\0');
-  ByteWriter writer(value.data());
+void write_part_summary(ByteWriter writer, uint16_t db, const PartSummary& summary) {
   write_part_record(&writer, {db, summary.newest.stamp, {}});
   for (const auto number : kNumbers) writer.write_le<uint64_t>(summary.*number);
   for (const auto version : kVersions) write_version(&writer, summary.*version);
+}
+
+std::string encode_part_summary(uint16_t db, const PartSummary& summary) {
+  std::string value(kPartSummaryRecordBytes, '\0');
+  write_part_summary(ByteWriter(value.data()), db, summary);
   return value;
 }
 

@@ -39,10 +39,12 @@ inline bool is_part_record(std::string_view key) {
   return key >= kPartRecordsBegin && key < kPartRecordsEnd;
 }
 
-/// The key of a summary or of a sweep record, and what the key of a page begins with.
+/// The key of a summary or of a sweep record, and what the keys of pages and nodes begin with.
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind);
 /// The key of a node of the order index. Its last four bytes are the node's number, which is 0.
 std::string order_node_key(std::string_view head_row_key, RowKind kind);
+/// The key of a page of the directory. Its last four bytes are the page's number, which is 0.
+std::string directory_page_key(std::string_view head_row_key, RowKind kind);
 /// Where those of a slot begin; `slot` may be kSlotCount.
 std::string part_records_of_slot(char prefix, uint32_t slot);
 /// Of a summary or a sweep record; points into `key`. kCorruption when it is none.
@@ -99,7 +101,9 @@ struct PartSummary {
   }
   bool operator==(const PartSummary&) const = default;
 };
+inline constexpr size_t kPartSummaryRecordBytes = kPartRecordHeaderBytes + 19 * sizeof(uint64_t);
 /// The value of the record: the numbers as u64, then the versions, in the order above.
+void write_part_summary(ByteWriter writer, uint16_t db, const PartSummary& summary);
 std::string encode_part_summary(uint16_t db, const PartSummary& summary);
 Result<PartSummary> decode_part_summary(std::string_view value);
 

@@ -82,6 +82,10 @@ void Stream::add(std::span<const NewEntry> entries) {
 }
 
 uint64_t Stream::trim(const StreamTrim& trim) {
+  // Most XADDs trim nothing. The number of all elements shows that without a look into the index.
+  const uint64_t step = trim.is_approximate && trim.max_length != 0 ? StreamTrim::kStep : 1;
+  const uint64_t excess = elements().size() - std::min(elements().size(), trim.max_length);
+  if (trim.min_id == EntryId{} && excess < step) return 0;
   const RankRange all = entry_ranks();
   const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
   uint64_t count =

@@ -82,6 +82,7 @@ class Stream final : public StreamReader {
   std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
 
   /// Hands out entries that the group hasn't got, late ones first, and returns how many. `count`, not 0, as in walk().
+  /// If there are any, a consumer that exists counts as seen.
   uint64_t deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
                    const EntryVisitor& visit);
   /// The same with those that are pending at the consumer.
@@ -110,6 +111,7 @@ class Stream final : public StreamReader {
   std::optional<uint64_t> seen_ms(const StreamConsumer& consumer) const;
 
   void stage_creation();
+  void stage_seen(const StreamConsumer& consumer, std::optional<uint64_t> last_seen_ms);
   void stage_removal(RankRange ranks);
   void stage_removed_entries(uint64_t count, EntryId max_deleted_id);
   void stage_group(std::string_view name, StreamGroup group);

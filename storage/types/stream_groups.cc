@@ -59,12 +59,16 @@ std::optional<uint64_t> Stream::seen_ms(const StreamConsumer& consumer) const {
   return value ? std::optional(decode_seen_time(*value)) : std::nullopt;
 }
 
-bool Stream::touch_consumer(const StreamConsumer& consumer) {
+void Stream::stage_seen(const StreamConsumer& consumer, std::optional<uint64_t> last_seen_ms) {
   constexpr uint64_t kResolutionMs = 20;  // so that a busy one isn't written each time
-  const std::optional<uint64_t> seen = seen_ms(consumer);
-  if (seen && consumer.now_ms - *seen < kResolutionMs) return false;
+  if (last_seen_ms && consumer.now_ms - *last_seen_ms < kResolutionMs) return;
   staged_.push_back(
       {consumer_name(consumer.group, consumer.name), encode_seen_time(consumer.now_ms)});
+}
+
+bool Stream::touch_consumer(const StreamConsumer& consumer) {
+  const std::optional<uint64_t> seen = seen_ms(consumer);
+  stage_seen(consumer, seen);
   write();
   return !seen;
 }
@@ -116,7 +120,10 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   const IdRange ahead = IdRange::after(state.last_id);
   is_new = needs_ack && !parts && !elements().has_dead_parts() &&
            pending_ranks(consumer.group, ahead).size() == 0;
-  const StreamCounts counted = counts();
+  // The counts cost reads at both ends of the stream. Without deletions, a known number just grows.
+  const bool is_known = state.entries_read >= 0 && state.entries_read < INT64_MAX / 2;
+  const StreamCounts counted =
+      is_known && meta().max_deleted_id == EntryId{} ? StreamCounts{} : counts();
   const auto advance = [&](TaggedId entry, std::string_view fields) {
     state.entries_read = counted.reads_after(state, entry.id);
     state.last_id = entry.id;
@@ -124,6 +131,8 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   };
   if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
+  if (const auto seen = delivered != 0 ? seen_ms(consumer) : std::nullopt)
+    stage_seen(consumer, seen);
   write();
   return delivered;
 }

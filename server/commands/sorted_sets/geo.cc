@@ -137,7 +137,7 @@ bool georadius_keys(std::span<const std::string_view> args, std::vector<size_t>*
 constexpr CommandSpec kGeoCommands[] = {
     {.name = "geoadd",
      .arity = -5,
-     .flags = kWrite | kDenyOom,
+     .flags = kWrite | kDenyOom | kEndsInMember,
      .keys = {1, 1, 1, "RW update"},
      .handler = geoadd_command,
      .since = "3.2.0",

@@ -55,6 +55,18 @@ void OrderIndex::fail() const {
 }
 
 OrderIndex::Stored OrderIndex::read(uint32_t number) const {
+  if (std::exchange(recent_epoch_, rows_.epoch()) != rows_.epoch()) recent_loads_ = 0;
+  for (size_t i = 0; i < std::min(recent_loads_, recent_.size()); ++i) {
+    if (recent_[i].number == number) return recent_[i];
+  }
+  Stored stored = load(number);
+  if (!stored.record) return stored;
+  const size_t turn = recent_loads_++;
+  recent_[turn == 0 ? 0 : 1 + (turn - 1) % (recent_.size() - 1)] = stored;
+  return stored;
+}
+
+OrderIndex::Stored OrderIndex::load(uint32_t number) const {
   RowRef record = rows_.record(key_of(number));
   if (record) {
     const std::string_view bytes = decode_part_record(record->value()).value_or(PartRecord{}).body;

@@ -12,6 +12,7 @@
 // Thread safety: as the tick. Reads that fail are reported to the TickRows; then nothing more is changed.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -83,6 +84,7 @@ class OrderIndex {
 
   std::string_view key_of(uint64_t number) const;
   Stored read(uint32_t number) const;
+  Stored load(uint32_t number) const;
   Stored read_child(const Stored& parent, size_t i) const;
   void fail() const;
   bool walk(const Stored& at, uint64_t from, uint64_t to, bool backwards,
@@ -107,6 +109,10 @@ class OrderIndex {
   const std::string_view head_key_;
   PartSummary& summary_;
   mutable std::string key_;  // of the node that was named last
+  // A command on a stream descends a dozen times, mostly to the same nodes.
+  mutable std::array<Stored, 4> recent_;  // the first one stays; the others take turns
+  mutable size_t recent_loads_ = 0;
+  mutable uint64_t recent_epoch_ = 0;  // TickRows::epoch() at which these were read
 };
 
 }  // namespace syntropy

@@ -57,7 +57,8 @@ std::string judge(TickRows& rows, const PartOwner& owner, Tally& tally) {
   if (is_ordered(owner.kind) && !has_right_order(rows, owner, tally))
     return "its order index doesn't have the elements that are there";
   if (is_sequence(owner.kind)) return {};
-  const PartDirectory directory(rows, owner, tally.stored);
+  const std::string head_key = owner.head_key();
+  const PartDirectory directory(rows, owner, head_key, tally.stored);
   uint64_t names = 0;
   for (uint64_t number = 0; number < stored.pages && rows.ok(); ++number) {
     const PartDirectory::Page page = directory.read(number);

@@ -36,10 +36,10 @@ uint64_t PartDirectory::page_at(uint32_t position) const {
   return number < summary_.pages ? number : parent_of(number);
 }
 
-std::string PartDirectory::key_of(uint64_t number) const {
-  std::string key = part_record_key(kPartPagePrefix, owner_.head_key(), owner_.kind);
-  put_fixed32_be(&key, static_cast<uint32_t>(number));
-  return key;
+std::string_view PartDirectory::key_of(uint64_t number) const {
+  if (key_.empty()) key_ = directory_page_key(head_key_, owner_.kind);
+  store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+  return key_;
 }
 
 PartDirectory::Page PartDirectory::read(uint64_t number) const {
@@ -74,14 +74,16 @@ PartDirectory::Page PartDirectory::read_on(uint64_t* position) const {
   return page;
 }
 
+// The caller holds the records that the names point into.
 void PartDirectory::write(uint64_t number, const std::vector<std::string_view>& names) {
-  std::string value = encode_part_record({owner_.db, summary_.newest.stamp, {}});
-  value.reserve(kBytesPerPage / 2);
+  size_t bytes = kPartRecordHeaderBytes;
+  for (const std::string_view name : names) bytes += varint_size(name.size()) + name.size();
+  ByteWriter record = rows_.draft_record(key_of(number), bytes);
+  write_part_record(&record, {owner_.db, summary_.newest.stamp, {}});
   for (const std::string_view name : names) {
-    put_varint64(&value, name.size());
-    value.append(name);
+    record.write_varint(name.size());
+    record.write_bytes(name);
   }
-  rows_.set_record(key_of(number), value);
   summary_.stored_pages = std::max(summary_.stored_pages, number + 1);
 }
 

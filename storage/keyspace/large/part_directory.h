@@ -29,8 +29,9 @@ class PartDirectory {
 
   /// Changes keep `listed`, `name_bytes`, `pages` and `stored_pages` of the summary up to date.
   /// All arguments must outlive this.
-  PartDirectory(TickRows& rows, const PartOwner& owner, PartSummary& summary)
-      : rows_(rows), owner_(owner), summary_(summary) {}
+  PartDirectory(TickRows& rows, const PartOwner& owner, std::string_view head_key,
+                PartSummary& summary)
+      : rows_(rows), owner_(owner), head_key_(head_key), summary_(summary) {}
 
   struct Page {
     RowRef record;
@@ -53,7 +54,7 @@ class PartDirectory {
  private:
   uint32_t position_of(std::string_view name) const;
   uint64_t page_at(uint32_t position) const;
-  std::string key_of(uint64_t number) const;
+  std::string_view key_of(uint64_t number) const;
   void write(uint64_t number, const std::vector<std::string_view>& names);
   uint64_t pages_wanted() const;
   void split();
@@ -61,7 +62,9 @@ class PartDirectory {
 
   TickRows& rows_;
   const PartOwner& owner_;
+  const std::string_view head_key_;
   PartSummary& summary_;
+  mutable std::string key_;  // of the page that was named last
 };
 
 }  // namespace syntropy

@@ -1,6 +1,7 @@
 #include "storage/keyspace/large/parts.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <map>
 #include <vector>
 
@@ -9,6 +10,11 @@
 #include "storage/row/merge.h"
 
 namespace syntropy {
+namespace {
+
+constexpr size_t kUsuallyPrefetched = 32;
+
+}  // namespace
 
 ExpiryWatermark part_watermark(TickRows& rows) {
   const RowRef stored = rows.record(kPartWatermarkKey);
@@ -63,13 +69,18 @@ void Parts::load() {
 }
 
 std::vector<RowPlace> Parts::prefetch(std::span<const ElementChange> changes) const {
+  boost::container::small_vector<std::string_view, kUsuallyPrefetched> names;
+  for (const ElementChange& change : changes) names.push_back(change.name);
+  return prefetch(std::span<const std::string_view>(names.data(), names.size()));
+}
+
+std::vector<RowPlace> Parts::prefetch(std::span<const std::string_view> names) const {
   std::vector<RowPlace> places;
-  std::vector<uint64_t> hashes;
-  places.reserve(changes.size());
-  hashes.reserve(changes.size());
-  for (const ElementChange& change : changes)
-    hashes.push_back(places.emplace_back(empty_place(change.name)).hash);
-  store_.shared().cache.prefetch(hashes);
+  boost::container::small_vector<uint64_t, kUsuallyPrefetched> hashes;
+  places.reserve(names.size());
+  for (const std::string_view name : names)
+    hashes.push_back(places.emplace_back(empty_place(name)).hash);
+  store_.shared().cache.prefetch({hashes.data(), hashes.size()});
   return places;
 }
 
@@ -320,8 +331,12 @@ void Parts::save() {
   directory_.trim(summary_.rows);
   order_.trim(summary_.rows);
   if (summary_ == saved_ || (summary_.rows == 0 && saved_.rows == 0)) return;
-  rows_.set_record(part_record_key(kPartSummaryPrefix, head_key_, owner_.kind),
-                   summary_.rows == 0 ? std::string() : encode_part_summary(owner_.db, summary_));
+  const std::string key = part_record_key(kPartSummaryPrefix, head_key_, owner_.kind);
+  if (summary_.rows == 0) {
+    rows_.set_record(key, {});
+  } else {
+    write_part_summary(rows_.draft_record(key, kPartSummaryRecordBytes), owner_.db, summary_);
+  }
   const bool has_dead = !store_.shared().has_copies() && summary_.rows > summary_.listed;
   if (has_dead || (saved_.rows > saved_.listed && summary_.rows == summary_.listed)) {
     rows_.set_record(

@@ -50,8 +50,9 @@ class Parts {
   RowPlace empty_place(std::string_view name) const {
     return TickRows::empty_place(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
-  /// The empty place of each change. Asks the processor for the cached parts there, all at once.
+  /// The empty place of each change or name. Asks the processor for the cached parts there, all at once.
   std::vector<RowPlace> prefetch(std::span<const ElementChange> changes) const;
+  std::vector<RowPlace> prefetch(std::span<const std::string_view> names) const;
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const;
   /// Of a row that isn't flushed.
@@ -101,7 +102,7 @@ class Parts {
   const std::string head_key_;
   PartSummary summary_;
   PartSummary saved_;
-  PartDirectory directory_{rows_, owner_, summary_};
+  PartDirectory directory_{rows_, owner_, head_key_, summary_};
   OrderIndex order_{rows_, owner_, head_key_, summary_};
   bool gathers_ = false;
   bool gathered_removals_ = false;    // else they are new entries
