@@ -36,6 +36,7 @@ syntropy_library(
           tick_store.cc
           tick_write.cc
           version_clock.cc
+          large/listing_batch.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 keyspace.cc cache/row_cache.cc)

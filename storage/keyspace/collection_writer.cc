@@ -79,7 +79,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     constexpr size_t kMostPrefetched = 128;  // more would push each other out
     if (!changes.front().is_unique)
       prefetched = parts.prefetch(changes.first(std::min(changes.size(), kMostPrefetched)));
-    parts.gather_changes();
+    parts.gather_changes(changes.size());
   }
   size_t changed = 0;
   auto next = prefetched.begin();
@@ -157,10 +157,12 @@ void CollectionWriter::spread(RowView row) {
   store_.write_encoded(at_, head);
   Parts parts(store_, owner_);
   parts.follow_head();
-  parts.gather_changes();
+  parts.gather_changes(view.count);
+  // Then no part is stored, unless an earlier commit has flushed it.
+  const bool is_first = parts.summary().rows == 0 && !store_.databases().flushed_here(at_.db);
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);) {
-    RowPlace at = parts.find(element.name);
+    RowPlace at = is_first ? parts.empty_place(element.name) : parts.find(element.name);
     if (at.known) parts.merge(at, element.name, element.value);
   }
   parts.save();

@@ -293,6 +293,10 @@ Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
 
 Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key) {
   const RowView& row = value.row;
+  if (row.kind == RowKind::kLongString) {
+    put_sparse(tick, db, key, StringReader(tick, value).read_sparse(), row.expires_at_ms);
+    return {};
+  }
   if (is_string(row)) {  // saves one copy of its bytes
     tick.put(db, key, RowKind::kString, StringReader(tick, value).all(), row.expires_at_ms);
     return {};

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <iterator>
+#include <utility>
 
 #include "storage/base/coding.h"
 
@@ -117,6 +119,47 @@ bool PartDirectory::remove(std::string_view name) {
   if (--summary_.listed == 0) clear();
   while (summary_.pages > 2 * pages_wanted()) join();
   return true;
+}
+
+void PartDirectory::rebuild(std::span<const std::string_view> names, bool removes) {
+  using Placed = std::pair<uint32_t, std::string_view>;  // a position, and a name
+  std::vector<RowRef> records;
+  std::vector<Placed> all;
+  all.reserve(summary_.listed + names.size());
+  for (uint64_t number = 0; number < summary_.pages && rows_.error().ok(); ++number) {
+    Page page = read(number);
+    for (const std::string_view name : page.names) all.emplace_back(position_of(name), name);
+    records.push_back(std::move(page.record));
+  }
+  if (!rows_.ok()) return;
+  const auto old_names = static_cast<ptrdiff_t>(all.size());
+  for (const std::string_view name : names) all.emplace_back(position_of(name), name);
+  const auto given = all.begin() + old_names;
+  std::sort(all.begin(), given);
+  std::sort(given, all.end());
+  std::vector<Placed> kept;
+  kept.reserve(removes ? summary_.listed : all.size());
+  if (removes) {
+    std::set_difference(all.begin(), given, given, all.end(), std::back_inserter(kept));
+  } else {
+    std::set_union(all.begin(), given, given, all.end(), std::back_inserter(kept));
+  }
+  clear();
+  summary_.listed = kept.size();
+  for (const Placed& placed : kept) summary_.name_bytes += placed.second.size();
+  summary_.pages = pages_wanted();
+  // A page holds one range of positions, so its names follow each other.
+  std::vector<bool> is_written(summary_.pages);
+  std::vector<std::string_view> page;
+  for (auto at = kept.begin(); at != kept.end(); page.clear()) {
+    const uint64_t number = page_at(at->first);
+    for (; at != kept.end() && page_at(at->first) == number; ++at) page.push_back(at->second);
+    write(number, page);
+    is_written[number] = true;
+  }
+  for (uint64_t number = 0; number < summary_.pages; ++number) {
+    if (!is_written[number]) write(number, {});
+  }
 }
 
 void PartDirectory::split() {

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,6 +47,8 @@ class PartDirectory {
   bool add(std::string_view name);
   /// False if it wasn't there.
   bool remove(std::string_view name);
+  /// Adds the names, or removes them. Reads and writes every page once.
+  void rebuild(std::span<const std::string_view> names, bool removes);
   /// Takes constant time: the pages stay in the store until they are used again or trimmed.
   void clear();
   /// Erases unused pages until at most `most` are stored.

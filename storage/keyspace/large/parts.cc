@@ -174,6 +174,7 @@ std::vector<std::string> Parts::names_from(uint64_t* position) const {
 }
 
 void Parts::list(std::string_view name, const RowView& part) {
+  if (batch_) return batch_->add(name, part);
   const bool by_name = is_sequence(owner_.kind);
   if (!by_name) directory_.add(name);
   if (!is_ordered(owner_.kind)) return;
@@ -185,6 +186,10 @@ void Parts::list(std::string_view name, const RowView& part) {
 }
 
 bool Parts::unlist(std::string_view name, const RowView& part) {
+  if (batch_) {
+    batch_->remove(name, part);
+    return true;
+  }
   if (has_scores(owner_.kind)) order_.remove(OrderEntry(owner_.kind, name, part).key);
   if (!is_sequence(owner_.kind)) return directory_.remove(name);
   if (gathers_) {
@@ -197,7 +202,9 @@ bool Parts::unlist(std::string_view name, const RowView& part) {
   return true;
 }
 
-void Parts::gather_changes() {
+void Parts::gather_changes(size_t count) {
+  if (!is_sequence(owner_.kind) && count >= ListingBatch::kMinChanges)
+    batch_ = std::make_unique<ListingBatch>(owner_.kind, summary_, directory_, order_);
   // While restamp_some() is on its way, each change needs its rank at once.
   gathers_ = is_sequence(owner_.kind) && summary_.restamped_to % PartDirectory::kEnd == 0;
 }
@@ -213,6 +220,7 @@ void Parts::gather(OrderEntry entry, bool removes) {
 }
 
 void Parts::apply_gathered() {
+  if (batch_) batch_->apply();
   if (gathered_.empty()) return;
   std::vector<OrderNode::Entry> entries;
   entries.reserve(gathered_.size());
@@ -327,6 +335,7 @@ bool Parts::restamp_some(HlcStamp floor, Version version) {
 void Parts::save() {
   apply_gathered();
   gathers_ = false;
+  batch_.reset();
   // Unused pages go with the rows, so no single commit has to erase many.
   directory_.trim(summary_.rows);
   order_.trim(summary_.rows);

@@ -15,12 +15,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "storage/keyspace/large/listing_batch.h"
 #include "storage/keyspace/large/order_index.h"
 #include "storage/keyspace/large/part_directory.h"
 #include "storage/keyspace/tick_store.h"
@@ -62,10 +64,10 @@ class Parts {
 
   /// Takes the floor from the key's first row. Constant time if that kills all listed parts, or none.
   void follow_head();
-  /// Several changes follow. Those of a list or stream reach the order index together, which is
-  /// cheaper for neighbours. Until save() only write(), merge() and remove() may change the parts, and
-  /// order() and names_from() must not be called.
-  void gather_changes();
+  /// Several changes follow, `count` if known. Those of a list or stream reach the order index together, which is
+  /// cheaper for neighbours; many of other kinds go into a ListingBatch. Until save() only write(),
+  /// merge() and remove() may change the parts, and directory(), order() and names_from() must not be called.
+  void gather_changes(size_t count = 0);
   /// Replaces the part at a known place by a well-formed, encoded row.
   void write(RowPlace& at, std::string_view name, std::string_view row);
   /// The same with the merge of both. False if that is what is there.
@@ -105,8 +107,9 @@ class Parts {
   PartDirectory directory_{rows_, owner_, head_key_, summary_};
   OrderIndex order_{rows_, owner_, head_key_, summary_};
   bool gathers_ = false;
-  bool gathered_removals_ = false;    // else they are new entries
-  std::vector<OrderEntry> gathered_;  // `listed` counts them already
+  bool gathered_removals_ = false;       // else they are new entries
+  std::vector<OrderEntry> gathered_;     // `listed` counts them already
+  std::unique_ptr<ListingBatch> batch_;  // null: names are listed one by one
 };
 
 /// Those from `first` to `last` that may have parts. Reads the disk.

@@ -449,6 +449,51 @@ TEST_F(CostsTest, AnExpiryAndAByteCostTheSameInAnyLongString) {
   EXPECT_EQ(change("a", 300'000), change("b", 3'000'000));
 }
 
+// --- Many elements at once -----------------------------------------------------------------------
+
+TEST_F(CostsTest, CopyValueKeepsAStringSparse) {
+  run([](Tick& tick) { write_range(tick, 0, "b", kFarOffset, "z"); });
+  const Work work = run(
+      [](Tick& tick) { EXPECT_TRUE(copy_value(tick, *find_value(tick, 0, "b"), 1, "c").ok()); });
+  EXPECT_LT(work.bytes_written, 2 * kPieceBytes);
+  run([](Tick& tick) { EXPECT_EQ(StringReader(tick, 1, "c").read(kFarOffset, 9), "z"); });
+}
+
+// TickRows::epoch() counts the writes of pages and nodes.
+TEST_F(CostsTest, ACopyAndARemovalWritePagesAndNodesInBulk) {
+  fill("a", RowKind::kSortedSet, 0, 3000);
+  const Work work = run([](Tick& tick) {
+    const uint64_t before = tick.store().rows().epoch();
+    EXPECT_TRUE(copy_value(tick, *find_value(tick, 0, "a"), 0, "b").ok());
+    EXPECT_LT(tick.store().rows().epoch() - before, 1000U);
+  });
+  EXPECT_LT(work.reads, 200U);
+  const std::vector<std::string> names = numbered(100, 2900);
+  run([&](Tick& tick) {
+    const uint64_t before = tick.store().rows().epoch();
+    SortedSet(tick, 0, "b").remove(names);
+    EXPECT_LT(tick.store().rows().epoch() - before, 1000U);
+    EXPECT_EQ(SortedSet(tick, 0, "b").rank_of("2900"), 100U);
+  });
+}
+
+TEST_F(CostsTest, BatchesOfMixedChangesKeepTheRecordsRight) {
+  SeededRandom random(1);
+  const std::vector<std::string> names = numbered(0, 1500);
+  const std::vector<std::string> scores = {encode_score(1), encode_score(2)};
+  for (int round = 0; round < 24; ++round) {
+    std::vector<ElementChange> changes(128 + random.below(round % 2 == 0 ? 50 : 3000));
+    const uint64_t removals = random.below(3);  // in two changes
+    for (ElementChange& change : changes) {
+      change.name = names[random.below(names.size())];
+      change.value = scores[random.one_in(20) ? 1 : 0];
+      if (random.below(2) < removals) change.what = ElementChange::What::kRemove;
+    }
+    run([&](Tick& tick) { tick.change_elements(0, "z", RowKind::kSortedSet, changes); });
+    check_derived(*keyspace_, clock_.wall_ms());
+  }
+}
+
 // --- Snapshots -----------------------------------------------------------------------------------
 
 TEST_F(CostsTest, ALongReadSeesNoLaterFlushOrSwap) {
