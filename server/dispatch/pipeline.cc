@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/commands/table.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -21,7 +22,14 @@ constexpr size_t kMaxWarm = 64;
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
-  for_each_key(*spec, args, [&](std::string_view key) { tick.warm(db, key); });
+  const bool is_stream = spec->group == "stream";
+  for_each_key(*spec, args, [&](std::string_view key) {
+    const size_t rows = tick.warmed();
+    tick.warm(db, key);
+    if (!is_stream || tick.warmed() == rows) return;
+    tick.warm_index(RowKind::kStream);
+    tick.warm_part(RowKind::kStream, kStreamMetaName);
+  });
   if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size())) {
     tick.warm_part(RowKind::kSortedSet, args.back());
   }

@@ -140,6 +140,14 @@ void Tick::warm_part(RowKind kind, std::string_view name) {
   warm_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
 }
 
+void Tick::warm_index(RowKind kind) {
+  assert(!warm_.empty());
+  for (const std::string& key : {part_record_key(kPartSummaryPrefix, warmed_key_, kind),
+                                 order_node_key(warmed_key_, kind)}) {
+    warm_.push_back(XXH3_64bits(key.data(), key.size()));
+  }
+}
+
 void Tick::prefetch() {
   shared_.cache.prefetch(warm_);
   for (const uint64_t hash : warm_) shared_.uses->prefetch(hash);

@@ -87,6 +87,8 @@ class Tick {
   void warm(uint16_t db, std::string_view key);
   /// A part of the key that warm() was given last.
   void warm_part(RowKind kind, std::string_view name);
+  /// The summary and the root of the order index of that key, which is spread.
+  void warm_index(RowKind kind);
   size_t warmed() const { return warm_.size(); }
   void prefetch();
 

@@ -167,9 +167,8 @@ bool ElementMerger::must_spread(const ValueImage& image) const {
     bytes += row.size() + name.size();
     if (kept != kept_.end()) bytes -= name.size() + kept->second.size();
   }
-  const PartLimits& limits = store_.shared().part_limits;
-  if (is_ordered(kind_)) return elements > limits.ordered_elements || bytes > limits.ordered_bytes;
-  return elements > limits.elements || bytes > limits.collection_bytes;
+  const SharedState& shared = store_.shared();
+  return !shared.part_limits.fits_row(kind_, elements, bytes, shared.has_copies());
 }
 
 // Parts of an earlier value may be left, and must not join this one.

@@ -21,6 +21,7 @@ syntropy_library(
           types.cc
           lookup/member_lookup.cc
           lookup/name_table.cc
+          row_order.cc
   LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

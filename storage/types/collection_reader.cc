@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "storage/base/compare_short.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
@@ -56,11 +55,7 @@ std::optional<RowView> CollectionReader::find(std::string_view name) const {
   };
   if (looks_++ < kLooksWithoutIndex) {
     ElementReader reader(view_.elements);
-    for (ElementView element; reader.next(&element);) {
-      const int order = compare_short(element.name, name);
-      if (order == 0) take(element);
-      if (order >= 0) break;
-    }
+    if (const std::optional<std::string_view> row = reader.find(name)) take({name, *row});
     return found;
   }
   if (index_.empty()) {

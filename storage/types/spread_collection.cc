@@ -38,10 +38,26 @@ void SpreadCollection::fail() const {
 void SpreadCollection::visit_listed(std::string_view name, const Visitor& visit) const {
   // Of a member there is nothing to know but its name.
   if (!kind_entry(owner_.kind).has_values) return visit(name, RowView{RowKind::kString, {}, 0, {}});
-  const RowPlace at = parts_.find(name);
+  visit_part(name, parts_.find(name), visit);
+}
+
+void SpreadCollection::visit_part(std::string_view name, const RowPlace& at,
+                                  const Visitor& visit) const {
   const std::optional<RowView> part = parts_.row_at(at);
   if (!part || parts_.life(*part, at.row_key) != Life::kCounted) return fail();
   if (!part->expired(tick_.now_ms())) visit(name, *part);
+}
+
+void SpreadCollection::visit_page(const PartDirectory::Page& page, const Visitor& visit) const {
+  if (!kind_entry(owner_.kind).has_values) {
+    for (const std::string_view name : page.names) visit_listed(name, visit);
+    return;
+  }
+  std::vector<RowPlace> places = parts_.prefetch(page.names);
+  for (size_t i = 0; i < places.size(); ++i) {
+    rows_.look_up(places[i]);
+    visit_part(page.names[i], places[i], visit);
+  }
 }
 
 // Goes on after a miss, so that one fetch brings all that is missing.
@@ -49,7 +65,7 @@ uint64_t SpreadCollection::walk_directory(uint64_t position, uint64_t count,
                                           const Visitor& visit) const {
   for (uint64_t seen = 0; seen < count && position < PartDirectory::kEnd && rows_.error().ok();) {
     const PartDirectory::Page page = parts_.directory().read_on(&position);
-    for (const std::string_view name : page.names) visit_listed(name, visit);
+    visit_page(page, visit);
     seen += std::max<size_t>(page.names.size(), 1);
   }
   return position;

@@ -61,11 +61,6 @@ void TickCommit::drop_transient_writes() {
   if (!lasts) rows_.clear();
 }
 
-DatabaseCounts TickCommit::counts_of(uint16_t physical_db) {
-  counts_.measure();
-  return counts_.of(physical_db);
-}
-
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   index_field_expiry(store_);

@@ -27,9 +27,6 @@ class TickCommit {
   bool has_writes() const;
   void drop_transient_writes();
 
-  /// The keys of a database as they will be after the commit.
-  DatabaseCounts counts_of(uint16_t physical_db);
-
   /// Writes all; errors as Tick::commit(). Either way the tick is empty afterwards. True: the log has
   /// changed, and the listeners are to be told so once the lock is released.
   Result<bool> write();
