@@ -158,8 +158,8 @@ void CollectionWriter::spread(RowView row) {
   Parts parts(store_, owner_);
   parts.follow_head();
   parts.gather_changes(view.count);
-  // Then no part is stored, unless an earlier commit has flushed it.
-  const bool is_first = parts.summary().rows == 0 && !store_.databases().flushed_here(at_.db);
+  // Then no part is stored. Flushed parts may be, and the engine must not take them for absent.
+  const bool is_first = parts.summary().rows == 0 && store_.databases().flush_stamp(at_.db) == 0;
   ElementReader reader(view.elements);
   for (ElementView element; reader.next(&element);) {
     RowPlace at = is_first ? parts.empty_place(element.name) : parts.find(element.name);
