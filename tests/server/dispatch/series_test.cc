@@ -103,8 +103,9 @@ class SeriesTest : public ::testing::Test {
 };
 
 TEST_F(SeriesTest, ColdElementsAreFetchedAtOnce) {
-  const std::string value(PartLimits().collection_bytes / 20, 'v');  // so that the list is spread
-  node_.exchange(a_, repeated(request({"RPUSH", "q", value}), 30));
+  constexpr size_t kElements = 40;  // spread, and still in one leaf of the order index
+  const std::string value(PartLimits().collection_bytes / kElements, 'v');
+  node_.exchange(a_, repeated(request({"RPUSH", "q", value}), kElements));
   node_.keyspace->set_row_cache_bytes(0);
   node_.keyspace->set_row_cache_bytes(TestNode::kRowCacheBytes);
   node_.engine.set_cold(true);
