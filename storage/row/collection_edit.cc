@@ -190,7 +190,9 @@ class Stretches {
 
   void add_old(std::string_view elements) {
     if (elements.empty()) return;
-    stretches_.push_back({elements.data(), elements.size()});
+    Stretch& stretch = stretches_.emplace_back();
+    stretch.old = elements.data();
+    stretch.bytes = elements.size();
     bytes_ += elements.size();
   }
 
@@ -199,7 +201,7 @@ class Stretches {
     new_bytes_.resize(new_bytes_.size() + size, boost::container::default_init);
     ByteWriter writer(new_bytes_.data() + new_bytes_.size() - size);
     write_element(&writer, name, value);
-    if (stretches_.empty() || stretches_.back().old != nullptr) stretches_.push_back({});
+    if (stretches_.empty() || stretches_.back().old != nullptr) stretches_.emplace_back();
     stretches_.back().bytes += size;
     bytes_ += size;
   }
@@ -225,9 +227,10 @@ class Stretches {
 // with the counts of the old row, and decodes only the elements that may change them.
 class Edit {
  public:
-  Edit(CollectionView view, const EditTerms& terms)
+  /// Changes the head of `view`, which must outlive this.
+  Edit(CollectionView& view, const EditTerms& terms)
       : terms_(terms),
-        head_(std::move(view.head)),
+        head_(view.head),
         old_elements_(view.elements),
         element_(terms, head_),
         any_may_be_dead_(view.may_expire || terms.cleared > head_.cleared),
@@ -309,6 +312,11 @@ class Edit {
 
   // Old elements that no change is about.
   void keep(std::string_view elements) {
+    if (any_may_be_dead_ || tombstones_ahead_ != 0) return keep_unless_forgotten(elements);
+    stretches_.add_old(elements);
+  }
+
+  void keep_unless_forgotten(std::string_view elements) {
     const char* from = elements.data();
     ElementReader reader(elements);
     for (ElementView old; (any_may_be_dead_ || tombstones_ahead_ != 0) && reader.next(&old);) {
@@ -333,7 +341,7 @@ class Edit {
   }
 
   const EditTerms& terms_;
-  CollectionHead head_;
+  CollectionHead& head_;
   const std::string_view old_elements_;
   Element element_;
   const bool any_may_be_dead_;  // false: of the old elements only the tombstones are dead
@@ -349,10 +357,12 @@ class Edit {
 
 }  // namespace
 
-EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
-                                 std::span<ElementChange> changes, const EditTerms& terms,
-                                 const RowRoom& room) {
-  Edit edit(present ? *parse_collection(*present) : CollectionView(), terms);
+[[gnu::flatten]] EditedCollection edit_collection(RowKind kind,
+                                                  const std::optional<RowView>& present,
+                                                  std::span<ElementChange> changes,
+                                                  const EditTerms& terms, const RowRoom& room) {
+  Result<CollectionView> view = present ? parse_collection(*present) : CollectionView();
+  Edit edit(*view, terms);
   edit.run(changes);
   return edit.finish(kind, present, room);
 }
