@@ -23,12 +23,13 @@ const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
   const bool is_stream = spec->group == "stream";
+  const bool has_index = is_stream || spec->group == "list";
   for_each_key(*spec, args, [&](std::string_view key) {
     const size_t rows = tick.warmed();
     tick.warm(db, key);
-    if (!is_stream || tick.warmed() == rows) return;
-    tick.warm_index(RowKind::kStream);
-    tick.warm_part(RowKind::kStream, kStreamMetaName);
+    if (!has_index || tick.warmed() == rows) return;
+    tick.warm_index(is_stream ? RowKind::kStream : RowKind::kList);
+    if (is_stream) tick.warm_part(RowKind::kStream, kStreamMetaName);
   });
   if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size())) {
     tick.warm_part(RowKind::kSortedSet, args.back());

@@ -103,17 +103,17 @@ struct UnsettledPurge {
 
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
 struct PartLimits {
-  /// A collection with more elements, dead ones too, or with a longer row.
+  /// A collection with more elements, dead ones too, or with a longer row. A change copies the whole row,
+  /// and so does its write-back.
   size_t elements = 512;
-  size_t collection_bytes = size_t{40} << 10;
-  /// A sorted set sooner: a read of a range sorts its row.
-  size_t scored_elements = 128;
-  /// In a replicated store sooner, because each change sends the whole row to the replicas...
+  size_t collection_bytes = size_t{16} << 10;
+  /// A sorted set or list sooner: a read of a range sorts a sorted set, and a queue is changed often.
+  size_t ordered_elements = 128;
+  size_t ordered_bytes = size_t{8} << 10;
+  /// In a replicated store sooner still, because each change sends the whole row to the replicas.
   size_t replicated_elements = 128;
-  size_t replicated_bytes = size_t{16} << 10;
-  /// ...and a sorted set or list there sooner still: a queue's row is changed often.
-  size_t ordered_elements = 32;
-  size_t ordered_bytes = size_t{2} << 10;
+  size_t replicated_ordered_elements = 32;
+  size_t replicated_ordered_bytes = size_t{2} << 10;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
@@ -121,13 +121,13 @@ struct PartLimits {
 
   /// Whether a collection of that kind may be one row of so many elements and bytes.
   bool fits_row(RowKind kind, size_t count, size_t bytes, bool has_copies) const {
-    if (kind_entry(kind).is_always_spread || count > elements || bytes > collection_bytes ||
-        (has_scores(kind) && count > scored_elements)) {
-      return false;
-    }
-    if (!has_copies) return true;
-    return is_ordered(kind) ? count <= ordered_elements && bytes <= ordered_bytes
-                            : count <= replicated_elements && bytes <= replicated_bytes;
+    const auto fits = [&](size_t max_count, size_t max_bytes) {
+      return count <= max_count && bytes <= max_bytes;
+    };
+    if (kind_entry(kind).is_always_spread || !fits(elements, collection_bytes)) return false;
+    if (!is_ordered(kind)) return !has_copies || count <= replicated_elements;
+    return fits(ordered_elements, ordered_bytes) &&
+           (!has_copies || fits(replicated_ordered_elements, replicated_ordered_bytes));
   }
 };
 

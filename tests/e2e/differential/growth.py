@@ -1,6 +1,6 @@
 """Random commands under which values of all types grow and shrink across the sizes at which they
-are stored in another way: 8 KiB and 256 KiB for strings, and for collections 40 KiB, or 16 KiB
-and 2 KiB in a cluster; 32, 128 or 512 elements. Meanwhile they get times to live, and are
+are stored in another way: 8 KiB and 256 KiB for strings, and for collections 2, 8 or 16 KiB
+and 32, 128 or 512 elements. Meanwhile they get times to live, and are
 renamed, copied and moved. The words are those of ordered.py.
 """
 

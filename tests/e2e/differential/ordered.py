@@ -80,7 +80,7 @@ def words_of(word, draw, step=0):
         return draw.choice([draw.randint(-9, 9), draw.uniform(-9, 9)] * 6 + ["inf", "-inf", 1e20])
 
     def size():
-        limit = draw.choice([3, 3, 70, 2048, 3840, 8192, 16384, 40960] * 3 + [262144])
+        limit = draw.choice([3, 3, 70, 2048, 3840, 8192, 16384] * 3 + [262144])
         return max(0, limit + draw.randint(-9, 9))
 
     def recent_id():

@@ -262,10 +262,10 @@ TEST(List, StaysOneRowForLongerWhereNoReplicaGetsItsRows) {
       const std::vector<std::string_view> values(count, value);
       node.run([&](Tick& tick) { List(tick, 0, "k").push(ListEnd::kRight, values); });
     };
-    push(200);
-    EXPECT_EQ(node.rows().size(), replicated ? 201U : 1U);
-    push(200);
-    EXPECT_EQ(node.rows().size(), 401U);
+    push(50);
+    EXPECT_EQ(node.rows().size(), replicated ? 51U : 1U);
+    push(50);
+    EXPECT_EQ(node.rows().size(), 101U);
     node.check_derived();
   }
 }
