@@ -31,7 +31,7 @@ StoreMemory StorageConfig::memory() const {
     return memory;
   }
   const std::uint64_t all = effective_max_memory();
-  memory.write_buffer = write_buffer_size.value_or(std::clamp(all / 32, 4 * kMiB, 256 * kMiB));
+  memory.write_buffer = write_buffer_size.value_or(std::clamp(all / 32, 4 * kMiB, 512 * kMiB));
   const auto left_by = [](std::uint64_t whole, std::uint64_t part) {
     return whole - std::min(whole, part);
   };

@@ -266,7 +266,7 @@ void add_memory(TableBuilder& table) {
   table.add(
       "write-buffer-size", kAtStart,
       "Size of a write buffer; up to three exist at a time. auto is a share of maxmemory, within "
-      "4mb..256mb.",
+      "4mb..512mb.",
       memory_or_auto_option(SYNTROPY_FIELD(OptionalSize, storage.write_buffer_size), kMiB, kGiB));
 }
 

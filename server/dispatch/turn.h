@@ -43,6 +43,10 @@ struct Turn {
   /// The rows of a tick are read several times until it is committed, for the log and the caches.
   /// So few bytes stay in a processor's cache. With 4 MiB, pipelined SETs took a fifth more time.
   static constexpr size_t kMaxPendingBytes = size_t{128} << 10;
+  /// But a commit costs two system calls, and its replies wake their clients. So where a few commands on
+  /// long rows fill a tick, it goes on until it has so many commands, or so many bytes.
+  static constexpr uint32_t kMinCommands = 64;
+  static constexpr size_t kMaxPendingBytesOfFew = size_t{1} << 20;
 
   Tick& tick;
   ThreadStats& stats;
@@ -70,7 +74,10 @@ struct Turn {
     return last - began;
   }
   /// It is time to commit, whichever client is next.
-  bool full() const { return tick.pending_bytes() > kMaxPendingBytes; }
+  bool full() const {
+    return tick.pending_bytes() >
+           (executed < kMinCommands ? kMaxPendingBytesOfFew : kMaxPendingBytes);
+  }
   /// The client at hand has had its share.
   bool spent() const { return commands_left == 0 || last >= until || full(); }
 };

@@ -36,10 +36,14 @@ DirtyTable::DirtyTable(size_t expected_entries)
     : slots_(std::bit_ceil(std::max(kMinDirtySlots, expected_entries * 3 / 2))) {}
 
 DirtyTable::~DirtyTable() {
+  // The processor fetches the entry, and then its row, some slots ahead.
   constexpr size_t kAhead = 16;
+  const auto place_at = [this](size_t i) { return slots_[i & (slots_.size() - 1)].place; };
   for (size_t i = 0; i < slots_.size(); ++i) {
-    const uint32_t ahead = slots_[(i + kAhead) & (slots_.size() - 1)].place;
-    if (ahead != 0) __builtin_prefetch(entry_at(ahead));
+    if (const uint32_t place = place_at(i + 2 * kAhead)) __builtin_prefetch(entry_at(place));
+    if (const uint32_t place = place_at(i + kAhead); place != 0 && i + kAhead < slots_.size()) {
+      __builtin_prefetch(entry_at(place)->newest.row.get());
+    }
     if (slots_[i].place != 0) entry_at(slots_[i].place)->~DirtyEntry();
   }
 }

@@ -14,6 +14,7 @@ namespace {
 
 // Replaying a change takes about as long as copying so many bytes, and a second is about so many.
 constexpr uint64_t kReplayWorkPerChange = 1024;
+constexpr uint64_t kReplayWorkPerKey = 1024;  // on top of that of its first change
 constexpr uint64_t kMaxReplayWork = uint64_t{6} << 30;
 
 // The thread sorts new keys whenever there are so many, so that no reader has to sort more.
@@ -334,6 +335,7 @@ void LoggedEngine::encode(std::span<DirtyChange> changes, size_t bytes) {
     entry.is_staged = 1;
     replay_work_ += kReplayWorkPerChange;
     if (entry.newest.sequence == 0 && !is_repeated) {
+      replay_work_ += kReplayWorkPerKey;
       entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
       change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
     } else if (change.erases) {

@@ -320,8 +320,8 @@ TEST(ConfigValues, CachesShareTheMemoryOfTheStore) {
   storage.memory_bytes = 24 * kGiB;
   EXPECT_EQ(storage.effective_max_memory(), 12 * kGiB);
   StoreMemory memory = storage.memory();
-  EXPECT_EQ(memory.write_buffer, 256 * kMiB);
-  EXPECT_EQ(memory.block_cache, (12 * kGiB - 768 * kMiB) / 4);
+  EXPECT_EQ(memory.write_buffer, 384 * kMiB);
+  EXPECT_EQ(memory.block_cache, (12 * kGiB - 1152 * kMiB) / 4);
   EXPECT_EQ(memory.all(), 12 * kGiB);
   EXPECT_TRUE(memory.adapts);
 
