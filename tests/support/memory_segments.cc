@@ -45,7 +45,9 @@ Result<std::vector<uint64_t>> MemorySegments::list() {
 
 Result<std::string> MemorySegments::read(uint64_t segment) {
   const std::lock_guard lock(mutex_);
-  return segments_.at(segment).bytes;
+  const auto found = segments_.find(segment);
+  if (found == segments_.end()) return Status::io_error(path(segment) + " does not exist");
+  return found->second.bytes;
 }
 
 Result<std::unique_ptr<SegmentFile>> MemorySegments::create(uint64_t segment) {

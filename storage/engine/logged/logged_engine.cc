@@ -220,7 +220,7 @@ Status LoggedEngine::close() {
   done = tables_->write(*batch);
   if (done.ok()) done = tables_->close();
   if (!done.ok()) return done;
-  checkpoint_.first_segment = log_->segment() + 1;
+  checkpoint_.first_segment = UINT64_MAX;
   remove_obsolete_segments();
   return {};
 }
@@ -426,6 +426,7 @@ Status LoggedEngine::recover() {
 }
 
 Status LoggedEngine::restart_log() {
+  spare_.reset();
   Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
   if (!file.ok()) return file.status();
   const std::lock_guard lock(write_mutex_);
@@ -497,21 +498,31 @@ Status LoggedEngine::step_if_due() {
 }
 
 Status LoggedEngine::begin_segment() {
-  Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
-  if (!file.ok()) return file.status();
-  // A full segment tells how many keys the next one will have. Writers needn't wait while it grows.
+  if (spare_ == nullptr) {
+    Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
+    if (!file.ok()) return file.status();
+    spare_ = *std::move(file);
+  }
+  // After a full segment, the next one is likely to fill as well. Writers needn't wait while its table
+  // grows, nor for the sync that makes the file behind it.
   const bool is_full = fill_ >= WritePacer::kFreezeFill;
   auto next = std::make_shared<DirtyTable>(is_full ? dirty_.tables().front()->entries() : 0);
-  const std::lock_guard lock(write_mutex_);
-  if (Status healthy = log_->health(); !healthy.ok()) return healthy;
-  log_->switch_segment(*std::move(file));
-  freeze(std::move(next), log_->sequence());
-  return {};
+  {
+    const std::lock_guard lock(write_mutex_);
+    if (Status healthy = log_->health(); !healthy.ok()) return healthy;
+    log_->switch_segment(std::move(spare_));
+    freeze(std::move(next), log_->sequence());
+  }
+  if (!is_full) return {};
+  Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
+  if (file.ok()) spare_ = *std::move(file);
+  return file.status();
 }
 
 // The log is in its new segment already. `sequence` is the last commit of the one before.
 void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
-  frozen_.push_back({std::exchange(active_, std::move(next)), sequence, log_->segment()});
+  frozen_.push_back(
+      {std::exchange(active_, std::move(next)), sequence, log_->segment(), options_.purge});
   dirty_.push(active_, log_->sequence());
   replay_work_ = 0;
   segment_bytes_ = 0;
@@ -525,11 +536,9 @@ Status LoggedEngine::step_write_back() {
   if (!write_back_) {
     const Frozen& oldest = frozen_.front();
     write_back_began_ = std::chrono::steady_clock::now();
-    if (oldest.sequence > log_->durable()) {
-      if (const Status synced = log_->sync(); !synced.ok()) return synced;
-    }
+    if (const Status synced = log_->sync(); !synced.ok()) return synced;
     assert(oldest.sequence <= log_->durable());
-    write_back_.emplace(*tables_, options_.purge, oldest.table, checkpoint_,
+    write_back_.emplace(*tables_, oldest.purge, oldest.table, checkpoint_,
                         LogCheckpoint{.first_segment = oldest.next_segment,
                                       .last_segment = log_->segment(),
                                       .sequence = oldest.sequence,

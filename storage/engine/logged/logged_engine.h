@@ -106,6 +106,7 @@ class LoggedEngine final : public Engine {
     std::shared_ptr<DirtyTable> table;
     uint64_t sequence = 0;
     uint64_t next_segment = 0;
+    const PurgeFilter* purge = nullptr;  // null after a replay: the owner has yet to set it up
   };
 
   LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<SegmentFiles> files,
@@ -146,7 +147,8 @@ class LoggedEngine final : public Engine {
   std::deque<Frozen> frozen_;            // oldest first
   std::optional<WriteBack> write_back_;  // of frozen_.front()
   std::chrono::steady_clock::time_point write_back_began_;
-  int segment_copiers_ = 0;  // checkpoint() calls, for which obsolete segments stay
+  std::unique_ptr<SegmentFile> spare_;  // the next segment, if it was made in advance
+  int segment_copiers_ = 0;             // checkpoint() calls, for which obsolete segments stay
 
   std::mutex write_mutex_;  // one commit at a time; guards the next block
   std::shared_ptr<DirtyTable> active_;

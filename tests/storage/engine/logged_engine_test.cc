@@ -282,6 +282,21 @@ TEST_F(LoggedEngineTest, CopyOfAHeaderInAValuePromisesNothing) {
   EXPECT_TRUE(engine().survey().lost_tail);
 }
 
+// Whether dead rows may go is known only once the store has been read.
+TEST_F(LoggedEngineTest, ReplayedRowsAreNotPurgedAndLaterOnesAre) {
+  static const struct : PurgeFilter {
+    bool may_drop(std::string_view, std::string_view value) const override {
+      return value == "dead";
+    }
+  } kPurge{};
+  ASSERT_TRUE(testing::put(engine(), "replayed", "dead").ok());
+  disk_.options().purge = &kPurge;
+  reopen(1 << 20);
+  ASSERT_TRUE(testing::put(engine(), "later", "dead").ok());
+  ASSERT_TRUE(engine().flush().ok());
+  EXPECT_EQ(contents_of(engine()), (Contents{{"replayed", "dead"}}));
+}
+
 TEST_F(LoggedEngineTest, CleanStopLeavesNoLog) {
   put_synced(3);
   ASSERT_TRUE(engine().close().ok());
@@ -318,18 +333,23 @@ TEST_F(LoggedEngineTest, MemoryStaysBoundedAndReadersSeeWholeCommitsWithAThread)
     }
   });
   uint64_t most_segments = 0;
+  size_t largest_segment = 0;
   for (int i = 0; i < 5000; ++i) {
     const std::unique_ptr<EngineBatch> batch = engine().new_batch();
     for (const char* twin : {"twin a", "twin b"}) batch->put(twin, std::to_string(i));
     batch->put("k" + std::to_string(i), std::string(500, 'v'));
     EXPECT_TRUE(engine().write(*batch).ok());
     most_segments = std::max<uint64_t>(most_segments, disk_.log().list()->size());
-    const uint64_t unwritten = disk_.log().read(newest_segment())->size();
-    EXPECT_LE(unwritten, kBufferBytes + 1000);
+    const std::vector<uint64_t> segments = *disk_.log().list();
+    for (const uint64_t segment : segments) {
+      const Result<std::string> bytes = disk_.log().read(segment);
+      largest_segment = std::max(largest_segment, bytes.ok() ? bytes->size() : 0);
+    }
   }
   is_done = true;
   reader.join();
   EXPECT_LE(most_segments, 3U);
+  EXPECT_LE(largest_segment, kBufferBytes);
   disk_.kill();
   EXPECT_EQ(contents_of(engine()).size(), 5002U);
 }

@@ -167,8 +167,9 @@ Status DirectoryStore::drain_expired() {
 }
 
 Status DirectoryStore::close() {
-  const Status clean = keyspace_->mark_clean();
-  return clean.ok() ? trees_->save() : clean;
+  Status done = keyspace_->mark_clean();
+  if (done.ok()) done = trees_->save();
+  return done.ok() ? engine_->close() : done;
 }
 
 }  // namespace syntropy
