@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A quiet node gives back the disk space of what was deleted, from its log and from its table files."""
+"""A quiet node gives back the space of what was deleted, in its log and in its table files."""
 
 import glob
 import os

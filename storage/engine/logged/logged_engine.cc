@@ -97,6 +97,15 @@ Result<ReplayedLog> replay_if_needed(SegmentFiles& files, std::optional<LogCheck
   return replay_log(files, checkpoint.value_or(LogCheckpoint{1, 0, 0, 0}), scope);
 }
 
+// Makes the file of the log's next segment, unless `spare` has it.
+Status make_spare(SegmentFiles& files, const WriteAheadLog& log,
+                  std::unique_ptr<SegmentFile>* spare) {
+  if (*spare != nullptr) return {};
+  Result<std::unique_ptr<SegmentFile>> file = files.create(log.segment() + 1);
+  if (file.ok()) *spare = *std::move(file);
+  return file.status();
+}
+
 Status refuse_damage(const LogSurvey& survey, LogDamagePolicy policy) {
   if (survey.damage.ok() || policy == LogDamagePolicy::kKeepAll) return {};
   const std::string what(survey.damage.message());
@@ -174,7 +183,9 @@ Status LoggedEngine::start(bool must_write_back) {
   has_frozen_ = true;
   const bool is_quick = options_.background && replayed.table->bytes() <= kMaxBytesWrittenAtStart;
   if (must_write_back || is_quick) {
-    if (const Status written = write_back_frozen(); !written.ok()) return written;
+    // On a full disk the node may still start, and serve reads.
+    const Status written = degrade(write_back_frozen());
+    if (!written.ok() && must_write_back) return written;
     dirty_.free_retired();
   }
   if (!options_.background) return {};
@@ -413,7 +424,7 @@ Status LoggedEngine::recover() {
   if (done.ok()) done = log_->health().ok() ? log_->sync() : restart_log();
   // Otherwise frozen tables would pile up on a disk that takes the log and refuses the tables.
   if (done.ok()) done = write_back_frozen();
-  if (done.ok() && fill_ >= WritePacer::kFreezeFill) done = begin_segment();
+  if (done.ok()) done = make_spare(*files_, *log_, &spare_);
   if (!done.ok()) return done;
   ++recoveries_;
   {
@@ -498,11 +509,7 @@ Status LoggedEngine::step_if_due() {
 }
 
 Status LoggedEngine::begin_segment() {
-  if (spare_ == nullptr) {
-    Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
-    if (!file.ok()) return file.status();
-    spare_ = *std::move(file);
-  }
+  if (Status made = make_spare(*files_, *log_, &spare_); !made.ok()) return made;
   // After a full segment, the next one is likely to fill as well. Writers needn't wait while its table
   // grows, nor for the sync that makes the file behind it.
   const bool is_full = fill_ >= WritePacer::kFreezeFill;
@@ -513,10 +520,7 @@ Status LoggedEngine::begin_segment() {
     log_->switch_segment(std::move(spare_));
     freeze(std::move(next), log_->sequence());
   }
-  if (!is_full) return {};
-  Result<std::unique_ptr<SegmentFile>> file = files_->create(log_->segment() + 1);
-  if (file.ok()) spare_ = *std::move(file);
-  return file.status();
+  return is_full ? make_spare(*files_, *log_, &spare_) : Status();
 }
 
 // The log is in its new segment already. `sequence` is the last commit of the one before.

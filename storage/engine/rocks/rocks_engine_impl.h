@@ -89,6 +89,11 @@ class RocksEngine final : public Engine {
   CacheUse block_cache_use() const override { return parts_.block_cache->use(); }
   void set_block_cache_bytes(uint64_t bytes) override { parts_.block_cache->set_capacity(bytes); }
 
+  /// For a database that was opened with its compactions off.
+  void begin_compactions() {
+    const std::lock_guard lock(tend_mutex_);
+    set_compaction(Compaction::kUsual);
+  }
   /// Makes the engine degraded, unless it is already.
   void degrade(const rocksdb::Status& cause);
 

@@ -254,6 +254,8 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
     rocks->compaction_filter = parts.purge.get();
   }
 
+  // On a disk that is nearly full, a compaction would take the room that the replayed log needs.
+  rocks->disable_auto_compactions = true;
   Opening opening(options, std::move(*rocks));
   Result<std::unique_ptr<rocksdb::DB>> db = opening.open();
   if (!db.ok()) return db.status();
@@ -264,11 +266,12 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   status = raise_format(*tables);
   if (!status.ok()) return status;
   Result<std::unique_ptr<LoggedEngine>> engine =
-      LoggedEngine::open(std::move(tables), segment_files_in(options.dir, file_system),
+      LoggedEngine::open(tables, segment_files_in(options.dir, file_system),
                          {.buffer_bytes = options.write_buffer_bytes,
                           .on_damage = damage_policy(options, mark),
                           .purge = purge});
   if (!engine.ok()) return engine.status();
+  tables->begin_compactions();
   return std::unique_ptr<Engine>(*std::move(engine));
 }
 

@@ -33,7 +33,7 @@ constexpr int kRounds = 5;
 
 /// A store as a node opens it.
 struct Store {
-  PurgePolicy purge{PurgePolicy::Mode::kNever};  // the engine's compactions ask it until the end
+  PurgePolicy purge{PurgePolicy::Mode::kNever};
   std::unique_ptr<Engine> engine;
   std::unique_ptr<Keyspace> keyspace;
 };
@@ -43,7 +43,7 @@ class RocksSalvageTest : public ::testing::Test {
   static RocksOptions options(const std::string& dir) {
     RocksOptions options;
     options.dir = dir;
-    options.write_buffer_bytes = uint64_t{128} << 10;
+    options.write_buffer_bytes = uint64_t{4} << 20;
     options.target_file_bytes = uint64_t{64} << 10;
     options.compression = "none";
     return options;
@@ -51,7 +51,8 @@ class RocksSalvageTest : public ::testing::Test {
 
   std::unique_ptr<Store> open(const std::string& dir, WriterId new_writer) {
     auto store = std::make_unique<Store>();
-    Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options(dir), &store->purge);
+    // Without the purge policy, or a compaction might remove flushed rows between two reads.
+    Result<std::unique_ptr<Engine>> engine = open_rocks_engine(options(dir), nullptr);
     EXPECT_TRUE(engine.ok()) << engine.status().message();
     if (!engine.ok()) return nullptr;
     store->engine = std::move(*engine);
@@ -218,7 +219,6 @@ TEST_F(RocksSalvageTest, StoreWithoutItsManifestLosesNothing) {
   testing::Pairs before;
   {
     const std::unique_ptr<Store> store = open(dir, 1);
-    // Else a compaction may remove flushed rows at any moment.
     ASSERT_TRUE(store->engine->compact({}, {}).ok());
     before = scan(*store->engine, {}, kRowKeysEnd);
   }

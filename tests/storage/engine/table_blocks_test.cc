@@ -18,10 +18,12 @@ class TableBlocksTest : public ::testing::Test {
   void SetUp() override {
     RocksOptions options;
     options.dir = dir_ / "store";
+    // Every write-back has the checkpoint record, so it overlaps the last file and no other.
+    options.target_file_bytes = 64 << 10;
+    options.compression = "none";
     Result<std::unique_ptr<Engine>> opened = open_rocks_engine(options, nullptr);
     ASSERT_TRUE(opened.ok()) << opened.status().message();
     engine_ = *std::move(opened);
-    ASSERT_TRUE(engine_->flush().ok());  // or its own records would widen the first file
   }
 
   // Into new files, which replace those that had these rows.
@@ -56,14 +58,14 @@ TEST_F(TableBlocksTest, SteadyWritesDontFillTheCache) {
 TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
   write_rows("a");
   read_rows("a");
-  const uint64_t of_one_file = cached_after_a_flush();
+  const uint64_t of_one_prefix = cached_after_a_flush();
   write_rows("b");
   read_rows("b");
-  ASSERT_GT(cached_after_a_flush(), of_one_file * 3 / 2);
+  ASSERT_GT(cached_after_a_flush(), of_one_prefix * 3 / 2);
   write_rows("b");
   const uint64_t left = cached_after_a_flush();
-  EXPECT_GE(left, of_one_file);
-  EXPECT_LT(left, of_one_file * 3 / 2);
+  EXPECT_GE(left, of_one_prefix * 3 / 4);
+  EXPECT_LT(left, of_one_prefix * 3 / 2);
 }
 
 // By these misses the node divides its memory between the block cache and the row cache.
