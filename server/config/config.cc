@@ -31,7 +31,9 @@ StoreMemory StorageConfig::memory() const {
     return memory;
   }
   const std::uint64_t all = effective_max_memory();
-  memory.write_buffer = write_buffer_size.value_or(std::clamp(all / 32, 4 * kMiB, 512 * kMiB));
+  // Small buffers make small table files, and each row is then compacted more often.
+  const std::uint64_t share = std::max(all / 32, std::min(all / 12, 64 * kMiB));
+  memory.write_buffer = write_buffer_size.value_or(std::clamp(share, 4 * kMiB, 512 * kMiB));
   const auto left_by = [](std::uint64_t whole, std::uint64_t part) {
     return whole - std::min(whole, part);
   };

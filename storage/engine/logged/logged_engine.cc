@@ -291,7 +291,8 @@ EngineStats LoggedEngine::stats() const {
   EngineStats stats = tables_->stats();
   const uint64_t dirty_bytes = dirty_.bytes();
   stats.memtable_bytes += dirty_bytes;
-  stats.write_stalled = stats.write_stalled || (has_frozen_ && fill_ >= WritePacer::kPacedFill);
+  stats.write_stalled =
+      stats.write_stalled || backlog_ > 0 || (has_frozen_ && fill_ >= WritePacer::kPacedFill);
   stats.recoveries = recoveries_;
   stats.dropped_tail = stats.dropped_tail || survey_.lost_tail;
   const auto add = [&stats](const char* name, uint64_t value) {
@@ -328,7 +329,7 @@ Status LoggedEngine::write(EngineBatch& given) {
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
     note_appended(appended.bytes);
-    if (has_frozen_) delay = pacer_.delay(fill_, fill_ - fill_before);
+    delay = pacer_.delay({fill_, fill_ - fill_before, has_frozen_, backlog_});
     has_work = (fill_ >= WritePacer::kFreezeFill && !has_frozen_) ||
                entries_before / kSortInterval != active_->entries() / kSortInterval;
   }
@@ -386,7 +387,7 @@ void LoggedEngine::after_write(WritePacer::Duration delay) {
   if (delay == WritePacer::Duration::zero() && fill_ < 1) return;
   const auto began = std::chrono::steady_clock::now();
   std::unique_lock lock(wake_mutex_);
-  room_made_.wait_for(lock, delay, [this] { return !has_frozen_ || is_degraded_; });
+  room_made_.wait_for(lock, delay, [this] { return is_degraded_.load(); });
   room_made_.wait(lock, [this] { return fill_ < 1 || is_degraded_; });
   const auto waited = std::chrono::steady_clock::now() - began;
   delayed_us_ += static_cast<uint64_t>(waited / std::chrono::microseconds(1));
@@ -563,6 +564,7 @@ void LoggedEngine::finish_write_back() {
   frozen_.pop_front();
   dirty_.retire_oldest();
   ++write_backs_;
+  if (options_.compaction_backlog) backlog_ = options_.compaction_backlog();
   {
     const std::lock_guard lock(wake_mutex_);
     has_frozen_ = !frozen_.empty();
@@ -604,6 +606,7 @@ Status LoggedEngine::flush() {
 
 void LoggedEngine::tend(uint64_t now_ms) {
   tables_->tend(now_ms);
+  if (options_.compaction_backlog) backlog_ = options_.compaction_backlog();
   const std::lock_guard lock(wake_mutex_);
   const uint64_t logged_bytes = logged_bytes_;
   if (logged_bytes - logged_bytes_then_ >= kQuietLogBytes || quiet_since_ms_ == 0) {

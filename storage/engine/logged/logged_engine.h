@@ -29,6 +29,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -58,6 +59,8 @@ struct LoggedEngineOptions {
   bool background = true;
   /// Null: dead rows are written back like others. Must outlive the engine.
   const PurgeFilter* purge = nullptr;
+  /// How far the tables' compactions are behind, as in write_pacer.h. Asked from any thread. Empty: never.
+  std::function<double()> compaction_backlog = {};
 };
 
 class LoggedEngine final : public Engine {
@@ -154,10 +157,11 @@ class LoggedEngine final : public Engine {
   std::shared_ptr<DirtyTable> active_;
   CommitBuilder commit_;
   uint64_t replay_work_ = 0;  // of the active segment, in bytes that could be copied in that time
-  WritePacer pacer_;
+  WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
 
-  std::atomic<double> fill_{0};  // of the active segment: see WritePacer
+  std::atomic<double> fill_{0};     // of the active segment: see WritePacer
+  std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};
   std::atomic<uint64_t> segment_bytes_{0};  // of the active one
   std::atomic<uint64_t> logged_bytes_{0};   // since the start, as the three below

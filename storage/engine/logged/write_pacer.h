@@ -1,14 +1,21 @@
-// WritePacer: slows writers down while a write-back is under way, so that they seldom have to stop.
+// WritePacer: slows writers down a little at a time, so that they seldom have to stop. Two things may
+// fall behind them.
 //
-// The *fill* says how much of its limit the active segment has used: 0 at first, and 1 when no write
-// may be added. A write waits for a time that grows with its own share of the room that is left. So
-// under any load the room shrinks exponentially, by about e^4 in the time of one write-back.
+// The write-back. The *fill* says how much of its limit the active segment has used: 0 at first, and 1
+// when no write may be added. While a write-back is under way, a write waits for a time that grows
+// with its own share of the room that is left. So under any load the room shrinks exponentially, by
+// about e^4 in the time of one write-back.
+//
+// The tables' compactions. Their *backlog* is 0 while they keep up. From then on writers get a limited
+// rate, which each further unit of backlog halves. So the rate settles where compactions can follow.
 //
 // Thread safety: a value.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
+#include <cstdint>
 #include <utility>
 
 namespace syntropy {
@@ -19,24 +26,39 @@ class WritePacer {
 
   /// The segment is frozen at this fill, if no other one is waiting for its write-back.
   static constexpr double kFreezeFill = 0.8;
-  /// Below this fill no write waits.
+  /// Below this fill no write waits for the write-back.
   static constexpr double kPacedFill = 0.5;
-  static constexpr Duration kMaxDelay = std::chrono::milliseconds(20);
+  static constexpr Duration kMaxDelay = std::chrono::milliseconds(40);
+
+  /// `buffer_bytes`: the memory of a segment whose fill is 1.
+  explicit WritePacer(uint64_t buffer_bytes) : buffer_bytes_(static_cast<double>(buffer_bytes)) {}
 
   /// How long the last write-back of a full segment took.
   void set_write_back_time(Duration time) { write_back_time_ = time; }
 
-  /// How long to wait after a write that has raised the fill by `growth`, to `fill`. Waits that are
-  /// too short to sleep are added up.
-  Duration delay(double fill, double growth) {
+  struct Write {
+    double fill = 0;    // after the write
+    double growth = 0;  // by which the write has raised the fill
+    bool is_writing_back = false;
+    double backlog = 0;
+  };
+  /// How long to wait after the write. Waits that are too short to sleep are added up.
+  Duration delay(const Write& write) {
     constexpr Duration kMinDelay = std::chrono::microseconds(500);
-    if (fill < kPacedFill || growth <= 0) return {};
-    owed_ += write_back_time_ / 4 * (growth / std::max(1 - fill, growth));
+    constexpr double kFirstBytesPerUs = 256;
+    if (write.growth <= 0) return {};
+    if (write.is_writing_back && write.fill >= kPacedFill) {
+      owed_ += write_back_time_ / 4 * (write.growth / std::max(1 - write.fill, write.growth));
+    }
+    if (write.backlog > 0) {
+      owed_ += Duration(write.growth * buffer_bytes_ / kFirstBytesPerUs * std::exp2(write.backlog));
+    }
     if (owed_ < kMinDelay) return {};
     return std::min(std::exchange(owed_, {}), kMaxDelay);
   }
 
  private:
+  const double buffer_bytes_;
   Duration write_back_time_ = std::chrono::seconds(1);
   Duration owed_ = {};
 };

@@ -408,6 +408,14 @@ uint64_t RocksEngine::files_at_level(int level) const {
   return std::strtoull(files.c_str(), nullptr, 10);
 }
 
+// Writers are paced long before RocksDB would hold up the write-back, which stops them for seconds.
+double RocksEngine::compaction_backlog() const {
+  constexpr double kFilesPerUnit = 4;
+  if (compaction_ != Compaction::kUsual) return 0;
+  const double expected_files = 1.5 * usual_.level0_file_num_compaction_trigger;
+  return std::max(0.0, static_cast<double>(files_at_level(0)) - expected_files) / kFilesPerUnit;
+}
+
 std::vector<uint64_t> RocksEngine::sizes(const std::vector<std::string>& bounds) const {
   if (bounds.size() < 2) return {};
   std::vector<rocksdb::Range> ranges;

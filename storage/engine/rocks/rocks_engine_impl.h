@@ -94,6 +94,8 @@ class RocksEngine final : public Engine {
     const std::lock_guard lock(tend_mutex_);
     set_compaction(Compaction::kUsual);
   }
+  /// As storage/engine/logged/write_pacer.h means it. 0 while damage keeps compactions from their work.
+  double compaction_backlog() const;
   /// Makes the engine degraded, unless it is already.
   void degrade(const rocksdb::Status& cause);
 
@@ -141,7 +143,7 @@ class RocksEngine final : public Engine {
   uint64_t damaged_compactions_ = 0;  // seen
   std::vector<std::string> replaced_paths_;  // of damaged files that may still be on the disk
   const rocksdb::ColumnFamilyOptions usual_;  // as opened
-  Compaction compaction_ = Compaction::kUsual;
+  std::atomic<Compaction> compaction_ = Compaction::kUsual;
   uint64_t next_compaction_ms_ = 0;  // monotonic; while they are paused
   uint64_t pause_ms_ = 0;            // the last one
 

@@ -269,7 +269,8 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
       LoggedEngine::open(tables, segment_files_in(options.dir, file_system),
                          {.buffer_bytes = options.write_buffer_bytes,
                           .on_damage = damage_policy(options, mark),
-                          .purge = purge});
+                          .purge = purge,
+ .compaction_backlog = [tables] { return tables->compaction_backlog(); }});
   if (!engine.ok()) return engine.status();
   tables->begin_compactions();
   return std::unique_ptr<Engine>(*std::move(engine));

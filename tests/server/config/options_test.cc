@@ -325,11 +325,11 @@ TEST(ConfigValues, CachesShareTheMemoryOfTheStore) {
   EXPECT_EQ(memory.all(), 12 * kGiB);
   EXPECT_TRUE(memory.adapts);
 
-  storage.max_memory.bytes = 256 * kMiB;
+  storage.max_memory.bytes = 240 * kMiB;
   memory = storage.memory();
-  EXPECT_EQ(memory.write_buffer, 8 * kMiB);
-  EXPECT_EQ(memory.block_cache, 58 * kMiB);
-  EXPECT_EQ(memory.row_cache, 174 * kMiB);
+  EXPECT_EQ(memory.write_buffer, 20 * kMiB);
+  EXPECT_EQ(memory.block_cache, 45 * kMiB);
+  EXPECT_EQ(memory.row_cache, 135 * kMiB);
   storage.max_memory = {0, 50};
   EXPECT_EQ(storage.effective_max_memory(), 12 * kGiB);
   storage.max_memory.percent = 0;

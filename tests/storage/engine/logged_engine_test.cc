@@ -372,13 +372,22 @@ TEST(DirtyOrder, ManyAdditionsMakeFewRuns) {
 }
 
 TEST(WritePacer, DelayGrowsAsTheRoomShrinksAndIsBounded) {
-  WritePacer pacer;
-  EXPECT_EQ(pacer.delay(0.4, 0.01).count(), 0);
-  const WritePacer::Duration early = pacer.delay(0.6, 0.005);
-  const WritePacer::Duration late = pacer.delay(0.9, 0.005);
+  WritePacer pacer(1 << 20);
+  const auto delay = [&](double fill, double growth) { return pacer.delay({fill, growth, true}); };
+  EXPECT_EQ(delay(0.4, 0.01).count(), 0);
+  EXPECT_EQ(pacer.delay({0.9, 0.01, false}).count(), 0);
+  const WritePacer::Duration early = delay(0.6, 0.005);
   EXPECT_GT(early.count(), 0);
-  EXPECT_GT(late, 3 * early);
-  EXPECT_EQ(pacer.delay(1.2, 0.3), WritePacer::kMaxDelay);
+  EXPECT_GT(delay(0.9, 0.005), 3 * early);
+  EXPECT_EQ(delay(1.2, 0.3), WritePacer::kMaxDelay);
+}
+
+TEST(WritePacer, EachUnitOfBacklogHalvesTheRate) {
+  WritePacer pacer(100 << 20);
+  const auto delay = [&](double backlog) { return pacer.delay({0.1, 0.01, false, backlog}); };
+  EXPECT_EQ(delay(0).count(), 0);
+  EXPECT_GT(delay(1).count(), 0);
+  EXPECT_EQ(delay(2), 2 * delay(1));
 }
 
 }  // namespace
