@@ -22,8 +22,10 @@ constexpr size_t kMaxWarm = 64;
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
-  const bool is_stream = spec->group == "stream";
-  const bool has_index = is_stream || spec->group == "list";
+  // For a read, naming the index would cost more than fetching it ahead saves.
+  const bool writes = (spec->flags & kWrite) != 0;
+  const bool is_stream = writes && spec->group == "stream";
+  const bool has_index = is_stream || (writes && spec->group == "list");
   for_each_key(*spec, args, [&](std::string_view key) {
     const size_t rows = tick.warmed();
     tick.warm(db, key);
