@@ -47,13 +47,13 @@ class RowOrder {
     }
   };
 
-  void put_in_order(uint64_t from, uint64_t to) const;
+  void put_in_order() const;
 
   bool has_scores_ = false;
   uint32_t size_ = 0;
   std::string_view elements_;
   mutable std::vector<Entry> entries_;  // made when first needed
-  mutable bool is_sorted_ = false;      // all of entries_
+  mutable bool is_sorted_ = false;      // entries_ is made
 };
 
 }  // namespace syntropy
