@@ -102,8 +102,9 @@ Status make_spare(SegmentFiles& files, const WriteAheadLog& log,
                   std::unique_ptr<SegmentFile>* spare) {
   if (*spare != nullptr) return {};
   Result<std::unique_ptr<SegmentFile>> file = files.create(log.segment() + 1);
-  if (file.ok()) *spare = *std::move(file);
-  return file.status();
+  if (!file.ok()) return file.status();
+  *spare = *std::move(file);
+  return {};
 }
 
 Status refuse_damage(const LogSurvey& survey, LogDamagePolicy policy) {
