@@ -24,6 +24,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.
 DEFINED = re.compile(
     r"^(?!namespace|using namespace)\w[^(=\[{;\n]*?(?<!::)\b(\w+)\s*(?:[(=\[{;]|$)", re.MULTILINE)
+TYPE = re.compile(r"^(?:struct|class|enum(?: class)?) (\w+)[^;{]*\{", re.MULTILINE)
 # The whole analyzer takes up to half a minute for a file, and this a second.
 ANALYZER = ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")
 
@@ -69,19 +70,31 @@ def fingerprint(path, top, settings):
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def lumps(texts, size=LUMP):
-    """Groups of the paths of `texts` that can be compiled as one: no two define the same name."""
+def types_seen(path, top):
+    """name -> the header that defines the type, for the headers of ours that the file needs."""
+    needed = {}
+    own_includes(path, top, needed)
+    return {name: header for header, text in needed.items() if header.endswith(".h")
+            for name in TYPE.findall(text)}
+
+
+def lumps(texts, size=LUMP, types=None):
+    """Groups of the paths of `texts` that can be compiled as one: no two define the same name, or
+    see different types of one name. `types`: path -> types_seen()."""
     groups = []
     for path, text in sorted(texts.items()):
         names = set() if path.endswith(".h") else set(DEFINED.findall(blank(text)))
-        for paths, taken in groups:
-            if len(paths) < size and not names & taken:
+        seen = (types or {}).get(path, {})
+        for paths, taken, known in groups:
+            agrees = all(known.get(name, header) == header for name, header in seen.items())
+            if len(paths) < size and not names & taken and agrees:
                 paths.append(path)
                 taken |= names
+                known.update(seen)
                 break
         else:
-            groups.append(([path], names))
-    return [paths for paths, _ in groups]
+            groups.append(([path], names, dict(seen)))
+    return [paths for paths, _, _ in groups]
 
 
 def recall(memory):
@@ -152,9 +165,10 @@ def check(tool, paths, top, build):
             with open(os.path.join(top, path), encoding="utf-8") as file:
                 texts[path] = file.read()
     tidy = Tidy(tool, top, options)
+    types = {path: types_seen(path, top) for path in texts}
     found = {}
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for said in pool.map(tidy.complaints, lumps(texts)):
+        for said in pool.map(tidy.complaints, lumps(texts, types=types)):
             found.update(said)
     remember(memory, [mark for path, mark in marks.items() if path not in found], clean)
     return "\n".join(found[path] for path in sorted(found))
