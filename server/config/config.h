@@ -201,8 +201,9 @@ struct StorageConfig {
   std::uint64_t max_clock_drift_ms = 60000;
 
   std::uint64_t effective_max_memory() const;  // at least 32 MiB
-  /// What isn't set itself has its share of effective_max_memory(): a write buffer 1/32, within
-  /// 4..64 MiB; the block cache a quarter of what three of these leave, and the row cache the rest.
+  /// What isn't set itself has its share of effective_max_memory(): a write buffer 1/12 up to 64 MiB,
+  /// or 1/32 if that is more, within 4..512 MiB; the block cache a quarter of what three of these
+  /// leave, and the row cache the rest.
   /// If block_cache_size is set and max_memory isn't, all goes by that: the row cache is as large, a
   /// write buffer a quarter of what it has beyond 32 MiB.
   StoreMemory memory() const;
