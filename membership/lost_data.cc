@@ -73,4 +73,16 @@ HlcStamp clock_bound_of_shard(const MemberList& members, const NodeId& self, con
   return bound;
 }
 
+HlcStamp highest_published_clock(const MemberList& members, HlcStamp limit) {
+  HlcStamp highest = 0;
+  for (const MemberRecordPtr& member : members) {
+    const auto fact = decode_fact<ClockFact>(member->value(EntryKey::kClock));
+    if (!fact.ok() || hlc_ms(fact->bound) < kClockAheadMs) continue;
+    // The bound has no counter, so the clock was anywhere in that millisecond.
+    const HlcStamp reached = hlc_stamp(hlc_ms(fact->bound) - kClockAheadMs, UINT16_MAX);
+    if (reached <= limit) highest = std::max(highest, reached);
+  }
+  return highest;
+}
+
 }  // namespace syntropy

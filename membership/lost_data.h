@@ -69,4 +69,8 @@ class LostData {
 /// The highest bound for stamps that `self` or a member of `shard` has published. 0: none has.
 HlcStamp clock_bound_of_shard(const MemberList& members, const NodeId& self, const NodeId& shard);
 
+/// The highest stamp, up to `limit`, that the clock of any member had reached when the member
+/// published its bound. 0: there is none.
+HlcStamp highest_published_clock(const MemberList& members, HlcStamp limit);
+
 }  // namespace syntropy

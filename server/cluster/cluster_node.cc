@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "membership/base/announced_formats.h"
+#include "membership/lost_data.h"
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/node_name.h"
@@ -397,7 +398,12 @@ void ClusterNode::change_role(const NodeId& primary) {
     publish();  // before the log stops: clients go to the new primary instead of failing here
     replication_.follow(primary, joining_);
   } else {
-    replication_.lead(membership_->lost_clock());
+    // The old primary may have followed another node's clock since its last write came here. A
+    // clock starts ahead of the date after a restart, and slots bring that lead with them.
+    constexpr uint64_t kMaxLeadMs = 30'000;  // more comes only from a wrong date
+    const HlcStamp limit = hlc_stamp(std::min(clock_.wall_ms() + kMaxLeadMs, kHlcMaxMs), 0);
+    replication_.lead(std::max(membership_->lost_clock(),
+                               highest_published_clock(membership_->members(), limit)));
   }
   // Not before: what is under way would be executed where the log was to stand still.
   release_slots();
