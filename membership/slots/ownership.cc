@@ -208,6 +208,8 @@ void Ownership::give(const SlotRanges& slots, const NodeId& shard) {
   assert(state_.slots.contains(slots) && state_.given.empty());
   state_.given = slots;
   state_.given_to = shard;
+  // The target's claim for them is no former owner's, even if the target gave them to this node.
+  std::erase_if(assigned_, [&](const Assigned& it) { return slots.contains(it.slot); });
   ready_.persist = ready_.view_changed = true;
 }
 

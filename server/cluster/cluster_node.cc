@@ -314,6 +314,10 @@ Status ClusterNode::commit_membership() {
 }
 
 void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
+  for (const SlotMove& move : ready.moves) {
+    if (move.from == membership_->self())
+      mover_.note_lost(SlotRanges{move.range}.difference(membership_->epochs().spare));
+  }
   if (ready.follow) joining_ = what_to_keep(ready);
   if (ready.store || (unstored_ && at >= store_retry_at_)) {
     const Status stored = store();
@@ -382,8 +386,8 @@ StateStore::Keep ClusterNode::what_to_keep(const MembershipReady& ready) const {
     if (move.from == self) lost.add(move.range);
   }
   if (lost.empty()) return StateStore::Keep::kNothing;
-  // What was given away was proved to be there.
-  const bool given = membership_->epochs().spare.contains(lost);
+  // What was given away was proved to be there. What was lost before may not be handed over yet.
+  const bool given = !mover_.may_have_lost_rows();
   return given ? StateStore::Keep::kCopies : StateStore::Keep::kForeignRows;
 }
 

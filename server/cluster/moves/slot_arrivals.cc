@@ -142,14 +142,16 @@ void SlotMover::end_import(StreamId stream) {
 void SlotMover::look_for_strays(TimeMs now) {
   if (now < strays_at_) return;
   strays_at_ = UINT64_MAX;
-  work_.read([this, role = roles_left_] {
+  work_.read([this, role = roles_left_, lost = lost_] {
     const Result<SlotRanges> occupied = rows_.occupied_slots();
-    transport_.post([this, role, occupied] {
+    transport_.post([this, role, lost, occupied] {
       if (role != roles_left_ || !events_.leading()) return;
       strays_at_ = transport_.now() + options_.strays_ms;
       if (!occupied.ok()) return events_.pumped();  // the trees are being made
       const Membership& membership = this->membership();
       const OwnershipState& own = membership.epochs();
+      lost_.remove(lost.difference(*occupied));
+      lost_.remove(own.slots);
       SlotRanges strays;
       for (const NodeId& owner : membership.slots().owners()) {
         if (owner == membership.self()) continue;

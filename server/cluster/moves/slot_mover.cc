@@ -363,6 +363,7 @@ void SlotMover::leave_role() {
   serial_ += 1;
   ++roles_left_;
   strays_at_ = 0;
+  lost_.clear();
   if (export_) {
     const bool given =
         export_->storing || export_->session->stage() == SlotExport::Stage::kGranting;

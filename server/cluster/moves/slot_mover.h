@@ -101,6 +101,11 @@ class SlotMover final : public SlotMoves {
   /// The shard to which slots are being moved; no node: there is no such move.
   NodeId target_shard() const { return export_ ? export_->shard : NodeId(); }
 
+  /// The slots are another node's now, and were not given to it: it may lack rows that are here.
+  void note_lost(const SlotRanges& slots) { lost_.add(slots); }
+  /// Whether rows of such slots may still be here.
+  bool may_have_lost_rows() const { return !membership().epochs().slots.contains(lost_); }
+
   /// This node leads no more, or is another one: all moves are over.
   void leave_role();
   /// It is forgotten: the streams with it are at their end.
@@ -205,6 +210,7 @@ class SlotMover final : public SlotMoves {
   TimeMs sweep_at_ = 0;
   uint64_t roles_left_ = 0;
   TimeMs strays_at_ = 0;  // when they are looked for; UINT64_MAX: they are
+  SlotRanges lost_;       // note_lost(), until a look for strays finds no rows of them
   std::map<StreamId, Import> imports_;
   std::vector<StreamId> closed_;  // while pumping
 

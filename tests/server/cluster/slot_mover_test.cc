@@ -221,5 +221,30 @@ TEST_F(SlotMoverTest, RowsOfACanceledMoveLeaveTheTargetAndStayWithTheirOwner) {
   EXPECT_TRUE(owns(0));
 }
 
+// The operator takes a slot away without its rows, and the last slots follow by a move at once.
+TEST_F(SlotMoverTest, RowsOfALostSlotAreHandedOverThoughTheLastSlotsWereGivenAway) {
+  const std::string key = keys_in({{0, 0}}, 1).front();
+  ASSERT_TRUE(put(node(0), key).ok());
+  network_.cut(node(0).host(), node(2).host());  // so that node 0 can't hand the row over itself
+  ASSERT_TRUE(node(2).membership().set_slot_owner(0, node(2).id(), node(2).now()).ok());
+  node(2).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return !node(0).membership().epochs().slots.contains(0); }, kLongMs));
+  node(0).cluster().mover().start(node(0).membership().epochs().slots, node(1).id());
+  ASSERT_TRUE(run_until([&] { return node(0).membership().primary() == node(1).id(); }, kLongMs));
+  EXPECT_TRUE(run_until([&] { return has_row(node(1), key); }, kLongMs)) << "which passes it on";
+}
+
+TEST_F(SlotMoverTest, SlotThatAnOperatorHasJustAssignedMovesBackWithoutDelay) {
+  const uint16_t slot = node(1).membership().epochs().slots.ranges().front().first;
+  for (const size_t i : {0, 1}) {
+    ASSERT_TRUE(node(i).membership().set_slot_owner(slot, node(0).id(), node(i).now()).ok());
+    node(i).cluster().obey_membership();
+  }
+  run(300);
+  node(0).cluster().mover().start({{slot, slot}}, node(1).id());
+  ASSERT_TRUE(run_until([&] { return node(1).serves(slot); }, kLongMs));
+  EXPECT_TRUE(run_until([&] { return !is_given(); }, 500));
+}
+
 }  // namespace
 }  // namespace syntropy
