@@ -150,6 +150,7 @@ void SimNode::end() {
   transport_.reset();
   trees_.reset();
   keyspace_.reset();
+  purge_.forget_flush_stamps();  // the next life may have another disk
   clients_wait_until_ = 0;
 }
 

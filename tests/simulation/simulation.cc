@@ -32,6 +32,14 @@ std::map<std::string, std::string> rows_of(Engine& engine) {
   return rows;
 }
 
+// The key of the first row in which they differ.
+std::string first_difference(const std::map<std::string, std::string>& a,
+                             const std::map<std::string, std::string>& b) {
+  const auto [in_a, in_b] = std::ranges::mismatch(a, b);
+  const bool is_a = in_b == b.end() || (in_a != a.end() && in_a->first < in_b->first);
+  return std::string(decode_row_key((is_a ? in_a : in_b)->first)->key);
+}
+
 SlotRange share(size_t index, size_t of) {
   return {static_cast<uint16_t>(kSlotCount * index / of),
           static_cast<uint16_t>(kSlotCount * (index + 1) / of - 1)};
@@ -255,7 +263,8 @@ void Simulation::check() {
     const auto theirs = rows_of(primary.engine());
     if (mine != theirs) {
       world_.fail(node->name() + " has other rows than its primary, " + primary.name() + ": " +
-                  std::to_string(mine.size()) + " and " + std::to_string(theirs.size()));
+                  std::to_string(mine.size()) + " and " + std::to_string(theirs.size()) +
+                  "; the first is of " + first_difference(mine, theirs));
     }
     if (node->keyspace().key_count(0) != primary.keyspace().key_count(0)) {
       world_.fail(node->name() + " counts other keys than its primary");
