@@ -15,7 +15,7 @@ uint64_t word_of(const Summary& summary, size_t word) {
 
 }  // namespace
 
-struct Answer {
+struct RequestHandler {
   Responder& responder;
   uint64_t session;
 
@@ -162,7 +162,7 @@ const SlotRanges* Responder::slots_of(uint64_t session) const {
 std::string Responder::answer(std::string_view request) {
   const Result<ReconcileRequest> decoded = decode_request(request);
   if (!decoded.ok()) return encode_reply(refusal(decoded.status()));
-  return encode_reply(std::visit(Answer{*this, decoded->session}, decoded->what));
+  return encode_reply(std::visit(RequestHandler{*this, decoded->session}, decoded->what));
 }
 
 }  // namespace syntropy

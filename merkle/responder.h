@@ -34,7 +34,7 @@ class Responder {
   std::string answer(std::string_view request);
 
  private:
-  friend struct Answer;
+  friend struct RequestHandler;
 
   const SlotRanges* slots_of(uint64_t session) const;
 

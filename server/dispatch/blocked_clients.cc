@@ -42,7 +42,8 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
   Request request = resolve(server_, stand_in, args, turn);
   std::string error;
-  if (admit_again(server_, stand_in, request, turn, &error).action != Admission::Action::kRun) {
+  if (admit_again(server_, stand_in, request, turn, &error).action != Admission::Action::kRun ||
+      names_locked_key(server_, request)) {
     unserved_keys_.insert(key);
     return false;
   }

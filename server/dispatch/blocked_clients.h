@@ -18,7 +18,7 @@ class BlockedClients {
 
   /// Runs the requests of the clients whose keys have elements, into Turn::served.
   void serve(Turn& turn);
-  /// Signals the keys again whose waiters were not admitted, as during a pause.
+  /// Signals the keys again whose waiters were not admitted, as during a pause, or whose keys were locked.
   void retry();
 
  private:

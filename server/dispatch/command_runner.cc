@@ -34,7 +34,13 @@ bool load_rows(const Client& client, Tick& tick) {
   client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
     for_each_key(spec, args, [&](std::string_view key) { (void)tick.get(client.db, key); });
   });
-  return tick.misses().empty();
+  return tick.misses().empty() && !tick.is_locked_out();
+}
+
+// Not a transaction that has begun: a key that it doesn't name was locked.
+bool can_run_again(const Client& client, const Request& request) {
+  return !request.is_exec() || client.transaction.is_queueing() ||
+         (client.attempt != nullptr && client.attempt->mode != ScriptAttempt::Mode::kFinal);
 }
 
 bool may_read_long(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,
@@ -65,7 +71,7 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
     tick.set_touching(false);
   });
   client.in_transaction = false;
-  return tick.misses().empty() && !tick.is_too_long();
+  return tick.misses().empty() && !tick.is_too_long() && !tick.is_locked_out();
 }
 
 bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
@@ -85,13 +91,14 @@ size_t request_bytes(std::span<const std::string_view> args) {
 }  // namespace
 
 Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
-                          std::string* output, Turn& turn) const {
+                          std::string* output, Turn& turn, bool may_spool) const {
   ReplyWriter reply(output, client.protocol);
   const size_t mark = reply.size();
   // The commands of a transaction are counted for their slot, and EXEC itself is not.
   const Command command{*request.spec, request.args,
                         request.is_exec() ? std::nullopt : request.keys.only_slot()};
-  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, lock_of(request), tier}, [&] {
+  const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool};
+  const RunOutcome outcome = run_command(turn.tick, terms, [&] {
     if (request.is_exec()) return call_transaction(client, request, tier, reply, turn);
     call(client, command, reply, turn);
   });
@@ -101,6 +108,7 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
     if (outcome == RunOutcome::kMissed) {
       return turn.tick.is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
     }
+    if (outcome == RunOutcome::kLocked && can_run_again(client, request)) return Answer::kLockedKey;
     reply.error(tick_error(turn.tick.error()));
   }
   account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);

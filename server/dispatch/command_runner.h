@@ -19,7 +19,8 @@ namespace syntropy {
 enum class Answer : uint8_t {
   kAnswered,
   kMissedRows,  // fetch Tick::misses(), and run it again
-  kTooLong,     // for an I/O thread
+  kTooLong,     // for an I/O thread, or for one tick if Tick::may_spool()
+  kLockedKey,   // run it again when a spool has released a key
 };
 
 class CommandRunner {
@@ -33,9 +34,10 @@ class CommandRunner {
 
   explicit CommandRunner(ServerContext& server) : server_(server) {}
 
-  /// Appends the reply to `output`. With kDisk the result is always kAnswered.
-  Answer run(Client& client, const Request& request, ReadTier tier, std::string* output,
-             Turn& turn) const;
+  /// Appends the reply to `output`. With kDisk it misses no rows, and is too long only if it
+  /// `may_spool`.
+  Answer run(Client& client, const Request& request, ReadTier tier, std::string* output, Turn& turn,
+             bool may_spool = false) const;
   /// Appends `error`, the reply to a request that was not admitted, and counts it. That aborts the
   /// client's transaction; a refused EXEC discards it.
   void reject(Client& client, const Request& request, const Admission& admission,

@@ -4,6 +4,7 @@
 
 #include "server/commands/connection/connection.h"
 #include "server/dispatch/resolve.h"
+#include "server/dispatch/spool_runner.h"
 #include "server/execution/access_checks.h"
 #include "server/proxy/link_protocol.h"
 #include "server/proxy/proxy_pool.h"
@@ -199,6 +200,7 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);
   if (!answer) answer = run_single(session, request, turn);
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
+  if (answer == Answer::kLockedKey) return Wait::kPause;
   if (answer == Answer::kTooLong) return session.await_worker(request.args);
   if (client.waiter) {
     client.waiter->end = client.end_wait;
@@ -213,10 +215,13 @@ Answer Dispatcher::run_single(Session& session, const Request& request, Turn& tu
   Client& client = session.client();
   std::string& output = session.output();
   const size_t mark = output.size();
-  Answer answer = request.runs_scripts
-                      ? scripts_.run_in_tick(client, request, session.read_tier(), &output, turn)
-                      : commands_.run(client, request, session.read_tier(), &output, turn);
-  // A long write holds the lock on any thread, so a worker would gain nothing.
+  const ReadTier tier = session.read_tier();
+  Answer answer = request.runs_scripts ? scripts_.run_in_tick(client, request, tier, &output, turn)
+                                       : commands_.run(client, request, tier, &output, turn,
+                                                       SpoolRunner::may_spool(server_, request));
+  if (answer == Answer::kTooLong && turn.tick.may_spool() && !request.runs_scripts)
+    return names_locked_key(server_, request) ? Answer::kLockedKey : answer;
+  // Any other long write holds the lock on any thread, so a worker would gain nothing.
   if (answer == Answer::kTooLong && request.writes && !request.runs_scripts) {
     answer = commands_.run(client, request, ReadTier::kDisk, &output, turn);
   }
@@ -226,6 +231,13 @@ Answer Dispatcher::run_single(Session& session, const Request& request, Turn& tu
     turn.dependents.push_back({&session, {mark, output.size()}, request.spec});
   }
   return answer;
+}
+
+bool Dispatcher::run_long(Client& client, const Request& request, std::string* output, Turn& turn) {
+  if (request.runs_scripts) return scripts_.run_on_worker(client, request, output, turn);
+  if ((request.flags & kSpools) != 0)
+    return SpoolRunner(server_).run(client, request, output, turn);
+  return commands_.run(client, request, ReadTier::kDisk, output, turn) == Answer::kAnswered;
 }
 
 std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& turn) {
@@ -247,13 +259,10 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
   // Only the I/O thread can park a request or forward it.
   if (admission.action != Admission::Action::kRun) return std::nullopt;
   const WriteAcks acks = client.write_acks.value_or(turn.config.cluster.write_acks);
-  if (!request.runs_scripts) {
-    commands_.run(client, request, ReadTier::kDisk, &output, turn);
-  } else if (!scripts_.run_on_worker(client, request, &output, turn)) {
-    return std::nullopt;
-  }
+  if (!run_long(client, request, &output, turn)) return std::nullopt;
   const Commit commit = commit_tick(turn.tick, server_.durability);
   scripts_.finish();
+  if ((request.flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();
   // What made an XREAD long is gone, and only the I/O thread can let it wait.
   if (std::exchange(client.waiter, nullptr)) return std::nullopt;
   const ReplyGate gate = wait_for_gate(commit, server_, request.may_write ? acks : WriteAcks::kOne);

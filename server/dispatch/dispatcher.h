@@ -5,7 +5,8 @@
 //                  the proxy)     or reject            v
 //                                               BlockedClients, end_request()
 //
-// It decides only where an admitted request runs: here, or on a worker.
+// It decides only where an admitted request runs: here, or on a worker. There a long write goes to a
+// SpoolRunner.
 //
 // Thread safety: one per thread; all share the ServerContext.
 #pragma once
@@ -54,6 +55,8 @@ class Dispatcher {
   bool needs_worker(const Client& client, const Request& request, const Turn& turn) const;
   Wait run_admitted(Session& session, const Request& request, Turn& turn);
   Answer run_single(Session& session, const Request& request, Turn& turn);
+  /// On a worker. False: nothing was done.
+  bool run_long(Client& client, const Request& request, std::string* output, Turn& turn);
 
   ServerContext& server_;
   CommandRunner commands_;

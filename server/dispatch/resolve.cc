@@ -8,6 +8,7 @@
 #include "server/services/scripts/scripting.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
+#include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
 namespace {
@@ -140,6 +141,24 @@ Admission admit_again(const ServerContext& server, Client& client, Request& requ
   request.needs_room = false;
   request.waited_for_room = true;
   return admit_now(server, client, request, ReadTier::kDisk, turn, error);
+}
+
+bool names_locked_key(const ServerContext& server, const Request& request) {
+  bool is_locked = false;
+  for_each_key(*request.spec, request.args, [&](std::string_view key) {
+    is_locked = is_locked || server.keyspace.spools().is_locked(key, request.writes);
+  });
+  return is_locked;
+}
+
+bool is_still_admitted(const ServerContext& server, Client& client, const Request& request,
+                       Turn& turn) {
+  turn.now_ms = server.clock.wall_ms();
+  turn.last = Turn::Clock::now();
+  turn.known_routing = nullptr;
+  Request again = resolve(server, client, request.args, turn);
+  std::string error;
+  return admit_again(server, client, again, turn, &error).action == Admission::Action::kRun;
 }
 
 }  // namespace syntropy

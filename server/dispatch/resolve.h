@@ -29,6 +29,13 @@ Admission admit_now(const ServerContext& server, Client& client, Request& reques
 Admission admit_again(const ServerContext& server, Client& client, Request& request, Turn& turn,
                       std::string* error);
 
+/// admit_again() on a worker that has spent some time. Moves the turn to the present.
+bool is_still_admitted(const ServerContext& server, Client& client, const Request& request,
+                       Turn& turn);
+
+/// Whether a spool has locked one of the keys that the request names. Not for EXEC.
+bool names_locked_key(const ServerContext& server, const Request& request);
+
 /// Calls `visit(spec, args)` with the request, or with each command that EXEC would run.
 template <class Visit>
 void for_each_command(const Request& request, const Client& client, const Visit& visit) {

@@ -57,15 +57,16 @@ bool ScriptRunner::run_on_worker(Client& client, const Request& request, std::st
   client.attempt = nullptr;
 
   for (int i = 0; i < kMaxWorkerFetches && may_try_twice(client); ++i) {
-    if (!is_still_admitted(client, request, turn)) return false;
+    if (!is_still_admitted(server_, client, request, turn)) return false;
     const Answer answer = attempt(Mode::kTentative, seed, client, request, output, turn);
     if (answer == Answer::kAnswered) return true;
     (void)commit_tick(turn.tick, server_.durability);  // releases the lock
+    if (answer == Answer::kLockedKey) return false;
     if (answer == Answer::kTooLong || !server_.keyspace.fetch(turn.tick.misses()).ok()) break;
   }
 
   const ScriptGate::Closure closure(server_.scripting->gate);
-  if (!is_still_admitted(client, request, turn)) return false;
+  if (!is_still_admitted(server_, client, request, turn)) return false;
   turn.stats.add(kLongScripts);
   return attempt(Mode::kFinal, seed, client, request, output, turn) == Answer::kAnswered;
 }
@@ -113,15 +114,6 @@ Answer ScriptRunner::attempt(Mode mode, uint32_t seed, Client& client, const Req
   turn.last = Turn::Clock::now();
   turn.stats.add(kScriptRetries);
   return answer;
-}
-
-bool ScriptRunner::is_still_admitted(Client& client, const Request& request, Turn& turn) const {
-  turn.now_ms = server_.clock.wall_ms();
-  turn.last = Turn::Clock::now();
-  turn.known_routing = nullptr;
-  Request again = resolve(server_, client, request.args, turn);
-  std::string error;
-  return admit_again(server_, client, again, turn, &error).action == Admission::Action::kRun;
 }
 
 }  // namespace syntropy

@@ -26,7 +26,7 @@ class ScriptRunner {
   /// Step 1, as CommandRunner::run(). With kDisk it is kTooLong at once.
   Answer run_in_tick(Client& client, const Request& request, ReadTier tier, std::string* output,
                      Turn& turn);
-  /// Steps 2 to 4. False, with nothing done, if the request is no longer admitted. Otherwise the
+  /// Steps 2 to 4. False, with nothing done, if the request is no longer admitted, or a key is locked. Otherwise the
   /// caller commits the tick, and calls finish() then.
   bool run_on_worker(Client& client, const Request& request, std::string* output, Turn& turn);
   /// Lets the last try have its effects outside of the tick, such as its publications.
@@ -36,7 +36,6 @@ class ScriptRunner {
   void begin_attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, Turn& turn);
   Answer attempt(ScriptAttempt::Mode mode, uint32_t seed, Client& client, const Request& request,
                  std::string* output, Turn& turn);
-  bool is_still_admitted(Client& client, const Request& request, Turn& turn) const;
 
   ServerContext& server_;
   CommandRunner runner_;

@@ -30,7 +30,7 @@ class Session {
     kNone,
     // The request stays in the pipeline and is executed anew. Nothing of its first try is kept.
     kFetch,    // rows are being read from disk: misses() says which
-    kPause,    // for a pause, a long script or a slot's owner; it is looked at again now and then
+    kPause,    // for a pause, a long script, a locked key or a slot's owner; looked at now and then
     kRoom,     // a round of eviction (server/services/upkeep/evictor.h)
     kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
     kForward,  // other nodes execute the forwarder's batch

@@ -73,6 +73,9 @@ enum CommandFlag : uint32_t {
   kAsksLoop = 1u << 27,    // waits for the cluster's loop: kWorker as well, and not in transactions
   kEndsInMember = 1u << 29,  // its last argument is a member of a sorted set, worth prefetching
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
+  /// If it is long, it runs on a snapshot, and its writes go to a spool (server/dispatch/spool_runner.h).
+  /// Its handler names all its keys, changes one collection, and never reads what it has written.
+  kSpools = 1u << 30,
 };
 
 /// The flags of most commands for administrators.

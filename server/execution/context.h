@@ -124,6 +124,8 @@ struct ServerContext {
   std::function<size_t()> active_io_threads;
   /// Makes every I/O thread stop for that long (DEBUG SLEEP).
   std::function<void(uint64_t micros)> stall;
+  /// Has a worker apply the pending spools now, and not only at the next timer. May be empty.
+  std::function<void()> apply_spools = {};
   /// Holds up who guesses passwords.
   std::unique_ptr<LoginThrottle> logins = std::make_unique<LoginThrottle>();
   /// Never null.

@@ -15,6 +15,7 @@
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/base/stop_point.h"
+#include "storage/keyspace/spool/spool_applier.h"
 
 namespace syntropy {
 
@@ -99,7 +100,7 @@ std::string admission_error(const Admission& admission, const Request& request,
 }
 
 std::string tick_error(const Status& why) {
-  // Not the disk: the command wants to write what the FormatGate doesn't allow.
+  // Not the disk: the FormatGate doesn't allow the write, or a spool has locked a key.
   if (why.is(StatusCode::kInvalidArgument)) return "ERR " + std::string(why.message());
   return "ERR reading from disk failed: " + std::string(why.message());
 }
@@ -145,11 +146,18 @@ ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server, Write
 Status run_alone(const ServerContext& server, const RunTerms& terms,
                  const std::function<Status(Tick&)>& body, WriteAcks acks) {
   assert(terms.tier == ReadTier::kDisk);
-  std::optional<Tick> tick(std::in_place, server.keyspace);
-  tick->set_touching(true);
+  const SpoolTable& spools = server.keyspace.spools();
+  std::optional<Tick> tick;
   Status ran;
-  if (run_command(*tick, terms, [&] { ran = body(*tick); }) != RunOutcome::kDone) {
-    ran = tick->error();
+  for (RunTerms now = terms;; now.now_ms = terms.now_ms == 0 ? 0 : server.clock.wall_ms()) {
+    const uint64_t releases = spools.releases();
+    tick.emplace(server.keyspace).set_touching(true);
+    const RunOutcome outcome = run_command(*tick, now, [&] { ran = body(*tick); });
+    if (outcome != RunOutcome::kDone) ran = tick->error();
+    if (outcome != RunOutcome::kLocked) break;
+    tick.reset();
+    ran = SpoolApplier(server.keyspace).await([&] { return spools.releases() != releases; });
+    if (!ran.ok()) return ran;
   }
   // An error drops the writes. It still waits, because it may reveal what was read.
   if (!ran.ok()) tick.emplace(server.keyspace);

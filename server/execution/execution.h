@@ -81,11 +81,13 @@ struct RunTerms {
   uint64_t now_ms = 0;  // wall time by which rows expire; 0: no further row expires
   RunLock lock = RunLock::kNone;
   ReadTier tier = ReadTier::kDisk;  // kMemory if the thread must not wait for the disk
+  bool may_spool = false;           // Tick::offer_spool()
 };
 
 enum class RunOutcome : uint8_t {
   kDone,
   kMissed,  // rolled back: fetch Tick::misses() and run it again, with the disk if it is_too_long()
+  kLocked,  // rolled back: run it again when a spool has released a key. Tick::error() says so too
   kFailed,  // rolled back: Tick::error() says why
 };
 
@@ -95,12 +97,16 @@ template <class Body>
   tick.begin_command(terms.now_ms, terms.tier);
   if (terms.lock == RunLock::kExclusive) tick.begin_write();
   if (terms.lock == RunLock::kShared) tick.begin_shared();
+  if (terms.may_spool) tick.offer_spool();
+  tick.set_respects_locks(true);
   body();
+  tick.set_respects_locks(false);
   tick.end_shared();
   const bool missed =
-      terms.tier == ReadTier::kMemory && (!tick.misses().empty() || tick.is_too_long());
+      (terms.tier == ReadTier::kMemory && !tick.misses().empty()) || tick.is_too_long();
   if (!missed && tick.error().ok()) return RunOutcome::kDone;
   tick.rollback_command();
+  if (tick.is_locked_out()) return RunOutcome::kLocked;
   return missed ? RunOutcome::kMissed : RunOutcome::kFailed;
 }
 
@@ -119,7 +125,7 @@ ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
 /// Runs `body` in a tick of its own, commits and waits. If `body` or one of its reads fails,
 /// returns that error and writes nothing. Otherwise as ReplyGate::status(). The tier must be
 /// kDisk, and the calling thread must not hold the keyspace's lock. A writer that leaves the
-/// store over its limit evicts before it returns.
+/// store over its limit evicts before it returns. If a spool has locked a key, `body` runs again later.
 Status run_alone(const ServerContext& server, const RunTerms& terms,
                  const std::function<Status(Tick&)>& body, WriteAcks acks = WriteAcks::kOne);
 

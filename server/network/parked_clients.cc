@@ -12,6 +12,7 @@
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
 namespace {
@@ -150,7 +151,9 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
     parts_.loop.post([this, connection, reply] {
       resume_after_script();  // before this client can start another long script
       Session& session = connection->session;
-      if (*reply) {
+      if (*reply && session.output().empty()) {
+        session.output().swap(**reply);  // it may be long
+      } else if (*reply) {
         session.output().append(**reply);
       } else {
         session.pipeline().repeat(session.worker_args());
@@ -248,13 +251,16 @@ void ParkedClients::watch_pauses() {
   parts_.loop.post_after(kPauseInterval, [this] { check_pauses(); });
 }
 
-// Resumes the sessions when a pause has ended or slots have gone. The timer sees to other causes.
+// Resumes the sessions when a pause has ended, slots have gone or a key is unlocked. The timer sees
+// to other causes.
 void ParkedClients::check_pauses() {
   watches_pauses_ = false;
   resume_after_script();
   const bool writes_are_paused = parts_.server.pause.holds(parts_.server.clock.wall_ms(), true);
   const bool is_rerouted = std::exchange(paused_routing_, nullptr) != routing();
-  if (writes_are_paused != writes_were_paused_ || is_rerouted) resume_paused();
+  const uint64_t releases = parts_.server.keyspace.spools().releases();
+  const bool has_released = std::exchange(seen_releases_, releases) != releases;
+  if (writes_are_paused != writes_were_paused_ || is_rerouted || has_released) resume_paused();
   if (!paused_.empty()) watch_pauses();
 }
 

@@ -104,6 +104,7 @@ class ParkedClients {
   bool watches_pauses_ = false;
   bool writes_were_paused_ = false;
   std::shared_ptr<const Routing> paused_routing_;
+  uint64_t seen_releases_ = 0;  // SpoolTable::releases()
 
   std::unordered_map<uint64_t, ConnectionPtr> blocked_;  // by client id
   std::set<std::pair<uint64_t, uint64_t>> deadlines_;    // monotonic ms, client id

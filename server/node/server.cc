@@ -17,10 +17,12 @@
 #include "server/node/peer_rows.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/system/process_limits.h"
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/merge/log_applier.h"
 #include "storage/upkeep/active_expiry.h"
@@ -97,6 +99,15 @@ Config with_limits(Config config) {
 std::string own_path() {
   std::error_code ignored;
   return std::filesystem::read_symlink("/proc/self/exe", ignored).string();
+}
+
+// An older version opens a standalone store that was stopped cleanly, and knows no spools.
+void finish_spools(Keyspace& keyspace) {
+  SpoolApplier applier(keyspace);
+  if (keyspace.spools().pending_count() != 0) spdlog::info("finishing long writes before the stop");
+  Status done = applier.finish();
+  if (done.ok()) done = applier.remove_garbage();
+  if (!done.ok()) spdlog::warn("the next start will finish a long write: {}", done.message());
 }
 
 }  // namespace
@@ -227,6 +238,7 @@ void Server::make_services() {
   feed_ = std::make_unique<ReplicaFeed>(*keyspace_, config_, clock_, commands_of_commit);
   context_->feed = feed_.get();
   context_->trees = trees_.get();
+  context_->apply_spools = [this] { apply_spools(); };
   // Only a node of a cluster has others that hold what it holds.
   mender_ = std::make_unique<StoreMender>(
       *engine_, trees_.get(),
@@ -385,6 +397,7 @@ void Server::stop() {
   if (context_) context_->scripting->gate.shut_down();
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
+  if (keyspace_ && keyspace_->replication_log() == nullptr) finish_spools(*keyspace_);
   if (context_) context_->proxy = nullptr;
   proxy_.reset();
   if (context_) context_->follower = nullptr;
@@ -425,6 +438,7 @@ void Server::start_timer() {
 void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
   expire();
+  apply_spools();
   sweep_parts();
   tend_evictor();
   evict_clients();
@@ -467,17 +481,37 @@ void Server::expire() {
 }
 
 void Server::sweep_parts() {
+  if (keyspace_->spools().pending_count() != 0) return;  // it may overwrite the dead parts
   if (!sweeper_->has_work() || !engine_->health().ok() || sweeping_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
     const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
     Result<bool> more = true;
-    while (more.ok() && *more && clock_.monotonic_us() < until_us) more = sweeper_->step();
+    while (more.ok() && *more && clock_.monotonic_us() < until_us && !engine_->is_behind())
+      more = sweeper_->step();
     durability_->note_write();
     sweeping_.store(false);
   });
 }
 
 // Each step is a job of its own, so that those of clients come in between.
+void Server::apply_spools() {
+  if (stopping_ || !SpoolApplier(*keyspace_).has_work()) return;
+  // A pending spool is tried even on a failed disk, so that the clients of its key get the error.
+  if (!engine_->health().ok() && keyspace_->spools().pending_count() == 0) return;
+  if (applying_spools_.exchange(true)) return;
+  workers_->post([this](ThreadStats&) {
+    pace_background_write(*keyspace_);
+    const bool had_failed = !keyspace_->spools().failure().ok();
+    const Result<bool> more = SpoolApplier(*keyspace_).step();
+    if (!more.ok() && !had_failed)
+      spdlog::error("a long write to a large value can't go on: {}", more.status().message());
+    durability_->note_write();
+    applying_spools_.store(false);
+    if (more.ok()) apply_spools();
+  });
+}
+
+// As apply_spools(), one step in each job.
 void Server::tend_evictor() {
   if (stopping_ || evicting_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {

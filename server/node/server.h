@@ -96,6 +96,7 @@ class Server {
   void expire();
   void settle_purge();
   void sweep_parts();
+  void apply_spools();
   void tend_evictor();
   void evict_clients();
   void stop();
@@ -135,6 +136,7 @@ class Server {
   std::atomic<uint64_t> stall_until_us_{0};
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
   std::atomic<bool> sweeping_{false};
+  std::atomic<bool> applying_spools_{false};
   std::atomic<bool> evicting_{false};
   std::atomic<bool> compacting_{false};
   std::atomic<bool> stopping_{false};  // what may take long ends soon

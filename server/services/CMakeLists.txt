@@ -3,6 +3,7 @@ syntropy_library(
   syntropy_services
   SOURCES
     clients/client.cc
+    upkeep/background_pace.cc
     upkeep/descriptors.cc
     upkeep/evictor.cc
     scripts/interpreter_pool.cc

@@ -189,7 +189,14 @@ void ReplicaFeed::break_stream() {
   end_stream();
 }
 
-void ReplicaFeed::update_interest() { set_listening(!position_.id.empty() || !taps_.empty()); }
+void ReplicaFeed::update_interest() {
+  const bool streams = !position_.id.empty();
+  if (std::exchange(is_streaming_, streams) != streams) {
+    std::atomic<uint32_t>& interest = keyspace_.interest().in_whole_commands;
+    streams ? ++interest : --interest;
+  }
+  set_listening(streams || !taps_.empty());
+}
 
 void ReplicaFeed::set_listening(bool listens) {
   if (std::exchange(is_listening_, listens) == listens) return;

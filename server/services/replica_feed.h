@@ -164,6 +164,7 @@ class ReplicaFeed final : public CommitListener {
 
   mutable std::mutex mutex_;  // guards all below
   bool is_listening_ = false;
+  bool is_streaming_ = false;  // counted in KeyInterest::in_whole_commands
   Position position_;
   std::deque<char> backlog_;
   std::map<uint64_t, Replica> replicas_;     // by client

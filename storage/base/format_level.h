@@ -13,9 +13,12 @@ namespace syntropy {
 enum class FormatLevel : uint32_t {
   kStrings = 1,   // strings in one row, counters, tombstones, flushes and purges
   kAllTypes = 2,  // collections, streams, HyperLogLogs, values in parts, libraries of functions
+  kSpools = 3,    // spool records in the replication log
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kAllTypes;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kSpools;
+/// No row needs more.
+inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kAllTypes;
 
 }  // namespace syntropy

@@ -144,6 +144,8 @@ class Engine {
 
   /// Ok, or why the engine is degraded. Cheap when ok.
   virtual Status health() const = 0;
+  /// Whether writes are being slowed down, or soon will be. Work that can wait should. Cheap.
+  virtual bool is_behind() const { return false; }
   /// Tries to leave the degraded state; ok at once when healthy.
   virtual Status recover() = 0;
   /// The last write of a clean stop: makes everything durable, so that the next start has nothing to

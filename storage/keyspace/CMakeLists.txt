@@ -37,6 +37,10 @@ syntropy_library(
           tick_write.cc
           version_clock.cc
           large/listing_batch.cc
+          spool/element_sorter.cc
+          spool/spool_applier.cc
+          spool/spool_table.cc
+          spool/spool_writer.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 keyspace.cc cache/row_cache.cc)

@@ -1,6 +1,7 @@
 #include "storage/keyspace/collection_writer.h"
 
 #include <algorithm>
+#include <cassert>
 #include <string>
 
 #include "storage/keyspace/checked_row.h"
@@ -132,6 +133,34 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
     spread(*decode_row(made.row));
   }
   return true;
+}
+
+Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
+  // Parts may be left of a value whose tombstone is gone, or may have come ahead of their head.
+  const PartSummary old = Parts(store_, owner_).summary();
+  const HlcStamp newest = std::max(old.floor, old.newest).stamp;
+  if (newest >= terms_.version.stamp) terms_.version.stamp = store_.stamp_above(newest);
+  CollectionHead head;
+  head.cleared = all_up_to(terms_.version.stamp - 1);
+  head.spread = terms_.version.stamp;
+  head.expires_at_ms = expires_at_ms;
+  if (expires_at_ms != 0) head.expiry_version = terms_.version;
+  if (terms_.has_copies) head.see(terms_.version);
+  std::string row;
+  CollectionBuilder().finish(owner_.kind, terms_.version, std::move(head), &row);
+  store_.write_encoded(at_, row);
+  return terms_.version;
+}
+
+Version CollectionWriter::renew_head() {
+  terms_.settled = store_.purge_floor(at_);
+  terms_.unheard = store_.shared().versions.unheard_up_to();
+  const RowRef stored = at_.row;
+  const RowView present = *decode_row(stored->value());
+  assert(present.kind == owner_.kind && is_spread(present));
+  store_.write_head(
+      at_, edit_head(present, parse_collection(present)->head, /*was_empty=*/false, terms_));
+  return terms_.version;
 }
 
 bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {

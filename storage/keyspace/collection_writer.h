@@ -24,6 +24,12 @@ class CollectionWriter {
   /// Tick::put_elements(). False, and nothing is written, if no element is alive.
   bool replace(std::span<ElementChange> elements, uint64_t expires_at_ms);
 
+  // For a spool. They write only the head, and return the version that its elements are to have.
+  /// Begins a spread collection without elements, whatever was at the key.
+  Version replace_head(uint64_t expires_at_ms);
+  /// Notes a change of the live, spread collection at the key.
+  Version renew_head();
+
  private:
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);

@@ -11,6 +11,7 @@
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 
@@ -71,6 +72,7 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
               CommittedDatabases(options.databases)} {
   shared_.uses = std::make_shared<KeyUses>();
   shared_.sizes = std::make_shared<SizeLedger>();
+  shared_.spools = std::make_shared<SpoolTable>(shared_.parts.has_locks);
 }
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
@@ -104,6 +106,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   }
   Status loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();
+  if (loaded.ok()) loaded = keyspace->spools().load(engine);
   if (!loaded.ok()) return loaded;
   const std::unique_ptr<EngineIterator> rows = engine.iterate({}, kRowKeysEnd, nullptr);
   rows->seek({});

@@ -178,6 +178,11 @@ class Keyspace {
   FormatGate& formats() { return shared_.formats; }
   SizeLedger& sizes() { return *shared_.sizes; }
   KeyUses& uses() { return *shared_.uses; }
+  SpoolTable& spools() { return *shared_.spools; }
+  /// Whether all replicas and listeners can take a write that comes in several commits.
+  bool can_spool() const {
+    return shared_.interest.in_whole_commands == 0 && shared_.formats.allows(FormatLevel::kSpools);
+  }
   /// Whether the store has ever held a value in parts.
   bool may_have_parts() const { return shared_.parts.any; }
   /// Grows when a library of functions changes. Odd while that change is uncommitted.

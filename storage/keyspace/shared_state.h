@@ -32,6 +32,7 @@ namespace syntropy {
 
 class KeyUses;
 class SizeLedger;
+class SpoolTable;
 
 /// A reader-writer lock that doesn't let a stream of readers keep a writer out.
 class KeyspaceLock {
@@ -119,6 +120,18 @@ struct PartLimits {
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
   size_t string_bytes = size_t{256} << 10;
 
+  /// A command that may spool (storage/keyspace/spool/) does so if it changes more elements, or bytes.
+  size_t tick_changes = 2048;
+  size_t tick_bytes = size_t{2} << 20;
+  /// A chunk of a spool is full with so many elements, or bytes. It is applied under the lock.
+  size_t chunk_changes = 256;
+  size_t chunk_bytes = size_t{256} << 10;
+  /// The memory of an ElementSorter in a command that spools.
+  size_t sort_bytes = size_t{8} << 20;
+
+  bool fits_tick(uint64_t changes, uint64_t bytes) const {
+    return changes <= tick_changes && bytes <= tick_bytes;
+  }
   /// Whether a collection of that kind may be one row of so many elements and bytes.
   bool fits_row(RowKind kind, size_t count, size_t bytes, bool has_copies) const {
     const auto fits = [&](size_t max_count, size_t max_bytes) {
@@ -134,6 +147,7 @@ struct PartLimits {
 struct CommittedParts {
   std::atomic<bool> any{false};        // the store has held a value in parts
   std::atomic<bool> unswept{true};     // false: there is no sweep record
+  std::atomic<bool> has_locks{false};  // false: the SpoolTable locks no key
   std::atomic<uint64_t> merged_ms{0};  // monotonic; when a part last came from another node
 };
 
@@ -160,8 +174,9 @@ struct SharedState {
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
   KeyInterest interest{};
-  std::shared_ptr<KeyUses> uses{};  // these two are null only where there is no Keyspace
+  std::shared_ptr<KeyUses> uses{};  // these three are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
+  std::shared_ptr<SpoolTable> spools{};
   CommitListeners listeners{};
   uint64_t commits = 0;         // the last CommitView::number() that was written
   bool stores_commits = false;  // Keyspace::store_commit_numbers()

@@ -9,6 +9,8 @@
 #include "storage/keyspace/cache/key_uses.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/spool/spool_table.h"
+#include "storage/keyspace/spool/spool_writer.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/row/life.h"
 
@@ -25,6 +27,8 @@ void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   lookups_ = {};
   parts_read_ = 0;
   is_too_long_ = false;
+  is_locked_out_ = false;
+  may_spool_ = false;
   command_began_ = savepoint();
 }
 
@@ -49,6 +53,7 @@ void Tick::end_shared() {
   if (!rows_.is_frozen()) return;
   rows_.read_from(nullptr);
   snapshot_.reset();
+  spool_ = nullptr;
   databases_.thaw();
 }
 
@@ -56,15 +61,41 @@ bool Tick::allow_long_read(uint64_t parts) {
   constexpr uint64_t kManyParts = 8192;  // some milliseconds, if they are in memory
   parts_read_ += parts;
   if (parts_read_ <= kManyParts) return true;
-  if (rows_.tier() == ReadTier::kMemory) {
+  if (rows_.tier() == ReadTier::kMemory || may_spool_) {
     is_too_long_ = true;
   } else if (lock_ == Lock::kShared) {
-    snapshot_ = shared_.engine.snapshot();
-    rows_.read_from(snapshot_.get());
-    databases_.freeze();
-    unlock();
+    freeze();
   }
   return !is_too_long_;
+}
+
+void Tick::freeze() {
+  assert(lock_ == Lock::kShared);
+  snapshot_ = shared_.engine.snapshot();
+  rows_.read_from(snapshot_.get());
+  databases_.freeze();
+  unlock();
+}
+
+void Tick::begin_spooling(SpoolWriter& spool) {
+  freeze();
+  spool_ = &spool;
+}
+
+bool Tick::check_locks_for(std::string_view key) {
+  const SpoolTable& spools = *shared_.spools;
+  if (!respects_locks_ || rows_.is_frozen() || !spools.is_locked(key, lock_ == Lock::kExclusive))
+    return true;
+  const Status failure = spools.is_locked(key, /*for_writing=*/false) ? spools.failure() : Status();
+  is_locked_out_ = failure.ok();
+  const std::string why = failure.ok() ? "try again" : std::string(failure.message());
+  rows_.fail_at(key, Status::invalid_argument("a long write to the key has not ended: " + why));
+  return false;
+}
+
+bool Tick::will_exist(uint16_t db, std::string_view key) {
+  const std::optional<bool> spooled = spool_ != nullptr ? spool_->will_exist(db, key) : std::nullopt;
+  return spooled ? *spooled : get(db, key).has_value();
 }
 
 void Tick::unlock() {
@@ -155,7 +186,8 @@ void Tick::prefetch() {
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
-  if (lock_ != Lock::kNone || rows_.is_frozen()) return get_once(db, key);
+  if (rows_.is_frozen()) return spool_ != nullptr ? get_to_spool(db, key) : get_once(db, key);
+  if (lock_ != Lock::kNone) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
     const uint64_t epoch = shared_.databases.epoch.load();
@@ -176,6 +208,12 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   }
 }
 
+std::optional<RowView> Tick::get_to_spool(uint16_t db, std::string_view key) {
+  const std::optional<RowView> row = get_once(db, key);
+  spool_->note_read(db, key, row ? rows_.located().row : RowRef());
+  return row;
+}
+
 void Tick::note_use(const RowPlace& at, bool is_live) {
   if (!touching_ || std::exchange(last_touched_, at.hash) == at.hash) return;
   KeyUses& uses = *shared_.uses;
@@ -193,6 +231,8 @@ void Tick::note_overwrite(const RowPlace& at) {
 
 std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   RowPlace& at = store_.locate(db, key);
+  // Without the lock it gets no further than a head, and only a value with a head has a spool.
+  if (lock_ != Lock::kNone && !check_lock(key)) return std::nullopt;
   if (at.written || databases_.rearranged()) rows_.note_uncommitted();
   if (!at.row) {
     note_use(at, false);

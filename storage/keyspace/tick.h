@@ -22,6 +22,7 @@
 //   TickStore       what is alive, and which version a write gets
 //   TickCommit      the batch and the log, with KeyCounts; calls the CommitListeners
 // CollectionWriter and StringPieces write values that may have Parts.
+// SpoolWriter takes the writes of a long command, whose tick reads a snapshot.
 // RowMerger brings the rows of other nodes into a tick.
 //
 // Thread safety: one thread at a time. Several ticks of one keyspace run on several threads.
@@ -50,6 +51,8 @@
 #include "storage/row/row.h"
 
 namespace syntropy {
+
+class SpoolWriter;
 
 /// Where a scan stands: the next (slot, hash) to visit. 0,0 is the start.
 struct ScanPosition {
@@ -147,6 +150,41 @@ class Tick {
     expiry_.set_now(now_ms);
     rows_.read_from(&snapshot);
   }
+
+  // --- long writes (storage/keyspace/spool/) -----------------------------------------------------
+
+  /// While true, a key that a spool has locked is neither read nor written. The command fails instead,
+  /// and is_locked_out() tells the caller to run it again later. Off at first.
+  void set_respects_locks(bool respects) { respects_locks_ = respects; }
+  bool is_locked_out() const { return is_locked_out_; }
+  /// The same check ahead of time. False: the command has failed.
+  bool check_lock(std::string_view key) {
+    return !shared_.parts.has_locks.load(std::memory_order_relaxed) || check_locks_for(key);
+  }
+
+  /// If the current command turns out to be long, is_too_long() tells the caller to run it again with
+  /// a SpoolWriter.
+  void offer_spool() { may_spool_ = true; }
+  bool may_spool() const { return may_spool_; }
+  /// The command is about to change so many elements and bytes in all. False: see offer_spool().
+  bool allow_long_write(uint64_t changes, uint64_t bytes) {
+    if (may_spool_ && !shared_.part_limits.fits_tick(changes, bytes)) is_too_long_ = true;
+    return !is_too_long_;
+  }
+  /// The command is about to make a write that no spool takes. False: it is in a tick that spools, and
+  /// must write nothing.
+  bool allow_other_write();
+  /// For SpoolWriter::begin(). Until end_shared(), the command reads a snapshot, and put_elements(),
+  /// change_elements() and erase() go to `spool`. They don't say which changes make a difference.
+  void begin_spooling(SpoolWriter& spool);
+  /// Null unless the tick spools.
+  SpoolWriter* spool() const { return spool_; }
+  /// Whether the key is there after the command's writes so far. A tick that spools can't get() them.
+  bool will_exist(uint16_t db, std::string_view key);
+  /// A version above all that is in the key's value, and above those that were given before.
+  Version next_version(uint16_t db, std::string_view key);
+
+  // --- lookups, counts and scans -------------------------------------------------------------------
 
   /// How many get()s found a live row and how many found none, since the last call of this or of
   /// begin_command().
@@ -250,6 +288,10 @@ class Tick {
   enum class Lock { kNone, kShared, kExclusive };
 
   std::optional<RowView> get_once(uint16_t db, std::string_view key);
+  std::optional<RowView> get_to_spool(uint16_t db, std::string_view key);
+  bool check_locks_for(std::string_view key);
+  bool allow_changes(std::span<const ElementChange> changes);
+  void freeze();
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,
                                               uint64_t budget, const Visitor& visit,
                                               uint16_t end_slot);
@@ -280,6 +322,10 @@ class Tick {
   uint64_t last_touched_ = 0;  // a hash: a command that looks at its key twice uses it once
   uint64_t parts_read_ = 0;
   bool is_too_long_ = false;
+  bool respects_locks_ = false;
+  bool is_locked_out_ = false;
+  bool may_spool_ = false;
+  SpoolWriter* spool_ = nullptr;
   uint64_t key_changes_ = 0;
 };
 

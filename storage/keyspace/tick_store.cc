@@ -17,7 +17,7 @@ namespace {
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
-  if (formats.held() == kNewestFormatLevel) return;
+  if (formats.held() >= kNewestRowLevel) return;
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
   const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&

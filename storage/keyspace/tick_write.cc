@@ -7,6 +7,7 @@
 #include "storage/keyspace/collection_writer.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/string_pieces.h"
+#include "storage/keyspace/spool/spool_writer.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -25,7 +26,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     return;
   }
   RowPlace& at = store_.locate(db, key);
-  if (!at.known) return;  // the command will be run again, or fail
+  if (!at.known || !check_lock(key)) return;  // the command will be run again, or fail
   note_overwrite(at);
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
       shared_.formats.allows(FormatLevel::kAllTypes)) {
@@ -50,6 +51,12 @@ void Tick::bury_unheard(RowPlace& at) {
 }
 
 bool Tick::erase(uint16_t db, std::string_view key) {
+  if (spool_ != nullptr) {
+    const bool is_there = get(db, key).has_value();
+    spool_->erase(db, key);
+    key_changes_ += is_there;
+    return is_there;
+  }
   if (!get(db, key)) {
     bury_unheard(rows_.located());
     return false;
@@ -116,10 +123,34 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   return *value + delta;
 }
 
+bool Tick::allow_other_write() {
+  may_spool_ = false;
+  if (spool_ != nullptr) spool_->set_unfit();
+  return spool_ == nullptr;
+}
+
+Version Tick::next_version(uint16_t db, std::string_view key) {
+  if (spool_ != nullptr) return spool_->next_version();
+  return store_to_write().next_version(store_.locate(db, key));
+}
+
+bool Tick::allow_changes(std::span<const ElementChange> changes) {
+  if (!may_spool_) return true;
+  uint64_t bytes = 0;
+  for (const ElementChange& change : changes) bytes += change.name.size() + change.value.size();
+  return allow_long_write(changes.size(), bytes);
+}
+
 size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
                              std::span<ElementChange> changes) {
+  if (spool_ != nullptr) {
+    key_changes_ += spool_->edit(db, key, kind);
+    for (const ElementChange& change : changes) spool_->add(change);
+    return changes.size();
+  }
   RowPlace& at = store_.locate(db, key);
-  if (!at.known) return 0;  // the command will be run again, or fail
+  // Otherwise the command will be run again, or fail.
+  if (!at.known || !check_lock(key) || !allow_changes(changes)) return 0;
   const size_t changed = CollectionWriter(store_to_write(), at, key, kind).change(changes);
   key_changes_ += changed != 0;
   return changed;
@@ -127,8 +158,14 @@ size_t Tick::change_elements(uint16_t db, std::string_view key, RowKind kind,
 
 void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
                         std::span<ElementChange> elements, uint64_t expires_at_ms) {
+  if (spool_ != nullptr) {
+    ++key_changes_;
+    spool_->replace(db, key, kind, expires_at_ms);
+    for (const ElementChange& element : elements) spool_->add(element);
+    return;
+  }
   RowPlace& at = store_.locate(db, key);
-  if (!at.known) return;
+  if (!at.known || !check_lock(key) || !allow_changes(elements)) return;
   note_overwrite(at);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= now_ms();
   if (!is_past &&

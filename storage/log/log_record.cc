@@ -10,6 +10,7 @@ constexpr uint8_t kRowItem = 1;
 constexpr uint8_t kFlushItem = 2;
 constexpr uint8_t kPurgeWatermarkItem = 3;
 constexpr uint8_t kPurgeItem = 4;
+constexpr uint8_t kSpoolRecordItem = 5;
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("log record: ") + what);
@@ -23,13 +24,22 @@ void LogRecordBuilder::begin() {
   record_.push_back(static_cast<char>(kLogRecordFormat));
 }
 
-void LogRecordBuilder::add_row(std::string_view row_key, std::string_view row_value) {
+void LogRecordBuilder::add_key_and_value(uint8_t item, std::string_view key,
+                                         std::string_view value) {
   begin();
-  record_.push_back(static_cast<char>(kRowItem));
-  put_varint32(&record_, static_cast<uint32_t>(row_key.size()));
-  record_.append(row_key);
-  put_varint32(&record_, static_cast<uint32_t>(row_value.size()));
-  record_.append(row_value);
+  record_.push_back(static_cast<char>(item));
+  put_varint32(&record_, static_cast<uint32_t>(key.size()));
+  record_.append(key);
+  put_varint32(&record_, static_cast<uint32_t>(value.size()));
+  record_.append(value);
+}
+
+void LogRecordBuilder::add_row(std::string_view row_key, std::string_view row_value) {
+  add_key_and_value(kRowItem, row_key, row_value);
+}
+
+void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
+  add_key_and_value(kSpoolRecordItem, key, value);
 }
 
 void LogRecordBuilder::add_flush(uint16_t physical_db, HlcStamp stamp) {
@@ -108,7 +118,8 @@ Result<bool> LogRecordReader::next(LogItem* item) {
   body_.read_u8(&kind);
   switch (kind) {
     case kRowItem:
-      item->kind = LogItem::Kind::kRow;
+    case kSpoolRecordItem:
+      item->kind = kind == kRowItem ? LogItem::Kind::kRow : LogItem::Kind::kSpoolRecord;
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_key);
       body_.read_varint32(&bytes);

@@ -6,6 +6,10 @@
 //           | 02 db:u16 stamp:u64                                            a flush (FLUSHDB)
 //           | 03 stamp:u64                                                   a purge watermark
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
+//           | 05 key_bytes:varint32 key value_bytes:varint32 value           a spool record
+//
+// A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
+// a node that follows the log takes it. It needs format level 3.
 //
 // A purge watermark is raised to at least its stamp (Keyspace::purged_up_to()). A purge removes the
 // row at the key for good, if nothing of it is newer than the stamp (RowPurger::purge_row()).
@@ -47,6 +51,7 @@ class LogRecordBuilder {
   void add_flush(uint16_t physical_db, HlcStamp stamp);
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
+  void add_spool_record(std::string_view key, std::string_view value);
 
   bool empty() const { return record_.empty(); }
   size_t bytes() const { return record_.size(); }
@@ -56,17 +61,18 @@ class LogRecordBuilder {
 
  private:
   void begin();
+  void add_key_and_value(uint8_t item, std::string_view key, std::string_view value);
 
   std::string record_;
 };
 
 struct LogItem {
-  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge };
+  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord };
   Kind kind = Kind::kRow;
-  std::string_view row_key;    // of a row or a purge; points into the record
-  std::string_view row_value;  // of a row; the same
+  std::string_view row_key;    // of a row, a purge or a spool record; points into the record
+  std::string_view row_value;  // of a row or a spool record; points into the record
   uint16_t db = 0;             // of a flush; physical
-  HlcStamp stamp = 0;          // of all but a row
+  HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
 };
 
 /// Where the first record of `bytes` ends. 0: more bytes are needed to tell, or for it to be whole.

@@ -119,6 +119,11 @@ uint64_t ReplicationLog::held_bytes() const {
   return held_bytes_;
 }
 
+uint64_t ReplicationLog::unread_bytes() const {
+  const std::lock_guard lock(mutex_);
+  return readers_.empty() ? 0 : position_.offset - std::min(position_.offset, *readers_.begin());
+}
+
 Status ReplicationLog::check_writer(uint64_t generation) const {
   if (writer() && generation < fence_.load(std::memory_order_acquire)) {
     return Status::unavailable("the slots have moved to another node");

@@ -1,8 +1,8 @@
 // ReplicationLog: what the ticks of this node have committed, as one growing sequence of bytes that
 // replicas follow by offset.
 //
-// Each commit that changes rows appends one record (storage/log/log_record.h) of exactly the rows and
-// flush stamps that it writes; local records are everybody's own. The record goes to memory, its
+// Each commit that changes rows appends one record (storage/log/log_record.h) of exactly the rows,
+// flush stamps and spool records that it writes; other local records are everybody's own. The record goes to memory, its
 // end offset into the same engine batch as the rows:
 //
 //   meta record          value                     written
@@ -103,6 +103,8 @@ class ReplicationLog {
   uint64_t backlog_bytes() const;
   /// Bytes held in memory.
   uint64_t held_bytes() const;
+  /// How far the slowest LogReader is behind; 0 if there is none.
+  uint64_t unread_bytes() const;
 
   /// While true, ticks that change rows are refused as if this node weren't the writer, and all
   /// else goes on: a manual failover. A change of roles ends it. Under the keyspace's lock.

@@ -1,9 +1,11 @@
 #include "storage/merge/log_applier.h"
 
 #include <cassert>
+#include <shared_mutex>
 #include <utility>
 
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
@@ -33,6 +35,21 @@ Status for_each_item(std::string_view records, Apply&& apply) {
   }
 }
 
+// Returns when the commit that is under way has ended.
+void await_commit(Keyspace& keyspace) { const std::shared_lock lock(keyspace.shared().lock); }
+
+Status store_spool_record(Tick& tick, const LogItem& item) {
+  const std::optional<SpoolKey> key = decode_spool_key(item.row_key);
+  if (!key || key->prefix != kSpoolPrefix)
+    return Status::corruption("log record: the key of a spool record is ill-formed");
+  if (key->is_header() && !item.row_value.empty()) {
+    if (const Result<SpoolHeader> header = decode_spool_header(item.row_value); !header.ok())
+      return header.status();
+  }
+  put_spool_record(tick.store_to_write(), *key, item.row_value);
+  return {};
+}
+
 Status apply_item(Tick& tick, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
@@ -44,6 +61,8 @@ Status apply_item(Tick& tick, const LogItem& item) {
       return {};
     case LogItem::Kind::kPurge:
       return RowPurger(tick).purge_row(item.row_key, item.stamp).status();
+    case LogItem::Kind::kSpoolRecord:
+      break;  // only the log that this node follows says which spools it has
   }
   return {};
 }
@@ -156,6 +175,7 @@ Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
     }
     return Status();
   };
+  if (done.ok()) done = finish_spools();
   if (done.ok()) done = commit(std::nullopt, restamp_some);
   while (done.ok() && !rows.empty()) done = commit(std::nullopt, restamp_some);
   return done;
@@ -192,7 +212,30 @@ Status LogApplier::hold(uint64_t generation) {
   if (!log().writer()) return Status::unavailable("this node follows another one");
   log().fence(generation);
   log().set_only_judged(true);
-  return Status();
+  const Status committed = tick.commit();  // releases the lock
+  return committed.ok() ? finish_spools() : committed;
+}
+
+Status LogApplier::finish_spools() {
+  const SpoolTable::Pause pause(keyspace_.spools());
+  await_commit(keyspace_);
+  const Status finished = SpoolApplier(keyspace_).finish();
+  if (!finished.ok() || keyspace_.spools().pending_count() == 0) return finished;
+  return log().check_writer(kSpoolGeneration);
+}
+
+// The next primary may lack these spools. So their rows are written here, and handed over.
+Status LogApplier::owe_spools() {
+  LogChange change;
+  change.kind = LogChange::Kind::kMerge;
+  change.owed = LogPoint{log().position().lineage(), kAnyRow};
+  return SpoolApplier(keyspace_, change).finish();
+}
+
+SpoolApplier LogApplier::unlogged_spools() {
+  LogChange change;
+  change.kind = LogChange::Kind::kNone;
+  return SpoolApplier(keyspace_, change);
 }
 
 void LogApplier::release() {
@@ -203,6 +246,13 @@ void LogApplier::release() {
 }
 
 Status LogApplier::stop_writing(Keep keep) {
+  const SpoolTable::Pause pause(keyspace_.spools());
+  await_commit(keyspace_);
+  if (keep != Keep::kNothing && keyspace_.spools().pending_count() != 0) {
+    Status done = move(std::nullopt, [&] { return log().position(); });
+    if (done.ok()) done = owe_spools();
+    if (!done.ok()) return done;
+  }
   return move(std::nullopt, [&] {
     LogPosition position = log().position();
     if (keep == Keep::kLog) return position;
@@ -219,6 +269,16 @@ Status LogApplier::stop_writing(Keep keep) {
 
 Status LogApplier::follow(const History& history, uint64_t offset,
                           const std::optional<LogPoint>& owed) {
+  // Only the writer of the lineage in which a spool came here is sure to end it.
+  const LogPosition own = log().position();
+  const bool goes_on = offset == own.offset && !history.empty() && !own.history.empty() &&
+                       history.back().id == own.history.back().id;
+  if (!goes_on && keyspace_.spools().pending_count() != 0) {
+    const Status owes = owe_spools();
+    return owes.ok() ? Status::unavailable("the rows of a long write are handed over first") : owes;
+  }
+  if (const Status removed = goes_on ? Status() : unlogged_spools().remove_garbage(); !removed.ok())
+    return removed;
   return move(std::nullopt, [&] { return LogPosition{history, offset, owed}; });
 }
 
@@ -229,7 +289,10 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
   change.records = records;
   return commit(std::move(change), [&](Tick& tick) {
     keyspace_.shared().versions.note_handed_over();
-    return for_each_item(records, [&](const LogItem& item) { return apply_item(tick, item); });
+    return for_each_item(records, [&](const LogItem& item) {
+      const bool is_spooled = item.kind == LogItem::Kind::kSpoolRecord;
+      return is_spooled ? store_spool_record(tick, item) : apply_item(tick, item);
+    });
   });
 }
 
@@ -263,6 +326,8 @@ Status LogApplier::add_purges(std::string_view records, LogRecordBuilder* purges
 }
 
 Status LogApplier::arrive(const History& history, uint64_t offset) {
+  // The part of the log that was skipped has ended them, or the primary still writes their rows.
+  if (const Status dropped = unlogged_spools().drop_all(); !dropped.ok()) return dropped;
   return move(std::nullopt, [&] { return LogPosition{history, offset, std::nullopt}; });
 }
 

@@ -36,6 +36,8 @@
 
 namespace syntropy {
 
+class SpoolApplier;
+
 /// The node whose records a primary takes over. Each side may have purged rows that the other still
 /// has, and these facts decide whose purges count. The default is a replica that was away.
 struct RowSender {
@@ -93,7 +95,7 @@ class LogApplier {
   /// ReplicationLog::fence().
   void fence(uint64_t generation);
   /// The same, and until release() or a change of roles ReplicationLog::set_only_judged(): what
-  /// `generation` forbids is written by nobody. kUnavailable when this node isn't the writer.
+  /// `generation` forbids is written by nobody. Applies all pending spools. kUnavailable when this node isn't the writer.
   Status hold(uint64_t generation);
   void release();
 
@@ -105,10 +107,12 @@ class LogApplier {
     kCopies,       // the same, and what is here may be what they have
     kForeignRows,  // as kRows, and they are of another shard
   };
-  /// From here on this node takes no writes of its own.
+  /// From here on this node takes no writes of its own. It applies its pending spools, and owes
+  /// their rows.
   Status stop_writing(Keep keep = Keep::kLog);
   /// From here on this node follows a primary with this history from `offset` on, up to where its
-  /// own log is the same. `owed`: what it then has beyond that, as LogPosition says.
+  /// own log is the same. `owed`: what it then has beyond that, as LogPosition says. kUnavailable: it
+  /// has applied spools that this primary may lack, and has to hand over their rows first.
   Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed);
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
@@ -119,7 +123,7 @@ class LogApplier {
   /// from elsewhere, and a node that lacks rows may not refuse any because of a watermark. Errors
   /// as append().
   Status merge(std::string_view records, const LogPoint& source);
-  /// The store now has all that the primary's log has up to `offset`.
+  /// The store now has all that the primary's log has up to `offset`. Its spools are dropped.
   Status arrive(const History& history, uint64_t offset);
   /// Before arrive(): what the records that merge() was given purge, and nothing else of them.
   Status purge_as_told(std::string_view records);
@@ -137,6 +141,9 @@ class LogApplier {
 
  private:
   ReplicationLog& log() { return *keyspace_.replication_log(); }
+  Status finish_spools();
+  Status owe_spools();
+  SpoolApplier unlogged_spools();
   /// `make` gives the position to go on from, while nothing else is committed.
   template <class Make>
   Status move(std::optional<HlcStamp> writes_above, Make&& make);

@@ -14,6 +14,7 @@ syntropy_library(
           stream_elements.cc
           joinable.cc
           kinds.cc
+          spool_records.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)

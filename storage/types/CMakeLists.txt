@@ -2,6 +2,7 @@ syntropy_library(
   syntropy_types
   SOURCES cardinality.cc
           collection_reader.cc
+          element_writer.cc
           geo.cc
           hash.cc
           lex_range.cc
@@ -10,7 +11,7 @@ syntropy_library(
           ordered_value.cc
           set.cc
           sorted_set.cc
-          sorted_set_algebra.cc
+          algebra/sorted_set_algebra.cc
           spread_collection.cc
           stored_value.cc
           stream.cc
@@ -19,8 +20,8 @@ syntropy_library(
           string_reader.cc
           string_value.cc
           types.cc
-          lookup/member_lookup.cc
-          lookup/name_table.cc
+          algebra/member_lookup.cc
+          algebra/name_table.cc
           row_order.cc
   LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)

@@ -10,12 +10,6 @@ using What = ElementChange::What;
 // Only insertions between the last two insertions, again and again, make places that long.
 constexpr size_t kMostPlaceBytes = 48 * kStepBytes;
 
-// Newer than every step in the list.
-Version next_version(Tick& tick, uint16_t db, std::string_view key) {
-  TickStore& store = tick.store_to_write();
-  return store.next_version(store.locate(db, key));
-}
-
 // New elements at places that continue `stem`.
 struct Additions {
   Additions(std::string_view stem, ListEnd end, Version now,
@@ -39,7 +33,7 @@ struct Additions {
 
 uint64_t List::push(ListEnd end, std::span<const std::string_view> values) {
   const uint64_t length = size() + values.size();
-  Additions added({}, end, next_version(tick(), db(), key()), values);
+  Additions added({}, end, tick().next_version(db(), key()), values);
   change(added.changes);
   return length;
 }
@@ -51,7 +45,7 @@ void List::insert(uint64_t rank, std::string_view value) {
   }
   const std::vector<std::string> around = names({rank - 1, rank + 1});
   if (around.size() != 2) return;  // the command will be run again, or fail
-  const std::string place = place_between(around[0], around[1], next_version(tick(), db(), key()));
+  const std::string place = place_between(around[0], around[1], tick().next_version(db(), key()));
   if (place.size() > kMostPlaceBytes)
     return insert_and_flatten(rank, value, place.substr(0, kMostPlaceBytes / 2));
   ElementChange added{place, What::kPut, value};
@@ -68,7 +62,7 @@ void List::insert_and_flatten(uint64_t rank, std::string_view value, const std::
   for (const NamedValue& element : moved) values.push_back(element.value);
   values.insert(values.begin() + static_cast<ptrdiff_t>(std::min(rank - below.from, below.size())),
                 value);
-  Additions added(stem, ListEnd::kRight, next_version(tick(), db(), key()), values);
+  Additions added(stem, ListEnd::kRight, tick().next_version(db(), key()), values);
   for (const NamedValue& element : moved)
     added.changes.push_back({element.name, What::kRemove, {}});
   change(added.changes);
@@ -82,24 +76,22 @@ void List::set(uint64_t rank, std::string_view value) {
 }
 
 void List::trim(RankRange kept) {
-  std::vector<std::string> places = names({0, kept.from});
-  std::ranges::move(names({kept.to, size()}), std::back_inserter(places));
-  remove(places);
+  const RankRange others[] = {{0, kept.from}, {kept.to, size()}};
+  remove(others);
 }
 
 uint64_t List::remove_equal(std::string_view value, uint64_t most, bool from_end) {
-  std::vector<std::string> places;
+  ElementWriter writer(tick(), target());
   walk(all(), from_end, [&](std::string_view place, std::string_view element) {
-    if (element == value) places.emplace_back(place);
-    return places.size() < most;
+    return element != value || (writer.remove(place) && writer.count() < most);
   });
-  remove(places);
-  return places.size();
+  writer.finish();
+  return writer.count();
 }
 
 void put_list(Tick& tick, uint16_t db, std::string_view key,
               std::span<const std::string_view> values, uint64_t expires_at_ms) {
-  Additions added({}, ListEnd::kRight, next_version(tick, db, key), values);
+  Additions added({}, ListEnd::kRight, tick.next_version(db, key), values);
   tick.put_elements(db, key, RowKind::kList, added.changes, expires_at_ms);
 }
 

@@ -1,7 +1,5 @@
 #include "storage/types/ordered_value.h"
 
-#include <boost/container/small_vector.hpp>
-
 namespace syntropy {
 
 void OrderedValue::change(std::span<ElementChange> changes) {
@@ -20,29 +18,23 @@ std::vector<NamedValue> OrderedValue::pop(uint64_t count, bool from_end) {
 
 void OrderedValue::pop_while(uint64_t count, bool from_end, const Visitor& visit) {
   const RankRange ranks = all().part(0, count, from_end);
-  boost::container::small_vector<char, 64> names;  // one after the other
-  boost::container::small_vector<size_t, 2> ends;
+  if (!tick().allow_long_write(ranks.size(), 0)) return;
+  ElementWriter writer(tick(), target());
   const auto take = [&](std::string_view name, std::string_view value) {
-    names.insert(names.end(), name.begin(), name.end());
-    ends.push_back(names.size());
-    return visit(name, value);
+    return writer.remove(name) && visit(name, value);
   };
   walk(ranks, from_end, std::cref(take));
-  boost::container::small_vector<ElementChange, 2> changes;
-  changes.reserve(ends.size());
-  for (size_t begin = 0; const size_t end : ends) {
-    const std::string_view name(names.data() + begin, end - begin);
-    changes.push_back({name, ElementChange::What::kRemove, {}});
-    begin = end;
-  }
-  change({changes.data(), changes.size()});
+  writer.finish();
 }
 
-void OrderedValue::remove(std::span<const std::string> names) {
-  std::vector<ElementChange> changes;
-  changes.reserve(names.size());
-  for (const std::string& name : names) changes.push_back({name, ElementChange::What::kRemove, {}});
-  change(changes);
+uint64_t OrderedValue::remove_if(RankRange ranks,
+                                 const std::function<bool(std::string_view name)>& is_chosen) {
+  ElementWriter writer(tick(), target());
+  walk_names(ranks, [&](std::string_view name, std::string_view) {
+    return !is_chosen(name) || writer.remove(name);
+  });
+  writer.finish();
+  return writer.count();
 }
 
 }  // namespace syntropy

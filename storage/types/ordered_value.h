@@ -5,10 +5,12 @@
 // Thread safety: as the tick.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "storage/types/element_writer.h"
 #include "storage/types/ordered_reader.h"
 
 namespace syntropy {
@@ -24,11 +26,15 @@ class OrderedValue : public OrderedReader {
   std::vector<NamedValue> pop(uint64_t count, bool from_end);
   /// The same, but shows them to `visit`. The one for which that returns false is the last.
   void pop_while(uint64_t count, bool from_end, const Visitor& visit);
-  void remove(std::span<const std::string> names);
+  /// The ranges ascend, and don't overlap.
+  void remove(std::span<const RankRange> ranks) { remove_ranks(tick(), target(), *this, ranks); }
+  /// Removes those at `ranks` whose name is chosen, and returns how many.
+  uint64_t remove_if(RankRange ranks, const std::function<bool(std::string_view name)>& is_chosen);
 
  protected:
   void change(std::span<ElementChange> changes);
   uint16_t db() const { return db_; }
+  ElementWriter::Target target() const { return {db_, key_, kind_}; }
 
  private:
   const uint16_t db_;

@@ -1,14 +1,19 @@
 #include "storage/types/set.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
 
-#include "storage/types/lookup/member_lookup.h"
+#include "storage/keyspace/spool/element_sorter.h"
+#include "storage/types/algebra/member_lookup.h"
+#include "storage/types/element_writer.h"
 
 namespace syntropy {
 namespace {
 
-template <class Name>
-std::vector<ElementChange> changes_of(std::span<const Name> names, ElementChange::What what) {
+std::vector<ElementChange> changes_of(std::span<const std::string_view> names,
+                                      ElementChange::What what) {
   std::vector<ElementChange> changes(names.size());
   for (size_t i = 0; i < names.size(); ++i) {
     changes[i].name = names[i];
@@ -16,8 +21,6 @@ std::vector<ElementChange> changes_of(std::span<const Name> names, ElementChange
   }
   return changes;
 }
-
-using MemberVisitor = std::function<void(std::string_view member)>;
 
 // Shows at most `limit` members of `first`: those that all `others` have, or else those that none has.
 void filter_members(const CollectionReader& first, std::span<const CollectionReader* const> others,
@@ -48,6 +51,25 @@ void intersect(std::span<const CollectionReader> sets, uint64_t limit, const Mem
   filter_members(*by_size.front(), std::span(by_size).subspan(1), /*in_all=*/true, limit, visit);
 }
 
+void unite_sets(Tick& tick, std::span<const CollectionReader> sets, const MemberVisitor& visit) {
+  ElementSorter sorter(tick);
+  for (const CollectionReader& set : sets) {
+    if (!tick.allow_long_write(set.size(), 0)) return;
+    set.for_each([&](std::string_view member, const RowView&) { sorter.add(member, {}); });
+  }
+  std::optional<std::string> last;
+  sorter.drain([&](std::string_view member, std::string_view) {
+    if (member != last) visit(*(last = member));
+  });
+}
+
+void subtract_sets(std::span<const CollectionReader> sets, const MemberVisitor& visit) {
+  if (sets.empty()) return;
+  std::vector<const CollectionReader*> others;
+  for (const CollectionReader& set : sets.subspan(1)) others.push_back(&set);
+  filter_members(sets.front(), others, /*in_all=*/false, UINT64_MAX, visit);
+}
+
 }  // namespace
 
 size_t add_members(Tick& tick, uint16_t db, std::string_view key,
@@ -66,42 +88,45 @@ size_t remove_elements(Tick& tick, uint16_t db, std::string_view key, RowKind ki
   return static_cast<size_t>(std::count_if(changes.begin(), changes.end(), was_there));
 }
 
-void put_members(Tick& tick, uint16_t db, std::string_view key,
-                 std::span<const std::string> members) {
-  std::vector<ElementChange> changes = changes_of(members, ElementChange::What::kPut);
-  tick.put_elements(db, key, RowKind::kSet, changes, 0);
+void pop_members(Tick& tick, uint16_t db, std::string_view key, const CollectionReader& set,
+                 uint64_t count, Random& random, const MemberVisitor& visit) {
+  // Drawing a member costs about as much as passing so many.
+  constexpr uint64_t kPassesPerDraw = 64;
+  uint64_t left = set.size();
+  count = std::min(count, left);
+  if (!tick.allow_long_write(count, 0)) return;
+  ElementWriter writer(tick, {db, key, RowKind::kSet});
+  const auto pop = [&](std::string_view member) {
+    visit(member);
+    writer.remove(member);
+  };
+  if (tick.spool() == nullptr || count < left / kPassesPerDraw) {
+    for (const NamedValue& member : set.sample(count, random)) pop(member.name);
+  } else {
+    // Selection sampling (Knuth, TAOCP 3.4.2, algorithm S) keeps nothing in memory.
+    set.for_each([&](std::string_view member, const RowView&) {
+      if (left != 0 && random.below(left--) < count - writer.count()) pop(member);
+    });
+  }
+  writer.finish();
 }
 
-std::vector<std::string> intersection(std::span<const CollectionReader> sets) {
-  std::vector<std::string> found;
-  intersect(sets, UINT64_MAX, [&](std::string_view member) { found.emplace_back(member); });
-  return found;
+void combine_sets(Tick& tick, SetOperation operation, std::span<const CollectionReader> sets,
+                  const MemberVisitor& visit) {
+  switch (operation) {
+    case SetOperation::kIntersection:
+      return intersect(sets, UINT64_MAX, visit);
+    case SetOperation::kUnion:
+      return unite_sets(tick, sets, visit);
+    case SetOperation::kDifference:
+      return subtract_sets(sets, visit);
+  }
 }
 
 uint64_t intersection_size(std::span<const CollectionReader> sets, uint64_t limit) {
   uint64_t size = 0;
   intersect(sets, limit, [&](std::string_view) { ++size; });
   return size;
-}
-
-std::vector<std::string> set_union(std::span<const CollectionReader> sets) {
-  std::vector<std::string> found;
-  for (const CollectionReader& set : sets) {
-    set.for_each([&](std::string_view member, const RowView&) { found.emplace_back(member); });
-  }
-  std::sort(found.begin(), found.end());
-  found.erase(std::unique(found.begin(), found.end()), found.end());
-  return found;
-}
-
-std::vector<std::string> difference(std::span<const CollectionReader> sets) {
-  std::vector<std::string> found;
-  if (sets.empty()) return found;
-  std::vector<const CollectionReader*> others;
-  for (const CollectionReader& set : sets.subspan(1)) others.push_back(&set);
-  filter_members(sets.front(), others, /*in_all=*/false, UINT64_MAX,
-                 [&](std::string_view member) { found.emplace_back(member); });
-  return found;
 }
 
 }  // namespace syntropy

@@ -4,10 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
@@ -23,17 +22,23 @@ size_t add_members(Tick& tick, uint16_t db, std::string_view key,
 size_t remove_elements(Tick& tick, uint16_t db, std::string_view key, RowKind kind,
                        std::span<const std::string_view> names);
 
-/// Writes a set of these members, whatever was at the key; without any the key is deleted.
-void put_members(Tick& tick, uint16_t db, std::string_view key,
-                 std::span<const std::string> members);
+/// Gets a member, which is valid during the call.
+using MemberVisitor = std::function<void(std::string_view member)>;
 
-// Members of several sets, each once. An absent set is empty.
+/// Removes `count` members of the set that `set` reads at the key, or all; each as likely as any other.
+/// Shows them to `visit`.
+void pop_members(Tick& tick, uint16_t db, std::string_view key, const CollectionReader& set,
+                 uint64_t count, Random& random, const MemberVisitor& visit);
 
-std::vector<std::string> intersection(std::span<const CollectionReader> sets);
-/// How many members intersection() has. No more than `limit` are looked for; it isn't 0.
+enum class SetOperation : uint8_t {
+  kIntersection,
+  kUnion,
+  kDifference,  // the members of the first set that no other has
+};
+/// Shows each member of the result once. An absent set is empty.
+void combine_sets(Tick& tick, SetOperation operation, std::span<const CollectionReader> sets,
+                  const MemberVisitor& visit);
+/// How many members their intersection has. No more than `limit` are looked for; it isn't 0.
 uint64_t intersection_size(std::span<const CollectionReader> sets, uint64_t limit);
-std::vector<std::string> set_union(std::span<const CollectionReader> sets);
-/// Those of the first one that no other has.
-std::vector<std::string> difference(std::span<const CollectionReader> sets);
 
 }  // namespace syntropy

@@ -52,13 +52,4 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
   return added;
 }
 
-void put_sorted_set(Tick& tick, uint16_t db, std::string_view key,
-                    std::span<const NamedValue> members) {
-  std::vector<ElementChange> changes;
-  changes.reserve(members.size());
-  for (const NamedValue& member : members)
-    changes.push_back({member.name, ElementChange::What::kPut, member.value});
-  tick.put_elements(db, key, RowKind::kSortedSet, changes, 0);
-}
-
 }  // namespace syntropy

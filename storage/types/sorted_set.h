@@ -51,9 +51,4 @@ class SortedSet : public OrderedValue {
   Added add(std::span<const ScoredMember> members, const AddRules& rules);
 };
 
-/// Writes a sorted set of these members with their encoded scores, whatever was at the key; without any
-/// the key is deleted.
-void put_sorted_set(Tick& tick, uint16_t db, std::string_view key,
-                    std::span<const NamedValue> members);
-
 }  // namespace syntropy

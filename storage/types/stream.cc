@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "storage/types/element_writer.h"
+
 namespace syntropy {
 namespace {
 
@@ -17,10 +19,7 @@ const OrderedReader& Stream::elements() const {
   return *elements_;
 }
 
-Version Stream::now() const {
-  TickStore& store = tick_.store_to_write();
-  return store.next_version(store.locate(db_, key_));
-}
+Version Stream::now() const { return tick_.next_version(db_, key_); }
 
 std::vector<ElementChange> Stream::staged_changes() const {
   std::vector<ElementChange> changes(staged_.size());
@@ -40,6 +39,12 @@ void Stream::write() {
   if (staged_.empty()) return;
   std::vector<ElementChange> changes = staged_changes();
   if (!tick_.is_too_long()) tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  staged_.clear();
+  elements_.reset();
+}
+
+void Stream::write_without(std::span<const RankRange> ranks) {
+  remove_ranks(tick_, {db_, key_, RowKind::kStream}, elements(), ranks, staged_changes());
   staged_.clear();
   elements_.reset();
 }
@@ -91,9 +96,9 @@ uint64_t Stream::trim(const StreamTrim& trim) {
   uint64_t count =
       std::min(all.size() - std::min({all.size(), recent, trim.max_length}), trim.limit);
   if (trim.is_approximate && count < all.size()) count -= count % StreamTrim::kStep;
-  stage_removal(all.part(0, count));
+  const RankRange oldest = all.part(0, count);
   stage_removed_entries(count, {});
-  write();
+  if (count != 0) write_without({&oldest, 1});
   return count;
 }
 
@@ -165,6 +170,29 @@ void Stream::append(const StreamContent& piece) {
     stage_content_group(name, group, pending);
     write();
   }
+}
+
+void Stream::copy(const StoredValue& from) {
+  const Version version = now();
+  const HlcStamp settled = tick_.store().databases().purged_up_to();
+  ElementWriter writer(tick_,
+                       {db_, key_, RowKind::kStream, /*replaces=*/true, key_expiry(from.row)});
+  const OrderedReader source(tick_, from);
+  source.walk(source.all(), false, [&](std::string_view name, std::string_view value) {
+    // As in replace(), the counts and the groups begin here.
+    const StreamSection section = StreamName(name).section;
+    if (section == StreamSection::kMeta) {
+      StreamMeta meta = decode_stream_meta(value);
+      meta.base = version.stamp;
+      return writer.put(name, encode_stream_meta(meta));
+    }
+    if (section != StreamSection::kGroup) return writer.put(name, value);
+    const StreamGroup group = decode_stream_group(value);
+    return writer.put(name, encode_stream_group({version.stamp, group.last_id, group.entries_read,
+                                                 group.last_id, version.writer, settled}));
+  });
+  writer.finish();
+  elements_.reset();
 }
 
 void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {

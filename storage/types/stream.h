@@ -65,6 +65,8 @@ class Stream final : public StreamReader {
   void set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id);
   /// Replaces whatever is at the key. `expires_at_ms` as Tick::put()'s.
   void replace(const StreamContent& content, uint64_t expires_at_ms);
+  /// The same with another stream and its expiry, one element at a time.
+  void copy(const StoredValue& from);
   /// Adds a further piece of a dump: its entries, whose ids are above last_id(), its counts and its
   /// groups. Makes the stream if there is none.
   void append(const StreamContent& piece);
@@ -124,6 +126,8 @@ class Stream final : public StreamReader {
   std::vector<ElementChange> staged_changes() const;
   /// Writes what is staged.
   void write();
+  /// The same, and removes the elements at these ranks, which ascend.
+  void write_without(std::span<const RankRange> ranks);
 
   Tick& tick_;
   const uint16_t db_;

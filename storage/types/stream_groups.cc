@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/keyspace/large/parts.h"
+#include "storage/types/element_writer.h"
 #include "storage/types/stream.h"
 
 namespace syntropy {
@@ -46,11 +47,11 @@ void Stream::advance_group(std::string_view name, EntryId last_id, bool is_read)
 }
 
 void Stream::remove_group(std::string_view name) {
-  for (const StreamSection section :
-       {StreamSection::kConsumer, StreamSection::kLate, StreamSection::kPending})
-    stage_removal(ranks(section, name));
+  const RankRange sections[] = {ranks(StreamSection::kConsumer, name),
+                                ranks(StreamSection::kLate, name),
+                                ranks(StreamSection::kPending, name)};
   staged_.push_back({group_name(name)});
-  write();
+  write_without(sections);
 }
 
 std::optional<uint64_t> Stream::seen_ms(const StreamConsumer& consumer) const {
@@ -74,15 +75,16 @@ bool Stream::touch_consumer(const StreamConsumer& consumer) {
 }
 
 std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) {
+  ElementWriter writer(tick_, {db_, key_, RowKind::kStream});
   walk_pending(consumer.group, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
-    if (delivery.consumer == consumer.name)
-      staged_.push_back({entry_name(StreamSection::kPending, consumer.group, entry)});
-    return true;
+    return delivery.consumer != consumer.name ||
+           writer.remove(entry_name(StreamSection::kPending, consumer.group, entry));
   });
-  const uint64_t pending = staged_.size();
+  const uint64_t pending = writer.count();
   if (pending == 0 && !has_consumer(consumer)) return std::nullopt;
-  staged_.push_back({consumer_name(consumer.group, consumer.name)});
-  write();
+  writer.remove(consumer_name(consumer.group, consumer.name));
+  writer.finish();
+  elements_.reset();
   return pending;
 }
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/base/limits.h"
@@ -278,7 +279,16 @@ Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
                     uint64_t expires_at_ms) {
   const Result<RowKind> kind = kind_for(content);
   if (!kind.ok()) return kind.status();
+  if (!is_collection(*kind) && !tick.allow_other_write()) return {};
   return type_of(*kind).import_content(tick, {db, key, *kind, expires_at_ms}, content);
+}
+
+Status ValueImporter::add(const ValueContent& piece) {
+  if (!std::exchange(has_begun_, true))
+    return import_value(tick_, db_, key_, piece, expires_at_ms_);
+  const Result<RowKind> kind = kind_for(piece);
+  if (!kind.ok() || piece.is_empty()) return kind.status();
+  return type_of(*kind).import_content(tick_, {db_, key_, *kind, 0, /*appends=*/true}, piece);
 }
 
 Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueContent& piece) {
@@ -293,6 +303,7 @@ Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
 
 Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key) {
   const RowView& row = value.row;
+  if (!is_collection(row.kind) && !tick.allow_other_write()) return {};
   if (row.kind == RowKind::kLongString) {
     put_sparse(tick, db, key, StringReader(tick, value).read_sparse(), row.expires_at_ms);
     return {};
@@ -301,10 +312,18 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
     tick.put(db, key, RowKind::kString, StringReader(tick, value).all(), row.expires_at_ms);
     return {};
   }
-  if (is_collection(row.kind) && CollectionReader(tick, value).size() > kMostElementsAtOnce)
-    return too_large_collection();
-  const ValueContent content = collect(tick, value, export_unsorted, SIZE_MAX, {});
-  return type_of(row.kind).import_content(tick, {db, key, row.kind, key_expiry(row)}, content);
+  const uint64_t parts = part_count(tick, value);
+  if (!tick.allow_long_write(parts, 0)) return {};
+  const bool spools = tick.spool() != nullptr;
+  if (!spools && parts > kMostElementsAtOnce) return too_large_collection();
+  if (spools && row.kind == RowKind::kStream) {
+    Stream(tick, db, key).copy(value);
+    return {};
+  }
+  ValueImporter importer(tick, db, key, key_expiry(row));
+  const size_t piece_bytes = spools ? ValueImporter::kPieceBytes : SIZE_MAX;
+  return importer.add(collect(tick, value, export_unsorted, piece_bytes,
+                              [&](const ValueContent& piece) { (void)importer.add(piece); }));
 }
 
 }  // namespace syntropy

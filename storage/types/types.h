@@ -80,13 +80,36 @@ Status check_content(const ValueContent& content);
 Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueContent& content,
                     uint64_t expires_at_ms);
 
+/// import_value() of a hash, set, list or sorted set that comes in pieces. In a tick that spools, the
+/// value then takes no more memory than a piece.
+class ValueImporter {
+ public:
+  /// A good size for a piece, as export_value() counts.
+  static constexpr size_t kPieceBytes = size_t{256} << 10;
+
+  /// `tick` and `key` must outlive this.
+  ValueImporter(Tick& tick, uint16_t db, std::string_view key, uint64_t expires_at_ms)
+      : tick_(tick), db_(db), key_(key), expires_at_ms_(expires_at_ms) {}
+
+  /// All pieces are of one type, and no name comes twice. Errors as check_content().
+  Status add(const ValueContent& piece);
+
+ private:
+  Tick& tick_;
+  const uint16_t db_;
+  const std::string_view key_;
+  const uint64_t expires_at_ms_;
+  bool has_begun_ = false;
+};
+
 /// Adds a further piece of a collection to the key, which keeps its expiry. An absent key is made.
 /// kInvalidArgument, with nothing written: as check_content(), or the piece is a string, the key holds
 /// another type, or the entries of a stream don't come behind those that are there.
 Status append_value(Tick& tick, uint16_t db, std::string_view key, const ValueContent& piece);
 
-/// Writes the value at another key, with its expiry, whatever was there. Takes time and memory in
-/// proportion to its size. kInvalidArgument, and nothing is written: too large (storage/base/limits.h).
+/// Writes the value at another key, with its expiry, whatever was there. Takes time in proportion to
+/// its size, and memory too unless the tick spools. kInvalidArgument, and nothing is written: too large
+/// for a tick that doesn't (storage/base/limits.h).
 Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string_view key);
 
 }  // namespace syntropy

@@ -6,6 +6,7 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
@@ -45,6 +46,8 @@ Status discard_rows(Keyspace& keyspace) {
   Status done = erase_range(shared, {}, kRowKeysEnd);
   if (done.ok()) done = erase_range(shared, expiry_position(0), expiry_keys_end());
   if (done.ok()) done = erase_range(shared, kPartRecordsBegin, kPartRecordsEnd);
+  if (done.ok()) done = erase_range(shared, kSpoolRecordsBegin, kSpoolRecordsEnd);
+  if (done.ok()) done = shared.spools->load(shared.engine);
   if (done.ok()) done = erase_range(shared, count_records_begin(), end_of(count_records_begin()));
   if (done.ok()) done = erase_range(shared, flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = erase_range(shared, purged_record_key(), purged_record_key() + '\0');

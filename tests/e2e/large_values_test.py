@@ -129,6 +129,60 @@ class Alone(CompareCase):
         self.assertEqual(cli("verify", node(servers[1]))[0], 0)
 
 
+def load_scored(connection, key, first, count):
+    for start in range(first, first + count, ELEMENTS):
+        connection.text("ZADD", key, *(word for i in range(start, start + ELEMENTS)
+                                       for word in (i, f"m{i}")))
+
+
+def pending_spools(connection):
+    return "storage_pending_spools:0\r" not in connection.text("INFO", "storage")
+
+
+class LongWrites(CompareCase):
+    MEMBERS = 100_000
+
+    def begin_rename(self, client):
+        load_scored(client, "{t}new", 0, self.MEMBERS)
+        load_scored(client, "{t}live", self.MEMBERS // 2, self.MEMBERS)
+        self.assertEqual(client.text("RENAME", "{t}new", "{t}live"), "OK")
+
+    def expect_renamed(self, client):
+        self.assertEqual([int(client.text("ZCOUNT", "{t}live", *scores))
+                          for scores in (("-inf", "inf"), (0, self.MEMBERS - 1))],
+                         [self.MEMBERS] * 2)
+        self.assertEqual(client.text("EXISTS", "{t}new"), "0")
+
+    def test_other_keys_are_served_meanwhile_and_a_kill_tears_nothing(self):
+        server = self.start_server()
+        client = self.connect(server)
+        self.begin_rename(client)
+        replies = client.pipeline([["SET", "other", 1], ["INFO", "storage"]])
+        self.assertIn(b"storage_pending_spools:1\r", replies[1][1])
+        server.kill()
+        server.start()
+        self.expect_renamed(self.connect(server))
+        self.assertEqual(cli("verify", node(server))[0], 0)
+
+    def test_a_clean_stop_finishes_it(self):
+        server = self.start_server()
+        self.begin_rename(self.connect(server))
+        server.restart()
+        client = self.connect(server)
+        self.assertFalse(pending_spools(client))
+        self.expect_renamed(client)
+
+    def test_a_promoted_replica_finishes_it(self):
+        primary, replica = Cluster(self, 2).create(1).nodes
+        self.begin_rename(primary)
+        self.assertEqual(primary.text("WAIT", 1, 0), "1")
+        primary.kill()
+        replica.text("CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: replica.call("EXISTS", "{t}new")[0] == ":", SETTLE_TIMEOUT_S,
+                   "it serves")
+        self.expect_renamed(replica)
+
+
 class InACluster(CompareCase):
     def test_they_move_to_a_flushed_shard_whose_replica_was_away_and_are_purged(self):
         options = ["--anti-entropy-interval", "1", "--repl-backlog-size", "16kb"]

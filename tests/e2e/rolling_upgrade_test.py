@@ -3,13 +3,17 @@
 SYNTROPY_E2E_LEVEL_2 name a syntropyd that reads that format level and announces none. Without
 them these tests are skipped; tests/server/cluster/rolling_upgrade_test.cc has the rules."""
 
+import contextlib
 import os
+import types
 
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.server import free_port, server_under_test
+from harness.workload import MIX, Verdict, Writer, tags_of
 
+LOOPBACK = types.SimpleNamespace(inside=contextlib.nullcontext)
 LONG = os.urandom(300_000)
 NEW_TYPES = (["HSET", "hash", "f", "v"], ["RPUSH", "list", "a"], ["PFADD", "sketch", "a"],
              ["XADD", "stream", "*", "f", "v"],
@@ -74,6 +78,49 @@ class RollingUpgrade(E2ETest):
         self.assert_replicated(new, *NEW_TYPES, ["SET", "long", LONG])
         self.assertEqual(cli("compare", node(new), node(old))[0], 0)
         self.assertEqual(cli("cluster", "status", "-p", old.port)[0], 0)
+
+    def upgrade_shard(self, primary, replica, writers):
+        """The clients write before, during and after each step."""
+        def let_them_write():
+            goals = [writer.acknowledged() + 500 for writer in writers]
+            wait_until(lambda: all(writer.acknowledged() >= goal
+                                   for writer, goal in zip(writers, goals)),
+                       SETTLE_TIMEOUT_S, "all clients write")
+        let_them_write()
+        self.restart(replica, server_under_test())
+        let_them_write()
+        code, text, error = cli("cluster", "failover", node(replica), "-p", replica.port, "--yes")
+        self.assertEqual(code, 0, text + error)
+        wait_until(primary.is_linked, SETTLE_TIMEOUT_S, "the old version follows the new one")
+        let_them_write()
+        self.restart(primary, server_under_test())
+        let_them_write()
+
+    def test_from_level_2_under_load_no_acknowledged_write_is_lost(self):
+        cluster = Cluster(self, 0)
+        for _ in range(6):
+            self.start_old(cluster, 2)
+        cluster.create(3)
+        shards = list(zip(cluster.nodes[:3], cluster.nodes[3:]))
+        addresses = [(one.server.host, one.port) for one in cluster.nodes]
+        writers = [Writer(f"shard{shard}", LOOPBACK, addresses, tags_of(shard, 3), MIX, 2000)
+                   for shard in range(3)]
+        for writer in writers:
+            writer.start()
+            self.addCleanup(writer.stop)
+        for primary, replica in shards:
+            self.upgrade_shard(primary, replica, writers)
+        for writer in writers:
+            writer.stop()
+        for writer, (replica, primary) in zip(writers, shards):
+            verdict = Verdict([writer.ledger], lambda commands, owner=primary: [
+                owner.call(*command) for command in commands])
+            print(f"{verdict.acknowledged} acknowledged, errors {dict(writer.ledger.errors)}")
+            self.assertTrue(verdict.is_clean(), verdict)
+            self.assert_replicated(primary, ["DEL", f"{{{writer.tags[0]}}}:counter"])
+            self.assertEqual(cli("compare", node(primary), node(replica))[0], 0)
+        wait_until(lambda: cli("cluster", "status", "-p", cluster[0].port)[0] == 0,
+                   SETTLE_TIMEOUT_S, "no problem is left")
 
     def test_a_node_that_goes_back_takes_its_announcement_back(self):
         new, old = self.half_upgraded(1)

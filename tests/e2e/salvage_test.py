@@ -28,6 +28,11 @@ def damage_largest_table(server, part=2):
     return path
 
 
+def contents(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
 def key(number):
     return f"{{t}}k{number}"
 
@@ -261,6 +266,55 @@ class RunningNodeOfACluster(SalvageCase):
             self.other.text(*(["DEL", f"k{number}"] if number % 3 == 0 else ["SET", f"k{number}", "newer"]))
         self.node.start()
         self.wait_mended()
+
+
+class LogOfAClusterNode(SalvageCase):
+    """The write-ahead log of a killed node has lost synced writes. Its shard still has them."""
+
+    def kill_after_writes(self, index):
+        """The path of the segment that holds the writes."""
+        options = ["--anti-entropy-interval", "1"]
+        self.cluster = Cluster(self, 2, node_timeout_ms=1000, options=options).create(1)
+        self.node = self.cluster.nodes[index]
+        self.node.server.restart()  # its id and its role are in a table file then
+        self.cluster.wait_ok()
+        self.node.text("CONFIG", "SET", "appendfsync", "always")
+        for begin in range(0, KEYS, BATCH):
+            self.fill(self.cluster[0].text, map(key, range(begin, begin + BATCH)), "value")
+            self.assertEqual(int(self.cluster[0].text("WAIT", 1, 25000)), 1)
+        self.node.kill()
+        segments = glob.glob(os.path.join(self.node.server.directory, "changes-*.log"))
+        return next(path for path in segments if key(KEYS // 2).encode() in contents(path))
+
+    def damage(self, path):
+        place = contents(path).index(key(KEYS // 2).encode())
+        with open(path, "r+b") as file:
+            file.seek(place)
+            file.write(b"damaged")
+
+    def assert_recovers(self, path):
+        self.assert_start_names(self.node.server, os.path.basename(path), "--wal-recovery salvage")
+        self.node.server.args += ["--wal-recovery", "salvage"]
+        self.node.start()
+        wait_until(lambda: all(node.keys() == KEYS for node in self.cluster.nodes),
+                   SETTLE_TIMEOUT_S, "both have all keys")
+        sides = [address(node.server) for node in self.cluster.nodes]
+        wait_until(lambda: cli("compare", *sides)[0] == 0, SETTLE_TIMEOUT_S, "the rows are equal")
+
+    def test_damaged_segment_of_a_replica(self):
+        path = self.kill_after_writes(1)
+        self.damage(path)
+        self.assert_recovers(path)
+
+    def test_damaged_segment_of_a_primary(self):
+        path = self.kill_after_writes(0)
+        self.damage(path)
+        self.assert_recovers(path)
+
+    def test_missing_segment_of_a_replica(self):
+        path = self.kill_after_writes(1)
+        os.remove(path)
+        self.assert_recovers(path)
 
 
 class PrimaryOfACluster(SalvageCase):

@@ -4,10 +4,13 @@
 // item is accounted for.
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "storage/log/lineage.h"
 #include "storage/log/log_record.h"
+#include "storage/row/spool_records.h"
 #include "tests/fuzz/check.h"
 
 namespace syntropy {
@@ -23,6 +26,8 @@ void add(LogRecordBuilder& builder, const LogItem& item) {
       return builder.add_purge_watermark(item.stamp);
     case LogItem::Kind::kPurge:
       return builder.add_purge(item.stamp, item.row_key);
+    case LogItem::Kind::kSpoolRecord:
+      return builder.add_spool_record(item.row_key, item.row_value);
   }
 }
 
@@ -48,6 +53,17 @@ void check_records(std::string_view bytes) {
   }
 }
 
+void check_spool_record(std::string_view bytes) {
+  if (const std::optional<SpoolKey> key = decode_spool_key(bytes))
+    SYNTROPY_CHECK(encode_spool_key(*key) == bytes);
+  if (const Result<SpoolHeader> header = decode_spool_header(bytes); header.ok())
+    SYNTROPY_CHECK(header->owner().key.size() < bytes.size());
+  std::vector<ElementChange> changes;
+  if (!decode_spool_chunk(bytes, &changes).ok()) return;
+  for (const ElementChange& change : changes)
+    SYNTROPY_CHECK(change.name.size() + change.value.size() < bytes.size());
+}
+
 void check_position(std::string_view bytes) {
   const Result<History> history = decode_history(bytes);
   if (history.ok()) {
@@ -65,6 +81,7 @@ void check_position(std::string_view bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   syntropy::check_records(input);
+  syntropy::check_spool_record(input);
   syntropy::check_position(input);
   return 0;
 }

@@ -7,6 +7,7 @@ syntropy_library(
           disk_trouble.cc
           faulty_transport.cc
           ledger.cc
+          long_writes.cc
           network_trouble.cc
           observer.cc
           operator.cc

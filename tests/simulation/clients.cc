@@ -79,7 +79,8 @@ Clients::Clients(World& world)
     : world_(world),
       expiring_keys_(world.network(), world.random(),
                      [&world](std::string what) { world.fail(std::move(what)); }),
-      streams_(world.options().seed) {
+      streams_(world.options().seed),
+      long_writes_(world.options().seed) {
   world.on_resume([this](SimNode& node) { ask_at_once(node); });
 }
 
@@ -87,6 +88,7 @@ void Clients::begin(bool flushes) {
   client();
   client_of_expiring_keys();
   client_of_streams();
+  if (world_.options().long_writes) client_of_long_writes();
   if (flushes) flush_some();
 }
 
@@ -139,6 +141,16 @@ void Clients::client_of_streams() {
       StreamClients::kKeys[world_.random().below(std::size(StreamClients::kKeys))];
   const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !streams_.request(*request, key)) return;
+  world_.observer().served(*request->node, slot_of(key), world_.past().forced);
+}
+
+void Clients::client_of_long_writes() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(300), [this] { client_of_long_writes(); });
+  const std::string key =
+      LongWriteClients::kKeys[world_.random().below(std::size(LongWriteClients::kKeys))];
+  const std::optional<Admitted> request = admit_anywhere(world_, key);
+  if (!request || !long_writes_.request(*request, key)) return;
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
 }
 

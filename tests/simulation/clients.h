@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/simulation/expiring_keys.h"
+#include "tests/simulation/long_writes.h"
 #include "tests/simulation/request_path.h"
 #include "tests/simulation/stream_clients.h"
 #include "tests/simulation/world.h"
@@ -20,7 +21,7 @@ class Clients {
  public:
   explicit Clients(World& world);
 
-  /// The slots of all keys that clients use, but for the streams.
+  /// The slots of all keys that clients use, but for the streams and the long writes.
   static const std::set<uint16_t>& slots();
 
   /// They send requests from now on, as long as the world is troubled.
@@ -33,6 +34,7 @@ class Clients {
   void client();
   void client_of_expiring_keys();
   void client_of_streams();
+  void client_of_long_writes();
   void ask_at_once(SimNode& node);
   Write write_at(SimNode& node, const std::string& key);
   void execute(const Admitted& request, const std::string& key);
@@ -50,6 +52,7 @@ class Clients {
   World& world_;
   ExpiringKeys expiring_keys_;
   StreamClients streams_;
+  LongWriteClients long_writes_;
 };
 
 }  // namespace syntropy::testing

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/derived_records.h"
@@ -116,6 +117,14 @@ void SimNode::start() {
   if (started.ok()) started = cluster_->start();
   if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
   process_->in(random_.below(kExpireMs), [this] { expire(); });
+  if (settings_.spool_step_ms != 0) apply_spools();
+}
+
+// As the server's workers do.
+void SimNode::apply_spools() {
+  process_->in(settings_.spool_step_ms, [this] { apply_spools(); });
+  if (!SpoolApplier(*keyspace_).step().ok() && engine().health().ok())
+    watch_.violation(name() + " can't apply a spool");
 }
 
 // As the server's timer does, whatever the node's role.

@@ -29,6 +29,7 @@ struct SimSettings {
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
   PartLimits part_limits;
+  TimeMs spool_step_ms = 0;    // between two steps of the SpoolApplier; 0: there are none
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead
   bool no_linger = false;      // slots that were given up have no owner at once
@@ -111,6 +112,7 @@ class SimNode {
  private:
   ClusterNodeOptions cluster_options();
   void expire();
+  void apply_spools();
   void end();
 
   const size_t index_;

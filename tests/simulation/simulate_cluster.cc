@@ -29,6 +29,7 @@ struct Arguments {
   bool keep_going = false;
   bool moves = false;
   bool disks = false;
+  bool long_writes = false;
   std::string key;
 };
 
@@ -38,6 +39,7 @@ bool parse(int count, char** words, Arguments* arguments) {
     bool* const flag = word == "--keep-going" ? &arguments->keep_going
                        : word == "--moves"    ? &arguments->moves
                        : word == "--disks"    ? &arguments->disks
+                       : word == "--long-writes" ? &arguments->long_writes
                                               : nullptr;
     if (flag != nullptr) {
       *flag = true;
@@ -83,7 +85,7 @@ int main(int count, char** words) {
   if (!parse(count, words, &arguments)) {
     std::fprintf(stderr,
                  "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-                 " [--keep-going] [--moves] [--disks]\n");
+                 " [--keep-going] [--moves] [--disks] [--long-writes]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -97,6 +99,7 @@ int main(int count, char** words) {
     options.trace_key = arguments.key;
     options.moves = arguments.moves;
     options.disks = arguments.disks;
+    options.long_writes = arguments.long_writes;
     Simulation simulation(options);
     const std::string violation = simulation.run();
     const SimulationFigures& figures = simulation.figures();

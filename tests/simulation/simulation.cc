@@ -7,6 +7,7 @@
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/large/part_check.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
@@ -185,6 +186,7 @@ std::string Simulation::unrest() {
     if (!membership.slots().complete()) return node->name() + " sees slots without an owner";
     if (!node->cluster().settled()) return node->name() + " hasn't settled";
     if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
+    if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";
     const OwnershipState& own = membership.epochs();
     if (!own.given.empty()) return node->name() + " has given slots that nobody took";
@@ -252,6 +254,15 @@ std::string Simulation::compare_trees(SimNode& node, SimNode& primary) {
   return node.name() + " isn't found equal to its primary by their trees";
 }
 
+void Simulation::check_long_writes() {
+  for (const char* const key : LongWriteClients::kKeys) {
+    SimNode* const owner =
+        world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
+    const std::string torn = owner == nullptr ? "" : LongWriteClients::check(*owner, key);
+    if (!torn.empty()) world_.fail(torn);
+  }
+}
+
 void Simulation::check() {
   for (auto& node : world_.nodes()) {
     world_.observer().look(*node, world_.past().took_over);
@@ -283,6 +294,7 @@ void Simulation::check() {
                   *owner, key, world_.past().may_have_lost || world_.figures().flushes != 0);
     if (!wrong.empty()) world_.fail(wrong);
   }
+  if (world_.options().long_writes && !world_.past().may_have_lost) check_long_writes();
   const std::string violation = world_.ledger().check([this](const std::string& key) -> Engine* {
     SimNode* owner = world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
     return owner == nullptr ? nullptr : &owner->engine();

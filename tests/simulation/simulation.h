@@ -43,6 +43,7 @@ class Simulation {
   std::string unrest();  // why not; empty: at rest
   static bool has_strays(SimNode& node, SimNode& primary);
   void check();
+  void check_long_writes();
   static std::string compare_trees(SimNode& node, SimNode& primary);
 
   World world_;

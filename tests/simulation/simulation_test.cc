@@ -51,6 +51,13 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.flushes, 0u);
 }
 
+TEST_F(ClusterSimulation, LongWritesStayWhole) {
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    Simulation simulation({.seed = seed, .long_writes = true});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-writes --seed " << seed;
+  }
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});

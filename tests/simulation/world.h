@@ -40,6 +40,7 @@ struct SimulationOptions {
   std::string trace_key = {};  // and what the nodes have of this key
   bool moves = false;          // slots move all the time; else in every fifth run
   bool disks = false;          // writes and syncs fail; else in every fifth run
+  bool long_writes = false;    // some clients write through spools
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;

@@ -41,6 +41,7 @@ syntropy_test(
           keyspace/stored_limits_test.cc
           types/types_test.cc
     merge/early_acknowledgement_test.cc
+    row/spool_records_test.cc
   LINK memory_engine syntropy_types)
 # They have names that others have as well.
 set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc

@@ -217,7 +217,7 @@ void SlotMover::look_at_claims() {
   } else if (!membership().primary_of_shard(export_->shard)) {
     (void)session.cancel("the target isn't a primary any more");
   } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
-             oldest.level < keyspace_.formats().held()) {
+             oldest.level < std::min(keyspace_.formats().held(), kNewestRowLevel)) {
     (void)session.cancel("node " + events_.name(oldest.node) +
                          " of the target's shard can't read this shard's data: upgrade it first");
   }

@@ -6,6 +6,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/purge_scan.h"
 #include "storage/row/library_row.h"
@@ -76,7 +77,8 @@ bool Purger::has_dead_rows() const {
 Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& from,
                           uint64_t rows) {
   Step step;
-  step.watermark = watermark ? *watermark : keyspace_.freeze({}).clock;
+  step.watermark =
+      keyspace_.spools().limit_proof(watermark ? *watermark : keyspace_.freeze({}).clock);
   if (from.empty()) {
     const bool dead_rows = has_dead_rows();
     if (!dead_rows && keyspace_.unheard_up_to() == 0) return step;

@@ -17,6 +17,7 @@
 #include "server/commands/table.h"
 #include "server/execution/context.h"
 #include "storage/engine/durability.h"
+#include "storage/keyspace/spool/spool_applier.h"
 
 namespace syntropy {
 namespace {
@@ -51,6 +52,19 @@ std::optional<SlotRange> parse_range(Call& call, std::string_view first, std::st
 void reply_status(Call& call, const Status& status) {
   call.reply.error(fmt::format("{} {}", status.is(StatusCode::kUnavailable) ? "TRYAGAIN" : "ERR",
                                status.message()));
+}
+
+// A comparison would take a value whose spool is pending for one that differs. False: the command
+// has replied with an error, or goes to a worker.
+bool await_whole_values(Call& call) {
+  SpoolTable& spools = call.server.keyspace.spools();
+  if (spools.pending_count() == 0) return true;
+  if (!call.tick.allow_long_read(UINT32_MAX)) return false;
+  const SpoolTable::Pause pause(spools);
+  const Status waited =
+      SpoolApplier(call.server.keyspace).await([&] { return spools.pending_count() == 0; });
+  if (!waited.ok()) reply_status(call, waited);
+  return waited.ok();
 }
 
 std::string_view name_of(DifferenceKind kind) {
@@ -97,12 +111,14 @@ void reply_step(Call& call, const Result<ReconcileConversation::Step>& step) {
 }
 
 void reconcile_answer_command(Call& call) {
+  if (!await_whole_values(call)) return;
   ReconcileConversation* const conversation = conversation_of(call);
   if (conversation != nullptr) call.reply.bulk(conversation->answer(call.args[2]));
 }
 
 // RECONCILE BEGIN <NONE|PULL|PUSH|BOTH> [first last ...]
 void reconcile_begin_command(Call& call) {
+  if (!await_whole_values(call)) return;
   ReconcileConversation* const conversation = conversation_of(call);
   if (conversation == nullptr) return;
   ReconcileOptions options;
@@ -167,6 +183,7 @@ void reconcile_verify_command(Call& call) {
 
 // RECONCILE VALUES request [more-of-it ...]: a request may be longer than one argument can be.
 void reconcile_values_command(Call& call) {
+  if (!await_whole_values(call)) return;
   std::string request;
   for (size_t i = 2; i < call.argc(); ++i) request.append(call.args[i]);
   const Result<std::string> reply = serve_values(call.server.keyspace, request, [&] {

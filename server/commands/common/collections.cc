@@ -20,11 +20,6 @@ constexpr int64_t kMostRepeated = 1'000'000;
 
 constexpr size_t kMostScannedInOrder = 128;  // as in Redis
 
-Random& random_numbers() {
-  thread_local SeededRandom random(system_seed());
-  return random;
-}
-
 /// So many, of which any may come several times. Nothing after replying that they are too large.
 std::optional<std::vector<NamedValue>> draw_elements(Call& call, const CollectionReader& elements,
                                                      uint64_t count, bool with_values) {
@@ -47,6 +42,11 @@ std::optional<std::vector<NamedValue>> draw_elements(Call& call, const Collectio
 }
 
 }  // namespace
+
+Random& random_numbers() {
+  thread_local SeededRandom random(system_seed());
+  return random;
+}
 
 std::optional<CollectionReader> elements_at(Call& call, std::string_view key, RowKind kind) {
   std::optional<CollectionReader> elements(std::in_place, call.tick, call.db(), key, kind);

@@ -30,6 +30,8 @@ void reply_random_pairs(Call& call, RowKind kind);
 /// HSCAN, SSCAN and ZSCAN. Of a small collection a step is all of it, as in Redis.
 void scan_elements(Call& call, RowKind kind);
 
+/// This thread's, for choosing elements.
+Random& random_numbers();
 /// Replies the name of one of them and returns it; or replies null.
 std::optional<std::string> reply_any_name(Call& call, const CollectionReader& elements);
 /// `count` different ones, or all; if it is negative, so many of which any may come several times.

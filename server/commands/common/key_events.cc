@@ -20,7 +20,7 @@ void announce_new_keys(Call& call, size_t first_event, std::set<std::string_view
   events.resize(first_event);
   for (const KeyEvent& event : named) {
     const bool may_be_new = absent.erase(event.key) != 0 || event.db != call.db();
-    if (may_be_new && call.tick.get(event.db, event.key))
+    if (may_be_new && call.tick.will_exist(event.db, event.key))
       notify(call, kNewKeyEvent, "new", event.key, event.db);
     events.push_back(event);
   }
@@ -37,7 +37,7 @@ void call_touching(Call& call, const Handler& handler) {
 
 void notify_removal(Call& call, EventClass type, std::string_view name, std::string_view key) {
   notify(call, type, name, key);
-  if (call.tick.wants_events() && !call.tick.get(call.db(), key))
+  if (call.tick.wants_events() && !call.tick.will_exist(call.db(), key))
     notify(call, kGenericEvent, "del", key);
 }
 

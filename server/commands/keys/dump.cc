@@ -75,14 +75,23 @@ uint64_t restored_expiry(int64_t ttl_ms, bool absolute, uint64_t now_ms) {
   return std::min(ttl + now_ms, kLast);
 }
 
-/// The value in a payload; nothing after replying with an error.
-std::optional<ValueContent> decode_payload(Call& call, std::string_view payload) {
+/// The value in a payload; nothing after replying with an error. In a tick that spools, the result is
+/// only its last piece, and `importer` has had the others.
+std::optional<ValueContent> decode_payload(Call& call, std::string_view payload,
+                                           ValueImporter& importer) {
   if (!verify_dump_payload(payload).ok()) {
     call.reply.error("ERR DUMP payload version or checksum are wrong");
     return std::nullopt;
   }
   const uint64_t max_bytes = call.server.config.current()->clients.proto_max_bulk_len;
-  Result<ValueContent> value = decode_dump_value(payload, max_bytes);
+  const auto take = [&](const ValueContent& piece) { (void)importer.add(piece); };
+  Result<ValueContent> value = call.tick.spool() != nullptr
+                                   ? decode_dump_pieces(payload, max_bytes, take)
+                                   : decode_dump_value(payload, max_bytes);
+  if (value.status().is(StatusCode::kIncomplete)) {
+    value = decode_dump_value(payload, max_bytes);
+    if (value.ok() && !call.tick.allow_other_write()) return std::nullopt;  // it is run again
+  }
   const Status checked = value.ok() ? check_content(*value) : value.status();
   if (checked.ok()) return std::move(*value);
   if (checked.is(StatusCode::kInvalidArgument)) {
@@ -122,13 +131,19 @@ void restore_command(Call& call) {
   const std::optional<int64_t> ttl = int64_argument(call, 2);
   if (!ttl) return;
   if (*ttl < 0) return call.reply.error("ERR Invalid TTL value, must be >= 0");
-  const std::optional<ValueContent> value = decode_payload(call, call.args[3]);
-  if (!value) return;
+  const std::string_view payload = call.args[3];
+  if ((options.append || is_string_payload(payload)) && !call.tick.allow_other_write()) return;
+  // A long payload isn't decoded here just to count its elements.
+  constexpr size_t kUsualElementBytes = 32;
+  if (!call.tick.allow_long_write(payload.size() / kUsualElementBytes, 0)) return;
   const uint64_t expires_at_ms = restored_expiry(*ttl, options.absolute_ttl, call.now_ms);
+  ValueImporter importer(call.tick, call.db(), key, expires_at_ms);
+  const std::optional<ValueContent> value = decode_payload(call, payload, importer);
+  if (!value) return;
   if (options.append) return restore_piece(call, *value, expires_at_ms);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
   notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
-  const Status written = import_value(call.tick, call.db(), key, *value, expires_at_ms);
+  const Status written = importer.add(*value);
   if (!written.ok()) return call.reply.error("ERR " + std::string(written.message()));
   restore_use(call, options);
   call.reply.ok();
@@ -137,7 +152,7 @@ void restore_command(Call& call) {
 constexpr CommandSpec kRestore = {
     .name = "restore",
     .arity = -4,
-    .flags = kWrite | kDenyOom,
+    .flags = kWrite | kDenyOom | kSpools,
     .keys = {1, 1, 1, "OW update"},
     .handler = restore_command,
     .since = "2.6.0",

@@ -88,7 +88,8 @@ void move_element(Call& call, ListEnd from, ListEnd to) {
     // Pushed first, so that a list that is rotated is never empty, and keeps its expiry.
     const std::string_view value = element.value;
     destination.push(to, {&value, 1});
-    List(call.tick, call.db(), source).remove({&element.name, 1});
+    ElementChange removal{element.name, ElementChange::What::kRemove, {}};
+    call.tick.change_elements(call.db(), source, RowKind::kList, {&removal, 1});
     call.reply.bulk(value);
   }
   notify(call, kListEvent, to == ListEnd::kLeft ? "lpush" : "rpush", target);
@@ -168,7 +169,7 @@ constexpr CommandSpec kListPopCommands[] = {
      .syntax = "source destination LEFT|RIGHT LEFT|RIGHT"},
     {.name = "lmpop",
      .arity = -4,
-     .flags = kWrite | kMovableKeys,
+     .flags = kWrite | kMovableKeys | kSpools,
      .keys = {0, 0, 0, "RW access delete", 1},
      .handler = lmpop_command,
      .since = "7.0.0",
@@ -177,7 +178,7 @@ constexpr CommandSpec kListPopCommands[] = {
      .syntax = "numkeys key [key ...] LEFT|RIGHT [COUNT count]"},
     {.name = "lpop",
      .arity = -2,
-     .flags = kWrite | kFast,
+     .flags = kWrite | kFast | kSpools,
      .keys = {1, 1, 1, "RW access delete"},
      .handler = pop_command<ListEnd::kLeft>,
      .since = "1.0.0",
@@ -187,7 +188,7 @@ constexpr CommandSpec kListPopCommands[] = {
      .series_handler = pop_series<ListEnd::kLeft>},
     {.name = "rpop",
      .arity = -2,
-     .flags = kWrite | kFast,
+     .flags = kWrite | kFast | kSpools,
      .keys = {1, 1, 1, "RW access delete"},
      .handler = pop_command<ListEnd::kRight>,
      .since = "1.0.0",

@@ -9,6 +9,7 @@
 #include "server/execution/execution.h"
 #include "server/services/replica_feed.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/log/backup_item.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
@@ -71,6 +72,10 @@ Result<SlotRanges> BackupSession::served_slots(const ServerContext& server) {
   return slots_at_rest(*server.cluster->gate().routing());
 }
 
+BackupSession::~BackupSession() {
+  if (needs_whole_commands_) --keyspace_.interest().in_whole_commands;
+}
+
 Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client,
                                                  bool records) {
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
@@ -79,16 +84,20 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
   Tick tick(server.keyspace);
   Start start;
   Status served;
-  session->rows_ = server.keyspace.freeze([&](uint64_t) {
+  Result<FrozenRows> rows = freeze_whole_values(server.keyspace, [&] {
     const Result<SlotRanges> slots = served_slots(server);
     served = slots.status();
     if (!served.ok()) return;
     start.slots = session->slots_ = *slots;
     start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
     put_database_numbers(server.keyspace.database_mapping(), &start.items);
+    session->needs_whole_commands_ = records;
+    server.keyspace.interest().in_whole_commands += records;
     server.feed->set_tap(session->client_, session);
   });
+  if (!rows.ok()) return rows.status();
   if (!served.ok()) return served;
+  session->rows_ = *std::move(rows);
   tick.read_from(*session->rows_.snapshot, 0);
   walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
     put_backup_row(&start.items, key, unless_tombstone(value));

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "server/execution/command.h"
+#include "server/execution/context.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/keyspace/commit/commit_listener.h"
 
@@ -51,7 +52,10 @@ class BackupSession final : public CommitListener {
 
   /// Use open().
   BackupSession(ServerContext& server, std::shared_ptr<Client> client)
-      : server_(server), client_(std::move(client)) {}
+      : server_(server), keyspace_(server.keyspace), client_(std::move(client)) {}
+  ~BackupSession() override;
+  BackupSession(const BackupSession&) = delete;
+  BackupSession& operator=(const BackupSession&) = delete;
   /// Replaces the client's session. Errors: those of served_slots() and of the engine. Reads the disk.
   static Result<Start> open(ServerContext& server, uint64_t client, bool records);
   /// Null if the client has none.
@@ -81,10 +85,12 @@ class BackupSession final : public CommitListener {
   void end_recording(std::string why);
 
   ServerContext& server_;
+  Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
   SlotRanges slots_;
   FrozenRows rows_;
   uint64_t started_ms_ = 0;
+  bool needs_whole_commands_ = false;  // counted in KeyInterest
 
   std::mutex mutex_;                        // guards all below
   Status ended_;                            // ok while it records

@@ -55,7 +55,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
          .failed = node.failed,
          .is_behind = node.primary == routing.self &&
                       std::ranges::none_of(replication.replicas, has_caught_up),
-         .is_old = node.formats < kNewestFormatLevel});
+         .is_old = node.formats < kNewestRowLevel});
   }
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;

@@ -26,6 +26,7 @@
 #include "storage/engine/engine.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/purge.h"
+#include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
 
@@ -81,6 +82,7 @@ void info_storage(const Call& call, InfoSection& out) {
   for (const auto& [name, value] : engine.more) out.text("storage_" + name, value);
   const KeyspaceStats keyspace = call.server.keyspace.stats();
   out.field("storage_write_lock_us", keyspace.write_lock_us);
+  out.field("storage_pending_spools", call.server.keyspace.spools().pending_count());
   out.field("row_cache_rows", keyspace.row_cache.rows);
   out.field("row_cache_bytes", keyspace.row_cache.bytes);
   out.field("row_cache_capacity", keyspace.row_cache.capacity);

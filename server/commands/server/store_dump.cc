@@ -8,6 +8,7 @@
 #include "server/protocol/rdb/rdb_writer.h"
 #include "storage/base/clock.h"
 #include "storage/keyspace/libraries.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/stream_reader.h"
 #include "storage/types/types.h"
@@ -128,11 +129,14 @@ StoreDump::StoreDump(const ServerContext& server, uint64_t now_ms,
       written_s_(server.clock.wall_ms() / 1000),
       logical_(server.keyspace.databases()) {
   Keyspace& keyspace = server.keyspace;
-  rows_ = keyspace.freeze([&](uint64_t) {
+  Result<FrozenRows> rows = freeze_whole_values(keyspace, [&] {
     if (at_that_moment) at_that_moment();
     for (uint32_t db = 0; db < keyspace.databases(); ++db)
       logical_[keyspace.physical_database(static_cast<uint16_t>(db))] = static_cast<uint16_t>(db);
   });
+  status_ = rows.status();
+  if (!rows.ok()) return;
+  rows_ = *std::move(rows);
   // What expired before its time is alive on a node whose primary hasn't said that it is dead.
   const ReplicationLog* const log = keyspace.replication_log();
   if (log != nullptr && !log->writer()) rows_.coverage.overrun.returns = true;
@@ -158,6 +162,7 @@ Status StoreDump::for_each_key(Tick& tick,
 Result<StoreDump::ExpiringFields> StoreDump::expiring_fields(
     uint64_t max_bytes, const std::function<bool()>& goes_on) const {
   constexpr uint64_t kCommandBytes = 96;  // beside the key and the field
+  if (!status_.ok()) return status_;
   Tick tick(server_.keyspace);
   tick.read_from(*rows_.snapshot, now_ms_);
   ExpiringFields found;
@@ -182,6 +187,7 @@ Result<StoreDump::ExpiringFields> StoreDump::expiring_fields(
 }
 
 Status StoreDump::write(const Options& options, const Sink& sink) const {
+  if (!status_.ok()) return status_;
   RdbWriter dump(written_s_, options.dialect);
   Tick tick(server_.keyspace);
   tick.read_from(*rows_.snapshot, now_ms_);

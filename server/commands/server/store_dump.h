@@ -40,6 +40,8 @@ class StoreDump {
   /// `now_ms` (Unix time) is left out; 0: nothing is. `server` must outlive this.
   StoreDump(const ServerContext& server, uint64_t now_ms,
             const std::function<void()>& at_that_moment = {});
+  /// Not ok: there was no moment at which all values were whole (freeze_whole_values()).
+  const Status& status() const { return status_; }
 
   // Both fail with kUnavailable if the callback returns false, or with the error of a row.
 
@@ -58,6 +60,7 @@ class StoreDump {
   const uint64_t written_s_;       // Unix time
   std::vector<uint16_t> logical_;  // by physical database
   FrozenRows rows_;
+  Status status_;
 };
 
 }  // namespace syntropy

@@ -161,6 +161,7 @@ Status send_dump(Call& call, Transfer transfer) {
     if (transfer != Transfer::kDumpOnly && client)
       position = call.server.feed->attach(client, transfer == Transfer::kPsync);
   });
+  if (!dump.status().ok()) return dump.status();
   SlowSender sender(call);
   const auto gone = [] { return Status::unavailable("the client stopped reading"); };
   if (transfer == Transfer::kPsync &&

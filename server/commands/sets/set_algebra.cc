@@ -5,13 +5,11 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/collections.h"
 #include "server/commands/common/key_events.h"
+#include "storage/types/element_writer.h"
 #include "storage/types/set.h"
 
 namespace syntropy {
 namespace {
-
-using Members = std::vector<std::string>;
-using Operation = Members (*)(std::span<const CollectionReader>);
 
 /// Nothing after replying kWrongType.
 std::optional<std::vector<CollectionReader>> sets_at(Call& call,
@@ -30,29 +28,31 @@ std::optional<std::vector<CollectionReader>> sets_at(Call& call,
   return sets;
 }
 
-void reply_members(Call& call, Operation operation) {
+template <SetOperation kOperation>
+void reply_members(Call& call) {
   const auto sets = sets_at(call, call.args.subspan(1));
   if (!sets) return;
-  const Members members = operation(*sets);
-  call.reply.set(members.size());
-  for (const std::string_view member : members) call.reply.bulk(member);
+  std::string members;
+  ReplyWriter list(&members, call.client.protocol);
+  uint64_t count = 0;
+  combine_sets(call.tick, kOperation, *sets, [&](std::string_view member) {
+    list.bulk(member);
+    ++count;
+  });
+  call.reply.set(count);
+  call.reply.raw(members);
 }
 
-void store_members(Call& call, Operation operation) {
+template <SetOperation kOperation>
+void store_members(Call& call) {
   const auto sets = sets_at(call, call.args.subspan(2));
   if (!sets) return;
-  const Members members = operation(*sets);
-  notify_store(call, kSetEvent, call.spec.name, call.args[1], members.size());
-  put_members(call.tick, call.db(), call.args[1], members);
-  call.reply.integer(static_cast<int64_t>(members.size()));
+  ElementWriter writer(call.tick, {call.db(), call.args[1], RowKind::kSet, /*replaces=*/true});
+  combine_sets(call.tick, kOperation, *sets, [&](std::string_view member) { writer.put(member); });
+  notify_store(call, kSetEvent, call.spec.name, call.args[1], writer.count());
+  writer.finish();
+  reply_count(call, writer.count());
 }
-
-void sinter_command(Call& call) { reply_members(call, intersection); }
-void sunion_command(Call& call) { reply_members(call, set_union); }
-void sdiff_command(Call& call) { reply_members(call, difference); }
-void sinterstore_command(Call& call) { store_members(call, intersection); }
-void sunionstore_command(Call& call) { store_members(call, set_union); }
-void sdiffstore_command(Call& call) { store_members(call, difference); }
 
 void sintercard_command(Call& call) {
   const std::optional<int64_t> count = parse_int64(call.args[1]);
@@ -96,7 +96,7 @@ constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
                               std::string_view key_flags = "OW update|RO access") {
   return {.name = name,
           .arity = -3,
-          .flags = kWrite | kDenyOom,
+          .flags = kWrite | kDenyOom | kSpools,
           .keys = {1, -1, 1, key_flags},
           .handler = handler,
           .since = "1.0.0",
@@ -106,9 +106,12 @@ constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
 }
 
 constexpr CommandSpec kSetAlgebraSpecs[] = {
-    telling("sdiff", sdiff_command, "Returns the members of a set that no other set has."),
-    storing("sdiffstore", sdiffstore_command, "Stores the members of a set that no other set has."),
-    telling("sinter", sinter_command, "Returns the members that all sets have."),
+    telling("sdiff", reply_members<SetOperation::kDifference>,
+            "Returns the members of a set that no other set has."),
+    storing("sdiffstore", store_members<SetOperation::kDifference>,
+            "Stores the members of a set that no other set has."),
+    telling("sinter", reply_members<SetOperation::kIntersection>,
+            "Returns the members that all sets have."),
     {.name = "sintercard",
      .arity = -3,
      .flags = kReadOnly | kMovableKeys | kManyRows,
@@ -118,10 +121,12 @@ constexpr CommandSpec kSetAlgebraSpecs[] = {
      .summary = "Counts the members that all sets have.",
      .complexity = kCost,
      .syntax = "numkeys key [key ...] [LIMIT limit]"},
-    storing("sinterstore", sinterstore_command, "Stores the members that all sets have.",
-            "RW update|RO access"),
-    telling("sunion", sunion_command, "Returns the members that any of the sets has."),
-    storing("sunionstore", sunionstore_command, "Stores the members that any of the sets has."),
+    storing("sinterstore", store_members<SetOperation::kIntersection>,
+            "Stores the members that all sets have.", "RW update|RO access"),
+    telling("sunion", reply_members<SetOperation::kUnion>,
+            "Returns the members that any of the sets has."),
+    storing("sunionstore", store_members<SetOperation::kUnion>,
+            "Stores the members that any of the sets has."),
 };
 
 }  // namespace

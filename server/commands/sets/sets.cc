@@ -68,13 +68,11 @@ void spop_command(Call& call) {
   }
   const auto set = set_at(call);
   if (!set) return;
-  std::vector<std::string_view> members;
-  const auto chosen = choose_elements(call, *set, *count);
-  if (!chosen) return;
-  for (const auto& [member, value] : *chosen) members.push_back(member);
-  call.reply.set(members.size());
-  for (const std::string_view member : members) call.reply.bulk(member);
-  if (!members.empty()) remove_members(call, members, "spop");
+  const uint64_t popped = std::min<uint64_t>(static_cast<uint64_t>(*count), set->size());
+  call.reply.set(popped);
+  pop_members(call.tick, call.db(), call.args[1], *set, popped, random_numbers(),
+              [&](std::string_view member) { call.reply.bulk(member); });
+  if (popped != 0) notify_removal(call, kSetEvent, "spop", call.args[1]);
 }
 
 void srandmember_command(Call& call) {
@@ -170,7 +168,7 @@ constexpr CommandSpec kSetsSpecs[] = {
      .syntax = "source destination member"},
     {.name = "spop",
      .arity = -2,
-     .flags = kWrite | kFast,
+     .flags = kWrite | kFast | kSpools,
      .keys = {1, 1, 1, "RW access delete"},
      .handler = spop_command,
      .since = "1.0.0",

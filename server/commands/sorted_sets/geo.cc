@@ -100,13 +100,12 @@ void search_area(Call& call, GeoForm form) {
   if (!query) return;
   const std::vector<Nearby> found = find_nearby(set, *query);
   if (query->destination) {
-    std::vector<NamedValue> members;
-    members.reserve(found.size());
-    for (const Nearby& one : found)
-      members.push_back(
-          {one.member, encode_score(query->stores_distance ? one.distance : one.score)});
-    return store_scored(call, *query->destination, members,
-                        is_store ? "geosearchstore" : "georadiusstore");
+    const auto fill = [&](ElementWriter& writer) {
+      for (const Nearby& one : found)
+        writer.put(one.member, encode_score(query->stores_distance ? one.distance : one.score));
+    };
+    return store_scored(call, *query->destination, is_store ? "geosearchstore" : "georadiusstore",
+                        fill);
   }
   const size_t extras =
       size_t{query->with_distance} + size_t{query->with_hash} + size_t{query->with_point};
@@ -234,7 +233,7 @@ constexpr CommandSpec kGeoCommands[] = {
                "[WITHCOORD] [WITHDIST] [WITHHASH]"},
     {.name = "geosearchstore",
      .arity = -8,
-     .flags = kWrite | kDenyOom,
+     .flags = kWrite | kDenyOom | kSpools,
      .keys = {1, 2, 1, "OW update|RO access"},
      .handler = search_command<GeoForm::kSearchStore>,
      .since = "6.2.0",

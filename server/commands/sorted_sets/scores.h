@@ -38,12 +38,14 @@ inline void reply_scored(Call& call, std::span<const NamedValue> members, ScoreS
   for (const auto& [member, score] : members) reply_scored(call, member, score, shape);
 }
 
-/// Replaces the key by the members, and replies their number.
-inline void store_scored(Call& call, std::string_view key, std::span<const NamedValue> members,
-                         std::string_view event) {
-  notify_store(call, kSortedSetEvent, event, key, members.size());
-  put_sorted_set(call.tick, call.db(), key, members);
-  reply_count(call, members.size());
+/// Replaces the key by the members that `fill(ElementWriter&)` puts, and replies their number.
+template <class Fill>
+void store_scored(Call& call, std::string_view key, std::string_view event, const Fill& fill) {
+  ElementWriter writer(call.tick, {call.db(), key, RowKind::kSortedSet, /*replaces=*/true});
+  fill(writer);
+  notify_store(call, kSortedSetEvent, event, key, writer.count());
+  writer.finish();
+  reply_count(call, writer.count());
 }
 
 /// The rest of ZADD, once its arguments are read. `counts_changes`: CH.

@@ -1,5 +1,5 @@
 // ZUNION, ZINTER, ZDIFF and their kin.
-#include "storage/types/sorted_set_algebra.h"
+#include "storage/types/algebra/sorted_set_algebra.h"
 
 #include <string>
 
@@ -69,9 +69,10 @@ void answer_combination(Call& call, Operation operation, Output output) {
       parse_combination(call.args.subspan(first + keys), output, &combination, &with_scores);
   if (!error.empty()) return call.reply.error(error);
   if (output == Output::kCount) return reply_count(call, combination_size(call.tick, combination));
-  const std::vector<NamedValue> members = combine(call.tick, combination);
-  if (output == Output::kStore) return store_scored(call, call.args[1], members, call.spec.name);
-  reply_scored(call, members, score_shape(call, with_scores));
+  if (output == Output::kReply)
+    return reply_scored(call, combine(call.tick, combination), score_shape(call, with_scores));
+  store_scored(call, call.args[1], call.spec.name,
+               [&](ElementWriter& writer) { combine_into(call.tick, combination, writer); });
 }
 
 template <Operation kOperation, Output kOutput>
@@ -91,7 +92,7 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .syntax = "numkeys key [key ...] [WITHSCORES]"},
     {.name = "zdiffstore",
      .arity = -4,
-     .flags = kWrite | kDenyOom | kMovableKeys,
+     .flags = kWrite | kDenyOom | kMovableKeys | kSpools,
      .keys = {1, 1, 1, "OW update|RO access", 2},
      .handler = combine_command<Operation::kDifference, Output::kStore>,
      .since = "6.2.0",
@@ -119,7 +120,7 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .syntax = "numkeys key [key ...] [LIMIT limit]"},
     {.name = "zinterstore",
      .arity = -4,
-     .flags = kWrite | kDenyOom | kMovableKeys,
+     .flags = kWrite | kDenyOom | kMovableKeys | kSpools,
      .keys = {1, 1, 1, "OW update|RO access", 2},
      .handler = combine_command<Operation::kIntersection, Output::kStore>,
      .since = "2.0.0",
@@ -139,7 +140,7 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
                "[WITHSCORES]"},
     {.name = "zunionstore",
      .arity = -4,
-     .flags = kWrite | kDenyOom | kMovableKeys,
+     .flags = kWrite | kDenyOom | kMovableKeys | kSpools,
      .keys = {1, 1, 1, "OW update|RO access", 2},
      .handler = combine_command<Operation::kUnion, Output::kStore>,
      .since = "2.0.0",

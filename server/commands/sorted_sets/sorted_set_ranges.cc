@@ -103,7 +103,13 @@ void answer_range(Call& call, RangeQuery query) {
   if (query.by != By::kRank)
     ranks = ranks->part(static_cast<uint64_t>(query.offset), static_cast<uint64_t>(query.count),
                         backwards);
-  if (query.stores) return store_scored(call, call.args[1], set.copy(*ranks), "zrangestore");
+  if (query.stores) {
+    return store_scored(call, call.args[1], "zrangestore", [&](ElementWriter& writer) {
+      set.walk(*ranks, false, [&](std::string_view member, std::string_view score) {
+        return writer.put(member, score);
+      });
+    });
+  }
   const ScoreShape shape = score_shape(call, query.with_scores);
   begin_scored(call, ranks->size(), shape);
   set.walk(*ranks, backwards, [&](std::string_view member, std::string_view score) {
@@ -131,15 +137,16 @@ void remove_range_command(Call& call) {
   SortedSet set(call.tick, call.db(), call.args[1]);
   const std::optional<RankRange> ranks = selected_ranks(call, set, 2, kBy);
   if (!ranks) return;
-  std::vector<std::string> members = set.names(*ranks);
+  uint64_t removed = ranks->size();
   if (kBy == By::kLex && set.size() > kMaxScannedMembers) {
     // Where scores break the order of the members, bisection may enclose others too.
     const LexRange range = *lex_range(call.args[2], call.args[3]);
-    std::erase_if(members, [&](const std::string& member) { return !range.contains(member); });
+    removed = set.remove_if(*ranks, [&](std::string_view name) { return range.contains(name); });
+  } else {
+    set.remove({&*ranks, 1});
   }
-  set.remove(members);
-  if (!members.empty()) notify_removal(call, kSortedSetEvent, call.spec.name, call.args[1]);
-  reply_count(call, members.size());
+  if (removed != 0) notify_removal(call, kSortedSetEvent, call.spec.name, call.args[1]);
+  reply_count(call, removed);
 }
 
 constexpr CommandSpec kSortedSetRangeCommands[] = {
@@ -194,7 +201,7 @@ constexpr CommandSpec kSortedSetRangeCommands[] = {
      .replaced_by = "`ZRANGE`"},
     {.name = "zrangestore",
      .arity = -5,
-     .flags = kWrite | kDenyOom,
+     .flags = kWrite | kDenyOom | kSpools,
      .keys = {1, 2, 1, "OW update|RO access"},
      .handler = zrangestore_command,
      .since = "6.2.0",
@@ -203,7 +210,7 @@ constexpr CommandSpec kSortedSetRangeCommands[] = {
      .syntax = "destination source min max [BYSCORE|BYLEX] [REV] [LIMIT offset count]"},
     {.name = "zremrangebylex",
      .arity = 4,
-     .flags = kWrite,
+     .flags = kWrite | kSpools,
      .keys = {1, 1, 1, "RW delete"},
      .handler = remove_range_command<By::kLex>,
      .since = "2.8.9",
@@ -212,7 +219,7 @@ constexpr CommandSpec kSortedSetRangeCommands[] = {
      .syntax = "key min max"},
     {.name = "zremrangebyrank",
      .arity = 4,
-     .flags = kWrite,
+     .flags = kWrite | kSpools,
      .keys = {1, 1, 1, "RW delete"},
      .handler = remove_range_command<By::kRank>,
      .since = "2.0.0",
@@ -221,7 +228,7 @@ constexpr CommandSpec kSortedSetRangeCommands[] = {
      .syntax = "key start stop"},
     {.name = "zremrangebyscore",
      .arity = 4,
-     .flags = kWrite,
+     .flags = kWrite | kSpools,
      .keys = {1, 1, 1, "RW delete"},
      .handler = remove_range_command<By::kScore>,
      .since = "1.2.0",

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cmath>
 #include <utility>
+#include <vector>
 
 #include "server/protocol/rdb/packed_lists.h"
 #include "server/protocol/rdb/rdb_stream.h"
@@ -43,6 +44,7 @@ enum Type : uint8_t {
 constexpr uint64_t kValkeyNever = UINT64_MAX;
 // So many elements are unpacked before it is known that the value is sound.
 constexpr size_t kUncheckedElements = size_t{1} << 17;
+constexpr size_t kPieceElements = 2048;
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("RDB value: ") + what);
@@ -60,9 +62,14 @@ class ValueReader {
   ValueReader(std::string_view body, size_t max_bytes, size_t max_kept)
       : rest_(body), left_(max_bytes), max_kept_(max_kept) {}
 
+  /// Gives the elements away in pieces, and keeps only the hashes of their names. If two of these are
+  /// equal, read() says kIncomplete.
+  void give_pieces(std::function<void(const ValueContent&)> take) { take_ = std::move(take); }
+
   Result<ValueContent> read(uint8_t type, bool valkey) {
     Status read = content(type, valkey);
     if (read.ok() && !rest_.empty()) read = ill_formed("bytes are left over");
+    if (take_) hash_names();
     if (read.ok()) read = check_duplicates();
     if (!read.ok()) return read;
     return std::move(value_);
@@ -123,6 +130,11 @@ class ValueReader {
     if (++count_ > kMostElementsAtOnce) return too_large_collection();
     *element = &dropped_;
     if (!has_kept_all()) return count_ - 1 == max_kept_ ? check_duplicates() : Status();
+    if (take_ && value_.elements.size() == kPieceElements) {
+      hash_names();
+      take_(value_);
+      value_.elements.clear();
+    }
     // Duplicates compress well. Looking at each doubling finds them before they fill the memory.
     if (count_ > kUncheckedElements && std::has_single_bit(count_)) {
       if (Status checked = check_duplicates(); !checked.ok()) return checked;
@@ -266,8 +278,19 @@ class ValueReader {
     return is_number ? Status() : ill_formed("a time is not a number");
   }
 
-  Status check_duplicates() const {
+  void hash_names() {
+    if (value_.type == ValueShape::kList) return;
+    for (const ValueElement& element : value_.elements)
+      hashes_.push_back(std::hash<std::string>()(element.name));
+  }
+
+  Status check_duplicates() {
     if (value_.type == ValueShape::kList) return {};
+    if (take_) {
+      std::ranges::sort(hashes_);
+      const bool differ = std::ranges::adjacent_find(hashes_) == hashes_.end();
+      return differ ? Status() : Status::incomplete("two elements have the same hash");
+    }
     std::vector<std::string_view> names;
     names.reserve(value_.elements.size());
     for (const ValueElement& element : value_.elements) names.push_back(element.name);
@@ -282,6 +305,8 @@ class ValueReader {
   size_t count_ = 0;
   ValueElement dropped_;  // takes what isn't kept
   ValueContent value_;
+  std::function<void(const ValueContent&)> take_;  // empty: all elements stay in value_
+  std::vector<size_t> hashes_;                     // with take_
 };
 
 uint64_t first_expiry(const ValueContent& value) {
@@ -418,5 +443,20 @@ Result<ValueContent> decode_dump_value(std::string_view payload, size_t max_byte
   value->own_type = std::move(own_type);
   return value;
 }
+
+Result<ValueContent> decode_dump_pieces(std::string_view payload, size_t max_bytes,
+                                        const std::function<void(const ValueContent&)>& take) {
+  const Result<DumpContent> content = open_dump_payload(payload);
+  if (!content.ok()) return content.status();
+  if (!is_known_rdb_type(content->type, content->valkey) || is_rdb_stream(content->type))
+    return decode_dump_value(payload, max_bytes);
+  ValueReader reader(content->body, max_bytes, SIZE_MAX);
+  reader.give_pieces(take);
+  Result<ValueContent> last = reader.read(content->type, content->valkey);
+  if (last.ok() && last->is_empty()) return ill_formed("there are no elements");
+  return last;
+}
+
+bool is_string_payload(std::string_view payload) { return payload.starts_with(char{kString}); }
 
 }  // namespace syntropy

@@ -31,6 +31,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -77,5 +78,12 @@ Result<ValueContent> read_rdb_value(uint8_t type, std::string_view body, size_t 
                                     bool valkey = false);
 /// The same of a payload that verify_dump_payload() accepted. There, no elements are kCorruption.
 Result<ValueContent> decode_dump_value(std::string_view payload, size_t max_bytes);
+/// The same, but it calls `take` with each piece of a large hash, set, list or sorted set except the
+/// last, which it returns. It keeps 8 bytes for each element. After an error, drop the pieces.
+/// kIncomplete: an element may be named twice, and only decode_dump_value() can tell.
+Result<ValueContent> decode_dump_pieces(std::string_view payload, size_t max_bytes,
+                                        const std::function<void(const ValueContent&)>& take);
+/// Whether the payload claims to hold a string.
+bool is_string_payload(std::string_view payload);
 
 }  // namespace syntropy

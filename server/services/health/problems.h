@@ -41,7 +41,7 @@ struct HealthFacts {
     uint32_t slots = 0;  // that it owns
     bool failed = false;
     bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
-    bool is_old = false;     // it reads fewer formats than this node
+    bool is_old = false;     // it can't read all rows that this node writes
   };
   struct Replica {
     std::string address;

@@ -97,6 +97,9 @@ class LoggedEngine final : public Engine {
                  std::atomic<bool>* cancelled = nullptr) override;
   std::vector<DamagedFile> damaged_files() const override { return tables_->damaged_files(); }
   Status replace_damaged(const DamagedFile& file, std::atomic<bool>* cancelled = nullptr) override;
+  bool is_behind() const override {
+    return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9);
+  }
   void tend(uint64_t now_ms) override;
   CacheUse block_cache_use() const override { return tables_->block_cache_use(); }
   void set_block_cache_bytes(uint64_t bytes) override { tables_->set_block_cache_bytes(bytes); }

@@ -18,6 +18,7 @@
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 #include "storage/row/row.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
@@ -73,7 +74,7 @@ Status check_format(rocksdb::DB& db, const std::string& dir) {
   if (at->Valid()) {
     const std::string_view key = at->key().ToStringView();
     const bool local =
-        key.starts_with(kMetaPrefix) || key.starts_with(kExpiryPrefix) || is_part_record(key);
+        key.starts_with(kMetaPrefix) || key.starts_with(kExpiryPrefix) || is_part_record(key) || is_spool_record(key);
     if (!local && !decode_row_key(key).ok()) {
       return Status::invalid_argument(dir + " holds a RocksDB database that is not Syntropy's");
     }

@@ -30,7 +30,8 @@ RowRef CommitView::counted_row(uint16_t physical_db, std::string_view key) const
 }
 
 const KeyChanges& CommitView::key_changes() const {
-  const bool derives = has_writes() && store_.shared().interest.in_events != 0;
+  const bool derives =
+      has_writes() && store_.shared().interest.in_events != 0 && !store_.changes().were_announced;
   if (derives && !std::exchange(has_derived_keys_, true)) derive_key_changes(store_);
   return store_.changes();
 }

@@ -30,6 +30,7 @@ struct KeyChanges {
   std::vector<std::string> changed;  // every key whose value may differ now, once
   std::vector<std::string> filled;   // keys whose waiting clients may have an answer now
   bool rearranged = false;           // a database was flushed or swapped
+  bool were_announced = false;       // by an earlier commit, so this one derives no events
 
   bool empty() const { return events.empty() && changed.empty() && filled.empty() && !rearranged; }
 };
@@ -39,6 +40,7 @@ struct KeyInterest {
   std::atomic<uint32_t> in_events{0};          // how many want `events`, `changed` and `rearranged`
   std::atomic<uint32_t> in_fills{0};           // how many want `filled`
   std::atomic<bool> in_transient_keys{false};  // that one tick makes and deletes again
+  std::atomic<uint32_t> in_whole_commands{0};  // how many need all of a command in one commit
 };
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
@@ -79,7 +80,9 @@ template <class Visit>
 void TickCommit::for_each_cached(const Visit& visit) {
   rows_.overlay().for_each(visit);
   rows_.records().for_each([&](Overlay::Entry& entry) {
-    if (entry.current->key().front() != kPartExpiryPrefix) visit(entry);  // those are only walked
+    // Expiry records are only walked, and spool records are read once.
+    const std::string_view key = entry.current->key();
+    if (key.front() != kPartExpiryPrefix && !is_spool_record(key)) visit(entry);
   });
 }
 
@@ -164,7 +167,9 @@ void TickCommit::fill_batch(EngineBatch& batch) {
 }
 
 void TickCommit::fill_part_records(EngineBatch& batch) {
+  spool_records_.clear();
   rows_.records().for_each([&](const Overlay::Entry& entry) {
+    if (entry.current->key().front() == kSpoolPrefix) spool_records_.push_back(entry.current.get());
     if (entry.removed()) return batch.erase_block(entry.current, PriorValue::kUnknown);
     batch.put_block(entry.current, PriorValue::kSimilar);
   });
@@ -221,6 +226,8 @@ Status TickCommit::stage_log(ReplicationLog& log) {
         record.add_row(entry->current->key(), entry->current->value());
       }
     }
+    for (const RowBlock* const spooled : spool_records_)
+      record.add_spool_record(spooled->key(), spooled->value());
     if (record.empty()) return {};  // local records alone
   }
   const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
@@ -258,6 +265,8 @@ void TickCommit::show_rows() {
 // stored, because the counts in the batches to come build on this one.
 void TickCommit::publish() {
   if (raises_format_) shared_.parts.any = true;
+  for (const RowBlock* const spooled : spool_records_)
+    shared_.spools->note_record(spooled->key(), spooled->value());
   counts_.publish();
   const TickDatabases::Changes& changes = databases_.changes();
   for (uint32_t db = 0; db < changes.physical.size(); ++db) {

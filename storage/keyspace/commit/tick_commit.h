@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/key_counts.h"
@@ -53,6 +54,7 @@ class TickCommit {
   TickDatabases& databases_ = store_.databases();
   TickExpiry& expiry_ = store_.expiry();
   SortedRows sorted_;
+  std::vector<const RowBlock*> spool_records_;  // headers and chunks; empty values are erased
   KeyCounts counts_{store_};
   ChangeReport report_{store_, sorted_};
   uint64_t generation_ = UINT64_MAX;

@@ -6,6 +6,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/keyspace/field_expiry.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/counter.h"
 
 namespace syntropy {
@@ -55,6 +56,9 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   if (goes) parts.remove(at, name_of(key), *newest_stamp_of(*part));
   parts.save();
   if (!goes || parts.summary().listed != 0) return;
+  const SharedState& shared = store.shared();
+  if (shared.parts.has_locks && shared.spools->is_locked(key.key, /*for_writing=*/false))
+    return;  // its spool has more fields
   // Compaction takes no head that is merely empty.
   RowPlace first = store.rows().find(key.db, owner_of(key).head_key());
   const Result<RowView> head = first.row ? decode_row(first.row->value()) : RowView{};

@@ -19,6 +19,7 @@ syntropy_test(
   cluster_scene_tests
   SOURCES
     cluster_node_test.cc
+    long_write_test.cc
     promotion_clock_test.cc
     purger_test.cc
     replication_driver_test.cc

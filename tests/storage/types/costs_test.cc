@@ -10,10 +10,11 @@
 
 #include "storage/merge/row_purger.h"
 #include "storage/row/score.h"
+#include "storage/types/algebra/sorted_set_algebra.h"
+#include "storage/types/element_writer.h"
 #include "storage/types/list.h"
 #include "storage/types/set.h"
 #include "storage/types/sorted_set.h"
-#include "storage/types/sorted_set_algebra.h"
 #include "storage/types/string_reader.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -99,12 +100,12 @@ std::vector<std::string> numbered(int from, int to) {
 // A member's score is its number.
 void put_numbers(Tick& tick, std::string_view key, RowKind kind, int from, int to) {
   const std::vector<std::string> names = numbered(from, to);
-  if (kind == RowKind::kSet) return put_members(tick, 0, key, names);
   if (kind == RowKind::kList)
     return put_list(tick, 0, key, std::vector<std::string_view>(names.begin(), names.end()), 0);
-  std::vector<NamedValue> members;
-  for (const std::string& name : names) members.push_back({name, encode_score(std::stod(name))});
-  put_sorted_set(tick, 0, key, members);
+  ElementWriter writer(tick, {0, key, kind, /*replaces=*/true});
+  for (const std::string& name : names)
+    writer.put(name, has_scores(kind) ? encode_score(std::stod(name)) : "");
+  writer.finish();
 }
 
 class CostsTest : public ::testing::Test {
@@ -325,12 +326,20 @@ std::set<std::string> as_set(const std::vector<std::string>& names) {
   return {names.begin(), names.end()};
 }
 
+std::set<std::string> combined(Tick& tick, SetOperation operation, std::string_view a,
+                               std::string_view b) {
+  std::set<std::string> members;
+  combine_sets(tick, operation, two_sets(tick, a, b),
+               [&](std::string_view member) { EXPECT_TRUE(members.emplace(member).second); });
+  return members;
+}
+
 TEST_F(CostsTest, SetsOfLikeSizeAreComparedByTheirDirectories) {
   fill("a", RowKind::kSet, 0, 2000);
   fill("b", RowKind::kSet, 1500, 4000);
   const Work work = run([](Tick& tick) {
-    EXPECT_EQ(as_set(intersection(two_sets(tick, "b", "a"))), as_set(numbered(1500, 2000)));
-    EXPECT_EQ(as_set(difference(two_sets(tick, "a", "b"))), as_set(numbered(0, 1500)));
+    EXPECT_EQ(combined(tick, SetOperation::kIntersection, "b", "a"), as_set(numbered(1500, 2000)));
+    EXPECT_EQ(combined(tick, SetOperation::kDifference, "a", "b"), as_set(numbered(0, 1500)));
     EXPECT_EQ(intersection_size(two_sets(tick, "a", "b"), UINT64_MAX), 500U);
   });
   EXPECT_LT(work.reads, 3U * 500);
@@ -342,8 +351,8 @@ TEST_F(CostsTest, ALargeSetIsNotListedForFewLookups) {
   fill("small", RowKind::kSet, 3995, 4005);
   const auto reads = [&](const auto& body) { return run(body).reads; };
   EXPECT_LT(reads([](Tick& tick) {
-              EXPECT_EQ(intersection(two_sets(tick, "large", "small")).size(), 5U);
-              EXPECT_EQ(difference(two_sets(tick, "small", "large")).size(), 5U);
+              EXPECT_EQ(combined(tick, SetOperation::kIntersection, "large", "small").size(), 5U);
+              EXPECT_EQ(combined(tick, SetOperation::kDifference, "small", "large").size(), 5U);
             }),
             40U);
   EXPECT_LT(reads([](Tick& tick) {
@@ -469,10 +478,10 @@ TEST_F(CostsTest, ACopyAndARemovalWritePagesAndNodesInBulk) {
     EXPECT_LT(tick.store().rows().epoch() - before, 1000U);
   });
   EXPECT_LT(work.reads, 200U);
-  const std::vector<std::string> names = numbered(100, 2900);
+  const RankRange middle{100, 2900};
   run([&](Tick& tick) {
     const uint64_t before = tick.store().rows().epoch();
-    SortedSet(tick, 0, "b").remove(names);
+    SortedSet(tick, 0, "b").remove({&middle, 1});
     EXPECT_LT(tick.store().rows().epoch() - before, 1000U);
     EXPECT_EQ(SortedSet(tick, 0, "b").rank_of("2900"), 100U);
   });

@@ -11,6 +11,7 @@
 #include "storage/base/random.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/unwritten_engine.h"
+#include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/store_home.h"
 #include "storage/keyspace/tick.h"
 #include "storage/merge/log_applier.h"
@@ -102,6 +103,10 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::over(Engine& engine,
   }
   const Status begun = store->begin(*store->engine_, trees);
   if (!begun.ok()) return begun;
+  if (store->keyspace_->spools().pending_count() != 0) {
+    return Status::unavailable("the store in " + dir +
+                               " is in the midst of a long write: start a node on it once");
+  }
   return store;
 }
 
@@ -119,6 +124,7 @@ Result<std::unique_ptr<DirectoryStore>> DirectoryStore::open_for_writing(const s
   store->engine_ = std::move(*engine);
   Status begun = store->begin(*store->engine_, dir + "/trees");
   if (begun.ok()) begun = store->lead();
+  if (begun.ok()) begun = SpoolApplier(*store->keyspace_).finish();
   if (!begun.ok()) return begun;
   return store;
 }

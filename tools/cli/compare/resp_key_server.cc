@@ -358,7 +358,7 @@ Result<std::vector<std::string>> RespKeyServer::write(std::span<const KeyCopy> k
 
 Status RespKeyServer::learn_limits() {
   if (limits_) return {};
-  const Result<RequestLimits> limits = request_limits(router_);
+  const Result<ServerLimits> limits = request_limits(router_);
   if (limits.ok()) limits_ = *limits;
   return limits.status();
 }

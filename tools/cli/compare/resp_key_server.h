@@ -84,7 +84,7 @@ class RespKeyServer final : public KeyServer {
   std::set<std::string> lacks_;  // types
   bool has_exact_expiry_ = false;
   bool has_field_expiry_ = false;
-  std::optional<RequestLimits> limits_;  // asked for before the first large write
+  std::optional<ServerLimits> limits_;  // asked for before the first large write
   // For rebuild(): to rename a large value takes longer than a reply usually may.
   std::optional<RespRouter> patient_router_;
   bool is_cluster_ = false;  // known with patient_router_

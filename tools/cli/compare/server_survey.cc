@@ -55,8 +55,8 @@ Result<bool> is_cluster(RespRouter& router) {
   return info->text.find("cluster_enabled:1") != std::string::npos;
 }
 
-Result<RequestLimits> request_limits(RespRouter& router) {
-  RequestLimits limits;
+Result<ServerLimits> request_limits(RespRouter& router) {
+  ServerLimits limits;
   for (const auto& [option, limit] : {std::pair("proto-max-bulk-len", &limits.argument),
                                       std::pair("client-query-buffer-limit", &limits.request)}) {
     const Result<RespReply> reply = router.ask_node(0, {"CONFIG", "GET", option});

@@ -24,7 +24,7 @@ struct DatabaseSurvey {
 Result<DatabaseSurvey> survey_databases(RespRouter& router);
 Result<bool> is_cluster(RespRouter& router);
 /// The usual ones, where the server doesn't tell.
-Result<RequestLimits> request_limits(RespRouter& router);
+Result<ServerLimits> request_limits(RespRouter& router);
 
 /// The code of each library of functions, by name; none if the server has no functions. The code is
 /// empty if the primaries of a cluster don't all have the same. kInvalidArgument: the user may not ask.

@@ -9,7 +9,7 @@ constexpr char kStagingLifeMs[] = "3600000";  // from the last write
 
 }  // namespace
 
-bool RequestLimits::is_exceeded_by(const RespCommand& command) const {
+bool ServerLimits::is_exceeded_by(const RespCommand& command) const {
   constexpr uint64_t kFramingBytes = 16;  // of an argument, at most
   constexpr uint64_t kReadAheadBytes = uint64_t{64} << 10;
   uint64_t bytes = kReadAheadBytes;
@@ -20,7 +20,7 @@ bool RequestLimits::is_exceeded_by(const RespCommand& command) const {
   return bytes > request;
 }
 
-StagedCopy::StagedCopy(RespRouter& router, const std::string& key, const RequestLimits& limits,
+StagedCopy::StagedCopy(RespRouter& router, const std::string& key, const ServerLimits& limits,
                        bool is_cluster)
     : router_(router), key_(key), limits_(limits), staging_key_(key + std::string(kStagingSuffix)) {
   // The name begins with the key, so that patterns of ACLs cover it. In a cluster the slot matters more.

@@ -21,7 +21,7 @@ namespace syntropy {
 inline constexpr std::string_view kStagingSuffix = ":syntropy-repair-staging";
 
 /// What a server takes in one request, in bytes.
-struct RequestLimits {
+struct ServerLimits {
   uint64_t argument = uint64_t{512} << 20;  // proto-max-bulk-len
   uint64_t request = uint64_t{1} << 30;     // client-query-buffer-limit
 
@@ -32,7 +32,7 @@ struct RequestLimits {
 class StagedCopy {
  public:
   /// `router` and `key` outlive this.
-  StagedCopy(RespRouter& router, const std::string& key, const RequestLimits& limits,
+  StagedCopy(RespRouter& router, const std::string& key, const ServerLimits& limits,
              bool is_cluster);
 
   const std::string& staging_key() const { return staging_key_; }
@@ -51,7 +51,7 @@ class StagedCopy {
 
   RespRouter& router_;
   const std::string& key_;
-  const RequestLimits limits_;
+  const ServerLimits limits_;
   std::string staging_key_;
 };
 

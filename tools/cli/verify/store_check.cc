@@ -18,6 +18,7 @@
 #include "storage/row/life.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
+#include "storage/row/spool_records.h"
 
 namespace syntropy {
 namespace {
@@ -140,7 +141,7 @@ void StoreCheck::check_record(std::string_view key, std::string_view value) {
     check_row(key, value);
   } else if (!key.empty() && key.front() == kExpiryPrefix) {
     check_expiry(key, value);
-  } else if (!key.starts_with(kMetaPrefix) && !is_part_record(key)) {
+  } else if (!key.starts_with(kMetaPrefix) && !is_part_record(key) && !decode_spool_key(key)) {
     problem("a record is neither a row nor local: key " + shown_bytes(key));
   }
 }

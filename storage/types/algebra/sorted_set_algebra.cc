@@ -1,12 +1,12 @@
-#include "storage/types/sorted_set_algebra.h"
+#include "storage/types/algebra/sorted_set_algebra.h"
 
 #include <algorithm>
 #include <cmath>
 #include <list>
-#include <tuple>
 
-#include "storage/types/lookup/member_lookup.h"
-#include "storage/types/lookup/name_table.h"
+#include "storage/keyspace/spool/element_sorter.h"
+#include "storage/types/algebra/member_lookup.h"
+#include "storage/types/algebra/name_table.h"
 #include "storage/types/sorted_set.h"
 
 namespace syntropy {
@@ -79,6 +79,30 @@ void unite(const std::list<Operand>& operands, Combination::Aggregate how,
     visit(members.name(number), scores[number]);
 }
 
+// As unite(), in bounded memory.
+void unite_by_sorting(Tick& tick, const std::list<Operand>& operands, Combination::Aggregate how,
+                      const ScoreVisitor& visit) {
+  ElementSorter sorter(tick);
+  for (const Operand& operand : operands) {
+    operand.for_each([&](std::string_view member, double score) {
+      sorter.add(member, encode_score(score));
+      return tick.error().ok();
+    });
+  }
+  std::string last;
+  std::optional<double> total;  // of `last`
+  sorter.drain([&](std::string_view member, std::string_view score) {
+    if (total && member == last) {
+      total = aggregate(how, *total, decode_score(score));
+      return;
+    }
+    if (total) visit(last, *total);
+    last = member;
+    total = decode_score(score);
+  });
+  if (total) visit(last, *total);
+}
+
 // The members of the first operand that all others have, or none of them.
 void filter(std::list<Operand>& operands, const Combination& combination,
             const ScoreVisitor& visit) {
@@ -108,9 +132,25 @@ void visit_combination(Tick& tick, const Combination& combination, const ScoreVi
   // The smallest first. Sums depend on their order, and this is Redis'.
   if (combination.operation != Operation::kDifference)
     operands.sort([](const Operand& a, const Operand& b) { return a.size() < b.size(); });
-  if (combination.operation == Operation::kUnion)
-    return unite(operands, combination.aggregate, visit);
-  filter(operands, combination, visit);
+  // The result of a union has all of these, and any other operation looks them up.
+  const bool is_union = combination.operation == Operation::kUnion;
+  if (!tick.allow_long_write((is_union ? operands.back() : operands.front()).size(), 0)) return;
+  if (!is_union) return filter(operands, combination, visit);
+  if (tick.spool() == nullptr) return unite(operands, combination.aggregate, visit);
+  unite_by_sorting(tick, operands, combination.aggregate, visit);
+}
+
+// Shows each member with its encoded score, in order.
+void visit_in_order(Tick& tick, const Combination& combination,
+                    const ElementSorter::Visitor& visit) {
+  ElementSorter sorter(tick);
+  std::string key;
+  visit_combination(tick, combination, [&](std::string_view member, double score) {
+    sorter.add(key.assign(encode_score(score)).append(member), {});
+  });
+  sorter.drain([&](std::string_view sorted, std::string_view) {
+    visit(sorted.substr(kScoreBytes), sorted.substr(0, kScoreBytes));
+  });
 }
 
 }  // namespace
@@ -123,13 +163,16 @@ uint64_t combination_size(Tick& tick, const Combination& combination) {
 
 std::vector<NamedValue> combine(Tick& tick, const Combination& combination) {
   std::vector<NamedValue> members;
-  visit_combination(tick, combination, [&](std::string_view member, double score) {
-    members.push_back({std::string(member), encode_score(score)});
-  });
-  std::sort(members.begin(), members.end(), [](const NamedValue& a, const NamedValue& b) {
-    return std::tie(a.value, a.name) < std::tie(b.value, b.name);
+  visit_in_order(tick, combination, [&](std::string_view member, std::string_view score) {
+    members.push_back({std::string(member), std::string(score)});
   });
   return members;
+}
+
+void combine_into(Tick& tick, const Combination& combination, ElementWriter& writer) {
+  visit_in_order(tick, combination, [&](std::string_view member, std::string_view score) {
+    writer.put(member, score);
+  });
 }
 
 }  // namespace syntropy

@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/types/algebra/name_table.h"
 #include "storage/types/collection_reader.h"
-#include "storage/types/lookup/name_table.h"
 
 namespace syntropy {
 

@@ -1,4 +1,4 @@
-#include "storage/types/lookup/member_lookup.h"
+#include "storage/types/algebra/member_lookup.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "storage/types/lookup/name_table.h"
+#include "storage/types/algebra/name_table.h"
 
 #include <xxhash.h>
 

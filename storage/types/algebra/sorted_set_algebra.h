@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "storage/types/collection_reader.h"
+#include "storage/types/element_writer.h"
 
 namespace syntropy {
 
@@ -27,6 +28,8 @@ struct Combination {
 
 /// The members with their encoded scores, in order. What would be NaN is 0.
 std::vector<NamedValue> combine(Tick& tick, const Combination& combination);
+/// Puts them into a sorted set.
+void combine_into(Tick& tick, const Combination& combination, ElementWriter& writer);
 /// How many members combine() has. It neither copies nor sorts them.
 uint64_t combination_size(Tick& tick, const Combination& combination);
 

@@ -1,0 +1,14 @@
+// The pace of spools, which write much in the background.
+//
+// Thread safety: any thread that may wait, and doesn't hold the keyspace's lock.
+#pragma once
+
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+
+/// Call it before each commit. It lets clients have the lock. It also waits, for 100 ms at most, while
+/// the write-back or a replica is behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
+void pace_background_write(Keyspace& keyspace);
+
+}  // namespace syntropy

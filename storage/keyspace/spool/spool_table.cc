@@ -1,0 +1,163 @@
+#include "storage/keyspace/spool/spool_table.h"
+
+#include <algorithm>
+#include <cassert>
+#include <memory>
+#include <utility>
+
+namespace syntropy {
+
+Status SpoolTable::load(Engine& engine) {
+  const std::lock_guard lock(mutex_);
+  pending_.clear();
+  const std::unique_ptr<EngineIterator> at =
+      engine.iterate(kSpoolRecordsBegin, kSpoolRecordsEnd, nullptr);
+  for (at->seek(kSpoolRecordsBegin); at->valid();) {
+    const std::optional<SpoolKey> key = decode_spool_key(at->key());
+    if (!key) return Status::corruption("the key of a spool record is ill-formed");
+    if (key->is_header()) {
+      Result<SpoolHeader> header = decode_spool_header(at->value());
+      if (!header.ok()) return header.status();
+      add_pending(key->id, *std::move(header));
+    } else {
+      may_have_garbage_ = true;
+    }
+    last_id_ = std::max(last_id_, key->id);
+    at->seek(encode_spool_key({key->prefix, key->id, UINT32_MAX}) + '\0');
+  }
+  note_release();
+  return at->status();
+}
+
+bool SpoolTable::has_lock_on(std::string_view key, bool for_writing) const {
+  const auto is_its_value = [key](const Pending& one) { return one.header.owner().key == key; };
+  const auto is_named = [key](const auto& one) {
+    return std::binary_search(one.second.begin(), one.second.end(), key);
+  };
+  return std::ranges::any_of(pending_, is_its_value) ||
+         (for_writing && std::ranges::any_of(open_, is_named));
+}
+
+bool SpoolTable::is_locked(std::string_view key, bool for_writing) const {
+  const std::lock_guard lock(mutex_);
+  return has_lock_on(key, for_writing);
+}
+
+void SpoolTable::await_release(uint64_t seen, std::chrono::milliseconds timeout) const {
+  std::unique_lock lock(mutex_);
+  released_.wait_for(lock, timeout, [&] { return releases_ != seen; });
+}
+
+void SpoolTable::note_release() {
+  has_locks_ = !open_.empty() || !pending_.empty();
+  if (pending_.empty()) failure_ = {};
+  ++releases_;
+  released_.notify_all();
+}
+
+std::optional<SpoolId> SpoolTable::open(std::span<const std::string_view> keys, SpoolId floor) {
+  const std::lock_guard lock(mutex_);
+  const auto is_taken = [this](std::string_view key) { return has_lock_on(key, true); };
+  if (std::ranges::any_of(keys, is_taken)) return std::nullopt;
+  last_id_ = std::max(last_id_, floor) + 1;
+  std::vector<std::string>& locked = open_[last_id_];
+  locked.assign(keys.begin(), keys.end());
+  std::ranges::sort(locked);
+  has_locks_ = true;
+  return last_id_;
+}
+
+void SpoolTable::unlock_keys(SpoolId id) {
+  const std::lock_guard lock(mutex_);
+  open_.at(id).clear();
+}
+
+void SpoolTable::close(SpoolId id, bool leaves_garbage) {
+  const std::lock_guard lock(mutex_);
+  open_.erase(id);
+  if (leaves_garbage) may_have_garbage_ = true;
+  note_release();
+}
+
+void SpoolTable::add_pending(SpoolId id, SpoolHeader header) {
+  pending_.push_back({id, std::move(header)});
+  has_locks_ = true;
+}
+
+void SpoolTable::note_record(std::string_view key, std::string_view value) {
+  const SpoolKey record = decode_spool_key(key).value_or(SpoolKey{kSortRunPrefix});
+  const std::lock_guard lock(mutex_);
+  last_id_ = std::max(last_id_, record.id);
+  if (!record.is_header()) {
+    // A replica doesn't know whether the header will come.
+    if (!value.empty() && !open_.contains(record.id)) may_have_garbage_ = true;
+    return;
+  }
+  std::erase_if(pending_, [&](const Pending& one) { return one.id == record.id; });
+  if (value.empty()) return note_release();
+  add_pending(record.id, *decode_spool_header(value));
+}
+
+size_t SpoolTable::pending_count() const {
+  const std::lock_guard lock(mutex_);
+  return pending_.size();
+}
+
+std::optional<SpoolTable::Pending> SpoolTable::next_pending() {
+  const std::lock_guard lock(mutex_);
+  if (pending_.empty()) return std::nullopt;
+  std::rotate(pending_.begin(), pending_.begin() + 1, pending_.end());
+  return pending_.back();
+}
+
+void SpoolTable::note_applied(SpoolId id, uint32_t chunk) {
+  const std::lock_guard lock(mutex_);
+  const auto spool = std::ranges::find(pending_, id, &Pending::id);
+  if (spool == pending_.end()) return;
+  assert(chunk >= spool->next_chunk);
+  spool->next_chunk = chunk + 1;
+}
+
+bool SpoolTable::is_in_use(SpoolId id) const {
+  const std::lock_guard lock(mutex_);
+  return open_.contains(id) || std::ranges::find(pending_, id, &Pending::id) != pending_.end();
+}
+
+Status SpoolTable::failure() const {
+  const std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+void SpoolTable::set_failure(const Status& failure) {
+  const std::lock_guard lock(mutex_);
+  const bool is_news = failure_.ok() && !failure.ok();
+  failure_ = failure;
+  if (is_news) note_release();
+}
+
+void SpoolTable::note_finished(HlcStamp version, HlcStamp now) {
+  // While a member of the shard is away, no proof comes. Then the oldest two are kept as one.
+  constexpr size_t kMaxFinished = 64;
+  const std::lock_guard lock(mutex_);
+  finished_.push_back({version, now});
+  if (finished_.size() <= kMaxFinished) return;
+  finished_[1].version = std::min(finished_[0].version, finished_[1].version);
+  finished_.pop_front();
+}
+
+HlcStamp SpoolTable::limit_proof(HlcStamp proved) {
+  const std::lock_guard lock(mutex_);
+  while (!finished_.empty() && finished_.front().at <= proved) finished_.pop_front();
+  HlcStamp limit = proved;
+  for (const Finished& one : finished_) limit = std::min(limit, one.version - 1);
+  for (const Pending& one : pending_) limit = std::min(limit, one.header.version.stamp - 1);
+  return limit;
+}
+
+SpoolTable::Pause::~Pause() {
+  const std::lock_guard lock(table_.mutex_);
+  --table_.pauses_;
+  table_.note_release();
+}
+
+}  // namespace syntropy

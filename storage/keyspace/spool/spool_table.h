@@ -1,0 +1,132 @@
+// SpoolTable: the spools of a store, and the keys that they lock.
+//
+//   open      a SpoolWriter fills it. Its command's keys are locked against writers.
+//   pending   its header is committed. Its value is locked against all, until the header is erased.
+//
+// A lock holds for a key's name in all databases. Spool records of any other id are *garbage* on the
+// writer of the log. On a replica they may belong to a spool that is open on its primary.
+//
+// Invariant: the pending spools are those whose header is in the store.
+//
+// Thread safety: any thread. A key becomes locked only under the keyspace's lock.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/engine/engine.h"
+#include "storage/row/spool_records.h"
+
+namespace syntropy {
+
+class SpoolTable {
+ public:
+  struct Pending {
+    SpoolId id = 0;
+    SpoolHeader header;
+    uint32_t next_chunk = 1;  // the ones before it are applied
+  };
+
+  /// Keeps `has_locks` true while any key is locked. It must outlive this.
+  explicit SpoolTable(std::atomic<bool>& has_locks) : has_locks_(has_locks) {}
+
+  /// Finds the spools in the store, and forgets all other pending ones. Errors are the engine's, or
+  /// kCorruption.
+  Status load(Engine& engine);
+
+  // --- locks ---------------------------------------------------------------------------------------
+
+  bool is_locked(std::string_view key, bool for_writing) const;
+  /// Grows when a lock or a Pause ends.
+  uint64_t releases() const { return releases_.load(); }
+  /// Returns when releases() is no longer `seen`, or after the timeout.
+  void await_release(uint64_t seen, std::chrono::milliseconds timeout) const;
+
+  // --- for SpoolWriter -----------------------------------------------------------------------------
+
+  /// Opens a spool with an id above `floor`. nullopt: one of the keys is locked.
+  std::optional<SpoolId> open(std::span<const std::string_view> keys, SpoolId floor);
+  void unlock_keys(SpoolId id);
+  void close(SpoolId id, bool leaves_garbage);
+
+  // --- for TickCommit, under the keyspace's lock -----------------------------------------------------
+
+  /// A header or a chunk is committed. `value` is checked; empty: the record is erased.
+  void note_record(std::string_view key, std::string_view value);
+
+  // --- for SpoolApplier ----------------------------------------------------------------------------
+
+  /// One step at a time holds it. It comes before the keyspace's lock.
+  std::mutex& step_mutex() { return step_mutex_; }
+  size_t pending_count() const;
+  /// Each pending spool in turn.
+  std::optional<Pending> next_pending();
+  void note_applied(SpoolId id, uint32_t chunk);
+  /// Whether the id is that of an open or a pending spool.
+  bool is_in_use(SpoolId id) const;
+  bool may_have_garbage() const { return may_have_garbage_.load(); }
+  void set_may_have_garbage(bool may) { may_have_garbage_ = may; }
+  /// Why the last step failed; ok if it didn't. A command gets this error instead of waiting.
+  Status failure() const;
+  void set_failure(const Status& failure);
+
+  // --- purging -------------------------------------------------------------------------------------
+
+  /// The last rows of a spool of that version are written at the stamp `now`.
+  void note_finished(HlcStamp version, HlcStamp now);
+  /// Replicas were proved to hold all rows that were here at the stamp `proved`. Returns the stamp up
+  /// to which that covers all rows: a spool writes rows later than their version says.
+  HlcStamp limit_proof(HlcStamp proved);
+
+  // --- pauses --------------------------------------------------------------------------------------
+
+  /// While one lives, no spool of this node becomes pending.
+  class Pause {
+   public:
+    explicit Pause(SpoolTable& table) : table_(table) { ++table_.pauses_; }
+    ~Pause();
+    Pause(const Pause&) = delete;
+    Pause& operator=(const Pause&) = delete;
+
+   private:
+    SpoolTable& table_;
+  };
+  bool is_paused() const { return pauses_.load() != 0; }
+
+ private:
+  struct Finished {
+    HlcStamp version = 0;
+    HlcStamp at = 0;
+  };
+
+  // With mutex_ held.
+  bool has_lock_on(std::string_view key, bool for_writing) const;
+  void add_pending(SpoolId id, SpoolHeader header);
+  void note_release();
+
+  std::atomic<bool>& has_locks_;
+  std::atomic<uint64_t> releases_{0};
+  std::atomic<uint32_t> pauses_{0};
+  std::atomic<bool> may_have_garbage_{false};
+  std::mutex step_mutex_;
+
+  mutable std::mutex mutex_;  // guards all below
+  mutable std::condition_variable released_;
+  std::map<SpoolId, std::vector<std::string>> open_;  // with the keys that each locks, sorted
+  std::deque<Pending> pending_;
+  std::deque<Finished> finished_;  // that no proof has passed yet, by the time of their end
+  SpoolId last_id_ = 0;
+  Status failure_;
+};
+
+}  // namespace syntropy

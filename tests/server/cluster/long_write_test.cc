@@ -1,0 +1,155 @@
+// A write that goes through a spool (storage/keyspace/spool/) stays whole in a shard. In these scenes
+// only the test applies spools.
+#include <gtest/gtest.h>
+
+#include <set>
+#include <string>
+
+#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/types/element_writer.h"
+#include "tests/server/cluster/cluster_scene.h"
+#include "tests/simulation/long_writes.h"
+
+namespace syntropy::testing {
+namespace {
+
+class LongWriteTest : public ClusterScene {
+ protected:
+  static constexpr TimeMs kLongMs = 30'000;
+  static constexpr size_t kMembers = 20;
+
+  LongWriteTest() {
+    settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
+    settings_.sync = SyncPolicy::kEverySecond;
+    form(3, 4);
+  }
+
+  /// Writes all members, or removes all but the first.
+  void spool(bool removes = false) {
+    const auto command = [&](Tick& tick) {
+      ElementWriter writer(tick, {0, key_, RowKind::kSet, /*replaces=*/!removes});
+      for (size_t i = removes ? 1 : 0; i < kMembers; ++i)
+        removes ? writer.remove(std::to_string(i)) : writer.put(std::to_string(i));
+      writer.finish();
+    };
+    ASSERT_TRUE(write_through_spool(primary(), primary().generation(), key_, command).ok());
+  }
+  static size_t pending(SimNode& node) { return node.keyspace().spools().pending_count(); }
+  static void finish(SimNode& node) { ASSERT_TRUE(SpoolApplier(node.keyspace()).finish().ok()); }
+  void await_replica() {
+    ASSERT_TRUE(
+        run_until([&] { return replica().log().offset() == primary().log().offset(); }, kLongMs));
+  }
+  void await_promotion() {
+    ASSERT_TRUE(
+        run_until([&] { return replica().log().writer() && replica().serves(0); }, kLongMs));
+  }
+  void expect_members_everywhere(size_t count) {
+    const auto is_whole = [&](SimNode& node) {
+      return pending(node) == 0 && members_at(node, key_).size() == count;
+    };
+    EXPECT_TRUE(run_until([&] { return at_rest() && is_whole(primary()) && is_whole(replica()); },
+                          kLongMs));
+  }
+
+  SimNode& primary() { return node(0); }
+  SimNode& replica() { return node(3); }
+
+  const SlotRanges slots_{{0, 99}};
+  const std::string key_ = keys_in(slots_, 1).front();
+};
+
+TEST_F(LongWriteTest, ReplicaLocksTheKeyUntilItsPrimaryHasFinished) {
+  spool();
+  await_replica();
+  EXPECT_TRUE(replica().keyspace().spools().is_locked(key_, /*for_writing=*/false));
+  EXPECT_FALSE(SpoolApplier(replica().keyspace()).has_work());
+  finish(primary());
+  expect_members_everywhere(kMembers);
+  EXPECT_TRUE(scan(replica().engine(), kSpoolRecordsBegin, kSpoolRecordsEnd).empty());
+}
+
+TEST_F(LongWriteTest, PromotedReplicaFinishesIt) {
+  spool();
+  await_replica();
+  primary().kill();
+  await_promotion();
+  finish(replica());
+  EXPECT_EQ(members_at(replica(), key_).size(), kMembers);
+}
+
+TEST_F(LongWriteTest, OldPrimaryThatFinishesLateUndoesNoLaterWrite) {
+  spool();
+  await_replica();
+  primary().kill();
+  await_promotion();
+  finish(replica());
+  const auto remove_last = [&](Tick& tick) {
+    const std::string last = std::to_string(kMembers - 1);
+    ElementChange change{last, ElementChange::What::kRemove, {}};
+    tick.change_elements(0, key_, RowKind::kSet, {&change, 1});
+  };
+  ASSERT_TRUE(replica().write(replica().generation(), remove_last).ok());
+  primary().start();
+  expect_members_everywhere(kMembers - 1);
+}
+
+TEST_F(LongWriteTest, OldPrimaryHandsOverAllOfASpoolThatTheNewOneLacks) {
+  cut_off(primary().index());
+  spool();
+  await_promotion();
+  ASSERT_EQ(pending(replica()), 0U);
+  heal(primary().index());
+  expect_members_everywhere(kMembers);
+}
+
+TEST_F(LongWriteTest, ReplicaHandsOverAllOfASpoolThatItsPrimaryHasLost) {
+  ASSERT_TRUE(primary().engine().sync().ok());
+  spool();
+  await_replica();
+  primary().lose_power();
+  primary().start();
+  ASSERT_EQ(pending(primary()), 0U);
+  run(5000);
+  ASSERT_TRUE(primary().log().writer());
+  expect_members_everywhere(kMembers);
+}
+
+TEST_F(LongWriteTest, NothingIsPurgedOnAProofFromBeforeItsLastRows) {
+  spool();
+  finish(primary());
+  spool(/*removes=*/true);
+  const HlcStamp version = primary().keyspace().latest_stamp();
+  run(10'000);
+  EXPECT_LT(primary().keyspace().purged_up_to(), version);
+  const HlcStamp proved = primary().keyspace().freeze({}).clock;
+  finish(primary());
+  EXPECT_LT(primary().keyspace().spools().limit_proof(proved), version);
+  EXPECT_TRUE(run_until([&] { return primary().keyspace().purged_up_to() >= version; }, kLongMs));
+  expect_members_everywhere(1);
+}
+
+TEST_F(LongWriteTest, SlotsMoveWithTheWholeValue) {
+  spool();
+  primary().cluster().mover().start(slots_, node(1).id());
+  ASSERT_TRUE(run_until([&] { return node(1).serves(0); }, kLongMs));
+  EXPECT_EQ(members_at(node(1), key_).size(), kMembers);
+}
+
+TEST_F(LongWriteTest, NoSpoolIsMadeWhileAMemberIsOld) {
+  replica().kill();
+  replica().install(FormatLevel::kAllTypes);
+  replica().start();
+  run(3000);
+  EXPECT_FALSE(primary().keyspace().can_spool());
+  replica().kill();
+  replica().install(kNewestFormatLevel);
+  replica().start();
+  run(3000);
+  spool();
+  await_replica();
+  EXPECT_EQ(replica().keyspace().formats().held(), FormatLevel::kSpools);
+}
+
+}  // namespace
+}  // namespace syntropy::testing

@@ -1,0 +1,485 @@
+// Long writes that go through a spool (storage/keyspace/spool/): clients can't tell, and only those of
+// their keys wait.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <functional>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "server/commands/server/store_dump.h"
+#include "server/services/clients/key_watch.h"
+#include "storage/keyspace/spool/spool_applier.h"
+#include "storage/keyspace/spool/spool_writer.h"
+#include "storage/types/types.h"
+#include "storage/upkeep/active_expiry.h"
+#include "storage/upkeep/part_sweeper.h"
+#include "tests/server/test_node.h"
+#include "tests/storage/keyspace/derived_records.h"
+
+namespace syntropy {
+namespace {
+
+using namespace testing;  // NOLINT: the vocabulary of these tests
+
+using Words = std::vector<std::string>;
+
+// Keeps the events of all commits.
+struct EventLog final : CommitListener {
+  void committed(const CommitView& commit, bool /*written*/) override {
+    for (const KeyEvent& event : commit.key_changes().events)
+      events.push_back(std::string(event.name) + " " + std::to_string(event.db) + " " + event.key);
+  }
+  Words events;
+};
+
+// A node on which a few elements are many.
+class SpoolingNode : public TestNode {
+ public:
+  explicit SpoolingNode(bool spools = true, size_t row_cache_bytes = kRowCacheBytes)
+      : TestNode(row_cache_bytes) {
+    PartLimits& limits = keyspace->shared().part_limits;
+    limits.elements = limits.ordered_elements = 4;
+    if (!spools) return;
+    limits.tick_changes = 6;
+    limits.chunk_changes = 3;
+    limits.sort_bytes = 200;
+  }
+
+  bool step() {
+    const Result<bool> more = SpoolApplier(*keyspace).step();
+    EXPECT_TRUE(more.ok()) << more.status().message();
+    return more.ok() && *more;
+  }
+  size_t pending() { return keyspace->spools().pending_count(); }
+  size_t spool_records() { return scan(engine, kSpoolRecordsBegin, kSpoolRecordsEnd).size(); }
+
+  /// The reply. While the request waits for a key, spools are applied.
+  std::string ask(const Words& words) {
+    std::string reply = exchange(session_, request(words));
+    while (session_.wait() == Session::Wait::kPause && step()) {
+      session_.resume();
+      reply += exchange(session_, {});
+    }
+    return reply;
+  }
+  void fill(const Words& command, int from, int to, int words_per_element = 1) {
+    Words words = command;
+    for (int i = from; i < to; ++i) words.insert(words.end(), words_per_element, std::to_string(i));
+    ASSERT_NE(ask(words).front(), '-');
+  }
+
+ private:
+  Session& session_ = connect();
+};
+
+std::string unwrapped(const std::string& bulk_reply) {
+  const size_t begin = bulk_reply.find('\n') + 1;
+  return bulk_reply.substr(begin, bulk_reply.size() - std::min(bulk_reply.size(), begin + 2));
+}
+
+// Keys are named after the type that they mostly have.
+Words random_filler(std::mt19937& random, const std::string& key, uint64_t& last_id) {
+  const auto number = [&](uint32_t below) { return std::to_string(random() % below); };
+  if (key[0] == 'x') {
+    switch (random() % 8) {
+      case 0:
+        return {"XGROUP", "CREATE", key, "g" + number(2), "0", "MKSTREAM"};
+      case 1:
+        return {"XREADGROUP", "GROUP", "g" + number(2), "c" + number(2), "STREAMS", key, ">"};
+      default:
+        return {"XADD", key, std::to_string(++last_id), "f", number(100)};
+    }
+  }
+  if (key[0] == 'h' && random() % 3 == 0)
+    return {"HPEXPIRE", key, "1" + number(50), "FIELDS", "2", number(40), number(40)};
+  Words words = {key[0] == 'h' ? "HSET" : key[0] == 's' ? "SADD" : "ZADD", key};
+  if (key[0] == 'l') words[0] = random() % 2 == 0 ? "LPUSH" : "RPUSH";
+  for (uint32_t i = random() % 30; i < 30; ++i) {
+    if (key[0] == 'h' || key[0] == 'z') words.push_back(number(40));
+    words.push_back(number(key[0] == 'l' ? 3 : 40));
+  }
+  return words;
+}
+
+Words random_long_write(std::mt19937& random, const std::string& key, uint64_t last_id) {
+  const auto number = [&](uint32_t below) { return std::to_string(random() % below); };
+  const std::string other = key.substr(0, 1) + number(3);
+  const std::string third = (random() % 4 == 0 ? "s" : key.substr(0, 1)) + number(3);
+  const std::string low = number(20);
+  const std::string high = std::to_string(20 + random() % 30);
+  std::vector<Words> forms = {{"RENAME", key, other},
+                              {"RENAMENX", key, third},
+                              {"COPY", key, other, "REPLACE"},
+                              {"COPY", key, other, "DB", "1", "REPLACE"},
+                              {"MOVE", key, "1"},
+                              {"PEXPIRE", key, "2" + number(90)},
+                              {"SWAPDB", "0", "1"}};
+  const auto add = [&](char type, const std::vector<Words>& more) {
+    if (key[0] == type) forms.insert(forms.end(), more.begin(), more.end());
+  };
+  add('s', {{"SUNIONSTORE", key, other, third},
+            {"SINTERSTORE", key, other, third},
+            {"SDIFFSTORE", key, other, third}});
+  add('l', {{"LTRIM", key, low, high},
+            {"LTRIM", key, "-" + number(4), "-1"},
+            {"LPOP", key, high},
+            {"RPOP", key, low},
+            {"LREM", key, "0", "1"},
+            {"LREM", key, "-" + low, "2"},
+            {"LMPOP", "2", key, other, "LEFT", "COUNT", high}});
+  add('z', {{"ZUNIONSTORE", key, "2", other, third, "WEIGHTS", "2", "-0.1"},
+            {"ZUNIONSTORE", key, "3", other, third, key, "AGGREGATE", "MIN"},
+            {"ZINTERSTORE", key, "2", other, third},
+            {"ZDIFFSTORE", key, "2", other, third},
+            {"ZRANGESTORE", key, other, low, high},
+            {"ZREMRANGEBYSCORE", key, low, high},
+            {"ZREMRANGEBYRANK", key, number(3), "-" + number(3)},
+            {"ZPOPMIN", key, low},
+            {"ZMPOP", "1", key, "MAX", "COUNT", high}});
+  add('x', {{"XTRIM", key, "MAXLEN", number(12)},
+            {"XTRIM", key, "MINID", std::to_string(last_id - std::min<uint64_t>(last_id, 40))},
+            {"XGROUP", "DESTROY", key, "g" + number(2)},
+            {"XGROUP", "DELCONSUMER", key, "g" + number(2), "c" + number(2)}});
+  return forms[random() % forms.size()];
+}
+
+// All that a client can know of the key.
+std::string contents(SpoolingNode& node, const std::string& key) {
+  std::string all = node.ask({"TYPE", key});
+  for (const Words& words : std::vector<Words>{{"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
+                                               {"ZRANGE", key, "0", "-1", "WITHSCORES"},
+                                               {"LRANGE", key, "0", "-1"},
+                                               {"SMEMBERS", key},
+                                               {"HGETALL", key},
+                                               {"PTTL", key}}) {
+    const std::string reply = node.ask(words);
+    const bool has_order = words[0] != "SMEMBERS" && words[0] != "HGETALL";
+    Words parts = has_order || reply[0] != '*' ? Words{reply}
+                                               : split_replies(reply.substr(reply.find('\n') + 1));
+    std::ranges::sort(parts);
+    for (const std::string& part : parts) all += part;
+  }
+  return all + node.ask({"HPTTL", key, "FIELDS", "4", "1", "2", "3", "4"});
+}
+
+class Twins {
+ public:
+  explicit Twins(uint32_t seed) : random_(seed), spooling_(true, seed % 4 == 0 ? 0 : 1 << 20) {
+    for (auto [node, log] : {std::pair(&spooling_, &spooled_events_), {&plain_, &plain_events_}}) {
+      node->keyspace->listeners().add(log);
+      node->context.watch->set_notifications(UINT32_MAX);
+      if (seed % 2 == 0) replicate(*node);
+    }
+  }
+
+  void run_round() {
+    const std::string key = std::string(1, "hslzx"[random_() % 5]) + std::to_string(random_() % 3);
+    for (uint32_t i = random_() % (key[0] == 'x' ? 30 : 3); i > 0; --i)
+      both(random_filler(random_, key, last_id_));
+    if (random_() % 8 == 0) {
+      const std::string payload = unwrapped(plain_.ask({"DUMP", key}));
+      both({"RESTORE", key.substr(0, 1) + "0", "0", payload, "REPLACE"});
+    } else {
+      both(random_long_write(random_, key, last_id_));
+    }
+    spools_ += spooling_.pending();
+    ASSERT_EQ(spooling_.ask({"DBSIZE"}), plain_.ask({"DBSIZE"}));
+    for (uint32_t steps = random_() % 4; steps > 0; --steps) spooling_.step();
+    if (random_() % 4 == 0) compare_all();
+  }
+
+  void finish() {
+    compare_all();
+    while (spooling_.step()) {
+    }
+    EXPECT_EQ(spooling_.spool_records(), 0U);
+    if (spooling_.keyspace->physical_database(0) != 0) spooling_.ask({"SWAPDB", "0", "1"});
+    check_derived(*spooling_.keyspace, spooling_.clock.wall_ms());
+    EXPECT_GT(spools_, 10U);
+    for (const char* const name : {"rename", "ltrim", "zunionstore"})
+      EXPECT_EQ(spooling_.command_totals(name).calls, plain_.command_totals(name).calls);
+  }
+
+ private:
+  static void replicate(SpoolingNode& node) {
+    SeededRandom random(1);
+    ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
+  }
+
+  void both(const Words& words) {
+    spooled_events_.events.clear();
+    plain_events_.events.clear();
+    ASSERT_EQ(spooling_.ask(words), plain_.ask(words)) << request(words);
+    // A field may be found to have expired at another moment.
+    for (EventLog* const log : {&spooled_events_, &plain_events_})
+      std::erase_if(log->events, [](const auto& event) { return event.starts_with("hexpired"); });
+    ASSERT_EQ(spooled_events_.events, plain_events_.events) << request(words);
+  }
+
+  void compare_all() {
+    for (const char type : std::string_view("hslzx")) {
+      for (const char digit : std::string_view("012"))
+        ASSERT_EQ(contents(spooling_, {type, digit}), contents(plain_, {type, digit})) << type;
+    }
+    const uint64_t ms = random_() % 40;
+    for (SpoolingNode* const node : {&spooling_, &plain_}) {
+      node->clock.advance_ms(ms);
+      ASSERT_TRUE(expire_due(*node->keyspace, node->clock.wall_ms(), 1000).ok());
+      ASSERT_TRUE(PartSweeper(*node->keyspace).step().ok());
+    }
+  }
+
+  std::mt19937 random_;
+  EventLog spooled_events_;
+  EventLog plain_events_;
+  SpoolingNode spooling_;
+  SpoolingNode plain_{false};
+  uint64_t last_id_ = 0;
+  size_t spools_ = 0;
+};
+
+TEST(Spool, RepliesEventsAndDataAreThoseOfOneCommit) {
+  for (uint32_t seed = 1; seed <= 12 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    Twins twins(seed);
+    for (int round = 0; round < 300 && !HasFailure(); ++round) twins.run_round();
+    if (!HasFailure()) twins.finish();
+  }
+}
+
+class SpoolTest : public ::testing::Test {
+ protected:
+  SpoolTest() {
+    node_.fill({"ZADD", "new"}, 0, 30, 2);
+    node_.fill({"ZADD", "live"}, 20, 60, 2);
+  }
+
+  void rename() {
+    ASSERT_EQ(node_.ask({"RENAME", "new", "live"}), kOk);
+    ASSERT_EQ(node_.pending(), 1U);
+  }
+  void finish() {
+    while (node_.step()) {
+    }
+  }
+  bool waits(const std::string& bytes) {
+    Session& session = node_.connect();
+    node_.exchange(session, bytes);
+    return session.wait() == Session::Wait::kPause;
+  }
+  /// Copies "new" to "live" as a worker does. `meanwhile` runs before the commit.
+  SpoolWriter::Outcome copy_around(const std::function<void()>& meanwhile) {
+    const std::string_view keys[] = {"new", "live"};
+    Tick reader(*node_.keyspace);
+    SpoolWriter spool(*node_.keyspace);
+    reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+    EXPECT_TRUE(spool.begin(reader, keys));
+    EXPECT_TRUE(copy_value(reader, *find_value(reader, 0, "new"), 0, "live").ok());
+    meanwhile();
+    Tick tick(*node_.keyspace);
+    tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    const SpoolWriter::Outcome outcome = spool.commit(tick);
+    EXPECT_TRUE(tick.commit().ok());
+    return outcome;
+  }
+
+  SpoolingNode node_;
+  Session& other_ = node_.connect();
+};
+
+TEST_F(SpoolTest, OnlyClientsOfTheValueWaitWhileItIsApplied) {
+  rename();
+  EXPECT_EQ(node_.exchange(other_, "EXISTS new\r\nZADD new 1 a\r\nDBSIZE\r\n"),
+            integer(0) + integer(1) + integer(2));
+  for (const char* const bytes :
+       {"ZCARD live\r\n", "SET live 1\r\n", "DEL live\r\n", "MULTI\r\nZCARD live\r\nEXEC\r\n",
+        "EVAL \"return redis.pcall('ZCARD', 'live')\" 0\r\n", "WATCH live\r\n",
+        "ZUNIONSTORE live 1 new\r\n", "BZPOPMIN live 0\r\n"}) {
+    EXPECT_TRUE(waits(bytes)) << bytes;
+  }
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
+  EXPECT_EQ(node_.pending(), 0U);
+}
+
+TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
+  rename();
+  node_.exchange(other_, "MULTI\r\nINCR n\r\nZCARD live\r\nEXEC\r\n");
+  ASSERT_EQ(other_.wait(), Session::Wait::kPause);
+  finish();
+  other_.resume();
+  EXPECT_EQ(node_.exchange(other_, {}), array({integer(1), integer(30)}));
+}
+
+TEST_F(SpoolTest, BlockedClientIsServedFromTheWholeValue) {
+  node_.exchange(other_, "BZPOPMAX fresh 0\r\n");
+  ASSERT_EQ(node_.ask({"RENAME", "new", "fresh"}), kOk);
+  const auto serve = [&] {
+    Tick tick(*node_.keyspace);
+    const auto config = node_.config.current();
+    Turn turn{tick, node_.stats.slot(0), *config, node_.clock.wall_ms(), Turn::Clock::now()};
+    BlockedClients(node_.context).serve(turn);
+    EXPECT_TRUE(tick.commit().ok());
+    return turn.served.empty() ? "" : turn.served.front().reply;
+  };
+  EXPECT_EQ(serve(), "");
+  finish();
+  EXPECT_EQ(serve(), array({bulk("fresh"), bulk("29"), bulk("29")}));
+}
+
+TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
+  const auto outcome = copy_around([&] {
+    EXPECT_NE(node_.spool_records(), 0U);
+    EXPECT_EQ(node_.exchange(other_, "ZCARD new\r\nZCARD live\r\n"), integer(30) + integer(40));
+    EXPECT_TRUE(waits("ZADD new 1 a\r\n"));
+    EXPECT_TRUE(waits("SET live 1\r\n"));
+    finish();  // the chunks are no garbage
+  });
+  EXPECT_EQ(outcome, SpoolWriter::Outcome::kWritten);
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
+}
+
+TEST_F(SpoolTest, NothingIsWrittenIfASourceHasGoneMeanwhile) {
+  ASSERT_EQ(node_.ask({"PEXPIRE", "new", "10"}), integer(1));
+  EXPECT_EQ(copy_around([&] { node_.clock.advance_ms(20); }), SpoolWriter::Outcome::kStale);
+  finish();
+  EXPECT_EQ(node_.spool_records(), 0U);
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(40));
+}
+
+TEST_F(SpoolTest, ValueThatGoesWhileItIsAppliedStaysGone) {
+  const std::function<void()> ways[] = {
+      [&] { node_.ask({"FLUSHALL"}); },
+      [&] {
+        Tick evicting(*node_.keyspace);
+        evicting.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+        evicting.begin_write();
+        ASSERT_TRUE(evicting.erase(0, "live") && evicting.commit().ok());
+        for (PartSweeper sweeper(*node_.keyspace); *sweeper.step();) {
+        }
+        node_.purge.set_mode(PurgePolicy::Mode::kImmediate);
+        ASSERT_TRUE(node_.engine.compact({}, {}).ok());
+      }};
+  for (const auto& way : ways) {
+    node_.fill({"ZADD", "new"}, 0, 30, 2);
+    rename();
+    way();
+    finish();
+    EXPECT_EQ(node_.spool_records(), 0U);
+    EXPECT_EQ(count_listed_parts(*node_.keyspace).value(), 0U);
+    node_.fill({"ZADD", "live"}, 100, 110, 2);
+    EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(10));
+    check_derived(*node_.keyspace, node_.clock.wall_ms());
+  }
+}
+
+TEST_F(SpoolTest, HashOutlivesTheFieldsThatWereAppliedFirst) {
+  const std::string_view keys[] = {"h"};
+  {
+    Tick reader(*node_.keyspace);
+    SpoolWriter spool(*node_.keyspace);
+    reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+    ASSERT_TRUE(spool.begin(reader, keys));
+    spool.replace(0, "h", RowKind::kHash, 0);
+    for (int i = 0; i < 12; ++i)
+      spool.add({std::to_string(i), {}, "v", i < 9 ? node_.clock.wall_ms() + 5 : 0});
+    Tick tick(*node_.keyspace);
+    tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    ASSERT_EQ(spool.commit(tick), SpoolWriter::Outcome::kWritten);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  node_.clock.advance_ms(10);
+  ASSERT_TRUE(expire_due(*node_.keyspace, node_.clock.wall_ms(), 100).ok());
+  EXPECT_EQ(node_.ask({"HLEN", "h"}), integer(3));
+  check_derived(*node_.keyspace, node_.clock.wall_ms());
+}
+
+TEST_F(SpoolTest, AnotherStartFinishesItFromAnyStep) {
+  rename();
+  do {
+    MemoryEngine copy;
+    for (const auto& [key, value] : scan(node_.engine, {}, {}))
+      ASSERT_TRUE(put(copy, key, value).ok());
+    const auto keyspace = Keyspace::open(copy, node_.clock, node_.purge, {}).value();
+    EXPECT_EQ(keyspace->spools().is_locked("live", false), node_.pending() != 0);
+    ASSERT_TRUE(SpoolApplier(*keyspace).finish().ok());
+    EXPECT_EQ(count_listed_parts(*keyspace).value(), 30U);
+    check_derived(*keyspace, node_.clock.wall_ms());
+  } while (node_.step());
+}
+
+TEST_F(SpoolTest, ClientsGetTheErrorWhileItCannotGoOn) {
+  rename();
+  while (node_.keyspace->spools().may_have_garbage()) node_.step();
+  node_.engine.fail_next_read(Status::io_error("the disk is gone"));
+  EXPECT_FALSE(SpoolApplier(*node_.keyspace).step().ok());
+  EXPECT_NE(node_.exchange(other_, "ZCARD live\r\n").find("the disk is gone"), std::string::npos);
+  EXPECT_TRUE(node_.step());
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
+}
+
+TEST_F(SpoolTest, FailedChunkLeavesBothKeysAsTheyWere) {
+  node_.engine.fail_next_write(Status::io_error("no space"));
+  EXPECT_EQ(node_.ask({"RENAME", "new", "live"}).front(), '-');
+  node_.engine.mend();
+  EXPECT_EQ(node_.ask({"ZCARD", "new"}) + node_.ask({"ZCARD", "live"}), integer(30) + integer(40));
+}
+
+TEST_F(SpoolTest, DumpHasWholeValues) {
+  rename();
+  const StoreDump dump(node_.context, 0);
+  EXPECT_TRUE(dump.status().ok());
+  EXPECT_EQ(node_.pending(), 0U);
+}
+
+TEST_F(SpoolTest, ListenerThatNeedsWholeCommandsGetsOneCommit) {
+  std::atomic<uint32_t>& interest = node_.keyspace->interest().in_whole_commands;
+  EXPECT_EQ(copy_around([&] { ++interest; }), SpoolWriter::Outcome::kStale);
+  EXPECT_EQ(node_.ask({"RENAME", "new", "live"}), kOk);
+  EXPECT_EQ(node_.pending(), 0U);
+}
+
+TEST_F(SpoolTest, PoppedMembersAreGoneAndEachIsAsLikely) {
+  std::vector<int> times(40);
+  for (int round = 0; round < 200; ++round) {
+    node_.fill({"SADD", "s"}, 0, 40);
+    const std::string reply = node_.ask({"SPOP", "s", "10"});
+    ASSERT_EQ(node_.pending(), 1U);
+    const Words popped = split_replies(reply.substr(reply.find('\n') + 1));
+    ASSERT_EQ(popped.size(), 10U);
+    ASSERT_EQ(node_.ask({"SCARD", "s"}), integer(30));
+    for (const std::string& member : popped) {
+      ASSERT_EQ(node_.ask({"SISMEMBER", "s", unwrapped(member)}), integer(0));
+      ++times[std::stoul(unwrapped(member))];
+    }
+  }
+  EXPECT_GT(std::ranges::min(times), 15);  // 50 on average, with a deviation of 6
+  EXPECT_LT(std::ranges::max(times), 90);
+}
+
+TEST_F(SpoolTest, RestoreTakesPiecesAndRefusesAMemberThatComesTwice) {
+  ValueContent set{.type = ValueShape::kSet, .text = {}, .elements = {}};
+  for (int i = 0; i < 5000; ++i) set.elements.push_back({std::to_string(i), {}});
+  EXPECT_EQ(node_.ask({"RESTORE", "s", "0", encode_dump_value(set)}), kOk);
+  EXPECT_EQ(node_.ask({"SCARD", "s"}), integer(5000));
+  set.elements.push_back({"1", {}});
+  EXPECT_EQ(node_.ask({"RESTORE", "live", "0", encode_dump_value(set), "REPLACE"}),
+            error("ERR Bad data format"));
+  finish();
+  EXPECT_EQ(node_.spool_records(), 0U);
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(40));
+}
+
+TEST_F(SpoolTest, TrimThatKeepsLittleWritesOnlyThat) {
+  ASSERT_EQ(node_.ask({"EXPIRE", "live", "100"}), integer(1));
+  EXPECT_EQ(node_.ask({"ZREMRANGEBYRANK", "live", "1", "-2"}), integer(38));
+  EXPECT_EQ(node_.pending(), 0U);
+  EXPECT_EQ(node_.ask({"ZRANGE", "live", "0", "-1"}), array({bulk("20"), bulk("59")}));
+  EXPECT_EQ(node_.ask({"TTL", "live"}), integer(100));
+}
+
+}  // namespace
+}  // namespace syntropy

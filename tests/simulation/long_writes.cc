@@ -1,0 +1,74 @@
+#include "tests/simulation/long_writes.h"
+
+#include "storage/keyspace/spool/spool_table.h"
+#include "storage/keyspace/spool/spool_writer.h"
+#include "storage/types/element_writer.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr int kEditionMembers = 24;
+
+std::set<std::string> edition(const std::string& name, int step) {
+  std::set<std::string> members;
+  for (int i = 0; i < kEditionMembers; i += step) members.insert(name + ":" + std::to_string(i));
+  return members;
+}
+
+std::string edition_of(const std::set<std::string>& members) {
+  return members.empty() ? "" : members.begin()->substr(0, members.begin()->find(':'));
+}
+
+}  // namespace
+
+Status write_through_spool(SimNode& node, uint64_t generation, const std::string& key,
+                           const std::function<void(Tick&)>& command) {
+  const std::string_view keys[] = {key};
+  Tick reader(node.keyspace());
+  SpoolWriter spool(node.keyspace());
+  reader.begin_command(node.clock().wall_ms(), ReadTier::kDisk);
+  if (!spool.begin(reader, keys)) return Status::unavailable("the key is locked");
+  command(reader);
+  if (!reader.error().ok()) return reader.error();
+  if (spool.is_unfit()) return Status::unavailable("the value is one row");
+  return node.write(generation, [&](Tick& tick) {
+    if (spool.commit(tick) == SpoolWriter::Outcome::kStale) tick.fail(Status::unavailable("stale"));
+  });
+}
+
+std::set<std::string> members_at(SimNode& node, const std::string& key) {
+  Tick tick(node.keyspace());
+  tick.begin_command(0, ReadTier::kDisk);
+  std::set<std::string> members;
+  CollectionReader(tick, 0, key, RowKind::kSet)
+      .for_each([&](std::string_view member, const RowView&) { members.emplace(member); });
+  return members;
+}
+
+bool LongWriteClients::request(const Admitted& admitted, const std::string& key) {
+  SimNode& node = *admitted.node;
+  if (!node.keyspace().can_spool()) return false;
+  const std::set<std::string> present = members_at(node, key);
+  const std::string name = edition_of(present);
+  // While rows of another node are on their way, an edition may be here in part.
+  const bool removes = present == edition(name, 1) && random_.one_in(2);
+  const auto command = [&](Tick& tick) {
+    ElementWriter writer(tick, {0, key, RowKind::kSet, /*replaces=*/!removes});
+    const std::set<std::string> even = edition(name, 2);
+    for (const std::string& member : removes ? present : edition(std::to_string(++editions_), 1)) {
+      if (!even.contains(member)) removes ? writer.remove(member) : writer.put(member);
+    }
+    writer.finish();
+  };
+  return write_through_spool(node, admitted.generation, key, command).ok();
+}
+
+std::string LongWriteClients::check(SimNode& owner, const std::string& key) {
+  const std::set<std::string> members = members_at(owner, key);
+  const std::string name = edition_of(members);
+  if (members.empty() || members == edition(name, 1) || members == edition(name, 2)) return {};
+  return "a long write is torn: " + key + " has " + std::to_string(members.size()) +
+         " members of edition " + name;
+}
+
+}  // namespace syntropy::testing
