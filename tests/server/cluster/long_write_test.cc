@@ -103,6 +103,31 @@ TEST_F(LongWriteTest, OldPrimaryHandsOverAllOfASpoolThatTheNewOneLacks) {
   expect_members_everywhere(kMembers);
 }
 
+// The two logs are equal, so only the spool itself says that the old primary has more.
+TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatACopiedReplicaLacks) {
+  replica().kill();
+  spool();
+  const std::string other = keys_in(slots_, 2).back();
+  for (const uint64_t end = primary().log().offset() + 2 * settings_.backlog_bytes;
+       primary().log().offset() < end;) {
+    ASSERT_TRUE(put(primary(), other).ok());
+  }
+  replica().start();
+  run(5000);
+  await_replica();
+  ASSERT_EQ(pending(replica()), 0U);
+  ASSERT_TRUE(primary().engine().sync().ok());
+  primary().kill();
+  await_promotion();
+  primary().start();
+  const auto follows = [&] {
+    return primary().cluster().replication().primary.state ==
+           ReplicationStatus::Link::State::kConnected;
+  };
+  ASSERT_TRUE(run_until(follows, kLongMs));
+  EXPECT_EQ(members_at(replica(), key_).size(), kMembers);
+}
+
 TEST_F(LongWriteTest, ReplicaHandsOverAllOfASpoolThatItsPrimaryHasLost) {
   ASSERT_TRUE(primary().engine().sync().ok());
   spool();

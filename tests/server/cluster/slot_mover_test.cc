@@ -221,10 +221,23 @@ TEST_F(SlotMoverTest, RowsOfACanceledMoveLeaveTheTargetAndStayWithTheirOwner) {
   EXPECT_TRUE(owns(0));
 }
 
+// No replica has a second copy of a row.
+class LoneSlotMoverTest : public SlotMoverTest {
+  void SetUp() override { form(3, 3); }
+};
+
 // The operator takes a slot away without its rows, and the last slots follow by a move at once.
-TEST_F(SlotMoverTest, RowsOfALostSlotAreHandedOverThoughTheLastSlotsWereGivenAway) {
+TEST_F(LoneSlotMoverTest, RowsOfALostSlotAreHandedOverThoughTheLastSlotsWereGivenAway) {
   const std::string key = keys_in({{0, 0}}, 1).front();
   ASSERT_TRUE(put(node(0), key).ok());
+  // Node 1 has purged since, so a copy of such an old row looks deleted to it.
+  const HlcStamp written = node(0).keyspace().latest_stamp();
+  run(100);
+  const std::string deleted = keys_in(node(1).membership().epochs().slots, 1).front();
+  ASSERT_TRUE(put(node(1), deleted).ok());
+  const auto erase = [&](Tick& tick) { tick.erase(0, deleted); };
+  ASSERT_TRUE(node(1).write(node(1).generation(), erase).ok());
+  ASSERT_TRUE(run_until([&] { return node(1).keyspace().purged_up_to() > written; }, kLongMs));
   network_.cut(node(0).host(), node(2).host());  // so that node 0 can't hand the row over itself
   ASSERT_TRUE(node(2).membership().set_slot_owner(0, node(2).id(), node(2).now()).ok());
   node(2).cluster().obey_membership();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
 #include <random>
 #include <string>
 #include <vector>
@@ -335,6 +336,7 @@ TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
     EXPECT_EQ(node_.exchange(other_, "ZCARD new\r\nZCARD live\r\n"), integer(30) + integer(40));
     EXPECT_TRUE(waits("ZADD new 1 a\r\n"));
     EXPECT_TRUE(waits("SET live 1\r\n"));
+    node_.keyspace->spools().set_may_have_garbage(true);
     finish();  // the chunks are no garbage
   });
   EXPECT_EQ(outcome, SpoolWriter::Outcome::kWritten);
@@ -357,10 +359,14 @@ TEST_F(SpoolTest, ValueThatGoesWhileItIsAppliedStaysGone) {
         evicting.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
         evicting.begin_write();
         ASSERT_TRUE(evicting.erase(0, "live") && evicting.commit().ok());
+        node_.clock.advance_ms(60'000);  // the sweeper pauses after a merge
         for (PartSweeper sweeper(*node_.keyspace); *sweeper.step();) {
         }
-        node_.purge.set_mode(PurgePolicy::Mode::kImmediate);
-        ASSERT_TRUE(node_.engine.compact({}, {}).ok());
+        // As a compaction forgets the tombstone.
+        const std::unique_ptr<EngineBatch> batch = node_.engine.new_batch();
+        batch->erase(TickStore(node_.keyspace->shared()).first_row_key(0, "live"));
+        ASSERT_TRUE(node_.engine.write(*batch).ok());
+        node_.keyspace->shared().cache.set_capacity(0);
       }};
   for (const auto& way : ways) {
     node_.fill({"ZADD", "new"}, 0, 30, 2);
