@@ -45,7 +45,7 @@ void SpoolRunner::await_turn() const {
   // An error shows again when the command writes.
   (void)SpoolApplier(server_.keyspace).await([&] {
     const bool is_due = !spools.is_paused() && spools.pending_count() < kMaxPendingSpools;
-    if (!is_due) pace_background_write(server_.keyspace);
+    if (!is_due) pace_spool_step(server_.keyspace);
     return is_due;
   });
 }

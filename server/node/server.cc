@@ -500,7 +500,7 @@ void Server::apply_spools() {
   if (!engine_->health().ok() && keyspace_->spools().pending_count() == 0) return;
   if (applying_spools_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
-    pace_background_write(*keyspace_);
+    pace_spool_step(*keyspace_);
     const bool had_failed = !keyspace_->spools().failure().ok();
     const Result<bool> more = SpoolApplier(*keyspace_).step();
     if (!more.ok() && !had_failed)

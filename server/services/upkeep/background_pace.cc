@@ -9,9 +9,6 @@ void pace_background_write(Keyspace& keyspace) {
   constexpr uint64_t kMaxUnreadLogBytes = uint64_t{1} << 20;
   constexpr std::chrono::milliseconds kLookInterval{2};
   constexpr int kMaxLooks = 50;
-  // The keyspace's lock is not fair. This gives a thread that has waited for it the time to wake up.
-  constexpr std::chrono::microseconds kWakeTime{100};
-  std::this_thread::sleep_for(kWakeTime);
   const ReplicationLog* const log = keyspace.replication_log();
   const auto is_behind = [&] {
     return keyspace.engine().is_behind() ||
@@ -19,6 +16,13 @@ void pace_background_write(Keyspace& keyspace) {
   };
   for (int looks = 0; looks < kMaxLooks && is_behind(); ++looks)
     std::this_thread::sleep_for(kLookInterval);
+}
+
+void pace_spool_step(Keyspace& keyspace) {
+  // The keyspace's lock is not fair. This gives a thread that has waited for it the time to wake up.
+  constexpr std::chrono::microseconds kWakeTime{100};
+  std::this_thread::sleep_for(kWakeTime);
+  pace_background_write(keyspace);
 }
 
 }  // namespace syntropy

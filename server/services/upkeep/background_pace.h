@@ -7,8 +7,12 @@
 
 namespace syntropy {
 
-/// Call it before each commit. It lets clients have the lock. It also waits, for 100 ms at most, while
-/// the write-back or a replica is behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
+/// Call it before each commit. It waits, for 100 ms at most, while the write-back or a replica is
+/// behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
 void pace_background_write(Keyspace& keyspace);
+
+/// The same before a step of the SpoolApplier, which holds the lock for nearly all of its work. It
+/// first lets clients have the lock.
+void pace_spool_step(Keyspace& keyspace);
 
 }  // namespace syntropy

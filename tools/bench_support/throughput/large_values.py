@@ -178,7 +178,8 @@ MAX_SECONDS = {"rename": MAX_QUICK_S, "rename-bitmap": MAX_QUICK_S, "ltrim": MAX
 
 
 def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
-    """Returns "seconds", "longest" in ms, "growth" in MiB, and "calls"."""
+    """Returns "seconds" until the reply, "readable" until the check's reply, "longest" in ms,
+    "growth" in MiB, and "calls"."""
     with contender.server(bench.folder) as server:
         scene = Scene(bench, server, bench.options.elements)
         action = CASES[name](scene)
@@ -192,12 +193,14 @@ def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
             began = time.monotonic()
             calls = action.run()
             seconds = time.monotonic() - began
+            scene.expect(action.check, action.reply)
+            readable = time.monotonic() - began
             server.rest(BUSY_SHARE)
             other.terminate()
             longest = sample_of(server, other)["longest"]
         growth = max(0, server.peak_bytes() - before) / MIB
-        scene.expect(action.check, action.reply)
-    return {"seconds": seconds, "longest": longest, "growth": growth, "calls": calls}
+    return {"seconds": seconds, "readable": readable, "longest": longest, "growth": growth,
+            "calls": calls}
 
 
 def measure_case(bench: Bench, name: str) -> dict[str, list[Sample]]:
@@ -218,11 +221,12 @@ def measure_case(bench: Bench, name: str) -> dict[str, list[Sample]]:
 
 
 def row_of(name: str, samples: dict[str, list[Sample]]) -> report.Row:
-    limits = {"seconds": MAX_SECONDS.get(name), "longest": MAX_WAIT_MS, "growth": MAX_GROWTH_MIB}
+    limits = {"seconds": MAX_SECONDS.get(name), "readable": MAX_SECONDS.get(name),
+              "longest": MAX_WAIT_MS, "growth": MAX_GROWTH_MIB}
     cells = []
     for figure, limit in limits.items():
         cell = side_by_side((median(some, figure) if some else None for some in samples.values()),
-                            ".3f" if figure == "seconds" else ",.0f")
+                            ".3f" if figure in ("seconds", "readable") else ",.0f")
         is_missed = limit is not None and median(samples[OURS], figure) > limit
         cells.append(f"{cell} MISSED ({limit})" if is_missed else cell)
     if samples[OURS][0]["calls"]:
@@ -238,8 +242,8 @@ def measure(bench: Bench) -> dict[str, Any]:
         raise BenchError("no row is left by --filter")
     print(f"\nValues of {bench.options.elements:,} elements. Figures are medians, of "
           f"{' / '.join(one.name for one in bench.contenders)}.\n")
-    report.print_table(["command", "seconds", "longest wait of another client, ms",
-                        "growth of the process, MiB"])
+    report.print_table(["command", "seconds", "seconds until its key is read",
+                        "longest wait of another client, ms", "growth of the process, MiB"])
     rows = {}
     for name in names:
         rows[name] = measure_case(bench, name)
