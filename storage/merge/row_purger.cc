@@ -119,7 +119,10 @@ bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
     // A part keeps its version when its collection is spread. So a node that lacks an old one may
     // not have purged it: it may just not have heard of the spreading.
     const std::optional<RowView> head = head_of(owner_of(key));
-    const HlcStamp spread = head && is_spread(*head) ? parse_collection(*head)->head.spread : 0;
+    HlcStamp spread = head && is_spread(*head) ? parse_collection(*head)->head.spread : 0;
+    // A part of a value that was replaced here has nothing to do with the new value's spreading.
+    if (alive != LiveRow::kKeep && head && part.version <= part_floor(*head, head->kind))
+      spread = 0;
     if (spread > std::max(stamp, databases_.purged_up_to())) return false;
     const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread > stamp;
     if (may_live && is_live_part(key, at, part)) return false;

@@ -67,6 +67,29 @@ TEST_F(EqualRowsTest, PurgeOfAFieldThatDiedBeforeItsHashWasSpreadIsHandedOver) {
   expect_equal();
 }
 
+TEST_F(EqualRowsTest, PurgeOfAFieldIsHandedOverThoughItsHashWasReplacedMeanwhile) {
+  using What = ElementChange::What;
+  primary_.keyspace->shared().part_limits.elements = 2;  // so that the backlog holds all
+  const auto fill = [](Tick& tick, const std::string& prefix) {
+    for (const char digit : {'0', '1', '2'}) change_field(tick, prefix + digit, What::kPut);
+  };
+  commit(primary_, [&](Tick& tick) { fill(tick, "old"); });
+  commit(primary_, [](Tick& tick) { change_field(tick, "old0", What::kRemove); });
+  promote_replica();
+  const HlcStamp watermark = replica_.keyspace->freeze({}).clock;
+  const Result<PurgeScan> dead =
+      scan_purgeable(*replica_.keyspace, 0, kSlotCount - 1, watermark, {}, UINT64_MAX);
+  ASSERT_TRUE(dead.ok() && dead->rows.size() == 1);
+  ASSERT_TRUE(replica_.applier->purge(watermark, dead->rows).ok());
+
+  primary_.clock.advance_ms(60'000);
+  commit(primary_, [](Tick& tick) { tick.erase(0, "hash"); });
+  commit(primary_, [&](Tick& tick) { fill(tick, "new"); });
+  depose_replica();
+  pass(1000);
+  expect_equal();
+}
+
 // The replica gives up its history for that copy. The next primary must still see that the replica's
 // rows are of this shard, because it ignores the flushes of another shard.
 TEST_F(EqualRowsTest, FlushIsHandedOverAfterAnUnfinishedCopyFromAPrimaryWithAnEmptyDisk) {
