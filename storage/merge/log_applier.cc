@@ -248,7 +248,8 @@ void LogApplier::release() {
 Status LogApplier::stop_writing(Keep keep) {
   const SpoolTable::Pause pause(keyspace_.spools());
   await_commit(keyspace_);
-  if (keep != Keep::kNothing && keyspace_.spools().pending_count() != 0) {
+  // With its log, the node stays complete: follow() will see whether its primary ends the spools.
+  if (keep != Keep::kNothing && keep != Keep::kLog && keyspace_.spools().pending_count() != 0) {
     Status done = move(std::nullopt, [&] { return log().position(); });
     if (done.ok()) done = owe_spools();
     if (!done.ok()) return done;

@@ -69,6 +69,18 @@ TEST_F(LongWriteTest, ReplicaLocksTheKeyUntilItsPrimaryHasFinished) {
   EXPECT_TRUE(scan(replica().engine(), kSpoolRecordsBegin, kSpoolRecordsEnd).empty());
 }
 
+// A replica that owes rows is not elected.
+TEST_F(LongWriteTest, ReplicaThatRestartsOwesNothing) {
+  spool();
+  await_replica();
+  replica().kill();
+  replica().start();
+  EXPECT_FALSE(run_until([&] { return replica().log().position().owed.has_value(); }, 3000));
+  EXPECT_EQ(pending(replica()), 1U);
+  finish(primary());
+  expect_members_everywhere(kMembers);
+}
+
 TEST_F(LongWriteTest, PromotedReplicaFinishesIt) {
   spool();
   await_replica();
@@ -121,8 +133,9 @@ TEST_F(LongWriteTest, OldPrimaryHandsOverASpoolThatACopiedReplicaLacks) {
   await_promotion();
   primary().start();
   const auto follows = [&] {
-    return primary().cluster().replication().primary.state ==
-           ReplicationStatus::Link::State::kConnected;
+    return pending(primary()) == 0 && !primary().log().position().owed &&
+           primary().cluster().replication().primary.state ==
+               ReplicationStatus::Link::State::kConnected;
   };
   ASSERT_TRUE(run_until(follows, kLongMs));
   EXPECT_EQ(members_at(replica(), key_).size(), kMembers);
