@@ -75,10 +75,11 @@ void Stream::add(std::span<const NewEntry> entries) {
   for (const auto& [id, fields] : entries)
     staged_.push_back({entry_name({id, tag}), encode_entry_fields(fields), /*is_unique=*/true});
   if (tick_.store().shared().has_copies()) {
-    // A group may have come from another node ahead of the entries that it has read there.
+    // A group may have come from another node ahead of the entries that it has read there. Or it has
+    // outlived a deletion on another node, after which the ids begin anew.
     for (const auto& [name, state] : groups()) {
       for (const NewEntry& entry : entries) {
-        if (state.has_passed(entry.id) && state.reader != version.writer)
+        if (state.has_passed(entry.id))
           staged_.push_back({entry_name(StreamSection::kLate, name, {entry.id, tag}), ""});
       }
     }

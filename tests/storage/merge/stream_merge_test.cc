@@ -101,6 +101,20 @@ TEST_F(StreamMerge, SoIsOneThatTheGroupHasPassedElsewhere) {
   EXPECT_THAT(b.read(), ElementsAre("late"));
 }
 
+TEST_F(StreamMerge, AGroupThatOutlivesADeletionGetsEntriesWithLowerIds) {
+  a.add(5, "old");
+  heal();
+  Tick tick(a.keyspace());
+  tick.begin_command(a.clock().wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  ASSERT_TRUE(tick.erase(0, "s") && tick.commit().ok());
+  b.clock().advance_ms(1000);
+  EXPECT_THAT(b.read(), ElementsAre("old"));
+  heal();
+  b.add(1, "new");
+  EXPECT_THAT(b.read(), ElementsAre("new"));
+}
+
 TEST_F(StreamMerge, AnAcknowledgementWinsOverANewerDelivery) {
   a.add(1, "one");
   a.add(2, "two");
