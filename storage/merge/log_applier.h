@@ -107,8 +107,8 @@ class LogApplier {
     kCopies,       // the same, and what is here may be what they have
     kForeignRows,  // as kRows, and they are of another shard
   };
-  /// From here on this node takes no writes of its own. It applies its pending spools, and owes
-  /// their rows.
+  /// From here on this node takes no writes of its own. If it keeps rows but not its log, it
+  /// applies its pending spools, and owes their rows.
   Status stop_writing(Keep keep = Keep::kLog);
   /// From here on this node follows a primary with this history from `offset` on, up to where its
   /// own log is the same. `owed`: what it then has beyond that, as LogPosition says. kUnavailable: it
