@@ -1,6 +1,7 @@
 // Server (server.h): who gets in, and where: users, certificates and ports.
 #include <spdlog/spdlog.h>
 
+#include "server/commands/table.h"
 #include "server/execution/access_checks.h"
 #include "server/node/certificates.h"
 #include "server/node/server.h"
