@@ -26,8 +26,8 @@ class ScriptRunner {
   /// Step 1, as CommandRunner::run(). With kDisk it is kTooLong at once.
   Answer run_in_tick(Client& client, const Request& request, ReadTier tier, std::string* output,
                      Turn& turn);
-  /// Steps 2 to 4. False, with nothing done, if the request is no longer admitted, or a key is locked. Otherwise the
-  /// caller commits the tick, and calls finish() then.
+  /// Steps 2 to 4. False, with nothing done, if the request is no longer admitted, or a key is locked.
+  /// Otherwise the caller commits the tick, and calls finish() then.
   bool run_on_worker(Client& client, const Request& request, std::string* output, Turn& turn);
   /// Lets the last try have its effects outside of the tick, such as its publications.
   void finish() { attempt_.finish(server_.stats); }

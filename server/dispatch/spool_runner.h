@@ -21,8 +21,8 @@ class SpoolRunner {
     return (request.flags & kSpools) != 0 && server.keyspace.can_spool();
   }
 
-  /// Writes the reply to `output`, which is empty; the caller then commits the turn's tick. False, with nothing
-  /// done: the request must wait for a key, or is no longer admitted.
+  /// Writes the reply to `output`, which is empty; the caller then commits the turn's tick.
+  /// False, with nothing done: the request must wait for a key, or is no longer admitted.
   bool run(Client& client, const Request& request, std::string* output, Turn& turn) const;
 
  private:

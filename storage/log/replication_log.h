@@ -2,8 +2,8 @@
 // replicas follow by offset.
 //
 // Each commit that changes rows appends one record (storage/log/log_record.h) of exactly the rows,
-// flush stamps and spool records that it writes; other local records are everybody's own. The record goes to memory, its
-// end offset into the same engine batch as the rows:
+// flush stamps and spool records that it writes; other local records are everybody's own.
+// The record goes to memory, its end offset into the same engine batch as the rows:
 //
 //   meta record          value                     written
 //   replication/offset   position (lineage.h)      with every record

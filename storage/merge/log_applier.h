@@ -95,7 +95,8 @@ class LogApplier {
   /// ReplicationLog::fence().
   void fence(uint64_t generation);
   /// The same, and until release() or a change of roles ReplicationLog::set_only_judged(): what
-  /// `generation` forbids is written by nobody. Applies all pending spools. kUnavailable when this node isn't the writer.
+  /// `generation` forbids is written by nobody. Applies all pending spools.
+  /// kUnavailable when this node isn't the writer.
   Status hold(uint64_t generation);
   void release();
 
