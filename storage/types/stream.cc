@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "storage/keyspace/large/parts.h"
 #include "storage/types/element_writer.h"
 
 namespace syntropy {
@@ -11,6 +12,16 @@ namespace {
 // No writer uses one twice with the same id, and writers are random numbers. There is room above it
 // for twins.
 uint64_t tag_of(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
+
+// Whether a merge may have put the group ahead of the stream's ids. The group came from another node
+// before the entries that it has read there. Or it has outlived a deletion, after which the ids begin
+// anew. Otherwise a client has put it ahead, and it skips the entries between, as in Redis.
+bool comes_from_elsewhere(const StreamGroup& group, TickStore& store, uint16_t db,
+                          std::string_view key) {
+  if (group.reader != store.shared().versions.writer()) return true;
+  const Parts parts(store, {store.locate(db, key).db, key, RowKind::kStream});
+  return group.base <= parts.summary().floor.stamp;
+}
 
 }  // namespace
 
@@ -74,12 +85,11 @@ void Stream::add(std::span<const NewEntry> entries) {
   const uint64_t tag = tag_of(version);
   for (const auto& [id, fields] : entries)
     staged_.push_back({entry_name({id, tag}), encode_entry_fields(fields), /*is_unique=*/true});
-  if (tick_.store().shared().has_copies()) {
-    // A group may have come from another node ahead of the entries that it has read there. Or it has
-    // outlived a deletion on another node, after which the ids begin anew.
+  TickStore& store = tick_.store();
+  if (store.shared().has_copies()) {
     for (const auto& [name, state] : groups()) {
       for (const NewEntry& entry : entries) {
-        if (state.has_passed(entry.id))
+        if (state.has_passed(entry.id) && comes_from_elsewhere(state, store, db_, key_))
           staged_.push_back({entry_name(StreamSection::kLate, name, {entry.id, tag}), ""});
       }
     }

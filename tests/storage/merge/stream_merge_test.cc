@@ -115,6 +115,13 @@ TEST_F(StreamMerge, AGroupThatOutlivesADeletionGetsEntriesWithLowerIds) {
   EXPECT_THAT(b.read(), ElementsAre("new"));
 }
 
+TEST_F(StreamMerge, AGroupThatAClientHasPutAheadSkipsEntries) {
+  a.with([](Stream& stream) { stream.advance_group("g", {5, 0}, /*is_read=*/false); });
+  a.add(1, "skipped");
+  a.add(9, "read");
+  EXPECT_THAT(a.read(), ElementsAre("read"));
+}
+
 TEST_F(StreamMerge, AnAcknowledgementWinsOverANewerDelivery) {
   a.add(1, "one");
   a.add(2, "two");
