@@ -28,36 +28,52 @@ class EndMembers {
 
   /// The set has at least `count` living members, and `count` is 1 to kMax.
   EndMembers(std::string_view elements, size_t count, bool highest) : elements_(elements) {
-    // With all bits flipped, the highest members sort first.
-    const uint64_t flip = highest ? UINT64_MAX : 0;
-    size_t size = 0;
-    ElementReader reader(elements);
-    reader.prefetch();
-    const char* at = elements.data();
-    for (ElementView member; reader.next(&member); at = reader.rest().data()) {
-      if (member.is_tombstone()) continue;
-      const Key key{score_number(member) ^ flip,
-                    static_cast<uint64_t>(at - elements.data()) ^ flip};
-      if (size == count && !(key < keys_[size - 1])) continue;
-      size_t i = size == count ? size - 1 : size++;
-      for (; i > 0 && key < keys_[i - 1]; --i) keys_[i] = keys_[i - 1];
-      keys_[i] = key;
+    if (highest) {
+      collect<true>(count);
+    } else {
+      collect<false>(count);
     }
-    for (size_t i = 0; i < size; ++i) keys_[i].second ^= flip;
   }
 
   /// `distance` from that end; 0 is the lowest or the highest member.
   ElementView at(size_t distance) const {
     ElementView member;
-    ElementReader(elements_.substr(keys_[distance].second)).next(&member);
+    ElementReader(elements_.substr(kept_[distance].offset)).next(&member);
     return member;
   }
 
  private:
-  using Key = std::pair<uint64_t, uint64_t>;  // score, and offset in the row: names ascend with it
+  struct Kept {
+    uint64_t score;
+    size_t offset;  // in the row
+  };
+
+  template <bool kHighest>
+  [[gnu::noinline]] void collect(size_t count) {
+    // Names ascend through the row. So of two members with one score, the later one is the higher.
+    const auto is_nearer = [](uint64_t later, uint64_t earlier) {
+      return kHighest ? later >= earlier : later < earlier;
+    };
+    Kept* const first = kept_.data();
+    Kept* const last = first + count - 1;
+    Kept* free = first;
+    uint64_t bound = kHighest ? 0 : UINT64_MAX;  // no score is encoded as one of these
+    ElementReader reader(elements_);
+    reader.prefetch();
+    const char* at = elements_.data();
+    for (ElementView member; reader.next(&member); at = reader.rest().data()) {
+      if (member.is_tombstone()) continue;
+      const uint64_t score = score_number(member);
+      if (!is_nearer(score, bound)) continue;
+      Kept* place = free > last ? last : free++;
+      for (; place != first && is_nearer(score, place[-1].score); --place) *place = place[-1];
+      *place = {score, static_cast<size_t>(at - elements_.data())};
+      if (free > last) bound = last->score;
+    }
+  }
 
   std::string_view elements_;
-  std::array<Key, kMax> keys_;
+  std::array<Kept, kMax> kept_;
 };
 
 }  // namespace

@@ -25,9 +25,9 @@ inline void begin_scored(Call& call, uint64_t members, ScoreShape shape) {
   call.reply.array(shape == ScoreShape::kFlat ? 2 * members : members);
 }
 
-/// Scores, here and below, are encoded.
-inline void reply_scored(Call& call, std::string_view member, std::string_view score,
-                         ScoreShape shape) {
+/// Scores, here and below, are encoded. Flattened: GCC otherwise makes a dozen calls for a member.
+[[gnu::flatten]] inline void reply_scored(Call& call, std::string_view member,
+                                          std::string_view score, ScoreShape shape) {
   if (shape == ScoreShape::kPairs) call.reply.array(2);
   call.reply.bulk(member);
   if (shape != ScoreShape::kWithout) call.reply.double_value(decode_score(score));
