@@ -278,12 +278,17 @@ void Clients::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks)
     ++world_.figures().guaranteed;
     const bool durable = world_.settings().sync == SyncPolicy::kAlways;
     size_t have = 0;
-    for (auto& other : world_.nodes()) {
-      // What it had may have been taken from it since.
-      const bool had = world_.past().lost_at[other->index()] >= world_.ledger().write(number).at;
-      have += had || world_.ledger().has(other->disk(), number, durable) ? 1 : 0;
+    // The node's own shard first: a durable read replays the log, and most often the others need none.
+    for (const bool own_shard : {true, false}) {
+      for (auto& other : world_.nodes()) {
+        if (own_shard != (other->up() && other->membership().shard() == node.membership().shard()))
+          continue;
+        // What it had may have been taken from it since.
+        const bool had = world_.past().lost_at[other->index()] >= world_.ledger().write(number).at;
+        have += had || world_.ledger().has(other->disk(), number, durable) ? 1 : 0;
+        if (have >= needed) return;
+      }
     }
-    if (have >= needed) return;
     world_.fail(std::to_string(needed) + " nodes should have a write of node " +
                 std::to_string(world_.ledger().write(number).node) + ", and " +
                 std::to_string(have) + " have" +

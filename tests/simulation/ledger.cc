@@ -153,7 +153,11 @@ std::string Ledger::add(Write write, WriterId writer, Engine& engine, Number* nu
   write.version = row->version;
   if (write.kind == Write::Kind::kIncrement) write.entry = entry_of(*row, writer);
   *number = writes_.size();
-  if (write.kind == Write::Kind::kErase) erased_[write.row_key].push_back(*number);
+  if (write.kind == Write::Kind::kErase) {
+    std::vector<Number>& erased = erased_[write.row_key];  // the newest version first
+    const auto is_older = [&](Number other) { return writes_[other].version < write.version; };
+    erased.insert(std::ranges::find_if(erased, is_older), *number);
+  }
   write.flushed = write.version.stamp <= flushed_[std::string(whole_key(write))];
   writes_.push_back(std::move(write));
   note(*number);
@@ -179,7 +183,15 @@ Ledger::Number Ledger::add_rowless(Write write, Version version) {
 void Ledger::note(Number number) {
   const Write& write = writes_[number];
   if (write.kind == Write::Kind::kPut) put_[{write.row_key, write.version}] = number;
-  if (write.kind == Write::Kind::kErase) last_deleted_[{write.node, write.row_key}] = number;
+  if (write.kind != Write::Kind::kErase) return;
+  // Only a put that came before the deletion and has a newer version can undo it. Such puts are rare,
+  // so find_returned() has few rows to read.
+  const auto newer = put_.upper_bound({write.row_key, write.version});
+  if (newer != put_.end() && newer->first.first == write.row_key) {
+    last_deleted_[{write.node, write.row_key}] = number;
+  } else {
+    last_deleted_.erase({write.node, write.row_key});
+  }
 }
 
 std::string Ledger::state_of(const std::string& row_key, Engine& engine) const {
@@ -214,19 +226,17 @@ void Ledger::note_purges(size_t node, Engine& engine,
   if (!record) return;
   const HlcStamp watermark = watermark_in(*record);
   for (auto& [row_key, erased] : erased_) {
-    const Write* newest = nullptr;
-    for (const Number number : erased) {
-      const Write& write = writes_[number];
-      if (write.lost || write.version.stamp > watermark) continue;
-      if (newest == nullptr || newest->version < write.version) newest = &write;
-    }
-    if (newest == nullptr || !owns(newest->key)) continue;
-    const bool known = std::any_of(erased.begin(), erased.end(), [&](const Number number) {
+    const auto covered = std::ranges::find_if(erased, [&](const Number number) {
+      return !writes_[number].lost && writes_[number].version.stamp <= watermark;
+    });
+    if (covered == erased.end()) continue;
+    const Write* const newest = &writes_[*covered];
+    const bool known = std::any_of(erased.begin(), covered, [&](const Number number) {
       return writes_[number].gone && newest->version < writes_[number].version;
     });
     if (known) continue;  // of a later one
     if (newest->gone && keepers_[row_key].contains(node)) continue;
-    if (row_of(engine, row_key)) continue;
+    if (!owns(newest->key) || row_of(engine, row_key)) continue;
     if (!newest->gone) keepers_[row_key].clear();
     keepers_[row_key].insert(node);
     if (newest->gone) continue;

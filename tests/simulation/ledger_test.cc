@@ -48,5 +48,34 @@ TEST(Ledger, NoOtherMissingWriteIsGivenUp) {
   EXPECT_THAT(verdict_on_missing_write(/*as_outsider=*/false, kWriteVersion.stamp), is_lost);
 }
 
+TEST(Ledger, APutThatIsBackAfterALaterDeletionIsFound) {
+  std::string row_key;
+  encode_row_key(0, "k", {}, &row_key);
+  MemoryEngine store;
+  Ledger ledger;
+  const auto store_row = [&](RowKind kind, Version version) {
+    std::string row;
+    encode_row({kind, version, 0, ""}, &row);
+    EXPECT_TRUE(put(store, row_key, row).ok());
+  };
+  const auto note = [&](Write::Kind kind, TimeMs at) {
+    Write write;
+    write.kind = kind;
+    write.key = "k";
+    write.history.emplace_back();
+    write.at = at;
+    Ledger::Number number = 0;
+    EXPECT_EQ(ledger.add(write, kWriteVersion.writer, store, &number), "");
+    ledger.acknowledge(number, at);
+  };
+  store_row(RowKind::kString, kWriteVersion);
+  note(Write::Kind::kPut, 1);
+  store_row(RowKind::kTombstone, {kWriteVersion.stamp - 1, kWriteVersion.writer});
+  note(Write::Kind::kErase, 2);
+  EXPECT_EQ(ledger.find_returned(0, 0, store), "");
+  store_row(RowKind::kString, kWriteVersion);
+  EXPECT_THAT(ledger.find_returned(0, 0, store), ::testing::HasSubstr("a deleted key is back"));
+}
+
 }  // namespace
 }  // namespace syntropy::testing
