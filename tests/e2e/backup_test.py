@@ -193,6 +193,9 @@ class SingleNode(BackupCase):
         self.assertIn("another", self.create(self.source, code=2))
         run(self.client, "SET late 1")
         self.await_archived()
+        # A mark shows the change before the coverage file names it. Until then, damage to it looks
+        # like a torn tail. The archiver's next save begins only after that file is written.
+        self.await_archived()
         archiver.kill()
         archiver.wait()
         for kind in ("rows", "changes", "manifest", "coverage"):
