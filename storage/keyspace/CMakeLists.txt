@@ -23,6 +23,7 @@ syntropy_library(
           large/part_expiry.cc
           large/parts.cc
           cache/row_cache.cc
+          cache/uncached_keys.cc
           commit/row_changes.cc
           shared_state.cc
           commit/size_changes.cc

@@ -5,6 +5,7 @@
 #include <cassert>
 
 #include "storage/engine/recent_evictions.h"
+#include "storage/keyspace/cache/uncached_keys.h"
 
 namespace syntropy {
 namespace {
@@ -60,6 +61,7 @@ constexpr size_t kFirstSets = 4;
 constexpr size_t kRowsPerSet =
     7;  // on average, before a shard grows: one in a thousand finds no room
 constexpr uint32_t kMostAdmissions = 1 << 16;
+constexpr size_t kUncachedShare = 8;  // of the capacity: so much may UncachedKeys take
 
 struct alignas(64) Set {
   std::array<Way, kWays> ways;
@@ -77,8 +79,8 @@ constexpr size_t kStripes = 64;
 struct alignas(64) RowCache::Shard {
   mutable std::mutex mutex;
   std::vector<Set> sets = std::vector<Set>(kFirstSets);
-  std::vector<bool> lacks = std::vector<bool>(kFirstSets, true);  // by set: rows that the store has
-  size_t hand = 0;                                                // a way of the shard
+  UncachedKeys uncached;
+  size_t hand = 0;  // a way of the shard
   size_t capacity = 0;
   size_t bytes = 0;
   size_t rows = 0;
@@ -130,6 +132,8 @@ struct alignas(64) RowCache::Shard {
     return bytes + row->footprint() + kReadersBytes / kShards <= capacity;
   }
 
+  bool is_overfull() const { return rows != 0 && bytes + uncached.bytes() > capacity; }
+
   bool fits(const RowRef& row) const { return row->footprint() <= capacity / 8; }
 
   void insert(const RowRef& row) {
@@ -142,7 +146,7 @@ struct alignas(64) RowCache::Shard {
     evict();
   }
 
-  void leave_out(const RowRef& row) { lacks[index_of(row->hash())] = true; }
+  void leave_out(const RowRef& row) { uncached.add(row->hash(), capacity / kUncachedShare); }
 
   RowRef remove(Way& way) {
     RowRef row = way.take();
@@ -175,7 +179,7 @@ struct alignas(64) RowCache::Shard {
   // Hidden rows stay, so that a commit finds what it hid. Bounded by two rounds.
   void evict() {
     const size_t ways = sets.size() * kWays;
-    for (size_t patience = 2 * ways; bytes > capacity && patience > 0; --patience) {
+    for (size_t patience = 2 * ways; is_overfull() && patience > 0; --patience) {
       hand = (hand + 1) % ways;
       Way& way = sets[hand / kWays].ways[hand % kWays];
       if (way.empty() || way.hidden()) continue;
@@ -199,9 +203,6 @@ struct alignas(64) RowCache::Shard {
     old.swap(sets);
     first_set.store(sets.data(), std::memory_order_relaxed);
     last_set.store(sets.size() - 1, std::memory_order_relaxed);
-    // Set i goes to i and i + old.size().
-    lacks.reserve(sets.size());
-    for (size_t i = 0; i < old.size(); ++i) lacks.push_back(lacks[i]);
     for (size_t i = 0; i < old.size(); ++i) {
       for (const Way& ahead : old[(i + 2) & (old.size() - 1)].ways)
         __builtin_prefetch(ahead.block());
@@ -231,7 +232,7 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
   std::lock_guard lock(shard.mutex);
   Way* way = shard.find(hash, key);
   const Stripe& stripe = shard.stripe_of(hash);
-  if (way == nullptr && !shard.lacks[shard.index_of(hash)] && stripe.committing == 0) {
+  if (way == nullptr && stripe.committing == 0 && !shard.uncached.may_contain(hash)) {
     ++shard.hits;
     return {RowRef(), true, stripe.generation};
   }
@@ -254,7 +255,7 @@ void RowCache::begin_empty() {
         if (!way.empty()) (void)shard.remove(way);
       }
     }
-    shard.lacks.assign(shard.sets.size(), false);
+    shard.uncached.clear();
     for (Stripe& stripe : shard.stripes) ++stripe.generation;
   }
 }
@@ -352,7 +353,7 @@ RowCacheStats RowCache::stats() const {
     const Shard& shard = shards_[i];
     std::lock_guard lock(shard.mutex);
     sum.capacity += shard.capacity;
-    sum.bytes += shard.bytes + shard.sets.size() * sizeof(Set);
+    sum.bytes += shard.bytes + shard.uncached.bytes() + shard.sets.size() * sizeof(Set);
     sum.rows += shard.rows;
     sum.hits += shard.hits;
     sum.misses += shard.misses;

@@ -18,9 +18,9 @@
 // each such miss pays for kAdmissionsPerMiss of them. So a load of new keys, which nobody reads,
 // evicts nothing but where a set is full, and leaves the memory of a small cache alone.
 //
-// Absent rows. A set that has held every row of the store that belongs there, since the store was
-// empty, knows which keys there are none of: a key that is new needs no look into the engine. The set
-// forgets that for good when it drops a row or doesn't admit one.
+// Absent rows. If the store was empty when it was opened, the cache has seen every row. It remembers the
+// keys of those that it has dropped or not admitted (uncached_keys.h). So a key that is new needs no
+// look into the engine. That ends when these keys would take more than 1/8 of the capacity.
 //
 // Shape: 64 shards of sets of 16 ways. A way is one word: the block's address, 16 bits of the hash to
 // tell most others by, and three flags; so that a lookup nearly always touches one line of the set and

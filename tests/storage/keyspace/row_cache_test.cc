@@ -111,6 +111,37 @@ TEST(RowCache, KnowsWhatAnEmptyStoreHasNotGot) {
   EXPECT_FALSE(cache.lookup(hash_of("a"), "a").absent) << "it was dropped";
 }
 
+// Returns how many of `count` keys with that prefix the cache calls absent.
+int count_absent(RowCache& cache, const std::string& prefix, int count) {
+  int absent = 0;
+  for (int i = 0; i < count; ++i) {
+    const std::string key = prefix + std::to_string(i);
+    absent += cache.lookup(hash_of(key), key).absent ? 1 : 0;
+  }
+  return absent;
+}
+
+TEST(RowCache, KnowsNewKeysFromTheRowsThatItDoesNotHold) {
+  constexpr int kKeys = 200'000;
+  RowCache cache(8 << 20);
+  cache.begin_empty();
+  for (int i = 0; i < kKeys; ++i) write(cache, "k" + std::to_string(i), "v", /*fresh=*/true);
+  ASSERT_EQ(cache.stats().rows, 0u);
+  EXPECT_EQ(count_absent(cache, "k", kKeys), 0);
+  EXPECT_GT(count_absent(cache, "new", kKeys), kKeys * 98 / 100);
+  EXPECT_LT(cache.stats().bytes, 8u * kKeys);
+}
+
+TEST(RowCache, CallsNoKeyAbsentOnceItsRowsAreTooManyToRemember) {
+  constexpr int kKeys = 200'000;
+  RowCache cache(2 << 20);
+  cache.begin_empty();
+  for (int i = 0; i < kKeys; ++i) write(cache, "k" + std::to_string(i), "v", /*fresh=*/true);
+  EXPECT_EQ(count_absent(cache, "k", kKeys), 0);
+  EXPECT_EQ(count_absent(cache, "new", kKeys), 0);
+  EXPECT_LT(cache.stats().bytes, 64u << 10);
+}
+
 // A reader that has found a row in the engine brings it when the store is empty.
 TEST(RowCache, TakesNothingFromBeforeTheStoreWasEmptied) {
   RowCache cache(1 << 20);
