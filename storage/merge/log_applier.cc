@@ -1,5 +1,8 @@
 #include "storage/merge/log_applier.h"
 
+#include <xxhash.h>
+
+#include <array>
 #include <cassert>
 #include <shared_mutex>
 #include <utility>
@@ -33,6 +36,32 @@ Status for_each_item(std::string_view records, Apply&& apply) {
     const Status applied = apply(item);
     if (!applied.ok()) return applied;
   }
+}
+
+// Reads some items, and asks the processor for their cached rows all at once. Returns how many.
+size_t prefetch_rows(RowCache& cache, LogRecordReader* reader) {
+  std::array<uint64_t, 32> hashes{};
+  size_t count = 0;
+  for (LogItem item; count < hashes.size(); ++count) {
+    const Result<bool> more = reader->next(&item);
+    if (!more.ok() || !*more) break;
+    hashes[count] = XXH3_64bits(item.row_key.data(), item.row_key.size());
+  }
+  cache.prefetch(std::span(hashes).first(count));
+  return count;
+}
+
+/// for_each_item() for an `apply` that looks up each item's row.
+template <class Apply>
+Status for_each_row(Tick& tick, std::string_view records, Apply&& apply) {
+  LogRecordReader ahead(records);
+  size_t prefetched = 0;
+  return for_each_item(records, [&](const LogItem& item) {
+    if (prefetched == 0) prefetched = prefetch_rows(tick.store().shared().cache, &ahead);
+    assert(prefetched != 0);
+    --prefetched;
+    return apply(item);
+  });
 }
 
 // Returns when the commit that is under way has ended.
@@ -127,8 +156,8 @@ Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender
   const Status role = log().check_writer();
   if (!role.ok()) return role;
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
-    return for_each_item(records,
-                         [&](const LogItem& item) { return take_over_item(tick, item, sender); });
+    return for_each_row(tick, records,
+                        [&](const LogItem& item) { return take_over_item(tick, item, sender); });
   });
   if (!merged.ok()) return merged;
   const LogPosition position = log().position();
@@ -290,7 +319,7 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
   change.records = records;
   return commit(std::move(change), [&](Tick& tick) {
     keyspace_.shared().versions.note_handed_over();
-    return for_each_item(records, [&](const LogItem& item) {
+    return for_each_row(tick, records, [&](const LogItem& item) {
       const bool is_spooled = item.kind == LogItem::Kind::kSpoolRecord;
       return is_spooled ? store_spool_record(tick, item) : apply_item(tick, item);
     });
@@ -302,7 +331,7 @@ Status LogApplier::merge(std::string_view records, const LogPoint& source) {
   change.kind = LogChange::Kind::kMerge;
   change.owed = source;
   return commit(std::move(change), [&](Tick& tick) {
-    return for_each_item(records, [&](const LogItem& item) {
+    return for_each_row(tick, records, [&](const LogItem& item) {
       return purges(item) ? Status() : apply_item(tick, item);
     });
   });

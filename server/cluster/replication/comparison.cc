@@ -12,6 +12,8 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kFreezeRetryMs = 500;  // trees that are being made take seconds
+// A step takes replies until it has so many bytes. Their rows are stored in one commit.
+constexpr size_t kStepReplyBytes = size_t{64} << 10;
 
 enum What : uint8_t { kFlushes = 1, kRequest, kEnd, kMissed, kPurges };
 
@@ -105,12 +107,15 @@ ComparisonAsker::Work ComparisonAsker::take_work(const LogPoint& source) {
   working_ = true;
   Work work{questions_, std::nullopt, {}, source};
   if (!std::exchange(begun_, true)) work.begin = theirs_;
-  while (replies_.has_records()) work.replies.emplace_back(body_of(replies_.take(1)));
+  if (has_unstored_rows_) return work;
+  for (size_t bytes = 0; replies_.has_records() && bytes < kStepReplyBytes;)
+    bytes += work.replies.emplace_back(body_of(replies_.take(1))).size();
   return work;
 }
 
 void ComparisonAsker::worked(const RowStep& step) {
   working_ = false;
+  has_unstored_rows_ = step.has_unstored_rows;
   if (done_) return;
   // Otherwise the primary's rows are frozen already, and it has what flushed rows here.
   if (asks_.next_offset() == 0) {

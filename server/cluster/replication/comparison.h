@@ -62,7 +62,9 @@ class ComparisonAsker {
   /// It can't be begun any more; the other side is told so.
   void give_up();
 
-  bool has_work() const { return !working_ && !done_ && (!begun_ || replies_.has_records()); }
+  bool has_work() const {
+    return !working_ && !done_ && (!begun_ || has_unstored_rows_ || replies_.has_records());
+  }
   /// has_work() must be true; worked() follows.
   Work take_work(const LogPoint& source);
   void worked(const RowStep& step);
@@ -89,6 +91,7 @@ class ComparisonAsker {
   StreamSender asks_;
   RecordReceiver replies_{0};
   bool begun_ = false;
+  bool has_unstored_rows_ = false;  // as the last step has said
   bool working_ = false;
   bool done_ = false;
   bool ack_due_ = false;

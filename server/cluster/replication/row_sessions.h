@@ -76,6 +76,9 @@ struct RowStep {
   /// For RowAnswers::purge(), in a push; or nothing.
   std::string purges;
   bool done = false;
+  /// Rows that have come are not stored yet, so that the requests can leave first. The next step must
+  /// follow at once, without replies.
+  bool has_unstored_rows = false;
   uint64_t differences = 0;  // rows, so far
   uint64_t pulled = 0;       // rows that came, the same
   uint64_t pushed = 0;       // rows that went, the same

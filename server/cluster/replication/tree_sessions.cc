@@ -149,7 +149,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
                     return Status();
                   });
     reconciler_.emplace(&*rows_, options_, static_cast<DifferenceListener*>(this));
-    Result<RowStep> step = next(source);
+    Result<RowStep> step = next(source, /*may_defer=*/false);
     if (step.ok()) step->flushes = std::move(*flushes);
     return step;
   }
@@ -160,7 +160,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       if (!heard.ok()) return heard;
       if (reconciler_->done()) break;
     }
-    return next(source);
+    return next(source, /*may_defer=*/!replies.empty());
   }
 
   // A slot move may bring an old row again that the other side lacked when it froze its rows.
@@ -204,7 +204,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     return sessions_.applier_.merge(theirs.flushes, source);
   }
 
-  Result<RowStep> next(const LogPoint& source) {
+  Result<RowStep> next(const LogPoint& source, bool may_defer) {
     RowStep step;
     if (!reconciler_->done()) step.requests = reconciler_->take_requests();
     if (!reconciler_->status().ok()) return reconciler_->status();
@@ -219,6 +219,9 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       return Status::corruption("rows that differ could not all be found");
     }
     rows_->rest();
+    // The other side answers while this one stores.
+    step.has_unstored_rows = may_defer && !step.done && !step.requests.empty() && !merged_.empty();
+    if (step.has_unstored_rows) return step;
     const Status stored = store(source, step.done);
     if (!stored.ok()) return stored;
     // All together: where a row is gone the watermark says so, and where the watermark says that

@@ -13,6 +13,37 @@ namespace {
 using testing::id;
 using testing::Store;
 
+TEST(Copy, AsksForMoreRowsBeforeItStoresThoseThatHaveCome) {
+  Store primary(100);
+  Store replica(200);
+  ASSERT_TRUE(primary.applier->begin_lineage(id('a')).ok());
+  for (int i = 0; i < 30; ++i)
+    ASSERT_TRUE(primary.put("k" + std::to_string(i), std::string(100'000, 'v')).ok());
+  const auto answers = primary.sessions->answers({});
+  ASSERT_TRUE(answers->freeze({}).ok());
+  const auto questions = replica.sessions->questions(RowFlow::kPull, SlotRanges::all());
+  const LogPoint source{id('a'), primary.log().offset()};
+
+  int overlaps = 0;
+  Result<RowStep> step = questions->begin(answers->marks(), source);
+  while (step.ok() && !step->done) {
+    ASSERT_EQ(step->requests.size(), 1U);
+    const std::string reply = answers->answer(step->requests.front());
+    if (step->has_unstored_rows) {
+      const size_t rows = replica.rows().size();
+      step = questions->go_on({}, source);
+      ASSERT_TRUE(step.ok() && step->requests.empty() && !step->has_unstored_rows);
+      EXPECT_GT(replica.rows().size(), rows);
+      ++overlaps;
+    }
+    step = questions->go_on({reply}, source);
+  }
+  ASSERT_TRUE(step.ok());
+  EXPECT_FALSE(step->has_unstored_rows);
+  EXPECT_GE(overlaps, 2);
+  EXPECT_TRUE(replica.rows() == primary.rows());
+}
+
 class Check : public testing::SessionTest {
  protected:
   Check() {
