@@ -22,16 +22,16 @@ constexpr size_t kMaxWarm = 64;
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr) return nullptr;
-  // For a read, naming the index would cost more than fetching it ahead saves.
+  // A stream always has an index. Most lists have none, so for a read it isn't worth naming.
   const bool writes = (spec->flags & kWrite) != 0;
-  const bool is_stream = writes && spec->group == "stream";
+  const bool is_stream = spec->group == "stream";
   const bool has_index = is_stream || (writes && spec->group == "list");
   for_each_key(*spec, args, [&](std::string_view key) {
     const size_t rows = tick.warmed();
     tick.warm(db, key);
     if (!has_index || tick.warmed() == rows) return;
     tick.warm_index(is_stream ? RowKind::kStream : RowKind::kList);
-    if (is_stream) tick.warm_part(RowKind::kStream, kStreamMetaName);
+    if (is_stream && writes) tick.warm_part(RowKind::kStream, kStreamMetaName);
   });
   if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size())) {
     tick.warm_part(RowKind::kSortedSet, args.back());
