@@ -67,6 +67,18 @@ void settle_part(TickStore& store, const RowKeyView& key) {
   }
 }
 
+uint64_t count_expired_in_directory(TickStore& store, const Parts& parts) {
+  uint64_t expired = 0;
+  for (uint64_t position = 0; position < PartDirectory::kEnd && store.rows().ok();) {
+    for (const std::string& name : parts.names_from(&position)) {
+      const RowPlace at = parts.find(name);
+      const std::optional<RowView> part = parts.row_at(at);
+      expired += part && part->expired(store.expiry().now_ms());
+    }
+  }
+  return expired;
+}
+
 }  // namespace
 
 uint64_t drain_parts(TickStore& store, uint64_t limit) {
@@ -102,9 +114,14 @@ void rewind_part_expiry(TickStore& store) {
 uint64_t count_due_parts(TickStore& store, const PartOwner& owner) {
   const TickRows::UseDisk disk(store.rows());
   const Parts parts(store, owner);
+  // The records are those of all keys. If they are many, it is quicker to read the owner's parts.
+  constexpr uint64_t kRecordsPerPart = 2;
+  const uint64_t max_records = kRecordsPerPart * parts.summary().listed;
+  uint64_t records = 0;
   uint64_t due = 0;
   walk_records(store, part_watermark(store.rows()), store.expiry().now_ms(),
                [&](const ExpiryWatermark& record, const RowKeyView& key) {
+                 if (++records > max_records) return false;
                  if (key.subkey.empty() || owner_of(key) != owner) return true;
                  const RowPlace at = parts.find(name_of(key));
                  const std::optional<RowView> part = parts.row_at(at);
@@ -112,7 +129,7 @@ uint64_t count_due_parts(TickStore& store, const PartOwner& owner) {
                         parts.life(*part, at.row_key) == Life::kCounted;
                  return true;
                });
-  return due;
+  return records > max_records ? count_expired_in_directory(store, parts) : due;
 }
 
 }  // namespace syntropy

@@ -11,6 +11,7 @@
 #include "storage/merge/row_purger.h"
 #include "storage/row/score.h"
 #include "storage/types/algebra/sorted_set_algebra.h"
+#include "storage/types/collection_reader.h"
 #include "storage/types/element_writer.h"
 #include "storage/types/list.h"
 #include "storage/types/set.h"
@@ -277,6 +278,32 @@ TEST_F(CostsTest, SweepingASmallValueDoesNotReadItsSlot) {
   fill("{t}large", RowKind::kSet, 0, 2000);
   EXPECT_LT(reads_of_sweeps(), alone + 100);
   EXPECT_EQ(stored_parts("t"), 2000U);
+}
+
+TEST_F(CostsTest, TheSizeOfAHashDoesNotReadAllThatHasExpiredElsewhere) {
+  const auto put_fields = [&](std::string_view key, int from, int to, uint64_t ttl_ms) {
+    const std::vector<std::string> names = numbered(from, to);
+    std::vector<ElementChange> fields;
+    fields.reserve(names.size());
+    for (const std::string& name : names)
+      fields.push_back({.name = name, .value = "v", .expires_at_ms = clock_.wall_ms() + ttl_ms});
+    run([&](Tick& tick) { tick.change_elements(0, key, RowKind::kHash, fields); });
+  };
+  put_fields("small", 0, 150, 1000);
+  put_fields("small", 150, 200, 20);
+  const auto reads_of_size = [&] {
+    const auto ask = [](Tick& tick) {
+      EXPECT_EQ(CollectionReader(tick, 0, "small", RowKind::kHash).size(), 150U);
+    };
+    return run(ask).reads;
+  };
+  clock_.advance_ms(30);
+  EXPECT_LT(reads_of_size(), 200U) << "the 50 that are due";
+  put_fields("large", 0, 5000, 10);
+  clock_.advance_ms(30);
+  EXPECT_LT(reads_of_size(), 1000U);
+  run([](Tick& tick) { tick.drain_expired(UINT64_MAX); });
+  EXPECT_LT(reads_of_size(), 10U);
 }
 
 TEST_F(CostsTest, TheSweepFindsPartsWhoseNamesWereOverwritten) {
