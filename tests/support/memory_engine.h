@@ -10,6 +10,7 @@
 // while no iterator or snapshot is open.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -39,6 +40,10 @@ class MemoryEngine final : public Engine {
   Status write(EngineBatch& batch) override;
   Status sync() override;
   Status health() const override;
+  bool is_behind() const override {
+    ++behind_checks_;
+    return is_behind_;
+  }
   Status recover() override;
   std::unique_ptr<EngineSnapshot> snapshot() override;
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
@@ -71,6 +76,9 @@ class MemoryEngine final : public Engine {
 
   /// While true, get() with ReadTier::kMemory answers kIncomplete whatever the key.
   void set_cold(bool cold);
+  void set_behind(bool is_behind) { is_behind_ = is_behind; }
+  /// How often is_behind() was called.
+  uint64_t behind_checks() const { return behind_checks_; }
 
   /// What get() would say after lose_unsynced().
   Status get_durable(std::string_view key, std::string* value) const;
@@ -104,6 +112,8 @@ class MemoryEngine final : public Engine {
 
   const PurgeFilter* const purge_;
   std::function<void()> before_walk_;
+  std::atomic<bool> is_behind_{false};
+  mutable std::atomic<uint64_t> behind_checks_{0};
   mutable std::mutex mutex_;  // guards all below
   std::map<std::string, Versions, std::less<>> live_;
   std::map<std::string, std::string, std::less<>> durable_;

@@ -467,7 +467,8 @@ std::chrono::milliseconds RowTrees::upkeep() {
   {
     const auto lock = catch_up();
     note_shrunk_slots();
-    range = next_to_read();
+    // The leaves of an outgrown slot are coarse, but right. They can wait while writers have to.
+    if (stale_slots_ != 0 || !keyspace_.engine().is_behind()) range = next_to_read();
     const bool idle = std::exchange(applied_at_upkeep_, applied_) == applied_;
     upkeep_interval_ = idle ? std::min(2 * upkeep_interval_, kMostIdleInterval) : kUpkeepInterval;
   }

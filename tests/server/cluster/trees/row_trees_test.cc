@@ -459,6 +459,21 @@ TEST(RowTrees, ShrinkItLater) {
   EXPECT_EQ(node.expect_right(), 0u);
 }
 
+TEST(RowTrees, GrowDeeperOnlyWhileTheEngineKeepsUp) {
+  TreeNode node(/*replicated=*/false, std::chrono::hours(1));
+  const auto depth = [&] {
+    return node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}"));
+  };
+  node.engine().set_behind(true);
+  for (int i = 0; i < 500; ++i) node.put("{t}" + std::to_string(i), "v");
+  const uint64_t checks = node.engine().behind_checks();  // one in each round of upkeep
+  while (node.engine().behind_checks() < checks + 3) std::this_thread::yield();
+  EXPECT_EQ(depth(), 0U);
+  node.engine().set_behind(false);
+  while (depth() == 0) std::this_thread::yield();
+  EXPECT_EQ(node.expect_right(), 500U);
+}
+
 TEST_P(RowTreesOf, KnowThatTheyWereOffSinceTheStoreWasEmpty) {
   node_.run_without_trees([](Tick& tick) { tick.put(0, "k", RowKind::kString, "v", 0); });
   EXPECT_EQ(node_.expect_right(), 1u);
