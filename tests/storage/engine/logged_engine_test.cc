@@ -372,14 +372,27 @@ TEST(DirtyOrder, ManyAdditionsMakeFewRuns) {
 }
 
 TEST(WritePacer, DelayGrowsAsTheRoomShrinksAndIsBounded) {
-  WritePacer pacer(1 << 20);
+  WritePacer pacer(100 << 20);
   const auto delay = [&](double fill, double growth) { return pacer.delay({fill, growth, true}); };
   EXPECT_EQ(delay(0.4, 0.01).count(), 0);
   EXPECT_EQ(pacer.delay({0.9, 0.01, false}).count(), 0);
-  const WritePacer::Duration early = delay(0.6, 0.005);
+  const WritePacer::Duration early = delay(0.6, 0.001);
   EXPECT_GT(early.count(), 0);
-  EXPECT_GT(delay(0.9, 0.005), 3 * early);
+  EXPECT_GT(delay(0.8, 0.001), 3 * early);
   EXPECT_EQ(delay(1.2, 0.3), WritePacer::kMaxDelay);
+}
+
+// A writer of 128 KiB at a time, during a write-back that doesn't end.
+TEST(WritePacer, AWriteBackThatTakesHalfAsLongAgainStopsNoWriter) {
+  constexpr double kGrowth = 1.0 / 256;
+  WritePacer pacer(32 << 20);
+  pacer.set_write_back_time(std::chrono::milliseconds(700));
+  WritePacer::Duration until_full{};
+  for (int writes = 1; writes < 256; ++writes)
+    until_full += pacer.delay({writes * kGrowth, kGrowth, true});
+  EXPECT_GT(until_full, std::chrono::milliseconds(1050));
+  EXPECT_LT(pacer.delay({0.9, kGrowth / 1000, true}), std::chrono::milliseconds(1))
+      << "a small write";
 }
 
 TEST(WritePacer, EachUnitOfBacklogHalvesTheRate) {
