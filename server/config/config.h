@@ -188,7 +188,7 @@ struct StorageConfig {
   std::optional<std::uint64_t> block_cache_size;   // nullopt = auto
   std::optional<std::uint64_t> row_cache_size;     // nullopt = auto, 0 = no row cache
   std::optional<std::uint64_t> write_buffer_size;  // nullopt = auto
-  int max_background_jobs = 2;                     // flushes and compactions at one time
+  int max_background_jobs = 3;                     // flushes and compactions at one time
   int max_open_files = -1;                         // -1 = keep all table files open
   Compression compression = Compression::kLz4;
   std::optional<Compression> bottommost_compression;  // nullopt = auto: same as `compression`
