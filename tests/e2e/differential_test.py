@@ -2,12 +2,14 @@
 """Random command sequences give the same replies and leave the same data as Redis 7.0.
 
 Without arguments: a fixed list of seeds for ctest. By hand:
-  differential_test.py --seed 7 --count 5000      one sequence
-  differential_test.py --minutes 10 --keep-going  new seeds, all mismatches
+  differential_test.py --seed 7 --count 5000       one sequence
+  differential_test.py --minutes 10 --keep-going   new seeds, all mismatches
+  differential_test.py --steps 1000000 --restarts  so many, with tiny caches and restarts
 SYNTROPY_E2E_SERVER names the server to compare with Redis.
 """
 
 import argparse
+import itertools
 import os
 import random
 import subprocess
@@ -15,8 +17,9 @@ import sys
 import time
 
 from differential.generator import Generator
+from differential.growth import growth_steps
 from differential.shrink import shrink
-from differential.steps import Mismatch, Runner, show
+from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from harness.case import SKIP_EXIT_CODE
 from harness.server import Server, find_redis_server, server_under_test
 
@@ -34,9 +37,19 @@ def reference_server():
     return path if "v=7.0." in version else None
 
 
-def run_seed(runner, seed, count):
+def steps_with_restarts(seed, count):
+    """The server restarts before each comparison of all keys. An odd seed has values of all types,
+    which grow and shrink across the size limits."""
+    given = growth_steps(seed, count) if seed % 2 else Generator(seed).steps(count)
+    steps = []
+    for step in given:
+        steps += [("restart",), step] if step == ("state",) else [step]
+    return steps
+
+
+def run_seed(runner, seed, count, restarts=False):
     """True when the sequence of `seed` shows no difference; otherwise prints how to see it."""
-    steps = Generator(seed).steps(count)
+    steps = steps_with_restarts(seed, count) if restarts else Generator(seed).steps(count)
     runner.reset()
     try:
         runner.run(steps, PIPELINE)
@@ -51,17 +64,20 @@ def run_seed(runner, seed, count):
             for step in short:
                 print("  " + show(step))
             print(again)
-        print(f"replay: {os.path.basename(__file__)} --seed {seed} --count {count}", flush=True)
+        print(f"replay: {os.path.basename(__file__)} --seed {seed} --count {count}"
+              + (" --restarts" if restarts else ""), flush=True)
         return False
 
 
-def seeds_of(options):
+def seeds_of(options, runner):
     if options.seed is not None:
         yield options.seed
     elif options.minutes:
         deadline = time.monotonic() + options.minutes * 60
         while time.monotonic() < deadline:
             yield random.randrange(1 << 32)
+    elif options.steps:
+        yield from itertools.takewhile(lambda _: runner.executed < options.steps, itertools.count(1))
     else:
         yield from FIXED_SEEDS
 
@@ -71,6 +87,9 @@ def main():
     parser.add_argument("--seed", type=int)
     parser.add_argument("--count", type=int, default=STEPS_PER_SEED)
     parser.add_argument("--minutes", type=float, help="run new seeds for so long")
+    parser.add_argument("--steps", type=int, help="run seeds from 1 on, until so many steps are done")
+    parser.add_argument("--restarts", action="store_true",
+                        help="give the server tiny caches, and kill or stop it now and then")
     parser.add_argument("--keep-going", action="store_true", help="go on after a mismatch")
     options = parser.parse_args()
     redis = reference_server()
@@ -78,10 +97,11 @@ def main():
         print("SKIPPED: needs redis-server 7.0 to compare with")
         return SKIP_EXIT_CODE
     begin, failed = time.monotonic(), 0
-    with Server(redis) as reference, Server(server_under_test()) as subject:
+    caches = TINY_CACHES if options.restarts else ()
+    with Server(redis) as reference, Server(server_under_test(), caches) as subject:
         runner = Runner(reference, subject)
-        for seed in seeds_of(options):
-            if not run_seed(runner, seed, options.count):
+        for seed in seeds_of(options, runner):
+            if not run_seed(runner, seed, options.count, options.restarts):
                 failed += 1
                 if subject.process.poll() is not None:
                     print(f"the server has ended:\n{subject.log_tail()}")
@@ -89,7 +109,8 @@ def main():
                 if not options.keep_going:
                     break
         runner.close()
-    print(f"{runner.executed} steps in {time.monotonic() - begin:.1f} s, {failed} sequences differ")
+    print(f"{runner.executed} steps and {runner.restarts} restarts in "
+          f"{time.monotonic() - begin:.1f} s, {failed} sequences differ")
     return 1 if failed else 0
 
 

@@ -9,7 +9,7 @@ import unittest
 
 from differential.growth import growth_steps
 from differential.shrink import shrink
-from differential.steps import Mismatch, Runner, show
+from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from differential_test import reference_server
 from harness.case import E2ETest, main
 
@@ -46,6 +46,9 @@ class Growth(E2ETest):
 
     def test_with_rows_that_are_only_on_disk(self):
         self.check(400, options=["--block-cache-size", "1mb"], between=[("evict",)])
+
+    def test_with_tiny_caches_and_restarts(self):
+        self.check(600, options=TINY_CACHES, between=[("restart",)])
 
     def test_with_a_keyspace_listener(self):
         self.check(500, before=[("listen",)], between=[("events",)])

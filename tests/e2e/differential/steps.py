@@ -9,6 +9,7 @@ A step is a tuple whose first element is its kind:
   ("reconnect", client)            a fresh connection
   ("state",)                       all keys of all databases must be equal, with their expiry
   ("evict",)                       the subject's rows leave its caches and the kernel's
+  ("restart",)                     the subject is killed or, each third time, stopped; then it starts
   ("listen",)                      both publish keyspace events from now on, until reset()
   ("events",)                      the events since the last such step must be equal
 Steps are plain data, so that a failing list can be replayed, shrunk and printed.
@@ -23,6 +24,7 @@ from harness.resp import DEFAULT_TIMEOUT_S, Connection, ConnectionClosed, encode
 from harness.server import wait_until
 
 DATABASES = 4
+TINY_CACHES = ("--block-cache-size", "1mb", "--row-cache-size", "64kb", "--write-buffer-size", "1mb")
 RAW_TIMEOUT_S = 10
 CONNECTION_LOST = ("-", b"<connection closed>")
 # Replies of these end what was queued by MULTI.
@@ -123,6 +125,7 @@ class Runner:
         self.clients = [Client(self.ports()) for _ in range(clients)]
         self.listener = None
         self.executed = 0
+        self.restarts = 0
 
     def ports(self):
         return [self.reference.port, self.subject.port]
@@ -258,6 +261,16 @@ class Runner:
         for path in glob.glob(os.path.join(self.subject.directory, "*.sst")):
             with contextlib.suppress(FileNotFoundError), open(path, "rb") as table:
                 os.posix_fadvise(table.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def _step_restart(self, *_):
+        self.restarts += 1
+        if self.restarts % 3 == 0:
+            self.subject.stop()
+        else:
+            self.subject.kill()
+        self.subject.start()
+        for client in self.clients:
+            client.reconnect()
 
     def _call_both(self, *args):
         with contextlib.closing(Client(self.ports())) as client:
