@@ -100,18 +100,28 @@ void reply_id(ReplyWriter& reply, EntryId id) {
   char text[2 * kDigits + 1];
   char* end = std::to_chars(text, text + kDigits, id.ms).ptr;
   *end++ = '-';
-  reply.bulk({text, std::to_chars(end, end + kDigits, id.sequence).ptr});
+  end = std::to_chars(end, end + kDigits, id.sequence).ptr;
+  reply.bulk(std::string_view(text, sizeof(text)).substr(0, static_cast<size_t>(end - text)));
 }
+
+namespace {
+
+// An entry is many short appends, so each call that is saved counts.
+[[gnu::flatten]] void reply_stream_entry(ReplyWriter& reply, EntryId id, std::string_view fields) {
+  reply.array(2);
+  reply_id(reply, id);
+  if (fields.empty()) return reply.null_array();
+  size_t texts = 0;
+  for_each_entry_field(fields, [&](std::string_view) { ++texts; });
+  reply.array(texts);
+  for_each_entry_field(fields, [&](std::string_view text) { reply.bulk(text); });
+}
+
+}  // namespace
 
 StreamReader::EntryVisitor entry_replier(ReplyWriter& reply) {
   return [&reply](TaggedId entry, std::string_view fields) {
-    reply.array(2);
-    reply_id(reply, entry.id);
-    if (fields.empty()) return reply.null_array();
-    size_t texts = 0;
-    for_each_entry_field(fields, [&](std::string_view) { ++texts; });
-    reply.array(texts);
-    for_each_entry_field(fields, [&](std::string_view text) { reply.bulk(text); });
+    reply_stream_entry(reply, entry.id, fields);
   };
 }
 
