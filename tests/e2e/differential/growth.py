@@ -24,6 +24,9 @@ KEY_TEMPLATES = [template.format(kind) for template in (
 ) for kind in ("string", "hash", "set", "list", "zset", "stream")]
 
 STATE_EVERY = 150  # commands
+# Once SORT has met a number that is out of range, Redis 7.0 refuses later SORTs of sound numbers too.
+# That ends when it parses a score. This command does so, and changes nothing.
+BEFORE_SORT = ("cmd", 0, [b"ZADD", b"absent", b"XX", b"1", b"member"])
 
 
 def is_steady(template):
@@ -41,6 +44,8 @@ def growth_steps(seed, count, between=()):
         template = draw.choice(draw.choices([SIZE_TEMPLATES, KEY_TEMPLATES, others], [3, 2, 4])[0])
         for _ in range(draw.choice([1, 1, 1, 4])):
             command = any_command(draw, [template], number)
+            if template.startswith("SORT"):
+                steps.append(BEFORE_SORT)
             steps.append(("cmd", 0, [to_bytes(word) for word in command]))
         if draw.random() < 0.05:
             steps += between
