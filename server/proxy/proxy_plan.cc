@@ -408,7 +408,7 @@ std::string take_watched(const std::vector<std::string>& keys, std::string reply
     const std::optional<int64_t> since = integer_of((*numbers)[2 * i + 1]);
     if (!fingerprint || !since) return reply;
     client->transaction.watch(
-        {0, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)});
+        {{0, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)}});
   }
   return "+OK\r\n";
 }

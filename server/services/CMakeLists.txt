@@ -27,6 +27,7 @@ syntropy_library(
     version.cc
     clients/waiters.cc
     clients/transaction.cc
+    clients/watch_list.cc
   LINK syntropy_system syntropy_upkeep syntropy_protocol syntropy_lua syntropy_access fmt::fmt
        spdlog::spdlog syntropy_health
   PRECOMPILED precompiled_logging)

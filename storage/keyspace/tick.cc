@@ -270,6 +270,11 @@ HlcStamp Tick::latest_stamp() const {
   return lock_ == Lock::kExclusive ? shared_.versions.highest() : shared_.versions.committed();
 }
 
+HlcStamp Tick::watch_stamp() const {
+  // Not latest_stamp(): writes stay below a stamp that is too far ahead to be followed.
+  return lock_ == Lock::kExclusive ? shared_.versions.last() : shared_.versions.committed_last();
+}
+
 uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
   if (const std::optional<RowView> row = get(db, key)) {
     const RowRef stored = rows_.located().row;
@@ -277,10 +282,11 @@ uint64_t Tick::fingerprint(uint16_t db, std::string_view key, HlcStamp since) {
     const uint64_t fields = count_fields_left(store_, databases_.physical(db), key, *row);
     return XXH3_64bits_withSeed(stored->value().data(), stored->value().size(), fields) | 2;
   }
+  const auto of_absence = [&](HlcStamp gone_at) { return gone_at > since ? (gone_at << 2) | 1 : 0; };
   // Of what was purged since, nobody knows any more whether it had come and gone.
-  if (!rows_.located().row) return databases_.purged_up_to() > since ? 1 : 0;
+  if (!rows_.located().row) return of_absence(databases_.purged_up_to());
   const Result<RowView> dead = decode_row(rows_.located().row->value());
-  return dead.ok() && dead->version.stamp > since ? 1 : 0;
+  return dead.ok() ? of_absence(dead->version.stamp) : 0;
 }
 
 Result<std::optional<ScanPosition>> Tick::scan(uint16_t db, ScanPosition from, uint64_t budget,

@@ -200,9 +200,11 @@ class Tick {
   /// The current command counts as so many, whatever it wrote (RENAME writes two keys).
   void set_changes(uint64_t count) { key_changes_ = count; }
 
-  /// For WATCH: a number that changes whenever the live row does. For an absent key it is 0, or
-  /// not when the key has come and gone after the stamp `since`.
+  /// For WATCH: a number that changes whenever the live row does. For an absent key it is 0, and
+  /// changes each time that the key comes and goes after the stamp `since`.
   uint64_t fingerprint(uint16_t db, std::string_view key, HlcStamp since);
+  /// A `since` for the present: all further writes are stamped later.
+  HlcStamp watch_stamp() const;
   /// No row that was committed so far was stamped later.
   HlcStamp latest_stamp() const;
 

@@ -13,7 +13,8 @@ VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drif
       writer_(stored.writer),
       hlc_(stored.bound, HlcOptions{.max_drift_ms = max_drift_ms}),
       ahead_stamp_(stored.ahead),
-      committed_(highest()) {}
+      committed_(highest()),
+      committed_last_(last()) {}
 
 HlcStamp VersionClock::stamp_above(HlcStamp floor) {
   const uint64_t wall_ms = clock_.wall_ms();
@@ -113,6 +114,7 @@ void VersionClock::saved() {
   unsaved_bound_ = 0;
   ahead_unsaved_ = false;
   committed_.store(highest());
+  committed_last_.store(last(), std::memory_order_release);
 }
 
 }  // namespace syntropy

@@ -53,6 +53,8 @@ class VersionClock {
   HlcStamp reign_floor() const { return reign_floor_; }
   /// highest() when the last commit ended. Any thread.
   HlcStamp committed() const { return committed_.load(); }
+  /// last() when the last commit ended. Any thread.
+  HlcStamp committed_last() const { return committed_last_.load(); }
 
   /// This node follows a primary, and so has handed over all that it has stamped until now.
   void note_handed_over() { handed_over_ = hlc_.last(); }
@@ -87,6 +89,7 @@ class VersionClock {
   HlcStamp reign_floor_ = 0;
   HlcStamp handed_over_ = 0;
   std::atomic<HlcStamp> committed_;
+  std::atomic<HlcStamp> committed_last_;
   std::atomic<HlcStamp> unheard_up_to_{0};
   std::atomic<HlcStamp> unheard_since_{0};  // the clock when that was so last
   std::atomic<uint64_t> refusals_{0};

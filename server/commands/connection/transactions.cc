@@ -4,7 +4,6 @@
 #include <cassert>
 #include <optional>
 #include <set>
-#include <utility>
 
 #include "server/commands/common/arguments.h"
 #include "server/execution/context.h"
@@ -27,17 +26,16 @@ void discard(Call& call) {
   call.reply.ok();
 }
 
-void add_watched(Call& call, std::vector<WatchedKey> added) {
-  for (WatchedKey& key : added) {
-    key.token = call.server.watch->watch_token();
-    call.client.transaction.watch(std::move(key));
+void add_watched(Call& call, const std::vector<KeyState>& added) {
+  for (const KeyState& key : added) {
+    call.client.transaction.watch({key, call.server.watch->watched().add(key)});
   }
 }
 
 void watch(Call& call) {
   if (call.client.transaction.is_queueing()) return call.reply.error("ERR WATCH inside MULTI is not allowed");
-  std::vector<WatchedKey> added;
-  const HlcStamp since = call.tick.latest_stamp();
+  std::vector<KeyState> added;
+  const HlcStamp since = call.tick.watch_stamp();
   // One pass over each list: comparing every key with all others takes minutes for a long WATCH.
   std::set<std::string_view> fresh(call.args.begin() + 1, call.args.end());
   for (const WatchedKey& watched : call.client.transaction.contents().watched) {
@@ -49,7 +47,7 @@ void watch(Call& call) {
         {call.db(), std::string(key), call.tick.fingerprint(call.db(), key, since), since});
   }
   if (!call.tick.misses().empty()) return;  // it will be run again
-  add_watched(call, std::move(added));
+  add_watched(call, added);
   call.reply.ok();
 }
 
@@ -105,7 +103,7 @@ constexpr std::array<CommandSpec, 5> kTransactionsSpecs = {{
 // What a WATCH of these keys would note, as two numbers for each key.
 void client_watch_state_command(Call& call) {
   std::vector<uint64_t> numbers;
-  const HlcStamp since = call.tick.latest_stamp();
+  const HlcStamp since = call.tick.watch_stamp();
   for (const std::string_view key : call.args.subspan(2)) {
     numbers.push_back(call.tick.fingerprint(call.db(), key, since));
     numbers.push_back(since);
@@ -118,7 +116,7 @@ void client_watch_state_command(Call& call) {
 // Inside MULTI, where an error ends the transaction: it must not be executed unwatched.
 void client_watch_at_command(Call& call) {
   if (!call.client.transaction.is_queueing()) return call.reply.error("ERR CLIENT WATCH-AT without MULTI");
-  std::vector<WatchedKey> added;
+  std::vector<KeyState> added;
   for (size_t i = 2; i + 2 < call.argc(); i += 3) {
     const std::optional<int64_t> fingerprint = parse_int64(call.args[i + 1]);
     const std::optional<int64_t> since = parse_int64(call.args[i + 2]);
@@ -130,7 +128,7 @@ void client_watch_at_command(Call& call) {
     call.client.transaction.abort();
     return call.reply.error("ERR CLIENT WATCH-AT takes keys, with two integers each");
   }
-  add_watched(call, std::move(added));
+  add_watched(call, added);
   call.reply.ok();
 }
 

@@ -79,7 +79,8 @@ void swapdb_command(Call& call) {
     return call.reply.error(kDbOutOfRange);
   }
   if (*first != *second) {
-    call.tick.swap_dbs(static_cast<uint16_t>(*first), static_cast<uint16_t>(*second));
+    call.server.watch->watched().swap_dbs(call.tick, static_cast<uint16_t>(*first),
+                                          static_cast<uint16_t>(*second));
     review_waiters(call);
   }
   call.reply.ok();

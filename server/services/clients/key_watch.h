@@ -6,11 +6,11 @@
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
 
 #include "server/services/clients/pubsub.h"
 #include "server/services/clients/tracking.h"
 #include "server/services/clients/waiters.h"
+#include "server/services/clients/watch_list.h"
 #include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
@@ -30,9 +30,8 @@ class KeyWatch final : public CommitListener {
   void set_notifications(uint32_t classes);
   bool publishes(EventClass type) const { return (classes_ & type) != 0; }
 
-  /// Each key that WATCH watches holds one. While any does, keys that come and go must leave a trace.
-  std::shared_ptr<const void> watch_token() const { return watch_token_; }
-  bool has_watched_keys() const { return watch_token_.use_count() > 1; }
+  /// While it isn't empty, keys that come and go must leave a trace.
+  WatchList& watched() { return watched_; }
 
   void committed(const CommitView& commit, bool written) override;
 
@@ -43,7 +42,7 @@ class KeyWatch final : public CommitListener {
   Waiters waiters_;
   Tracking tracking_;
   std::atomic<uint32_t> classes_{0};
-  const std::shared_ptr<const void> watch_token_ = std::make_shared<char>();
+  WatchList watched_;
 };
 
 }  // namespace syntropy

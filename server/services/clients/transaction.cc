@@ -26,7 +26,7 @@ void Transaction::abort() {
 }
 
 void Transaction::watch(WatchedKey key) {
-  contents_.bytes += sizeof(WatchedKey) + key.key.size();
+  contents_.bytes += 2 * (sizeof(WatchedKey) + key.key.size());  // with its entry
   contents_.watched.push_back(std::move(key));
   publish_counts();
 }

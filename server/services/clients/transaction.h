@@ -13,17 +13,14 @@
 #include <string_view>
 #include <vector>
 
+#include "server/services/clients/watch_list.h"
+
 namespace syntropy {
 
 struct CommandSpec;
 
-/// A key watched by WATCH and what it was then (Tick::fingerprint, latest_stamp).
-struct WatchedKey {
-  uint16_t db;
-  std::string key;
-  uint64_t fingerprint;
-  uint64_t since;
-  std::shared_ptr<const void> token = nullptr;  // KeyWatch::watch_token(), if the key is here
+struct WatchedKey : KeyState {
+  std::shared_ptr<const WatchList::Entry> entry = nullptr;  // if the key is on this node
 };
 
 struct QueuedCommand {

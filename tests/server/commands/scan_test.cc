@@ -148,6 +148,11 @@ TEST_F(ScanTest, AnyNumberIsAValidCursor) {
   EXPECT_EQ(scan("''").keys, scan("0").keys);
 }
 
+TEST_F(ScanTest, ACursorEndsAtANulByte) {
+  run("SET k 1");
+  EXPECT_EQ(run(R"(SCAN "\x00junk")"), run("SCAN 0"));
+}
+
 TEST_F(ScanTest, OtherTextsAreNot) {
   for (const char* cursor :
        {"x", "0x", "1.5", "' 0'", "'0 '", "-", "18446744073709551616", "--1"}) {

@@ -88,6 +88,36 @@ TEST_F(TransactionTest, WatchedKeyThatCameAndWentIsAChange) {
   EXPECT_EQ(send("EXEC\r\n"), kNullArray);
 }
 
+TEST_F(TransactionTest, WatchSeesAKeyComeAndGoWhileAStampIsFarAhead) {
+  node_.keyspace->shared().versions.follow(hlc_stamp(node_.clock.wall_ms() + 3'600'000, 0));
+  send("SET n 1\r\n");
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(send("WATCH k\r\nMULTI\r\n"), ok_ + ok_);
+    EXPECT_EQ(other("SET k 1\r\nDEL k\r\n"), ok_ + integer(1));
+    EXPECT_EQ(send("EXEC\r\n"), kNullArray) << round;
+  }
+  EXPECT_EQ(send("WATCH k\r\nMULTI\r\nEXEC\r\n"), ok_ + ok_ + array({}));
+}
+
+TEST_F(TransactionTest, WatchSeesWhatASwapTakesAway) {
+  for (const char* change : {"SET k 1\r\nSWAPDB 0 1\r\n", "SET k 1\r\nDEL k\r\nSWAPDB 1 0\r\n",
+                             "SELECT 1\r\nSET k 1\r\nSELECT 0\r\nSWAPDB 0 1\r\nSWAPDB 0 1\r\n"}) {
+    send("FLUSHALL\r\nWATCH k\r\nMULTI\r\n");
+    other(change);
+    EXPECT_EQ(send("EXEC\r\n"), kNullArray) << change;
+  }
+}
+
+TEST_F(TransactionTest, SwapThatLeavesAWatchedKeyMissingIsNoChange) {
+  for (const char* change : {"SWAPDB 0 1\r\nSELECT 1\r\nSET k 1\r\nSELECT 0\r\n",
+                             "SELECT 1\r\nSET k 1\r\nDEL k\r\nSELECT 0\r\nSWAPDB 0 1\r\n",
+                             "SELECT 1\r\nSET k 1\r\nSELECT 0\r\nSWAPDB 1 2\r\n"}) {
+    send("FLUSHALL\r\nWATCH k\r\nMULTI\r\n");
+    other(change);
+    EXPECT_EQ(send("EXEC\r\n"), array({})) << change;
+  }
+}
+
 TEST_F(TransactionTest, UnwatchForgives) {
   EXPECT_EQ(send("WATCH k\r\n"), kOk);
   EXPECT_EQ(other("SET k 1\r\n"), kOk);
