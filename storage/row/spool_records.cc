@@ -63,8 +63,8 @@ Result<SpoolHeader> decode_spool_header(std::string_view value) {
   header.head_key = reader.rest();
   const Result<RowKeyView> head = decode_row_key(header.head_key);
   const bool is_sound = reader.ok() && head.ok() && head->subkey.empty() &&
-                        kind < kKindEntries.size() && is_collection(header.kind) &&
-                        header.version.stamp <= kLastStamp && header.chunks != UINT32_MAX;
+                        is_collection(header.kind) && header.version.stamp <= kLastStamp &&
+                        header.chunks != UINT32_MAX;
   if (!is_sound) return Status::corruption("the header of a spool is ill-formed");
   return header;
 }
