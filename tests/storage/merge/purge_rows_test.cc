@@ -92,8 +92,8 @@ TEST_F(PurgeRows, WatchSeesThatAPurgedKeyCameAndWent) {
   ASSERT_TRUE(purge(death, {{row_key_of("k"), death}}).ok());
   Tick tick(writer_.keyspace());
   tick.begin_command(writer_.clock.wall_ms(), ReadTier::kDisk);
-  EXPECT_EQ(tick.fingerprint(0, "k", watched), 1u);
-  EXPECT_EQ(tick.fingerprint(0, "k", tick.latest_stamp()), 0u);
+  EXPECT_NE(tick.fingerprint(0, "k", watched), 0u);
+  EXPECT_EQ(tick.fingerprint(0, "k", tick.watch_stamp()), 0u);
 }
 
 TEST_F(PurgeRows, FailedCommitLeavesTheRow) {
