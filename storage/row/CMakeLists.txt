@@ -18,3 +18,8 @@ syntropy_library(
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)
+if(SYNTROPY_SANITIZE)
+  # GCC needs many minutes for a gnu::flatten function whose callees are instrumented.
+  set_source_files_properties(collection.cc collection_edit.cc
+                              PROPERTIES COMPILE_OPTIONS -fno-inline SKIP_PRECOMPILE_HEADERS ON)
+endif()
