@@ -94,6 +94,7 @@ foreach(
   tools/cli
   tools/simulate
   simulation
+  model
   races
   e2e
   tools/bench_support

@@ -1,0 +1,66 @@
+"""Checks shard.pml with spin: no setting has a counterexample, and each deliberate bug has one.
+
+SYNTROPY_SOAK=1 adds larger settings, which take some minutes.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+MODEL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "shard.pml")
+SKIPPED = 77
+
+# Nodes, the first members as a bit set, terms, changes of the members, lost disks.
+QUICK = ((3, 0b111, 2, 2, 0), (3, 0b111, 3, 0, 1))
+LARGE = ((3, 0b111, 3, 1, 0), (3, 0b001, 2, 2, 0), (3, 0b011, 2, 1, 0), (3, 0b111, 2, 1, 1),
+         (4, 0b0111, 2, 1, 0), (4, 0b1111, 2, 1, 0))
+BUGS = {
+    1: ("a leader admits before half of the members follow", (3, 0b111, 2, 0, 0)),
+    2: ("an acknowledgement counts for any term", (3, 0b111, 2, 0, 0)),
+    3: ("a candidate ignores its voters' configs", (3, 0b111, 2, 1, 0)),
+    4: ("a change has no joint config", (3, 0b111, 2, 1, 0)),
+    5: ("a change goes on before a majority has stored it", (3, 0b111, 2, 2, 0)),
+    6: ("a change goes on before a majority has the log", (3, 0b111, 2, 1, 0)),
+    7: ("a node with an empty disk counts", (3, 0b111, 2, 0, 1)),
+}
+
+
+def search(setting, bug=0):
+    """Returns the number of counterexamples and the number of states."""
+    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "BUG")
+    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, bug))]
+    with tempfile.TemporaryDirectory() as folder:
+        def run(*command):
+            return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True)
+        run("spin", *defines, "-a", MODEL)
+        run("cc", "-O0" if bug else "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-o", "pan", "pan.c")
+        report = run("./pan", "-m10000", "-w24", "-n", "-E").stdout
+    errors = int(re.search(r"errors: (\d+)", report)[1])
+    if not errors and ("Search not completed" in report or "too small" in report):
+        raise AssertionError(f"the search was not exhaustive:\n{report}")
+    return errors, int(float(re.search(r"(\S+) states, stored", report)[1]))
+
+
+class Shard(unittest.TestCase):
+    def test_no_leader_lacks_a_committed_write(self):
+        for setting in QUICK + (LARGE if os.environ.get("SYNTROPY_SOAK") else ()):
+            with self.subTest(setting):
+                errors, states = search(setting)
+                print(f"{setting}: {states:,} states", flush=True)
+                self.assertEqual(errors, 0)
+
+    def test_each_deliberate_bug_is_found(self):
+        for bug, (name, setting) in BUGS.items():
+            with self.subTest(name):
+                self.assertEqual(search(setting, bug)[0], 1)
+
+
+if __name__ == "__main__":
+    if not shutil.which("spin"):
+        print("skipped: spin isn't installed (tools/install-packages test)")
+        sys.exit(SKIPPED)
+    unittest.main()
