@@ -38,5 +38,10 @@ syntropy_library(
           detector/voter_set.cc
           detector/witnesses.cc
           base/announced_formats.cc
+          shard/known_shard.cc
+          shard/shard_config.cc
+          shard/shard_group.cc
+          shard/shard_message.cc
+          shard/shard_state.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

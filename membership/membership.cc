@@ -46,13 +46,14 @@ ElectionOptions election_options(const MembershipOptions& options) {
 
 bool MembershipReady::empty() const {
   return !store && sends.empty() && meets.empty() && !follow && !promoted_over && kept_epoch == 0 &&
-         moves.empty() && failed.empty() && refuted.empty() && removed.empty() &&
-         !routing_changed && pause_writes_until == 0 && !resume_writes && !manual_failed &&
-         !forgotten && seen_host.empty() && elsewhere.host.empty();
+         moves.empty() && failed.empty() && refuted.empty() && removed.empty() && !shard_changed &&
+         !members_reset && !routing_changed && pause_writes_until == 0 && !resume_writes &&
+         !manual_failed && !forgotten && seen_host.empty() && elsewhere.host.empty();
 }
 
 void MembershipReady::clear() {
   store = routing_changed = resume_writes = manual_failed = forgotten = false;
+  elected_by_shard = shard_changed = members_reset = false;
   sends.clear();
   meets.clear();
   follow.reset();
@@ -90,6 +91,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
       detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
       election_(ownership_, *this, random, election_options(options)),
+      group_(state.id, state.shard),
       joining_(state.id, options.detector.node_timeout, now),
       lost_data_(state.store, state.lost_clock),
       forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
@@ -144,7 +146,7 @@ void Membership::introduce(TimeMs now) {
   tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
   tell_replication(now);
   tell_clock(now);
-  ready_.store = true;
+  ready_.store = ready_.shard_changed = true;
 }
 
 void Membership::tell(EntryKey key, std::string_view value, TimeMs now) {
@@ -180,7 +182,7 @@ void Membership::become_primary(TimeMs now) {
   ready_.follow = NodeId();
   ready_.store = true;
   ready_.routing_changed = true;
-  election_due_ = true;
+  election_due_ = shard_stale_ = true;
   tell_role(now);
 }
 
@@ -196,7 +198,7 @@ void Membership::become_replica(const NodeId& primary, TimeMs now) {
   ready_.promoted_over = NodeId();
   ready_.store = true;
   ready_.routing_changed = true;
-  election_due_ = true;
+  election_due_ = shard_stale_ = true;
   tell_role(now);
   tell_replication(now);
 }
@@ -237,6 +239,9 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     }
   } else if (const auto* detector = std::get_if<DetectorMessage>(&message)) {
     detector_.step(from, *detector, now);
+  } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {
+    if (!joining_.listening()) group_.step(from, *shard);
+    group_due_ = true;
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
     if (lost_data_.may_vote(now) || !std::holds_alternative<VoteRequest>(election)) {
@@ -286,6 +291,7 @@ void Membership::tick(TimeMs now) {
   if (detector_.next_deadline() <= now) detector_.tick(now);
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
+  if (group_.next_deadline() <= now) group_due_ = true;
   send_meets(now);
   forgotten_.tick(now);
   check_lost_data(now);
@@ -297,6 +303,7 @@ TimeMs Membership::next_deadline() const {
       std::min({gossip_.next_deadline(), detector_.next_deadline(), ownership_.next_deadline(),
                 joining_.next_deadline(), forgotten_.next_deadline(), lost_data_.next_deadline(),
                 joining_.listening() ? UINT64_MAX : election_.next_deadline()});
+  if (has_log_ && !joining_.listening()) next = std::min(next, group_.next_deadline());
   for (const PendingMeet& meet : pending_meets_) next = std::min(next, meet.next_at);
   if (doubted_since_ && !doubted_) next = std::min(next, *doubted_since_ + node_timeout_ms());
   return next;
@@ -420,6 +427,7 @@ void Membership::pump(TimeMs now) {
     again = pump_ownership(now) || again;
     again = pump_shard(now) || again;
     again = pump_election(now) || again;
+    again = pump_group(now) || again;
   }
   notice_lapse(now);
   reserve_versions();
@@ -486,6 +494,10 @@ bool Membership::pump_gossip(TimeMs now) {
 void Membership::on_change(const MemberChange& change, TimeMs now) {
   const NodeId id = change.id();
   forgotten_.on_change(change);
+  constexpr KeySet kOfShard = {EntryKey::kRole,        EntryKey::kSlots,    EntryKey::kSuspects,
+                               EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock};
+  const bool of_primary = id == role_.primary;  // it may say that it has lost its data
+  if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
   if (change.after == nullptr) {
     roster_.erase(id);
     addresses_.forget(id);
@@ -535,7 +547,12 @@ void Membership::on_own_change(const MemberChange& change, TimeMs now) {
     note_elsewhere(change.after->value(EntryKey::kAddress));
   }
   const NodeId before = role_.primary;
+  const uint64_t stored_incarnation = incarnation_;
   recall();
+  // Both are stored before they are told.
+  if (incarnation_ > stored_incarnation || change.after->max_version > version_bound_) {
+    group_.lose_data();
+  }
   if (role_.primary != before) {
     ready_.follow = role_.primary;
     ready_.store = ready_.routing_changed = election_due_ = true;
@@ -592,7 +609,7 @@ bool Membership::pump_detector(TimeMs now) {
     gossip_.exchange_with(node, now);
   }
   if (!detector_ready_.failed.empty() || !detector_ready_.refuted.empty()) {
-    ready_.routing_changed = election_due_ = true;
+    ready_.routing_changed = election_due_ = shard_stale_ = true;
   }
   for (FailureDetector::Outgoing& out : detector_ready_.send) {
     ready_.sends.push_back({out.to, std::move(out.message)});
@@ -630,26 +647,34 @@ bool Membership::pump_ownership(TimeMs now) {
       }
     }
     detector_.electorate_changed(voters, now);
-    election_due_ = true;
+    election_due_ = shard_stale_ = true;
     for (const SlotMove& move : ownership.moves) {
       if (move.from) forgotten_.reconsider(move.from);
     }
   }
   if (ownership.view_changed) ready_.routing_changed = true;
-  const NodeId& follow = ownership.follow;
+  // Its successor may have given some of the slots to another shard meanwhile.
+  const NodeId successor = ownership.follow ? owner_in_shard() : NodeId();
+  const NodeId& follow = successor ? successor : ownership.follow;
   if (follow && follow != self_ && follow != role_.primary) become_replica(follow, now);
   return ownership.publish || !ownership.moves.empty() || static_cast<bool>(follow);
+}
+
+// The primary of this node's shard that owns slots. No node: there is none.
+NodeId Membership::owner_in_shard() const {
+  NodeId owner;
+  for (const NodeId& other : slots().owners()) {
+    const std::optional<MemberView> view = member(other);
+    if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
+  }
+  return owner;
 }
 
 // Whoever missed the moment in which its slots, or those of its primary, went to a replica.
 bool Membership::pump_shard(TimeMs now) {
   if (!election_due_ || joining_.listening() || !ownership_.state().slots.empty()) return false;
   if (role_.primary && slots().owns_slots(role_.primary)) return false;
-  NodeId owner;
-  for (const NodeId& other : slots().owners()) {
-    const std::optional<MemberView> view = member(other);
-    if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
-  }
+  NodeId owner = owner_in_shard();
   // Or its primary went to another shard.
   if (!owner && role_.primary) owner = primary_of(role_.primary);
   if (!owner || owner == self_ || owner == role_.primary) return false;
@@ -677,6 +702,33 @@ bool Membership::pump_election(TimeMs now) {
   if (election.resume_writes) ready_.resume_writes = true;
   // A vote that tick() gave has to be stored before it leaves: pump_ownership() knows of that.
   return !election.events.empty() || !election.send.empty();
+}
+
+bool Membership::pump_group(TimeMs now) {
+  if (!has_log_ || joining_.listening()) return false;
+  const bool could_elect = group_.can_elect_alone();
+  if (std::exchange(shard_stale_, false)) {
+    group_.set_known(known_shard(self_, role_, members(), slots(), [this](const NodeId& node) {
+      return node != self_ && (liveness(node) != Liveness::kAlive || failed(node));
+    }));
+    group_due_ = true;
+  }
+  const bool seeks_anew = group_.seek(group_.can_elect_alone() ? election_.asked_epoch() : 0);
+  if (!std::exchange(group_due_, false) && !seeks_anew) return false;
+  group_.tick(now);
+  ShardReady shard = group_.take_ready();
+  for (auto& [to, message] : shard.send) ready_.sends.push_back({to, std::move(message)});
+  ready_.store = ready_.store || shard.store;
+  ready_.shard_changed = ready_.shard_changed || shard.changed;
+  ready_.members_reset = ready_.members_reset || shard.reset;
+  if (shard.verdict != ShardReady::Verdict::kNone) {
+    ready_.elected_by_shard = shard.verdict == ShardReady::Verdict::kElected;
+    ownership_.observe_epoch(shard.seen_epoch);
+    election_.step_shard(ready_.elected_by_shard, now);
+    return true;
+  }
+  if (could_elect == group_.can_elect_alone()) return false;
+  return election_due_ = true;
 }
 
 }  // namespace syntropy

@@ -11,6 +11,7 @@
 //                                   |  FailureDetector  who is FAIL, may we serve
 //                                   |  Ownership        epochs, claims, slot map
 //                                   |  Election         votes, manual failover
+//                                   |  ShardGroup       the shard's members and term
 //
 // Four smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
@@ -41,6 +42,7 @@
 #include "membership/member_addresses.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
+#include "membership/shard/shard_group.h"
 #include "membership/slots/ownership.h"
 
 namespace syntropy {
@@ -109,6 +111,10 @@ struct MembershipReady {
   std::optional<NodeId> follow;
   /// Became a primary by winning the slots of this one: begin a new lineage.
   NodeId promoted_over;
+  /// With `promoted_over`: the members of the shard have elected it, without the primaries.
+  bool elected_by_shard = false;
+  bool shard_changed = false;  // promise() or leadership()
+  bool members_reset = false;  // ShardReady::reset
   /// Claimed its own slots anew under this epoch (nothing else changes): others had voted to replace
   /// it, and never heard how that ended. 0: no.
   uint64_t kept_epoch = 0;
@@ -178,6 +184,9 @@ class Membership final : private Roster, private ElectionView {
   void set_load(const LoadFact& load, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
+  /// The node takes part in its shard's group from the first call on. Returns false if nothing has
+  /// become ready.
+  bool set_progress(LogProgress progress, TimeMs now);
 
   // --- commands (errors: kInvalidArgument, kNotFound, kAlreadyExists, kUnavailable) --------------
 
@@ -230,6 +239,9 @@ class Membership final : private Roster, private ElectionView {
   /// Whom this node replicates; no node: it is a primary.
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
+  const ShardGroup& group() const { return group_; }
+  /// ShardGroup::promise(). None while the node doesn't know whether its disk is its latest.
+  Promise promise() const { return joining_.listening() ? Promise() : group_.promise(); }
   ClusterHealth health(TimeMs now) const;
   /// The moment from which health() is kCutOff unless more is heard (FailureDetector).
   TimeMs serve_until() const { return behind_ || twin_ ? 0 : detector_.serve_until(); }
@@ -263,6 +275,7 @@ class Membership final : private Roster, private ElectionView {
   NodeId primary_of(const NodeId& node) const override;
   bool failed(const NodeId& node) const override;
   bool doubted() const override { return doubted_; }
+  bool shard_elects() const override { return group_.can_elect_alone(); }
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
@@ -278,6 +291,7 @@ class Membership final : private Roster, private ElectionView {
   void become_replica(const NodeId& primary, TimeMs now);
   bool hollow(const MemberRecord& record) const;
   bool covered() const;
+  NodeId owner_in_shard() const;
   void recall();
   void look_for_past(const Entry& entry, TimeMs now);
   void lose_data(TimeMs now);
@@ -300,6 +314,7 @@ class Membership final : private Roster, private ElectionView {
   bool pump_given(TimeMs now);
   bool pump_shard(TimeMs now);
   bool pump_election(TimeMs now);
+  bool pump_group(TimeMs now);
   void on_change(const MemberChange& change, TimeMs now);
   void on_own_change(const MemberChange& change, TimeMs now);
   void on_suspects(const MemberRecord& observer, TimeMs now);
@@ -319,6 +334,7 @@ class Membership final : private Roster, private ElectionView {
   FailureDetector detector_;
   Ownership ownership_;
   Election election_;
+  ShardGroup group_;
   Joining joining_;
   LostData lost_data_;
   ForgottenMembers forgotten_;
@@ -338,6 +354,9 @@ class Membership final : private Roster, private ElectionView {
   std::optional<TimeMs> doubted_since_;
   bool election_due_ = false;   // something that ElectionView tells has changed
   bool shards_changed_ = true;  // a node has gone, or to another shard, since slots were given
+  bool has_log_ = false;        // set_progress() was called
+  bool group_due_ = false;      // the group was told something, and tick() must follow
+  bool shard_stale_ = true;     // KnownShard may have changed
   MembershipReady ready_;
   GossipReady gossip_ready_;
   FailureDetector::Ready detector_ready_;

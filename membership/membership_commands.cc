@@ -137,6 +137,14 @@ void Membership::set_replication(const OwnReplication& replication, TimeMs now) 
   pump(now);
 }
 
+bool Membership::set_progress(LogProgress progress, TimeMs now) {
+  const bool is_due = group_.set_progress(std::move(progress));
+  if (std::exchange(has_log_, true) && !is_due) return false;
+  group_due_ = true;
+  pump(now);
+  return !ready_.empty();
+}
+
 // --- slots and epochs ----------------------------------------------------------------------------
 
 Status Membership::add_slots(const SlotRanges& slots, TimeMs now) {
@@ -279,7 +287,10 @@ Status Membership::replicate(const NodeId& primary, TimeMs now) {
 Status Membership::fail_over(FailoverMode mode, TimeMs now) {
   const Status started = election_.start_manual(mode, now);
   // Nobody may be left who would answer a node that has only begun to listen.
-  if (started.ok() && mode == FailoverMode::kTakeover) introduce(now);
+  if (started.ok() && mode == FailoverMode::kTakeover) {
+    introduce(now);
+    group_.take_over();
+  }
   election_due_ = true;
   pump(now);
   return started;
@@ -324,6 +335,7 @@ MembershipState Membership::state() const {
   state.version_bound = version_bound_;
   state.lost_clock = lost_data_.clock();
   state.ownership = ownership_.state();
+  state.shard = group_.state();
   state.own = gossip_.own();
   for (const MemberRecordPtr& member : members()) {
     if (member->id != self_) state.others.push_back(member);

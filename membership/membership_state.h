@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "membership/base/entry.h"
+#include "membership/shard/shard_state.h"
 #include "membership/slots/ownership.h"
 #include "storage/base/hlc.h"
 #include "storage/base/status.h"
@@ -32,8 +33,10 @@ struct MembershipState {
   OwnershipState ownership;
   MemberRecordPtr own;  // null: it has told nothing yet
   std::vector<MemberRecordPtr> others;
-  /// Membership::lost_clock(). Not a part of encode(): the owner stores it beside that.
-  HlcStamp lost_clock = 0;
+
+  // Not a part of encode(): the owner stores these beside that, where older versions don't look.
+  HlcStamp lost_clock = 0;  // Membership::lost_clock()
+  ShardState shard;
 };
 
 std::string encode(const MembershipState& state);

@@ -12,6 +12,7 @@
 #include "membership/detector/detector_message.h"
 #include "membership/election/election_message.h"
 #include "membership/gossip/gossip_message.h"
+#include "membership/shard/shard_message.h"
 
 namespace syntropy {
 
@@ -24,7 +25,7 @@ struct Meet {
   bool reply_wanted = false;
 };
 
-using Message = std::variant<GossipMessage, DetectorMessage, ElectionMessage, Meet>;
+using Message = std::variant<GossipMessage, DetectorMessage, ElectionMessage, ShardMessage, Meet>;
 
 /// What a frame adds to a message on the wire, as far as the scale study counts it (rpc/frame.h).
 inline constexpr size_t kFrameOverhead = 16;

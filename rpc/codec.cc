@@ -61,6 +61,8 @@ constexpr TypeRow kTypes[] = {
     {MessageType::kMfStart, "MfStart", decode<MfStart, ElectionMessage>},
     {MessageType::kMfPaused, "MfPaused", decode<MfPaused, ElectionMessage>},
     {MessageType::kMfCancel, "MfCancel", decode<MfCancel, ElectionMessage>},
+    {MessageType::kShardCall, "ShardCall", decode<ShardCall, ShardMessage>},
+    {MessageType::kShardAnswer, "ShardAnswer", decode<ShardAnswer, ShardMessage>},
 };
 
 const TypeRow* find_type(uint8_t type) {
@@ -90,6 +92,8 @@ MessageType type_of(const Standing&) { return MessageType::kStanding; }
 MessageType type_of(const MfStart&) { return MessageType::kMfStart; }
 MessageType type_of(const MfPaused&) { return MessageType::kMfPaused; }
 MessageType type_of(const MfCancel&) { return MessageType::kMfCancel; }
+MessageType type_of(const ShardCall&) { return MessageType::kShardCall; }
+MessageType type_of(const ShardAnswer&) { return MessageType::kShardAnswer; }
 
 // Calls `visit` with the struct inside of the variants.
 template <class Visit>

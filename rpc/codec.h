@@ -38,6 +38,8 @@ enum class MessageType : uint8_t {
   kMfStart = 37,
   kMfPaused = 38,
   kMfCancel = 39,
+  kShardCall = 40,
+  kShardAnswer = 41,
 };
 
 MessageType message_type(const Message& message);

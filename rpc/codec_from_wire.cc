@@ -29,6 +29,11 @@ bool take_any(const std::string& bytes, LineageId* lineage) {
   return true;
 }
 
+bool take_config(const std::string& bytes, ShardConfig* config) {
+  ByteReader reader(bytes);
+  return decode_shard_config(&reader, config) && reader.at_end();
+}
+
 bool take(wire::MemberDelta* from, MemberDelta* to) {
   if (!take_node(from->id(), &to->id) || from->entries().empty()) return false;
   to->from = from->from();
@@ -217,6 +222,22 @@ bool from_wire(wire::MfAttempt& from, MfCancel* to) { return (to->attempt = from
 bool from_wire(wire::MfPaused& from, MfPaused* to) {
   to->offset = from.offset();
   return (to->attempt = from.attempt()) != 0 && take_any(from.lineage(), &to->lineage);
+}
+
+bool from_wire(wire::ShardCall& from, ShardCall* to) {
+  to->term = from.term();
+  to->epoch = from.epoch();
+  to->caught_up = from.caught_up();
+  return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
+         to->term != 0 && to->term <= kMaxTerm && to->epoch <= kMaxEpoch;
+}
+
+bool from_wire(wire::ShardAnswer& from, ShardAnswer* to) {
+  to->promised = from.promised();
+  to->epoch = from.epoch();
+  to->recovering = from.recovering();
+  return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
+         to->promised <= kMaxTerm && to->epoch <= kMaxEpoch;
 }
 
 bool from_wire(wire::Meet& from, Meet* to) {

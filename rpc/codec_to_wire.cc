@@ -190,6 +190,26 @@ wire::MfPaused to_wire(const MfPaused& m) {
   return out;
 }
 
+wire::ShardCall to_wire(const ShardCall& m) {
+  wire::ShardCall out;
+  out.set_shard(id_bytes(m.shard));
+  out.set_term(m.term);
+  encode(m.config, out.mutable_config());
+  out.set_epoch(m.epoch);
+  out.set_caught_up(m.caught_up);
+  return out;
+}
+
+wire::ShardAnswer to_wire(const ShardAnswer& m) {
+  wire::ShardAnswer out;
+  out.set_shard(id_bytes(m.shard));
+  out.set_promised(m.promised);
+  encode(m.config, out.mutable_config());
+  out.set_epoch(m.epoch);
+  out.set_recovering(m.recovering);
+  return out;
+}
+
 wire::Meet to_wire(const Meet& m) {
   wire::Meet out;
   if (!m.self.entries.empty()) put(m.self, out.mutable_self());

@@ -29,6 +29,8 @@ wire::Standing to_wire(const Standing& message);
 wire::MfAttempt to_wire(const MfStart& message);
 wire::MfPaused to_wire(const MfPaused& message);
 wire::MfAttempt to_wire(const MfCancel& message);
+wire::ShardCall to_wire(const ShardCall& message);
+wire::ShardAnswer to_wire(const ShardAnswer& message);
 wire::Meet to_wire(const Meet& message);
 
 // False: the message breaks a rule of its form, and `to` is in pieces. What is large in `from` is
@@ -53,6 +55,8 @@ bool from_wire(wire::Standing& from, Standing* to);
 bool from_wire(wire::MfAttempt& from, MfStart* to);
 bool from_wire(wire::MfPaused& from, MfPaused* to);
 bool from_wire(wire::MfAttempt& from, MfCancel* to);
+bool from_wire(wire::ShardCall& from, ShardCall* to);
+bool from_wire(wire::ShardAnswer& from, ShardAnswer* to);
 bool from_wire(wire::Meet& from, Meet* to);
 
 }  // namespace syntropy

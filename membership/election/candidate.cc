@@ -34,7 +34,8 @@ NodeId Candidate::target() const {
 
 bool Candidate::wanted() const {
   if (!primary_ || target() != primary_ || !ownership_.map().owns_slots(primary_)) return false;
-  return manual_ || primary_ == ownership_.self() || (view_.failed(primary_) && eligible());
+  if (manual_ || primary_ == ownership_.self()) return true;
+  return (view_.failed(primary_) || view_.shard_elects()) && eligible();
 }
 
 const Candidate::Told* Candidate::told_by(const NodeId& id) const {
@@ -185,6 +186,15 @@ void Candidate::step(const NodeId& from, const VoteRefusal& message, TimeMs now)
     if (message.reason == RefusalReason::kVotedForSibling) split_with_sibling_ = true;
   }
   tick(now);
+}
+
+uint64_t Candidate::asked_epoch() const {
+  return phase_ == Phase::kAsking && primary_ != ownership_.self() ? epoch_ : 0;
+}
+
+void Candidate::step_shard(bool elected, TimeMs now) {
+  if (asked_epoch() == 0) return;
+  elected ? win(now) : give_up_epoch(now);
 }
 
 void Candidate::count_votes(TimeMs now) {

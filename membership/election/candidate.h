@@ -17,6 +17,9 @@
 // again in a new epoch after a short random wait; a longer one where it split the votes with a
 // better sibling.
 //
+// Where too few primaries are left (ElectionView::shard_elects), the owner asks the members of the
+// shard for the same epoch, and their majority elects the replica (membership/shard/shard_group.h).
+//
 // A primary that others doubt (ElectionView::doubted) asks in the same way for its own slots, without
 // standing, and votes for itself. It waits a node timeout between attempts.
 //
@@ -49,6 +52,10 @@ class Candidate {
   void step(const NodeId& from, const Standing& message, TimeMs now);
   void step(const NodeId& from, const Vote& message, TimeMs now);
   void step(const NodeId& from, const VoteRefusal& message, TimeMs now);
+  /// The epoch for which this replica asks. 0: it doesn't ask.
+  uint64_t asked_epoch() const;
+  /// The members of the shard have answered the request for asked_epoch().
+  void step_shard(bool elected, TimeMs now);
   void tick(TimeMs now);
   TimeMs next_deadline() const;
   TimeMs longest_ask() const;

@@ -52,6 +52,11 @@ void Election::tick(TimeMs now) {
   }
 }
 
+void Election::step_shard(bool elected, TimeMs now) {
+  candidate_.step_shard(elected, now);
+  if (won()) handshake_.finish();
+}
+
 bool Election::won() const {
   return std::any_of(ready_.events.begin(), ready_.events.end(),
                      [](const ElectionEvent& event) { return event.kind == ElectionEvent::kWon; });

@@ -21,6 +21,9 @@
 // A primary from which the others withhold their leases, because they voted to replace it and don't
 // hear how that ended (membership/election/voter.h), asks for votes for its own slots.
 //
+// Where too few primaries are left, the members of the shard vote (membership/shard/shard_group.h).
+// The old primary may then serve on, on the other side of a partition, but its log commits no more.
+//
 // Invariants
 //   1. A voter votes once per epoch, across restarts; the same vote may be sent again to the same
 //      candidate.
@@ -63,6 +66,10 @@ class Election {
   /// no slots in this view; kUnavailable: it is FAIL, and the mode is kDefault. One that is under
   /// way is replaced. TAKEOVER has won when this returns: see take_ready().
   Status start_manual(FailoverMode mode, TimeMs now);
+  /// The epoch for which this replica asks for its primary's place. 0: it doesn't ask.
+  uint64_t asked_epoch() const { return candidate_.asked_epoch(); }
+  /// The members of the shard have answered the request for asked_epoch().
+  void step_shard(bool elected, TimeMs now);
   /// After so long no vote that was given before counts any more, unless it has elected somebody.
   TimeMs longest_ask() const { return candidate_.longest_ask(); }
   /// Whether `primary` may have been replaced without this node's knowing: see Voter.

@@ -58,6 +58,8 @@ class ElectionView {
   /// Others have withheld their leases from this node for a node timeout, though it is with the
   /// majority: they may have replaced it.
   virtual bool doubted() const = 0;
+  /// The primaries can't replace this node's silent primary, and the members of its shard can.
+  virtual bool shard_elects() const { return false; }
   /// The replicas of `primary`, without this node, ascending by id.
   virtual std::vector<ReplicaView> replicas_of(const NodeId& primary) const = 0;
   virtual OwnReplication own_replication() const = 0;

@@ -34,6 +34,7 @@
 #include "server/cluster/routing.h"
 #include "server/config/write_acks.h"
 #include "storage/base/status.h"
+#include "storage/log/slot_offsets.h"
 
 namespace syntropy {
 
@@ -69,11 +70,12 @@ class Cluster {
   /// Any thread.
   virtual void post(std::function<void()> job) = 0;
 
-  /// Any thread. Calls `done` once, on the loop, when what is in the log up to now is held by
-  /// enough nodes, or with kUnavailable when `timeout_ms` has passed or this node stops being the
-  /// primary: the write may still appear then.
-  virtual void await(WriteAcks acks, uint64_t timeout_ms,
+  /// Any thread. Calls `done` once, on the loop, when the log is committed as `copies` says.
+  /// kUnavailable: `timeout_ms` has passed, or the term has ended. The log may still commit then.
+  virtual void await(const Copies& copies, uint64_t timeout_ms,
                      std::function<void(const Status&)> done) = 0;
+  /// Any thread. Up to where await() must wait for what was read.
+  virtual const SlotOffsets& slot_offsets() const = 0;
   /// Any thread. WAIT: calls `done` with the number of replicas that hold what is in the log up to
   /// now, when it is `replicas` or more, or when `timeout_ms` has passed (0: never).
   virtual void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) = 0;

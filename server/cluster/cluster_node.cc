@@ -23,7 +23,7 @@ constexpr TimeMs kSecureMs = 500;  // for replicas to have what came with a move
 Status no_guarantee(std::string_view why) {
   return Status::unavailable(
       std::string(why) +
-      ": the write is stored on this node, and may or may not be on its replicas");
+      ": what the request wrote or read is on this node, and may or may not be on its replicas");
 }
 
 // Who was a primary, and had been told before its end that its last slots are another shard's, is that one's
@@ -73,7 +73,8 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .others_of_shard = [this] { return others_of_shard(); },
                     .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
-                    .pumped = [this] { obey_membership(); }}),
+                    .pumped = [this] { obey_membership(); },
+                    .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); }}),
       mover_(
           parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
           options.mover,
@@ -217,7 +218,7 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
 Status ClusterNode::on_stream_frame(StreamId stream, uint8_t type, std::string_view payload) {
   const Status taken = mover_.has(stream) ? mover_.on_frame(stream, type, payload)
                                           : replication_.on_frame(stream, type, payload);
-  rearm();
+  report_progress();
   return taken;
 }
 
@@ -237,6 +238,14 @@ void ClusterNode::on_stream_closed(StreamId stream, const Status& why) {
   } else {
     replication_.on_closed(stream);
   }
+  report_progress();
+}
+
+// After each frame, so it does no more than it must.
+void ClusterNode::report_progress() {
+  if (started_ && membership_->set_progress(replication_.progress(), now())) {
+    return obey_membership();
+  }
   rearm();
 }
 
@@ -249,6 +258,7 @@ void ClusterNode::on_alarm(TimeMs now) {
   }
   duplicates_.tick(now);
   if (now >= pause_log_at_) stop_log();
+  if (quorum_.tick(now)) routing_due_ = true;
   if (fence_.take_due(now)) {
     const uint64_t generation = fence_.generation();
     replication_.hold(generation, [this, generation] { fence_.hold_fenced(generation); });
@@ -262,7 +272,7 @@ void ClusterNode::on_alarm(TimeMs now) {
 void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
   at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
-                 duplicates_.next_deadline()});
+                 duplicates_.next_deadline(), quorum_.next_deadline()});
   if (options_.load) at = std::min(at, load_due_);
   if (unstored_) at = std::min(at, store_retry_at_);
   transport_.set_alarm(at);
@@ -288,9 +298,13 @@ void ClusterNode::obey_membership() {
   if (!started_) return;
   const TimeMs at = now();
   while (true) {
+    membership_->set_progress(replication_.progress(), at);
     membership_->take_ready(ready_);
-    if (ready_.empty() && !(unstored_ && at >= store_retry_at_)) break;
-    obey(ready_, at);
+    if (!ready_.empty() || (unstored_ && at >= store_retry_at_)) {
+      obey(ready_, at);
+    } else if (unstored_ || !obey_group(at)) {
+      break;
+    }
   }
   // Its log may have begun before it was told what it lost: it begins anew, above its former clock.
   if (membership_->has_lost_data() && !membership_->primary()) lead_due_ = true;
@@ -348,6 +362,14 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
     mover_.drop(node);
     transport_.disconnect(node);
   }
+}
+
+// Only with what is stored. Returns whether the log commits by another rule now.
+bool ClusterNode::obey_group(TimeMs at) {
+  replication_.set_shard(membership_->self(), membership_->promise(),
+                         membership_->group().leadership());
+  if (!quorum_.set(replication_.leadership(), at + options_.write_acks_timeout_ms)) return false;
+  return routing_due_ = true;
 }
 
 void ClusterNode::send(const MembershipReady& ready) {
@@ -419,6 +441,7 @@ void ClusterNode::on_settled() {
     unstored_ = true;
     store_retry_at_ = 0;
   }
+  quorum_.begin(now() + options_.write_acks_timeout_ms);
   routing_due_ = true;
   obey_membership();
 }
@@ -431,7 +454,8 @@ void ClusterNode::log_events(const MembershipReady& ready) const {
   for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", name(node));
   for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", name(node));
   if (ready.promoted_over) {
-    spdlog::warn("cluster: this node has replaced {} as primary", name(ready.promoted_over));
+    spdlog::warn("cluster: this node has replaced {} as primary{}", name(ready.promoted_over),
+                 ready.elected_by_shard ? ", by the votes of its shard" : "");
   } else if (ready.follow && *ready.follow) {
     spdlog::warn("cluster: this node is a replica of {}", name(*ready.follow));
   }
@@ -440,6 +464,13 @@ void ClusterNode::log_events(const MembershipReady& ready) const {
         "cluster: claiming this node's slots again under epoch {}, because the result of an "
         "election to replace it is unknown",
         ready.kept_epoch);
+  }
+  if (ready.members_reset) {
+    spdlog::warn(
+        "cluster: the shard goes on without a majority of its former members, so it may lack "
+        "writes "
+        "that only they hold; its members are now {}",
+        node_names(*membership_, membership_->group().state().config.members));
   }
   if (ready.manual_failed) spdlog::warn("cluster: the manual failover did not complete");
   if (ready.forgotten) spdlog::warn("cluster: the others were told to forget this node");
@@ -464,7 +495,8 @@ void ClusterNode::publish() {
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
   const bool fences = fence_.next_routing(gate().routing(), membership_->epochs().given);
   const std::shared_ptr<const Routing> routing = make_routing(
-      *membership_, options_.membership.require_full_coverage, fence_.held(), fence_.generation());
+      *membership_, options_.membership.require_full_coverage, fence_.held(), fence_.generation(),
+      quorum_.quorum(node_names(*membership_, replication_.leadership().missing)));
   gate().publish(routing);
   if (fences) {
     work_.change([this, generation = fence_.generation()] {
@@ -491,15 +523,6 @@ void ClusterNode::publish_lease(TimeMs at) {
   const uint64_t clock_ms = clock_.lease_ms();
   until = until + clock_ms - now();
   gate().set_serve_until(until, clock_watch_.wall_ms_at(until));
-}
-
-size_t ClusterNode::replicas_of_shard() const {
-  size_t replicas = 0;
-  for (const MemberRecordPtr& member : membership_->members()) {
-    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (role.ok() && role->primary == membership_->self()) ++replicas;
-  }
-  return replicas;
 }
 
 // Who may hold rows of this shard: replicas, and a primary that was replaced and isn't back yet.
@@ -541,14 +564,17 @@ void ClusterNode::expect_unheard(const MembershipReady& ready) {
   if (expected) replication_.expect_unheard();
 }
 
-void ClusterNode::await(WriteAcks acks, uint64_t timeout_ms,
+void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
                         std::function<void(const Status&)> done) {
-  post([this, acks, timeout_ms, offset = log().offset(), done = std::move(done)] {
-    const size_t needed = replicas_needed(acks, replicas_of_shard());
-    replication_.wait(offset, needed, now() + timeout_ms, [this, done](bool met, uint64_t) {
+  post([this, copies, timeout_ms, done = std::move(done)] {
+    const TimeMs deadline = now() + timeout_ms;
+    replication_.await(copies, deadline, [this, offset = copies.offset, deadline, done](bool met) {
       if (met) return done(Status());
-      done(replication_.leading() ? no_guarantee("too few replicas have acknowledged in time")
-                                  : no_guarantee("this node isn't the primary any more"));
+      if (!replication_.leading())
+        return done(no_guarantee("this node isn't the primary any more"));
+      if (now() < deadline) return done(no_guarantee("the shard has begun another term"));
+      done(no_guarantee("too few replicas have acknowledged in time (missing: " +
+                        node_names(*membership_, replication_.lacking(offset)) + ")"));
     });
     rearm();
   });

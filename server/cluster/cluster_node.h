@@ -8,6 +8,7 @@
 //        +------------------------- obey() -----------> lead(), follow()
 //                                        |
 //                                        +--> ClusterGate: Routing, serve_until
+//                                        +--> QuorumWatch: do enough members follow
 //                                        +--> WriteFence: no write by an outdated Routing
 //                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
@@ -38,6 +39,7 @@
 #include "server/cluster/duplicate_node_check.h"
 #include "server/cluster/health_log.h"
 #include "server/cluster/moves/slot_mover.h"
+#include "server/cluster/quorum_watch.h"
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/state_store.h"
@@ -52,6 +54,7 @@ struct ClusterNodeOptions {
   MembershipOptions membership;
   ReplicationDriver::Options replication;
   SlotMover::Options mover;
+  TimeMs write_acks_timeout_ms = 1000;  // cluster-write-acks-timeout
   /// What others are told. An empty host: what they see.
   AddressFact address;
   /// What this node announces that it reads.
@@ -101,7 +104,9 @@ class ClusterNode final : public Cluster, private TransportHandler {
 
   // Cluster
   void post(std::function<void()> job) override;
-  void await(WriteAcks acks, uint64_t timeout_ms, std::function<void(const Status&)> done) override;
+  void await(const Copies& copies, uint64_t timeout_ms,
+             std::function<void(const Status&)> done) override;
+  const SlotOffsets& slot_offsets() const override { return log().slot_offsets(); }
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
   ReplicationStatus replication() const override;
@@ -140,7 +145,9 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
   Peer locate(const NodeId& node) const;
   void refresh(TimeMs at);
+  void report_progress();
   void obey(const MembershipReady& ready, TimeMs at);
+  bool obey_group(TimeMs at);
   void send(const MembershipReady& ready);
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
@@ -158,7 +165,6 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void publish();
   void publish_lease(TimeMs at);
   void rearm();
-  size_t replicas_of_shard() const;
   std::optional<std::vector<NodeId>> others_of_shard() const;
   void expect_unheard(const MembershipReady& ready);
 
@@ -173,6 +179,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   ReplicationDriver replication_;
   SlotMover mover_;
   WriteFence fence_;
+  QuorumWatch quorum_;
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 
   StateStore::Keep joining_;          // until the log has changed its role

@@ -40,7 +40,8 @@ void fill_owner(Routing& routing, SlotRange range, uint16_t index) {
 }  // namespace
 
 std::shared_ptr<const Routing> make_routing(const Membership& membership, bool full_coverage,
-                                            const SlotRanges& held, uint64_t generation) {
+                                            const SlotRanges& held, uint64_t generation,
+                                            Quorum quorum) {
   auto routing = std::make_shared<Routing>();
   routing->self = membership.self();
   routing->generation = generation;
@@ -74,6 +75,7 @@ std::shared_ptr<const Routing> make_routing(const Membership& membership, bool f
   routing->importing = moving(*routing, membership.epochs().importing);
   routing->given = membership.epochs().given;
   routing->held = held;
+  routing->quorum = std::move(quorum);
   return routing;
 }
 

@@ -10,8 +10,9 @@
 
 namespace syntropy {
 
-/// `full_coverage`: cluster-require-full-coverage. `held`, `generation`: Routing's.
+/// `full_coverage`: cluster-require-full-coverage. `held`, `generation`, `quorum`: Routing's.
 std::shared_ptr<const Routing> make_routing(const Membership& membership, bool full_coverage,
-                                            const SlotRanges& held, uint64_t generation);
+                                            const SlotRanges& held, uint64_t generation,
+                                            Quorum quorum);
 
 }  // namespace syntropy

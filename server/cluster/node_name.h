@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "membership/membership.h"
 #include "server/cluster/routing.h"
@@ -23,6 +24,14 @@ inline std::string node_name(const Membership& membership, const NodeId& id,
     if (node.id == id) return name(node.host, node.port);
   }
   return id.hex();
+}
+
+/// The names of the nodes, with commas between them.
+inline std::string node_names(const Membership& membership, const std::vector<NodeId>& nodes) {
+  std::string names;
+  for (const NodeId& node : nodes)
+    names += (names.empty() ? "" : ", ") + node_name(membership, node);
+  return names;
 }
 
 }  // namespace syntropy

@@ -17,11 +17,33 @@
 #include <vector>
 
 #include "membership/base/node_id.h"
+#include "server/cluster/replication/commit_point.h"
 #include "storage/base/format_level.h"
 #include "storage/base/slot.h"
 #include "storage/base/slot_ranges.h"
 
 namespace syntropy {
+
+/// Whether enough members of a primary's shard follow it for the requests that want copies.
+struct Quorum {
+  enum class State : uint8_t {
+    kMet,
+    kAwaited,  // too few follow, for less than cluster-write-acks-timeout: requests wait
+    kMissing,  // requests are refused
+  };
+
+  Term term = 0;
+  State reads = State::kMet;     // Leadership::has_commits
+  State majority = State::kMet;  // Leadership::has_majority
+  State all = State::kMet;       // Leadership::has_all
+  std::string missing = {};      // the names of the members that don't follow
+
+  State state_for(WriteAcks acks, bool writes) const {
+    if (acks == WriteAcks::kOne) return State::kMet;
+    if (!writes) return reads;
+    return acks == WriteAcks::kAll ? all : majority;
+  }
+};
 
 struct Routing {
   /// How clients reach a node.
@@ -54,6 +76,7 @@ struct Routing {
   SlotRanges held;
   /// Grows with what `given` and `held` forbid (Tick::set_routing_generation()).
   uint64_t generation = 0;
+  Quorum quorum;  // meaningless on a replica
 
   /// The owner of `slot` in this view; null when it has none.
   const Node* owner_of(uint16_t slot) const {
@@ -86,7 +109,21 @@ class ClusterGate {
     serve_until_ms_.store(lease_ms, std::memory_order_release);
   }
 
+  /// Whether the log is known to be committed up to `offset`, and still commits under `term`. `acks` is
+  /// not kOne.
+  bool has_committed(WriteAcks acks, Term term, uint64_t offset) const {
+    return offset < (acks == WriteAcks::kAll ? all_end_ : majority_end_).load() && term == term_;
+  }
+  void set_commit_point(const CommitPoint& point) {
+    term_ = point.term;  // first: no offset of a later term counts for an earlier one
+    majority_end_ = point.majority ? *point.majority + 1 : 0;
+    all_end_ = point.all ? *point.all + 1 : 0;
+  }
+
  private:
+  std::atomic<Term> term_{0};
+  std::atomic<uint64_t> majority_end_{0};  // one more than the commit point; 0: there is none
+  std::atomic<uint64_t> all_end_{0};
   mutable std::mutex mutex_;  // guards routing_
   std::shared_ptr<const Routing> routing_;
   std::atomic<uint64_t> serve_until_ms_{0};

@@ -17,6 +17,15 @@ namespace {
 std::string state_record_key() { return meta_key("cluster/state"); }
 std::string joining_record_key() { return meta_key("cluster/joining"); }
 std::string lost_clock_record_key() { return meta_key("cluster/lost-clock"); }
+std::string shard_record_key() { return meta_key("cluster/shard"); }
+
+Result<ShardState> read_shard_state(Engine& engine) {
+  std::string bytes;
+  const Status read = engine.get(shard_record_key(), ReadTier::kDisk, &bytes);
+  if (read.is(StatusCode::kNotFound)) return ShardState();
+  if (!read.ok()) return read;
+  return decode_shard_state(bytes);
+}
 
 // 0 if there is no such record.
 Result<HlcStamp> read_lost_clock(Engine& engine) {
@@ -50,6 +59,9 @@ Result<std::optional<StateStore::Stored>> StateStore::load() const {
   const Result<HlcStamp> lost_clock = read_lost_clock(engine_);
   if (!lost_clock.ok()) return lost_clock.status();
   membership->lost_clock = *lost_clock;
+  Result<ShardState> shard = read_shard_state(engine_);
+  if (!shard.ok()) return shard.status();
+  membership->shard = std::move(*shard);
   Stored stored{std::move(*membership)};
   read = engine_.get(joining_record_key(), ReadTier::kDisk, &bytes);
   if (read.is(StatusCode::kNotFound)) return std::optional<Stored>(std::move(stored));
@@ -89,6 +101,7 @@ Result<std::optional<NodeId>> StateStore::lose_rows(Random& random) {
   }
   if (!*stored) return std::optional<NodeId>();
   MembershipState& membership = (*stored)->membership;
+  membership.shard.recovering = true;
   const uint64_t former = membership.store;
   do {
     membership.store = random.next();
@@ -106,6 +119,7 @@ Status StateStore::save(const MembershipState& membership, Keep joining) {
   const std::unique_ptr<EngineBatch> batch = engine_.new_batch();
   batch->put(state_record_key(), encode(membership));
   batch->put(lost_clock_record_key(), encode_u64(membership.lost_clock));
+  batch->put(shard_record_key(), encode(membership.shard));
   if (joining == Keep::kLog) {
     batch->erase(joining_record_key());
   } else {

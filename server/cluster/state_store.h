@@ -4,6 +4,7 @@
 //   meta record         value
 //   cluster/state       state (membership/membership_state.h)
 //   cluster/lost-clock  stamp:u64    MembershipState::lost_clock; 0 if the record is missing
+//   cluster/shard       state (membership/shard/shard_state.h); nothing is remembered if it is missing
 //   cluster/joining     keep:u8      there while the store has yet to be made ready to follow a
 //                                    primary: a LogApplier::Keep
 //

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 namespace syntropy {
 
@@ -12,5 +13,18 @@ enum class WriteAcks : uint8_t {
   kMajority,  // of the shard: this node and its replicas
   kAll,
 };
+
+/// As the option and CLIENT WRITE-ACKS spell it.
+constexpr std::string_view write_acks_name(WriteAcks acks) {
+  switch (acks) {
+    case WriteAcks::kOne:
+      return "1";
+    case WriteAcks::kMajority:
+      return "majority";
+    case WriteAcks::kAll:
+      break;
+  }
+  return "all";
+}
 
 }  // namespace syntropy

@@ -1,5 +1,7 @@
 #include "server/dispatch/blocked_clients.h"
 
+#include <algorithm>
+
 #include "server/dispatch/resolve.h"
 #include "server/services/clients/key_watch.h"
 
@@ -37,17 +39,25 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   stand_in.protocol = waiter->protocol;
   stand_in.authenticated = true;
   stand_in.asking = 1;
+  stand_in.write_acks = waiter->write_acks;
   stand_in.shared.readonly = waiter->readonly;
   stand_in.served_key = key;
   const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
   Request request = resolve(server_, stand_in, args, turn);
   std::string error;
-  if (admit_again(server_, stand_in, request, turn, &error).action != Admission::Action::kRun ||
-      names_locked_key(server_, request)) {
+  const Admission admission = admit_again(server_, stand_in, request, turn, &error);
+  const bool lacks_quorum =
+      admission.action == Admission::Action::kRefuse && admission.refusal == RefusalCode::kNoQuorum;
+  if (!lacks_quorum &&
+      (admission.action != Admission::Action::kRun || names_locked_key(server_, request))) {
     unserved_keys_.insert(key);
     return false;
   }
   if (!server_.watch->waiters().take(waiter->client, waiter->ticket)) return true;
+  if (lacks_quorum) {
+    turn.served.push_back({waiter, waiter->refusal(error), WriteAcks::kOne});
+    return true;
+  }
   std::string reply;
   ReplyWriter writer(&reply, waiter->protocol);
   tick.release_savepoints();
@@ -56,7 +66,9 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   });
   if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());
-  turn.served.push_back({waiter, std::move(reply)});
+  const Guarantee guarantee = turn.guarantee(stand_in, request);
+  turn.read_offset = std::max(turn.read_offset, copies_for(guarantee, server_).offset);
+  turn.served.push_back({waiter, std::move(reply), guarantee.acks});
   return true;
 }
 

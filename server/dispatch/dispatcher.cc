@@ -134,6 +134,7 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
       return Wait::kRoom;
     case Action::kWaitForScript:
     case Action::kWaitForPause:
+    case Action::kWaitForQuorum:
       return Wait::kPause;
     case Action::kForward:
       if (const auto wait = forward(session, request, /*even_here=*/true, turn)) return *wait;
@@ -226,9 +227,8 @@ Answer Dispatcher::run_single(Session& session, const Request& request, Turn& tu
     answer = commands_.run(client, request, ReadTier::kDisk, &output, turn);
   }
   // A reply that is not sent has nothing to be replaced.
-  if (answer == Answer::kAnswered && turn.tick.touched_uncommitted() && !client.waiter &&
-      !is_silent(client)) {
-    turn.dependents.push_back({&session, {mark, output.size()}, request.spec});
+  if (answer == Answer::kAnswered && !client.waiter && !is_silent(client)) {
+    session.note_reply(server_, request, {mark, output.size()}, turn);
   }
   return answer;
 }
@@ -258,14 +258,13 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
   }
   // Only the I/O thread can park a request or forward it.
   if (admission.action != Admission::Action::kRun) return std::nullopt;
-  const WriteAcks acks = client.write_acks.value_or(turn.config.cluster.write_acks);
   if (!run_long(client, request, &output, turn)) return std::nullopt;
   const Commit commit = commit_tick(turn.tick, server_.durability);
   scripts_.finish();
   if ((request.flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();
   // What made an XREAD long is gone, and only the I/O thread can let it wait.
   if (std::exchange(client.waiter, nullptr)) return std::nullopt;
-  const ReplyGate gate = wait_for_gate(commit, server_, request.may_write ? acks : WriteAcks::kOne);
+  const ReplyGate gate = wait_for_gate(commit, server_, turn.guarantee(client, request));
   if (!gate.is_open()) {
     if (!output.starts_with('-')) {
       server_.stats.record_late_error(turn.stats, command_index(*request.spec), gate.error());

@@ -61,7 +61,7 @@ void SeriesRunner::account(Session& session, const Request& request, size_t mark
     turn.tick.set_changes(1);
     runner.account(session.client(), {*request.spec, series_[i], request.keys.only_slot()},
                    {&session.output()[mark], ends[i] - mark}, elapsed, turn);
-    turn.dependents.push_back({&session, {mark, ends[i]}, request.spec});
+    session.note_reply(server_, request, {mark, ends[i]}, turn);
   }
   const size_t further = ends.size() - 1;
   turn.commands_left -= static_cast<uint32_t>(further);

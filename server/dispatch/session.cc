@@ -4,6 +4,7 @@
 #include <cassert>
 #include <utility>
 
+#include "server/execution/execution.h"
 #include "server/proxy/link_protocol.h"
 #include "server/services/clients/waiters.h"
 
@@ -71,6 +72,17 @@ size_t Session::other_bytes() const {
   constexpr size_t kQueueBytes = 320;  // for each key, beside three copies of its name
   for (const std::string& arg : client_->waiter->args) bytes += kQueueBytes + 3 * arg.size();
   return bytes;
+}
+
+// `is_pending`: the request has used writes of this turn, which have no offset yet.
+bool Session::await_copies(const ServerContext& server, const Request& request, bool is_pending,
+                           Turn& turn) {
+  const Guarantee guarantee = turn.guarantee(*client_, request);
+  const Copies copies = copies_for(guarantee, server);
+  if (copies.acks == WriteAcks::kOne && !is_pending) return false;
+  awaited_acks_ = std::max(awaited_acks_, guarantee.acks);
+  turn.read_offset = std::max(turn.read_offset, copies.offset);
+  return true;
 }
 
 void Session::replace_replies(const std::vector<ReplySpan>& spans, std::string_view error,

@@ -29,8 +29,8 @@ class Session {
   enum class Wait : uint8_t {
     kNone,
     // The request stays in the pipeline and is executed anew. Nothing of its first try is kept.
-    kFetch,    // rows are being read from disk: misses() says which
-    kPause,    // for a pause, a long script, a locked key or a slot's owner; looked at now and then
+    kFetch,  // rows are being read from disk: misses() says which
+    kPause,  // for a pause, a long script, a locked key, a slot's owner or the quorum; looked at now and then
     kRoom,     // a round of eviction (server/services/upkeep/evictor.h)
     kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
     kForward,  // other nodes execute the forwarder's batch
@@ -91,18 +91,35 @@ class Session {
   /// Bytes held beside input and unsent replies: spare room of buffers, a worker's arguments.
   size_t other_bytes() const;
 
+  /// Notes that the reply at `span` has been written for `request`, and adds it to the turn's
+  /// dependents if it rests on writes that aren't committed, here or at the replicas.
+  void note_reply(const ServerContext& server, const Request& request, ReplySpan span, Turn& turn) {
+    const bool is_pending = turn.tick.touched_uncommitted();
+    const bool wants_copies =
+        client_->write_acks.value_or(turn.config.cluster.write_acks) != WriteAcks::kOne;
+    if ((wants_copies && await_copies(server, request, is_pending, turn)) || is_pending) {
+      turn.dependents.push_back({this, span, request.spec});
+    }
+  }
+  /// The copies that this turn's replies wait for. The ReplySender takes it.
+  WriteAcks& awaited_acks() { return awaited_acks_; }
+
   /// Replaces replies, in ascending order, by an error. `undone`: nothing of their commands was
   /// applied.
   void replace_replies(const std::vector<ReplySpan>& spans, std::string_view error,
                        bool undone = false);
 
  private:
+  bool await_copies(const ServerContext& server, const Request& request, bool is_pending,
+                    Turn& turn);
+
   std::shared_ptr<Client> client_;
   Pipeline pipeline_;
   Forwarder forwarder_;
   std::string output_;
   bool is_link_ = false;
   Wait wait_ = Wait::kNone;
+  WriteAcks awaited_acks_ = WriteAcks::kOne;
   Tries tries_;
   std::vector<std::string> misses_;
   std::vector<std::string> worker_args_;

@@ -13,6 +13,7 @@
 #include "server/cluster/cluster.h"
 #include "server/config/config.h"
 #include "server/execution/command.h"
+#include "server/execution/copies.h"
 #include "server/services/stats/stats.h"
 
 namespace syntropy {
@@ -28,7 +29,7 @@ struct ReplySpan {
 struct Turn {
   using Clock = std::chrono::steady_clock;
 
-  /// A reply that becomes an error if the commit fails.
+  /// A reply that becomes an error if the commit fails, or if the replicas don't confirm it.
   struct Dependent {
     Session* session;
     ReplySpan span;
@@ -38,6 +39,7 @@ struct Turn {
   struct Served {
     std::shared_ptr<Waiter> waiter;
     std::string reply;
+    WriteAcks acks;  // Guarantee::acks
   };
 
   /// The rows of a tick are read several times until it is committed, for the log and the caches.
@@ -61,12 +63,19 @@ struct Turn {
 
   std::vector<Dependent> dependents = {};  // of each session in the order of its output
   std::vector<Served> served = {};
+  /// Replies that wait for copies have read the log up to here (Session::awaited_acks()).
+  uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
 
   /// The same for the whole turn. Null until the node has one.
   const Routing* routing(const Cluster& cluster) {
     if (known_routing == nullptr) known_routing = cluster.gate().routing();
     return known_routing.get();
+  }
+  /// Of a request of `client` that this turn has admitted.
+  Guarantee guarantee(const Client& client, const Request& request) const {
+    const WriteAcks acks = client.write_acks.value_or(config.cluster.write_acks);
+    return known_routing != nullptr ? guarantee_of(request, acks, *known_routing) : Guarantee();
   }
   /// The time since `last`, which moves to the present.
   Clock::duration lap() {

@@ -77,6 +77,20 @@ bool is_paused(const Request& request, NodeState::Pause pause) {
   return request.may_write || (request.all_flags & kCountsAsWrite) != 0;
 }
 
+Admission check_quorum(const Request& request, const Client& client, const NodeState& node) {
+  const WriteAcks acks = client.write_acks.value_or(node.write_acks);
+  if (node.routing == nullptr || !wants_copies(request, acks, *node.routing)) return {Action::kRun};
+  switch (node.routing->quorum.state_for(acks, request.may_write)) {
+    case Quorum::State::kMet:
+      break;
+    case Quorum::State::kAwaited:
+      return {Action::kWaitForQuorum, RefusalCode::kNoQuorum};
+    case Quorum::State::kMissing:
+      return {Action::kRefuse, RefusalCode::kNoQuorum};
+  }
+  return {Action::kRun};
+}
+
 }  // namespace
 
 RefusalCode check_client(const Request& request, const Client& client) {
@@ -135,7 +149,8 @@ bool is_routed(const Request& request, const Client& client) {
   }
   if (node.is_full && needs_room) return {Action::kRefuse, RefusalCode::kStoreFull};
   if (is_queued) return {Action::kQueue};
-  return {is_paused(request, node.pause) ? Action::kWaitForPause : Action::kRun};
+  if (is_paused(request, node.pause)) return {Action::kWaitForPause};
+  return check_quorum(request, client, node);
 }
 
 const Client& own_client() {

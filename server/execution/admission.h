@@ -13,6 +13,7 @@
 //   5. room         the stored data are over their limit
 //   6. MULTI        the command is queued
 //   7. pauses       CLIENT PAUSE, and the pause of a manual failover
+//   8. the quorum   enough members of the shard follow for the client's write-acks
 //
 // The result is a value. Its text is made last, by admission_error(), and nothing branches on that.
 //
@@ -50,6 +51,7 @@ enum class RefusalCode : uint8_t {
   kMonitor,
   kDiskFailed,
   kNoReplicas,
+  kNoQuorum,
   kStoreFull,
 };
 
@@ -88,9 +90,10 @@ struct NodeState {
   std::string_view busy_error = {};  // empty until that script has run for busy-reply-threshold
 
   bool in_cluster = false;
-  const Routing* routing = nullptr;  // null until the node has one
-  bool may_serve = false;            // ClusterGate::may_serve()
-  bool reads_when_down = false;      // the option for this kind of request
+  const Routing* routing = nullptr;        // null until the node has one
+  bool may_serve = false;                  // ClusterGate::may_serve()
+  bool reads_when_down = false;            // the option for this kind of request
+  WriteAcks write_acks = WriteAcks::kOne;  // cluster-write-acks
 
   Upstream upstream = Upstream::kNone;
   Status disk = {};             // Engine::health()
@@ -110,9 +113,10 @@ struct Admission {
     kWaitForSlot,  // the slot's new owner will be known in a moment
     kWaitForRoom,
     kWaitForPause,
-    kForward,   // to the proxy, which asks again until the request can be served
-    kRedirect,  // the client gets `redirect`
-    kRefuse,    // the client gets `refusal`
+    kWaitForQuorum,  // a caller that can't wait gives the client `refusal`
+    kForward,        // to the proxy, which asks again until the request can be served
+    kRedirect,       // the client gets `redirect`
+    kRefuse,         // the client gets `refusal`
   };
 
   Action action = Action::kRun;
@@ -128,6 +132,11 @@ RefusalCode check_client(const Request& request, const Client& client);
 RefusalCode check_write(const NodeState& node);
 /// Whether admit() looks at the cluster's part of the NodeState for this request.
 bool is_routed(const Request& request, const Client& client);
+/// Whether the request needs the shard's quorum, if its client's level is `acks`.
+inline bool wants_copies(const Request& request, WriteAcks acks, const Routing& routing) {
+  if (acks == WriteAcks::kOne || routing.primary) return false;
+  return request.may_write || (!request.keys.empty() && (request.flags & kPubSub) == 0);
+}
 
 /// The client that stands for the node's own program. It may do everything.
 const Client& own_client();

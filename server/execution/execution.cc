@@ -1,16 +1,19 @@
 #include "server/execution/execution.h"
 
 #include <cassert>
+#include <chrono>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
 #include "server/config/config_store.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/unknown_command.h"
+#include "server/services/clients/key_watch.h"
 #include "server/services/follower.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
@@ -39,6 +42,7 @@ void add_routing(const ServerContext& server, const Config& config, const Reques
                  const Routing* routing, uint64_t now_ms, Tick& tick, NodeState* node) {
   if (routing != nullptr) tick.set_routing_generation(routing->generation);
   node->routing = routing;
+  node->write_acks = config.cluster.write_acks;
   node->may_serve = server.cluster->gate().may_serve(server.clock.lease_ms(), now_ms);
   node->reads_when_down = (request.flags & kPubSub) != 0
                               ? config.cluster.allow_pubsubshard_when_down
@@ -93,6 +97,10 @@ std::string admission_error(const Admission& admission, const Request& request,
       return disk_error(node.disk);
     case RefusalCode::kNoReplicas:
       return std::string(kNoReplicas);
+    case RefusalCode::kNoQuorum:
+      return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed "
+             "(missing: " +
+             node.routing->quorum.missing + ")";
     case RefusalCode::kStoreFull:
       return std::string(kStoreIsFull);
   }
@@ -125,17 +133,53 @@ Commit commit_tick(Tick& tick, Durability& durability) {
 
 GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t replies) {
   return {.copies =
-              [&server](WriteAcks acks, GateWaits::Done done) {
+              [&server](const Copies& copies, GateWaits::Done done) {
                 const uint64_t timeout_ms = server.config.current()->cluster.write_acks_timeout_ms;
-                server.cluster->await(acks, timeout_ms, std::move(done));
+                server.cluster->await(copies, timeout_ms, std::move(done));
               },
           .sync = [&durability, replies](
                       Durability::Point point,
                       GateWaits::Done done) { durability.await(point, replies, std::move(done)); }};
 }
 
-ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server, WriteAcks acks) {
-  ReplyGate gate(commit, server.cluster != nullptr ? acks : WriteAcks::kOne);
+Copies copies_for(const Guarantee& guarantee, const ServerContext& server) {
+  if (guarantee.acks == WriteAcks::kOne) return {};
+  return copies_for(guarantee, server.cluster->slot_offsets(), server.cluster->gate());
+}
+
+Guarantee await_quorum(const ServerContext& server, const Request& request) {
+  constexpr std::chrono::milliseconds kPollInterval{2};
+  while (server.cluster != nullptr) {
+    const WriteAcks acks = server.config.current()->cluster.write_acks;
+    const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
+    if (routing == nullptr || !wants_copies(request, acks, *routing)) break;
+    if (routing->quorum.state_for(acks, request.may_write) != Quorum::State::kAwaited) {
+      return guarantee_of(request, acks, *routing);
+    }
+    std::this_thread::sleep_for(kPollInterval);
+  }
+  return {};
+}
+
+void hold_notifications(const ServerContext& server) {
+  const auto applies = [&server] {
+    return server.config.current()->cluster.write_acks != WriteAcks::kOne &&
+           server.keyspace.replication_log()->writer();
+  };
+  const auto run = [&server](std::function<void()> publish) {
+    const Copies copies{WriteAcks::kMajority, server.cluster->gate().routing()->quorum.term,
+                        server.cluster->slot_offsets().end()};
+    server.cluster->await(copies, server.config.current()->cluster.write_acks_timeout_ms,
+                          [publish = std::move(publish)](const Status& committed) {
+                            if (committed.ok()) publish();
+                          });
+  };
+  server.watch->set_delay({applies, run});
+}
+
+ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
+                        const Guarantee& guarantee) {
+  ReplyGate gate(commit, copies_for(guarantee, server));
   if (!gate.is_waiting()) return gate;
   const auto ended = std::make_shared<std::promise<ReplyGate>>();
   await_gate(gate, gate_waits(server, server.durability, 1),
@@ -144,7 +188,7 @@ ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server, Write
 }
 
 Status run_alone(const ServerContext& server, const RunTerms& terms,
-                 const std::function<Status(Tick&)>& body, WriteAcks acks) {
+                 const std::function<Status(Tick&)>& body, const Guarantee& guarantee) {
   assert(terms.tier == ReadTier::kDisk);
   const SpoolTable& spools = server.keyspace.spools();
   std::optional<Tick> tick;
@@ -161,10 +205,12 @@ Status run_alone(const ServerContext& server, const RunTerms& terms,
   }
   // An error drops the writes. It still waits, because it may reveal what was read.
   if (!ran.ok()) tick.emplace(server.keyspace);
-  const ReplyGate gate = wait_for_gate(commit_tick(*tick, server.durability), server, acks);
+  const bool was_refused = ran.is(StatusCode::kUnavailable);
+  const ReplyGate gate = wait_for_gate(commit_tick(*tick, server.durability), server,
+                                       was_refused ? Guarantee() : guarantee);
   if (terms.lock == RunLock::kExclusive && server.evictor->is_over_limit())
     server.evictor->run_round(eviction_admission(server));
-  return ran.ok() ? gate.status() : ran;
+  return ran.ok() || gate.state() == ReplyGate::State::kNotCopied ? gate.status() : ran;
 }
 
 }  // namespace syntropy

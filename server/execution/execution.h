@@ -33,6 +33,7 @@
 #include "server/execution/admission.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
+#include "server/execution/copies.h"
 #include "server/execution/reply_gate.h"
 #include "storage/base/status.h"
 #include "storage/engine/durability.h"
@@ -118,15 +119,26 @@ Commit commit_tick(Tick& tick, Durability& durability);
 /// What a gate waits for in the server. `replies`: how many clients a sync lets go on.
 GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t replies);
 
-/// Blocks until the gate of the commit has opened or failed. `acks` counts only in a cluster.
+/// copies_for() in the server.
+Copies copies_for(const Guarantee& guarantee, const ServerContext& server);
+
+/// Blocks until the gate of the commit has opened or failed.
 ReplyGate wait_for_gate(const Commit& commit, const ServerContext& server,
-                        WriteAcks acks = WriteAcks::kOne);
+                        const Guarantee& guarantee = {});
+
+/// For a caller that may block, before it asks admit(): waits while the quorum for a request with the
+/// node's own cluster-write-acks is awaited.
+Guarantee await_quorum(const ServerContext& server, const Request& request);
+
+/// Has the keyspace notifications of a node in a cluster wait for the commit point, while its
+/// cluster-write-acks is above 1. Those of a write that isn't committed in time are dropped.
+void hold_notifications(const ServerContext& server);
 
 /// Runs `body` in a tick of its own, commits and waits. If `body` or one of its reads fails,
 /// returns that error and writes nothing. Otherwise as ReplyGate::status(). The tier must be
 /// kDisk, and the calling thread must not hold the keyspace's lock. A writer that leaves the
 /// store over its limit evicts before it returns. If a spool has locked a key, `body` runs again later.
 Status run_alone(const ServerContext& server, const RunTerms& terms,
-                 const std::function<Status(Tick&)>& body, WriteAcks acks = WriteAcks::kOne);
+                 const std::function<Status(Tick&)>& body, const Guarantee& guarantee = {});
 
 }  // namespace syntropy

@@ -5,14 +5,14 @@
 
 namespace syntropy {
 
-ReplyGate::ReplyGate(const Commit& commit, WriteAcks acks)
-    : acks_(acks), wrote_(commit.wrote), sync_point_(commit.point) {
+ReplyGate::ReplyGate(const Commit& commit, const Copies& copies)
+    : copies_(copies), wrote_(commit.wrote), sync_point_(commit.point) {
   assert(commit.applied || (!commit.status.ok() && !commit.wrote));
   if (!commit.applied) {
     fail(State::kNotApplied, commit.status);
   } else if (wrote_ && !commit.status.ok()) {
     fail(State::kNotStored, commit.status);
-  } else if (!wrote_ || acks == WriteAcks::kOne) {
+  } else if (copies.acks == WriteAcks::kOne) {
     await_sync_or_open();
   }
 }
@@ -58,7 +58,7 @@ void await_gate(const ReplyGate& gate, const GateWaits& waits,
     for_copies ? next.copied(result) : next.synced(result);
     await_gate(next, waits, std::move(done));
   };
-  if (for_copies) return waits.copies(gate.acks(), std::move(go_on));
+  if (for_copies) return waits.copies(gate.copies(), std::move(go_on));
   waits.sync(gate.sync_point(), std::move(go_on));
 }
 

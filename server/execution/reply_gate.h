@@ -1,6 +1,6 @@
 // ReplyGate: the one rule for when the replies of a tick may leave.
 //
-// A gate stands for the replies of one commit whose clients want the same number of copies.
+// A gate stands for the replies of one commit that wait for the same copies (copies.h).
 //
 //                  copied()               synced()
 //   kAwaitsCopies ---------> kAwaitsSync ---------> kOpen
@@ -15,8 +15,8 @@
 // Invariants
 //   1. A gate opens for a write only when the write is as durable as `appendfsync` demands, and on
 //      as many nodes as the client demands.
-//   2. A tick without writes also waits for the sync of what it has read. But its gate opens if that
-//      sync fails: reads go on when the disk has failed.
+//   2. A tick without writes also waits for the copies and the sync of what it has read. But its gate
+//      opens if that sync fails: reads go on when the disk has failed.
 //   3. A gate that has opened or failed stays so.
 //
 // I/O threads, workers, MIGRATE, REPLICAOF, the embedded node and the simulation all use it.
@@ -28,7 +28,7 @@
 #include <functional>
 #include <string>
 
-#include "server/config/write_acks.h"
+#include "server/cluster/replication/commit_point.h"
 #include "storage/base/status.h"
 #include "storage/engine/durability.h"
 
@@ -51,19 +51,19 @@ class ReplyGate {
     // In the following states, each reply that depends on the tick's writes becomes error().
     kNotApplied,  // nothing of the tick took effect, so its requests may be sent again
     kNotStored,   // the writes can be read, but may not survive a restart
-    kNotCopied,   // the writes can be read, but may not survive a failover
+    kNotCopied,   // what was written or read may not survive a failover
   };
 
-  /// `acks` is kOne outside of a cluster.
-  ReplyGate(const Commit& commit, WriteAcks acks);
+  /// Outside of a cluster there are no copies to wait for.
+  explicit ReplyGate(const Commit& commit, const Copies& copies = {});
 
   State state() const { return state_; }
   bool is_waiting() const { return state_ == State::kAwaitsCopies || state_ == State::kAwaitsSync; }
   bool is_open() const { return state_ == State::kOpen; }
-  WriteAcks acks() const { return acks_; }
+  const Copies& copies() const { return copies_; }
   Durability::Point sync_point() const { return sync_point_; }
 
-  /// In kAwaitsCopies. Ok: enough nodes hold the log as it was after the commit.
+  /// In kAwaitsCopies. Ok: the log is committed as copies() says.
   void copied(const Status& result);
   /// In kAwaitsSync. Ok: everything up to sync_point() is durable.
   void synced(const Status& result);
@@ -79,7 +79,7 @@ class ReplyGate {
   void fail(State state, Status why);
 
   State state_ = State::kAwaitsCopies;
-  WriteAcks acks_;
+  Copies copies_;
   bool wrote_;
   Durability::Point sync_point_;
   Status status_;
@@ -89,7 +89,7 @@ class ReplyGate {
 struct GateWaits {
   using Done = std::function<void(const Status&)>;
 
-  std::function<void(WriteAcks, Done done)> copies;
+  std::function<void(const Copies&, Done done)> copies;
   std::function<void(Durability::Point, Done done)> sync;
 };
 

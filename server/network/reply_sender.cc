@@ -58,14 +58,8 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   // Who has begun to wait may have missed elements that this tick took, and that are back.
   if (!commit.applied)
     server_.watch->waiters().signal(server_.watch->waiters().keys(), /*wakes=*/false);
-  for (const WriteAcks acks : {WriteAcks::kMajority, WriteAcks::kAll}) {
-    if (server_.cluster == nullptr) break;
-    const ReplyGate copies(commit, acks);
-    if (copies.state() != ReplyGate::State::kAwaitsCopies) continue;
-    Held apart = split(tick, acks, turn.config);
-    if (!apart.connections.empty() || !apart.served.empty()) hold(std::move(apart), copies);
-  }
-  ReplyGate gate(commit, WriteAcks::kOne);
+  if (turn.known_routing != nullptr) hold_for_copies(tick, commit, turn);
+  ReplyGate gate(commit);
   if (gate.is_waiting() && turn.executed <= kFewCommands) {
     if (const auto synced = durability_.sync_here(gate.sync_point())) gate.synced(*synced);
   }
@@ -93,26 +87,37 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
              });
 }
 
-// Takes out of the tick those connections whose clients want so many copies of what they wrote.
-ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks, const Config& config) {
+void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) {
+  for (const WriteAcks acks : {WriteAcks::kMajority, WriteAcks::kAll}) {
+    Held apart = split(tick, acks);
+    if (apart.connections.empty() && apart.served.empty()) continue;
+    Copies copies{acks, turn.known_routing->quorum.term, turn.read_offset};
+    if (commit.wrote) copies.offset = server_.cluster->slot_offsets().end();
+    hold(std::move(apart), ReplyGate(commit, copies));
+  }
+}
+
+// Takes out of the tick those replies that wait for so many copies, with their connections.
+ReplySender::Held ReplySender::split(Held& tick, WriteAcks acks) {
   Held apart;
-  std::erase_if(tick.connections, [&](const ConnectionPtr& connection) {
-    Session& session = connection->session;
-    if (session.client().write_acks.value_or(config.cluster.write_acks) != acks) return false;
-    bool depends = false;
-    std::erase_if(tick.dependents, [&](const Turn::Dependent& dependent) {
-      if (dependent.session != &session) return false;
-      apart.dependents.push_back(dependent);
-      return depends = true;
-    });
-    if (depends) apart.connections.push_back(connection);
-    return depends;
-  });
   std::erase_if(tick.served, [&](const Turn::Served& served) {
-    const bool wants = served.waiter->write_acks.value_or(config.cluster.write_acks) == acks;
-    if (wants) apart.served.push_back(served);
-    return wants;
+    if (served.acks == acks) apart.served.push_back(served);
+    return served.acks == acks;
   });
+  std::erase_if(tick.connections, [&](const ConnectionPtr& connection) {
+    const bool waits = connection->session.awaited_acks() == acks;
+    if (waits) apart.connections.push_back(connection);
+    return waits;
+  });
+  if (apart.connections.empty()) return apart;
+  std::erase_if(tick.dependents, [&](const Turn::Dependent& dependent) {
+    const bool waits = dependent.session->awaited_acks() == acks;
+    if (waits) apart.dependents.push_back(dependent);
+    return waits;
+  });
+  for (const ConnectionPtr& connection : apart.connections) {
+    connection->session.awaited_acks() = WriteAcks::kOne;
+  }
   return apart;
 }
 
@@ -139,7 +144,7 @@ void ReplySender::release(Held& held, const ReplyGate& gate) {
     fail_dependents(std::move(held.dependents), error,
                     gate.state() == ReplyGate::State::kNotApplied);
   }
-  for (auto& [waiter, reply] : held.served)
+  for (auto& [waiter, reply, acks] : held.served)
     events_.served(*waiter, gate.is_open() ? std::move(reply) : waiter->refusal(error));
   stats_.add(kOutputBytes, held.bytes);
   stats_.add(kWrites, held.sends);

@@ -7,7 +7,7 @@
 // Then the I/O thread *releases* them: it sends what the kernel did not take.
 //
 // In a cluster, replies may also have to wait for replicas (cluster-write-acks, or what the client
-// chose): those whose clients want that have a gate of their own.
+// chose; server/execution/copies.h): those have a gate of their own.
 //
 // Invariants: nothing that depends on a write leaves before that is as durable as the policy
 // demands, and on as many nodes as the client does; of one connection, bytes leave in the order in
@@ -73,7 +73,8 @@ class ReplySender {
 
   /// Until its gate has opened or failed.
   void hold(Held replies, const ReplyGate& gate);
-  static Held split(Held& tick, WriteAcks acks, const Config& config);
+  void hold_for_copies(Held& tick, const Commit& commit, Turn& turn);
+  static Held split(Held& tick, WriteAcks acks);
   static void send_held(Held& held);
   void release(Held& held, const ReplyGate& gate);
   const OutputLimit& limit_of(const ConnectionPtr& connection) const;

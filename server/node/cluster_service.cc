@@ -138,6 +138,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   options.mover.exports.rate = compare_rate(config);
   options.mover.exports.rate.percent = static_cast<uint64_t>(config.cluster.slot_migration_percent);
   options.mover.log_length = static_cast<size_t>(config.cluster.slot_migration_log_max_len);
+  options.write_acks_timeout_ms = config.cluster.write_acks_timeout_ms;
   AddressFact& address = options.address;
   address.host = config.cluster.announce_ip;
   address.hostname = config.cluster.announce_hostname;

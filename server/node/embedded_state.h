@@ -76,6 +76,15 @@ struct Node::State {
     return Status::unavailable(admission_error(admission, request, node));
   }
 
+  /// Waits while the shard's quorum for a request with these keys is awaited.
+  template <class Keys>
+  Guarantee guarantee_for(const Keys& keys, bool writes) {
+    if (server->context().cluster == nullptr) return {};
+    Request request{.may_write = writes && !std::empty(keys)};
+    for (const std::string_view key : keys) request.keys.add(key);
+    return await_quorum(server->context(), request);
+  }
+
   /// Admits and runs `write`, and waits until it is as durable, on as many nodes, as is promised.
   template <class Keys, class Write>
   Status commit(const Keys& keys, const Write& write) {
@@ -84,18 +93,20 @@ struct Node::State {
       const Status refused = refusal(tick, keys, /*writes=*/true);
       return refused.ok() ? write(tick) : refused;
     };
-    return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted,
-                     context.config.current()->cluster.write_acks);
+    const Guarantee guarantee = guarantee_for(keys, /*writes=*/true);
+    return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted, guarantee);
   }
 
   /// Admits and runs `body`, which reads the key.
   template <class Body>
   Status read(std::string_view key, const Body& body) {
     const ServerContext& context = server->context();
-    return run_alone(context, {.now_ms = context.clock.wall_ms()}, [&](Tick& tick) {
+    const auto admitted = [&](Tick& tick) {
       const Status refused = refusal(tick, std::array{key}, /*writes=*/false);
       return refused.ok() ? body(tick) : refused;
-    });
+    };
+    const Guarantee guarantee = guarantee_for(std::array{key}, /*writes=*/false);
+    return run_alone(context, {.now_ms = context.clock.wall_ms()}, admitted, guarantee);
   }
 
   Result<std::vector<NamedValue>> range(std::string_view key, RowKind kind, int64_t start,

@@ -10,6 +10,7 @@
 #include "rpc/crypto.h"
 #include "server/commands/table.h"
 #include "server/config/options.h"
+#include "server/execution/execution.h"
 #include "server/migration/commit_commands.h"
 #include "server/migration/redis_files.h"
 #include "server/node/health_watch.h"
@@ -304,6 +305,7 @@ Status Server::start_cluster() {
   const Status started = cluster_->start(*config_.current(), port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
+  hold_notifications(*context_);
   proxy_ = std::make_unique<ProxyPool>(
       *context_, [this](Descriptor socket) { threads_->serve_own_proxy(std::move(socket)); });
   context_->proxy = proxy_.get();

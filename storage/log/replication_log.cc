@@ -157,6 +157,7 @@ Status ReplicationLog::stage(const LogChange* change, uint64_t generation, Engin
     if (!role.ok()) return role;
     Result<std::string> record = builder_.take();
     if (!record.ok()) return record.status();
+    slot_offsets_.begin_record(position_.offset + record->size());
     stage_records(std::move(*record), batch);
     return {};
   }
@@ -193,6 +194,7 @@ void ReplicationLog::publish() {
   const std::lock_guard lock(mutex_);
   if (staged.moves) {
     cut(*staged.position);
+    if (staged.writer) slot_offsets_.reset(staged.position->offset);
     writer_.store(staged.writer, std::memory_order_release);
     paused_.store(false, std::memory_order_release);
     only_judged_.store(false, std::memory_order_release);

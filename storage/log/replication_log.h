@@ -52,6 +52,7 @@
 #include "storage/engine/engine.h"
 #include "storage/log/lineage.h"
 #include "storage/log/log_record.h"
+#include "storage/log/slot_offsets.h"
 
 namespace syntropy {
 
@@ -92,6 +93,8 @@ class ReplicationLog {
   LogPosition position() const;
   uint64_t offset() const { return offset_.load(std::memory_order_acquire); }
   bool writer() const { return writer_.load(std::memory_order_acquire); }
+  /// Of a writer. A commit notes its slots after stage().
+  SlotOffsets& slot_offsets() { return slot_offsets_; }
   /// The oldest offset from which read() can go on.
   uint64_t backlog_begin() const;
   bool covers(uint64_t offset) const;
@@ -160,6 +163,8 @@ class ReplicationLog {
   std::atomic<bool> paused_{false};
   std::atomic<bool> only_judged_{false};
   std::atomic<uint64_t> fence_{0};
+
+  SlotOffsets slot_offsets_;
 
   // Guarded by the keyspace's lock.
   LogRecordBuilder builder_;

@@ -419,6 +419,7 @@ class Shards(BackupCase):
         self.await_archived()
         self.restore(target)
         self.assert_same(source[1], target)
+        replaced = source[0].id()
         source[0].kill()
         in_failover = moment()
         source[2].text("CLUSTER", "FAILOVER", "TAKEOVER")
@@ -432,6 +433,7 @@ class Shards(BackupCase):
         run(self.connect(target), "FLUSHALL", "FUNCTION FLUSH")
         self.restore(target)
         self.assert_same(source[1], target)
+        source[2].text("CLUSTER", "FORGET", replaced)
         source[2].text("CLUSTER", "SETSLOT", 1, "MIGRATING", source[1].id())
         self.assertIn("key by key", self.tool("backup", "create", self.temp / "other", "-p",
                                               source[1].port, "--wait", 0, code=2))

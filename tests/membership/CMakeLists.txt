@@ -34,6 +34,7 @@ syntropy_test(
           slots/ownership_test.cc
           gossip/recent_changes_test.cc
           slots/slot_map_test.cc
+          shard/shard_group_test.cc
           small_cluster.cc
           takeover_test.cc
           detector/voter_set_test.cc

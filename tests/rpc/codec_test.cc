@@ -113,7 +113,16 @@ class Maker {
         ElectionMessage(MfStart{attempt()}),
         ElectionMessage(MfPaused{attempt(), maybe_lineage(), number()}),
         ElectionMessage(MfCancel{attempt()}),
+        ShardMessage(ShardCall{node(), 1 + count(1000), config(), epoch(), flag()}),
+        ShardMessage(ShardAnswer{node(), count(1000), config(), epoch(), flag()}),
     };
+  }
+  ShardConfig config() {
+    if (flag()) return {};
+    ShardConfig config{{1 + count(1000), number()}, {node(), node(), node()}};
+    if (flag()) config.former = {node()};
+    std::ranges::sort(config.members);
+    return config;
   }
 
  private:
@@ -239,7 +248,7 @@ TEST(CodecTest, TypesAreKnownByNumberAndName) {
     EXPECT_NE(name_of(message), "");
     EXPECT_GE(type_of(message), 16);
   }
-  EXPECT_EQ(types.size(), 20u);
+  EXPECT_EQ(types.size(), 22u);
   EXPECT_EQ(message_type_name(static_cast<uint8_t>(MessageType::kBallotNews)), "BallotNews");
   for (int type = 0; type < 256; ++type) {
     if (types.contains(static_cast<uint8_t>(type))) continue;

@@ -8,6 +8,7 @@ syntropy_library(
           faulty_transport.cc
           ledger.cc
           long_writes.cc
+          majority_clients.cc
           network_trouble.cc
           observer.cc
           operator.cc

@@ -80,7 +80,8 @@ Clients::Clients(World& world)
       expiring_keys_(world.network(), world.random(),
                      [&world](std::string what) { world.fail(std::move(what)); }),
       streams_(world.options().seed),
-      long_writes_(world.options().seed) {
+      long_writes_(world.options().seed),
+      majorities_(world) {
   world.on_resume([this](SimNode& node) { ask_at_once(node); });
 }
 
@@ -88,6 +89,7 @@ void Clients::begin(bool flushes) {
   client();
   client_of_expiring_keys();
   client_of_streams();
+  client_of_majorities();
   if (world_.options().long_writes) client_of_long_writes();
   if (flushes) flush_some();
 }
@@ -97,6 +99,7 @@ const std::set<uint16_t>& Clients::slots() {
     std::set<uint16_t> slots;
     for (const std::string& key : keys_of_clients()) slots.insert(slot_of(key));
     ExpiringKeys::add_slots(&slots);
+    MajorityClients::add_slots(&slots);
     return slots;
   }();
   return kSlots;
@@ -112,7 +115,11 @@ void Clients::client() {
           : kKinds[kind] + std::to_string(world_.random().below(keys_of(kind)));
   // In some runs most shards have no writes.
   if (world_.options().seed % 7 == 0 && slot_of(key) >= kSlotCount / 4) return;
-  const std::optional<Admitted> request = admit_anywhere(world_, key);
+  constexpr WriteAcks kLevels[] = {WriteAcks::kMajority, WriteAcks::kAll, WriteAcks::kOne,
+                                   WriteAcks::kOne};
+  const WriteAcks acks = kLevels[world_.random().below(std::size(kLevels))];
+  std::optional<Admitted> request = admit_anywhere(world_, key, {acks});
+  if (!request && acks != WriteAcks::kOne) request = admit_anywhere(world_, key);
   if (!request) {
     ++world_.figures().refused;
     return;
@@ -154,6 +161,12 @@ void Clients::client_of_long_writes() {
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
 }
 
+void Clients::client_of_majorities() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(50), [this] { client_of_majorities(); });
+  majorities_.request();
+}
+
 // What clients have sent while a node stood still lies in its sockets, and comes before anything that
 // the others have to tell it.
 void Clients::ask_at_once(SimNode& node) {
@@ -171,6 +184,14 @@ Write Clients::write_at(SimNode& node, const std::string& key) {
   write.began = node.began();
   write.clock_set = node.clock().set_at();
   write.slow = world_.past().slow.count(node.index()) != 0;
+  write.replaced = world_.observer().may_be_split() &&
+                   std::ranges::any_of(world_.nodes(), [&](const auto& other) {
+                     return other->up() &&
+                            other->membership().epochs().slots.contains(slot_of(key)) &&
+                            other->membership().epochs().config_epoch >=
+                                node.membership().epochs().config_epoch &&
+                            other.get() != &node;
+                   });
   write.history = node.log().position().history;
   if (const auto at = world_.past().skewed_at.find(node.log().position().lineage());
       at != world_.past().skewed_at.end())
@@ -217,11 +238,10 @@ void Clients::execute(const Admitted& request, const std::string& key) {
       world_.ledger().add(std::move(write), node.writer(), node.engine(), &number);
   if (!trouble.empty()) return world_.fail(trouble);
   ++world_.figures().writes;
-  const uint64_t guarantee = world_.random().below(4);
-  if (guarantee < 2) {
-    return await_copies(node, number, guarantee == 0 ? WriteAcks::kMajority : WriteAcks::kAll);
+  if (request.guarantee.acks != WriteAcks::kOne) {
+    return await_copies(node, number, request.guarantee);
   }
-  when_released(node, /*wrote=*/true, WriteAcks::kOne, [this, number] { acknowledge(number); });
+  when_released(node, /*wrote=*/true, Guarantee(), [this, number] { acknowledge(number); });
 }
 
 // Writes or removes an element. The first field of a hash is only ever incremented.
@@ -260,18 +280,22 @@ void Clients::acknowledge(Ledger::Number number) {
   ++world_.figures().acknowledged;
 }
 
+// A shard keeps the size that it was set up with, whoever is down, until an operator changes it or its
+// nodes forget it with their disks.
 size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
-  size_t replicas = 0;
-  for (const MemberRecordPtr& member : node.membership().members()) {
-    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (role.ok() && role->primary == node.id() && !world_.was_forgotten(member->id)) ++replicas;
+  size_t members = world_.nodes().size() / world_.primaries();
+  const Past& past = world_.past();
+  if (past.took_over || !past.forgotten.empty() || past.changed_disks != 0 ||
+      world_.figures().moves != 0) {
+    members = std::max<size_t>(1, node.membership().group().leadership().config.members.size());
   }
-  return 1 + replicas_needed(acks, replicas);
+  return acks == WriteAcks::kAll ? members : members / 2 + 1;
 }
 
-void Clients::await_copies(SimNode& node, Ledger::Number number, WriteAcks acks) {
+void Clients::await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee) {
+  const WriteAcks acks = guarantee.acks;
   const size_t asked = copies_needed(node, acks);
-  when_released(node, /*wrote=*/true, acks, [this, &node, number, acks, asked] {
+  when_released(node, /*wrote=*/true, guarantee, [this, &node, number, acks, asked] {
     // A replica may have been forgotten meanwhile.
     const size_t needed = std::min(asked, copies_needed(node, acks));
     acknowledge(number);
@@ -320,7 +344,7 @@ void Clients::found_nothing(SimNode& node, const Write& write) {
 
 void Clients::acknowledge_when_durable(SimNode& node, bool wrote,
                                        std::vector<Ledger::Number> numbers) {
-  when_released(node, wrote, WriteAcks::kOne, [this, numbers = std::move(numbers)] {
+  when_released(node, wrote, Guarantee(), [this, numbers = std::move(numbers)] {
     for (const Ledger::Number number : numbers) world_.ledger().acknowledge(number, world_.now());
   });
 }

@@ -11,6 +11,7 @@
 
 #include "tests/simulation/expiring_keys.h"
 #include "tests/simulation/long_writes.h"
+#include "tests/simulation/majority_clients.h"
 #include "tests/simulation/request_path.h"
 #include "tests/simulation/stream_clients.h"
 #include "tests/simulation/world.h"
@@ -35,13 +36,14 @@ class Clients {
   void client_of_expiring_keys();
   void client_of_streams();
   void client_of_long_writes();
+  void client_of_majorities();
   void ask_at_once(SimNode& node);
   Write write_at(SimNode& node, const std::string& key);
   void execute(const Admitted& request, const std::string& key);
   void change_element(Tick& tick, const std::string& key, Write* write);
   void acknowledge(Ledger::Number number);
   size_t copies_needed(SimNode& node, WriteAcks acks);
-  void await_copies(SimNode& node, Ledger::Number number, WriteAcks acks);
+  void await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee);
 
   void delete_key(Tick& tick, const std::string& key);
   void found_nothing(SimNode& node, const Write& write);
@@ -53,6 +55,7 @@ class Clients {
   ExpiringKeys expiring_keys_;
   StreamClients streams_;
   LongWriteClients long_writes_;
+  MajorityClients majorities_;
 };
 
 }  // namespace syntropy::testing

@@ -42,6 +42,7 @@ void DiskTrouble::disk_changed(const SimNode& node) {
                                  [this](const NodeId& id) { return claim_known_of(id); });
   // What most of all have forgotten, nobody can be held to.
   changed_disks_.insert(node.index());
+  ++world_.past().changed_disks;
   if (2 * changed_disks_.size() >= world_.nodes().size()) world_.observer().forget_service();
 }
 
@@ -71,6 +72,7 @@ void DiskTrouble::old_disk() {
   node.kill();
   world_.past().lost_at[node.index()] = world_.now();
   node.replace_disk(std::move(copy.disk));
+  world_.past().lost_unnoticed = true;
   world_.past().may_have_lost = true;
   world_.figures().lost_with_disks +=
       world_.ledger().lose_since(held, node.engine(), world_.other_stores(node));

@@ -124,6 +124,7 @@ bool has_write(Engine& engine, const Write& write) {
 // Whether the node of the later write could know the clock of the other one.
 bool knew_clock(const Write& later, const Write& earlier) {
   if (later.began > earlier.at || earlier.clock_set > later.began || earlier.slow) return false;
+  if (earlier.replaced) return false;
   const LineageId& lineage = earlier.history.back().id;
   for (size_t i = 0; i < later.history.size(); ++i) {
     const bool last = i + 1 == later.history.size();

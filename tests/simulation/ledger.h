@@ -52,6 +52,7 @@ struct Write {
   TimeMs clock_set = 0;    // when its clock was set last; 0: not in this run
   uint64_t skewed_at = 0;  // the offset in its lineage from which stamps show its clock's skew
   bool slow = false;       // what that node said was long on its way
+  bool replaced = false;   // its shard had elected another primary, which never saw this clock
   std::vector<Lineage> history;  // of its log
   TimeMs at = 0;
   bool acknowledged = false;

@@ -8,6 +8,12 @@
 namespace syntropy::testing {
 
 void Observer::sent(SimNode& from, const NodeId& to, uint8_t type, std::string_view payload) {
+  if (type == static_cast<uint8_t>(MessageType::kShardCall) ||
+      type == static_cast<uint8_t>(MessageType::kShardAnswer)) {
+    const Result<Message> message = decode_message(type, payload);
+    if (!message.ok()) return violation_(from.name() + " sends its shard what can't be read");
+    return sent_to_shard(from, std::get<ShardMessage>(*message));
+  }
   if (type != static_cast<uint8_t>(MessageType::kVote)) return;
   const Result<Message> message = decode_message(type, payload);
   if (!message.ok()) return violation_(from.name() + " sends a vote that can't be read");
@@ -20,9 +26,26 @@ void Observer::sent(SimNode& from, const NodeId& to, uint8_t type, std::string_v
   }
 }
 
+void Observer::sent_to_shard(SimNode& from, const ShardMessage& message) {
+  if (const auto* call = std::get_if<ShardCall>(&message)) {
+    may_be_split_ = may_be_split_ || call->epoch != 0;
+    return;
+  }
+  const auto& answer = std::get<ShardAnswer>(message);
+  // A node that goes to another shard forgets its promises.
+  std::erase_if(promises_, [&](const auto& promise) {
+    return promise.first.first == from.id() && promise.first.second != answer.shard;
+  });
+  if (std::exchange(promises_[{from.id(), answer.shard}], answer.promised) > answer.promised &&
+      !answer.recovering) {
+    violation_(from.name() + " takes a promise back");
+  }
+}
+
 void Observer::disk_changed(const NodeId& node,
                             const std::function<uint64_t(const NodeId&)>& known_epoch) {
   std::erase_if(votes_, [&](const auto& vote) { return vote.first.first == node; });
+  std::erase_if(promises_, [&](const auto& promise) { return promise.first.first == node; });
   std::erase_if(service_, [&](const auto& service) {
     return service.second.epoch > known_epoch(service.second.node);
   });
@@ -30,7 +53,7 @@ void Observer::disk_changed(const NodeId& node,
 
 void Observer::look(SimNode& node, bool took_over) {
   if (!node.up()) return;
-  if (!took_over) look_at_claims(node);
+  if (!took_over && !may_be_split_) look_at_claims(node);
   look_at_log(node);
   look_at_routing(node);
 }
@@ -126,7 +149,7 @@ void Observer::served(SimNode& node, uint16_t slot, bool forced) {
   Service& last = service_[slot];
   // Who was forgotten, and hasn't heard of it, has lost its slots to whoever claimed them before.
   const bool member = node.membership().members().find(last.node) != nullptr;
-  if (epoch < last.epoch && last.node != node.id() && member && !forced) {
+  if (epoch < last.epoch && last.node != node.id() && member && !forced && !may_be_split_) {
     violation_(node.name() + " serves slot " + std::to_string(slot) + " in epoch " +
                std::to_string(epoch) + " after another did so in epoch " +
                std::to_string(last.epoch));

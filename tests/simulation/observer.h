@@ -5,7 +5,11 @@
 //   claims     a slot has one claimant per epoch, but for who gave it away and serves it no more
 //   log        one (lineage, offset) stands for one sequence of bytes, on all nodes, for ever
 //   service    once a node serves a slot under an epoch, none serves it under a lower one
+//   promises   the term that a node answers with never falls
 //   routing    a slot that had an owner in the eyes of a node's clients has one
+//
+// Claims and service hold while the primaries elect. Once a shard elects without them, both sides of a
+// partition may serve, and only one of them commits (majority_clients.h).
 //
 // Thread safety: none.
 #pragma once
@@ -50,6 +54,8 @@ class Observer {
   void disk_changed(const NodeId& node, const std::function<uint64_t(const NodeId&)>& known_epoch);
   /// An operator says whose it is: its former owner and the next may claim it in one epoch.
   void assigned(uint16_t slot) { assigned_.add({{slot, slot}}); }
+  /// Whether a shard has begun to elect by itself.
+  bool may_be_split() const { return may_be_split_; }
   /// Who served what, under which epoch.
   void forget_service() { service_.clear(); }
   /// The node executes a write of this slot for a client. `forced`: its leader's place was taken
@@ -66,6 +72,7 @@ class Observer {
     NodeId node;
   };
 
+  void sent_to_shard(SimNode& from, const ShardMessage& message);
   void look_at_claims(SimNode& node);
   void look_at_log(SimNode& node);
   void look_at_routing(SimNode& node);
@@ -80,6 +87,8 @@ class Observer {
   std::set<size_t> left_;
   SlotRanges assigned_;
   std::map<uint16_t, Service> service_;
+  bool may_be_split_ = false;                           // a shard has begun to elect by itself
+  std::map<std::pair<NodeId, NodeId>, Term> promises_;  // by node and shard
 };
 
 }  // namespace syntropy::testing

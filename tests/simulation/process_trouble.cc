@@ -70,6 +70,7 @@ void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs mo
   for (size_t i = 0; i < nodes.size(); ++i) {
     SimNode& node = *nodes[i];
     world_.past().may_have_lost |= world_.settings().sync != SyncPolicy::kAlways;
+    world_.past().lost_unnoticed |= world_.settings().sync != SyncPolicy::kAlways;
     lost += world_.ledger().lose_since(held[i], node.engine(), world_.other_stores(node));
     world_.ledger().disk_changed(node.index(), node.engine());
     world_.in(50 + world_.random().below(most_ms), [this, &node] { start_again(node); });

@@ -7,22 +7,20 @@
 #include "server/execution/reply_gate.h"
 
 namespace syntropy::testing {
-namespace {
 
-constexpr TimeMs kAcksTimeoutMs = 800;
-
-}  // namespace
-
-std::optional<Admitted> admit_at(SimNode& node, std::string_view key) {
+std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish) {
   if (!node.running()) return std::nullopt;
   const std::shared_ptr<const Routing> routing = node.cluster().gate().routing();
   const NodeState state{
       .in_cluster = true,
       .routing = routing.get(),
       .may_serve = node.may_serve(),
+      .write_acks = wish.acks,
       .disk = node.engine().health(),
       .pause = node.clients_wait() ? NodeState::Pause::kWrites : NodeState::Pause::kNone};
-  Request request{.flags = kWrite, .all_flags = kWrite, .writes = true, .may_write = true};
+  const uint32_t flags = wish.writes ? kWrite : kReadOnly;
+  Request request{
+      .flags = flags, .all_flags = flags, .writes = wish.writes, .may_write = wish.writes};
   request.keys.add(key);
   Admission admission = admit(request, own_client(), state);
   if (admission.action == Admission::Action::kLookUp) {
@@ -32,13 +30,14 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key) {
     admission = admit(request, own_client(), state);
   }
   if (admission.action != Admission::Action::kRun) return std::nullopt;
-  return Admitted{&node, routing->generation, node.began()};
+  return Admitted{&node, routing->generation, node.began(),
+                  guarantee_of(request, wish.acks, *routing)};
 }
 
-std::optional<Admitted> admit_anywhere(World& world, std::string_view key) {
+std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish) {
   std::vector<Admitted> admitted;
   for (const auto& node : world.nodes()) {
-    if (const std::optional<Admitted> request = admit_at(*node, key)) admitted.push_back(*request);
+    if (const auto request = admit_at(*node, key, wish)) admitted.push_back(*request);
   }
   if (admitted.empty()) return std::nullopt;
   return admitted[world.random().below(admitted.size())];
@@ -53,19 +52,21 @@ Status execute_admitted(const Admitted& request, const std::function<void(Tick&)
   return request.node->write(request.generation, command);
 }
 
-void when_released(SimNode& node, bool wrote, WriteAcks acks, std::function<void()> reply) {
+void when_released(SimNode& node, bool wrote, const Guarantee& guarantee,
+                   std::function<void()> reply) {
   const Commit commit{.status = node.engine().health(),
                       .applied = true,
                       .wrote = wrote,
                       .point = node.work().sync_point()};
   const GateWaits waits{
       .copies =
-          [&node](WriteAcks wanted, GateWaits::Done done) {
-            node.cluster().await(wanted, kAcksTimeoutMs, std::move(done));
+          [&node](const Copies& wanted, GateWaits::Done done) {
+            node.cluster().await(wanted, SimNode::kWriteAcksTimeoutMs, std::move(done));
           },
       .sync = [&node](Durability::Point,
                       GateWaits::Done done) { node.work().when_durable(std::move(done)); }};
-  await_gate(ReplyGate(commit, acks), waits,
+  const Copies copies = copies_for(guarantee, node.cluster().slot_offsets(), node.cluster().gate());
+  await_gate(ReplyGate(commit, copies), waits,
              [&node, wrote, reply = std::move(reply)](const ReplyGate& gate) {
                if (gate.is_open() && (wrote || node.engine().health().ok())) reply();
              });

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string_view>
 
-#include "server/config/write_acks.h"
+#include "server/execution/copies.h"
 #include "tests/simulation/sim_node.h"
 #include "tests/simulation/world.h"
 
@@ -24,12 +24,19 @@ struct Admitted {
   SimNode* node = nullptr;
   uint64_t generation = 0;  // Routing::generation at that moment
   TimeMs began = 0;         // SimNode::began() at that moment
+  Guarantee guarantee = {};
 };
 
-/// Nullopt if the node would not execute a write to the key now.
-std::optional<Admitted> admit_at(SimNode& node, std::string_view key);
+/// What kind of request a client sends.
+struct Wish {
+  WriteAcks acks = WriteAcks::kOne;
+  bool writes = true;
+};
+
+/// Nullopt if the node would not execute the request for the key now.
+std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish& wish = {});
 /// At a random one of the nodes that admit it, be it an old primary. Nullopt if none does.
-std::optional<Admitted> admit_anywhere(World& world, std::string_view key);
+std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish = {});
 /// For a request that has waited since: the same process runs, and it has a lease.
 bool may_still_execute(const Admitted& request);
 
@@ -38,6 +45,7 @@ Status execute_admitted(const Admitted& request, const std::function<void(Tick&)
 
 /// After a commit that has succeeded: calls `reply` when its gate opens, and never if that fails.
 /// What a tick without writes has read is no promise on a failed disk, so there is no reply then.
-void when_released(SimNode& node, bool wrote, WriteAcks acks, std::function<void()> reply);
+void when_released(SimNode& node, bool wrote, const Guarantee& guarantee,
+                   std::function<void()> reply);
 
 }  // namespace syntropy::testing

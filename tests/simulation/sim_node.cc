@@ -1,5 +1,6 @@
 #include "tests/simulation/sim_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/keyspace/spool/spool_applier.h"
@@ -46,6 +47,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   session.backoff_max_ms = 500;
   const Purger::Options purger{settings_.node_timeout, 100, 10};
   options.replication = {session, session, purger};
+  options.write_acks_timeout_ms = kWriteAcksTimeoutMs;
   options.address.port = kPort;
   options.address.bus_port = kBusPort;
   options.pause_clients = [this](TimeMs span) { clients_wait_until_ = network_.now() + span; };
@@ -210,6 +212,13 @@ void SimNode::lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* old
 }
 
 bool SimNode::clients_wait() const { return network_.now() < clients_wait_until_; }
+
+bool SimNode::is_member() const {
+  if (!up() || !cluster_->membership().group().known().reads_terms) return true;
+  const ShardState& state = cluster_->membership().group().state();
+  return !state.recovering && !state.config.is_joint() &&
+         std::ranges::binary_search(state.config.members, id_);
+}
 
 bool SimNode::with_majority() const {
   return running() && cluster_->membership().health(now()) != ClusterHealth::kCutOff;

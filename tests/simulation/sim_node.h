@@ -40,6 +40,7 @@ class SimNode {
  public:
   static constexpr uint16_t kPort = 7000;
   static constexpr uint16_t kBusPort = 17000;
+  static constexpr TimeMs kWriteAcksTimeoutMs = 800;
 
   struct Watch {
     std::function<void(SimNode&, const NodeId& to, uint8_t type, std::string_view payload)> sent;
@@ -106,6 +107,8 @@ class SimNode {
   const NodeId& id() const { return id_; }
   WriterId writer() const { return keyspace_->stats().writer_id; }
   bool clients_wait() const;
+  /// Whether it is down, or has no terms, or has settled as a member of its shard's config.
+  bool is_member() const;
   /// Not cut off, as far as it knows.
   bool with_majority() const;
 

@@ -4,6 +4,7 @@
 //   simulate_cluster --seed 17 --key k0   and of what the nodes have of that key
 //   simulate_cluster --seeds 2000 [--from 1]
 //   simulate_cluster ... --moves --disks  slots move all the time, disks fail in all runs
+//   simulate_cluster ... --few-primaries  one or two shards, which elect by themselves
 //
 // Ends with 1 at the first violation, whose seed it prints.
 #include <spdlog/spdlog.h>
@@ -30,17 +31,19 @@ struct Arguments {
   bool moves = false;
   bool disks = false;
   bool long_writes = false;
+  bool few_primaries = false;
   std::string key;
 };
 
 bool parse(int count, char** words, Arguments* arguments) {
   for (int i = 1; i < count; ++i) {
     const std::string word = words[i];
-    bool* const flag = word == "--keep-going" ? &arguments->keep_going
-                       : word == "--moves"    ? &arguments->moves
-                       : word == "--disks"    ? &arguments->disks
-                       : word == "--long-writes" ? &arguments->long_writes
-                                              : nullptr;
+    bool* const flag = word == "--keep-going"      ? &arguments->keep_going
+                       : word == "--moves"         ? &arguments->moves
+                       : word == "--disks"         ? &arguments->disks
+                       : word == "--long-writes"   ? &arguments->long_writes
+                       : word == "--few-primaries" ? &arguments->few_primaries
+                                                   : nullptr;
     if (flag != nullptr) {
       *flag = true;
       continue;
@@ -69,13 +72,14 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
   const auto number = [](uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf(
       "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu of them by several nodes, %llu "
-      "lost with disks, %llu refused, %llu troubles, %llu comparisons, %llu deletions purged, %llu "
+      "ordered by majorities, %llu lost with disks, %llu refused, %llu troubles, %llu comparisons, "
+      "%llu deletions purged, %llu "
       "left no row, %llu flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at "
       "most; trace %016llx\n",
       number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.guaranteed),
-      number(sum.lost_with_disks), number(sum.refused), number(sum.events), number(sum.compared),
-      number(sum.purged), number(sum.absent), number(sum.flushes), number(sum.moved),
-      number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
+      number(sum.ordered), number(sum.lost_with_disks), number(sum.refused), number(sum.events),
+      number(sum.compared), number(sum.purged), number(sum.absent), number(sum.flushes),
+      number(sum.moved), number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
 }
 
 }  // namespace
@@ -85,7 +89,7 @@ int main(int count, char** words) {
   if (!parse(count, words, &arguments)) {
     std::fprintf(stderr,
                  "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-                 " [--keep-going] [--moves] [--disks] [--long-writes]\n");
+                 " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -100,12 +104,14 @@ int main(int count, char** words) {
     options.moves = arguments.moves;
     options.disks = arguments.disks;
     options.long_writes = arguments.long_writes;
+    options.few_primaries = arguments.few_primaries;
     Simulation simulation(options);
     const std::string violation = simulation.run();
     const SimulationFigures& figures = simulation.figures();
     sum.writes += figures.writes;
     sum.acknowledged += figures.acknowledged;
     sum.guaranteed += figures.guaranteed;
+    sum.ordered += figures.ordered;
     sum.refused += figures.refused;
     sum.lost_with_disks += figures.lost_with_disks;
     sum.events += figures.events;

@@ -185,6 +185,10 @@ std::string Simulation::unrest() {
       return node->name() + " knows too few";
     if (!membership.slots().complete()) return node->name() + " sees slots without an owner";
     if (!node->cluster().settled()) return node->name() + " hasn't settled";
+    if (!node->is_member()) return node->name() + " doesn't count in its shard";
+    if (!membership.primary() && !membership.group().leadership().has_all) {
+      return node->name() + " lacks members";
+    }
     if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
     if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";

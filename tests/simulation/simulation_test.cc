@@ -58,6 +58,16 @@ TEST_F(ClusterSimulation, LongWritesStayWhole) {
   }
 }
 
+TEST_F(ClusterSimulation, ShardsElectByThemselves) {
+  uint64_t ordered = 0;
+  for (uint64_t seed = 1; seed <= 25; ++seed) {
+    Simulation simulation({.seed = seed, .few_primaries = true});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --few-primaries --seed " << seed;
+    ordered += simulation.figures().ordered;
+  }
+  EXPECT_GT(ordered, 0u);
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});

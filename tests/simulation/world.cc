@@ -47,7 +47,11 @@ World::World(const SimulationOptions& options)
     observer_.sent(from, to, type, payload);
   };
   if (random_.one_in(4)) primaries_ = 4;
-  const size_t count = primaries_ * (random_.one_in(3) ? 3 : 2);
+  size_t count = primaries_ * (random_.one_in(3) ? 3 : 2);
+  if (options.few_primaries) {
+    primaries_ = 1 + random_.below(2);
+    count = primaries_ == 2 ? 6 : 3 + random_.below(3);
+  }
   for (size_t i = 0; i < count; ++i) {
     nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, random_.next(), watch_));
   }

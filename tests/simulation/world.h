@@ -41,6 +41,7 @@ struct SimulationOptions {
   bool moves = false;          // slots move all the time; else in every fifth run
   bool disks = false;          // writes and syncs fail; else in every fifth run
   bool long_writes = false;    // some clients write through spools
+  bool few_primaries = false;  // one or two, whose shards elect by themselves
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;
@@ -50,6 +51,7 @@ struct SimulationFigures {
   uint64_t writes = 0;
   uint64_t acknowledged = 0;
   uint64_t guaranteed = 0;  // by several nodes
+  uint64_t ordered = 0;     // writes that MajorityClients have checked
   uint64_t refused = 0;     // nobody served the slot
   uint64_t lost_with_disks = 0;
   uint64_t purged = 0;  // deletions of which nothing is left
@@ -73,6 +75,13 @@ struct Past {
   std::set<size_t> slow;        // nodes whose links are, or were, slow
   std::vector<TimeMs> lost_at;  // by node: when its disk last lost something; 0: never
   std::map<LineageId, uint64_t> skewed_at;  // Write::skewed_at
+  size_t changed_disks = 0;                 // empty, salvaged or older ones
+  bool lost_unnoticed = false;              // a node may lack acknowledged writes, and not know it
+
+  /// Whether a write that a majority has acknowledged may be missing at a later primary.
+  bool breaks_majority() const {
+    return took_over || !forgotten.empty() || changed_disks > 1 || lost_unnoticed;
+  }
 };
 
 class World {

@@ -95,8 +95,8 @@ void FakeCluster::obey_membership() {
   gate().publish(std::make_shared<const Routing>(current_routing()));
 }
 
-void FakeCluster::await(WriteAcks acks, uint64_t, std::function<void(const Status&)> done) {
-  awaited.push_back(acks);
+void FakeCluster::await(const Copies& copies, uint64_t, std::function<void(const Status&)> done) {
+  awaited.push_back(copies.acks);
   awaits.push_back(std::move(done));
 }
 

@@ -48,6 +48,7 @@ class FakeCluster final : public Cluster {
   Status store_result;
   int stores = 0;
   std::vector<bool> resets;  // hard
+  SlotOffsets offsets;
   std::vector<WriteAcks> awaited;
   struct Wait {
     uint64_t replicas;
@@ -63,7 +64,9 @@ class FakeCluster final : public Cluster {
 
   // Cluster
   void post(std::function<void()> job) override { job(); }
-  void await(WriteAcks acks, uint64_t timeout_ms, std::function<void(const Status&)> done) override;
+  void await(const Copies& copies, uint64_t timeout_ms,
+             std::function<void(const Status&)> done) override;
+  const SlotOffsets& slot_offsets() const override { return offsets; }
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
   uint64_t good_replicas(uint64_t) const override { return good; }
   ReplicationStatus replication() const override { return status; }

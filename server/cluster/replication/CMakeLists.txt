@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_replication
   SOURCES ack_tracker.cc
+          commit_point.cc
           comparison.cc
           primary_session.cc
           replica_session.cc

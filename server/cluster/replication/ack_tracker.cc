@@ -1,6 +1,7 @@
 #include "server/cluster/replication/ack_tracker.h"
 
 #include <algorithm>
+#include <cassert>
 #include <functional>
 
 namespace syntropy {
@@ -12,19 +13,44 @@ void AckTracker::acknowledged(ReplicaKey replica, uint64_t offset) {
 
 void AckTracker::remove(ReplicaKey replica) { replicas_.erase(replica); }
 
+void AckTracker::set_commit_point(const CommitPoint& point) {
+  point_ = point;
+  meet();
+}
+
 AckTracker::Token AckTracker::wait(uint64_t offset, size_t needed, TimeMs deadline) {
+  return add({offset, {.replicas = needed}, deadline});
+}
+
+AckTracker::Token AckTracker::wait(uint64_t offset, WriteAcks acks, TimeMs deadline) {
+  assert(acks != WriteAcks::kOne);
+  return add({offset, {.acks = acks}, deadline});
+}
+
+AckTracker::Token AckTracker::add(const Wait& wait) {
   const Token token = ++last_token_;
-  waits_[token] = {offset, needed, deadline};
-  by_offset_[needed].insert({offset, token});
-  if (deadline != UINT64_MAX) by_deadline_.insert({deadline, token});
-  if (replicas_at(offset) >= needed) finish(token, true);
+  waits_[token] = wait;
+  by_offset_[wait.need].insert({wait.offset, token});
+  if (wait.deadline != UINT64_MAX) by_deadline_.insert({wait.deadline, token});
+  if (reached(wait.need) >= wait.offset) finish(token, true);
   return token;
+}
+
+std::optional<uint64_t> AckTracker::reached(const Need& need) const {
+  if (need.acks != WriteAcks::kOne) return point_.of(need.acks);
+  if (need.replicas == 0) return UINT64_MAX;
+  if (need.replicas > replicas_.size()) return std::nullopt;
+  std::vector<uint64_t> offsets;
+  offsets.reserve(replicas_.size());
+  for (const auto& [key, offset] : replicas_) offsets.push_back(offset);
+  std::sort(offsets.begin(), offsets.end(), std::greater<>());
+  return offsets[need.replicas - 1];
 }
 
 void AckTracker::cancel(Token token) {
   const auto at = waits_.find(token);
   if (at == waits_.end()) return;
-  const auto same = by_offset_.find(at->second.needed);
+  const auto same = by_offset_.find(at->second.need);
   same->second.erase({at->second.offset, token});
   if (same->second.empty()) by_offset_.erase(same);
   by_deadline_.erase({at->second.deadline, token});
@@ -36,18 +62,12 @@ void AckTracker::finish(Token token, bool met) {
   cancel(token);
 }
 
-// For each number of replicas that is waited for: all waits up to the offset that so many have.
 void AckTracker::meet() {
-  if (waits_.empty()) return;
-  std::vector<uint64_t> offsets;
-  for (const auto& [key, offset] : replicas_) offsets.push_back(offset);
-  std::sort(offsets.begin(), offsets.end(), std::greater<>());
   std::vector<Token> met;
-  for (const auto& [needed, waits] : by_offset_) {
-    if (needed > offsets.size()) break;
-    if (needed == 0) continue;  // met when it began
+  for (const auto& [need, waits] : by_offset_) {
+    const std::optional<uint64_t> up_to = reached(need);
     for (const auto& [offset, token] : waits) {
-      if (offset > offsets[needed - 1]) break;
+      if (up_to < offset) break;
       met.push_back(token);
     }
   }
@@ -62,6 +82,14 @@ void AckTracker::tick(TimeMs now) {
 
 void AckTracker::fail_all() {
   while (!waits_.empty()) finish(waits_.begin()->first, false);
+}
+
+void AckTracker::fail_commits() {
+  std::vector<Token> failed;
+  for (const auto& [token, wait] : waits_) {
+    if (wait.need.acks != WriteAcks::kOne) failed.push_back(token);
+  }
+  for (const Token token : failed) finish(token, false);
 }
 
 TimeMs AckTracker::next_deadline() const {

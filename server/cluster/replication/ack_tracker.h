@@ -1,7 +1,7 @@
 // AckTracker: which replicas have how much of the log, and who waits for it: WAIT, and the
 // guarantee of each write (cluster-write-acks).
 //
-// A wait is for `needed` replicas at an offset of the log. Whoever was told that a wait is met was
+// A wait is for an offset of the log: on so many replicas, or at the commit point. Whoever was told that a wait is met was
 // told the truth at that moment; a replica that crashes afterwards may come back with less, which
 // is why offsets may fall here, and counts with them.
 //
@@ -11,27 +11,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "membership/base/entry.h"
+#include "server/cluster/replication/commit_point.h"
 #include "server/config/write_acks.h"
 
 namespace syntropy {
-
-/// How many replicas must acknowledge, of those that the shard has, reachable or not.
-constexpr size_t replicas_needed(WriteAcks acks, size_t replicas) {
-  switch (acks) {
-    case WriteAcks::kOne:
-      return 0;
-    case WriteAcks::kMajority:
-      return (replicas + 1) / 2;  // of replicas + 1 nodes more than half, less the primary itself
-    case WriteAcks::kAll:
-      return replicas;
-  }
-  return replicas;
-}
 
 class AckTracker {
  public:
@@ -49,34 +38,50 @@ class AckTracker {
   /// It no longer follows.
   void remove(ReplicaKey replica);
 
+  void set_commit_point(const CommitPoint& point);
+
   /// Waits until `needed` replicas have the log up to `offset`, `deadline` has come (UINT64_MAX:
   /// never), or fail_all(). The outcome is in take_outcomes(), perhaps at once.
   Token wait(uint64_t offset, size_t needed, TimeMs deadline);
+  /// Waits in that way until the commit point for `acks`, which is not kOne, has reached `offset`.
+  Token wait(uint64_t offset, WriteAcks acks, TimeMs deadline);
   /// Gives up a wait: its client has gone. No outcome follows.
   void cancel(Token token);
   void tick(TimeMs now);
   /// This node is no primary any more: nothing that it waited for can be promised.
   void fail_all();
+  /// The log commits under another term from now on: the waits for the commit point fail.
+  void fail_commits();
   std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
   TimeMs next_deadline() const;
 
   size_t replicas_at(uint64_t offset) const;
+  const CommitPoint& commit_point() const { return point_; }
   size_t waiting() const { return waits_.size(); }
 
  private:
+  struct Need {
+    WriteAcks acks = WriteAcks::kOne;  // kOne: `replicas` says what is needed
+    size_t replicas = 0;
+    auto operator<=>(const Need&) const = default;
+  };
   struct Wait {
     uint64_t offset;
-    size_t needed;
+    Need need;
     TimeMs deadline;
   };
 
+  Token add(const Wait& wait);
+  /// Up to where the log meets the need. Unset: not at all.
+  std::optional<uint64_t> reached(const Need& need) const;
   void finish(Token token, bool met);
   void meet();
 
   std::map<ReplicaKey, uint64_t> replicas_;  // the offset that each has acknowledged
+  CommitPoint point_;
   std::map<Token, Wait> waits_;
-  /// By needed: the waits by offset, so that an acknowledgement looks at those alone that it meets.
-  std::map<size_t, std::set<std::pair<uint64_t, Token>>> by_offset_;
+  /// By need: the waits by offset, so that an acknowledgement looks at those alone that it meets.
+  std::map<Need, std::set<std::pair<uint64_t, Token>>> by_offset_;
   std::set<std::pair<TimeMs, Token>> by_deadline_;
   std::vector<Outcome> outcomes_;
   Token last_token_ = 0;

@@ -31,6 +31,7 @@
 #include <string>
 #include <variant>
 
+#include "membership/shard/leadership.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/log/lineage.h"
 #include "storage/row/version.h"
@@ -155,6 +156,7 @@ struct ReplicaAck {
   bool following = false;
   uint64_t applied = 0;       // visible to readers of the replica
   uint64_t acknowledged = 0;  // as durable as the replica's appendfsync demands; <= applied
+  Promise promise = {};       // when the acknowledgement was sent
 };
 
 using ReplicaMessage = std::variant<Follow, HandOverData, ReplicaAck, Ask, ReplyAck>;

@@ -84,6 +84,8 @@ class PrimarySession {
   uint64_t acknowledged() const { return ack_.following ? ack_.acknowledged : 0; }
   uint64_t applied() const { return ack_.following ? ack_.applied : 0; }
   bool following() const { return ack_.following; }
+  /// The replica's latest. acknowledged() counts for no other term.
+  const Promise& promise() const { return ack_.promise; }
   /// When the replica was last heard.
   TimeMs last_heard() const { return last_heard_; }
   /// Why the session was closed; empty while it isn't.

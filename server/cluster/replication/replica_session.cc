@@ -11,7 +11,7 @@ namespace {
 
 bool same(const ReplicaAck& a, const ReplicaAck& b) {
   return a.log_received == b.log_received && a.following == b.following && a.applied == b.applied &&
-         a.acknowledged == b.acknowledged;
+         a.acknowledged == b.acknowledged && a.promise == b.promise;
 }
 
 }  // namespace
@@ -306,6 +306,7 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
   if (!begin_) return;
   ReplicaAck ack;
   ack.session = session_;
+  ack.promise = promise_;
   ack.log_received = log_in_->received();
   ack.following = state_ == State::kFollowing && op_ != StoreOp::Kind::kFollow;
   if (ack.following) {

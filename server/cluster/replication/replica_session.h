@@ -94,6 +94,9 @@ class ReplicaSession {
   /// says nothing: the log may have gone back since.
   void acknowledged(ReplicationSessionId session, uint64_t offset);
 
+  /// What the acknowledgements say from now on.
+  void set_promise(const Promise& promise) { promise_ = promise; }
+
   /// To be called after each of these and at next_deadline().
   Ready take_ready(TimeMs now);
   TimeMs next_deadline() const;
@@ -167,6 +170,7 @@ class ReplicaSession {
   std::optional<StoreOp::Kind> op_;  // under way; outlives the session that asked for it
   ReplicationSessionId op_session_ = 0;
   uint64_t acknowledged_ = 0;
+  Promise promise_;
   std::optional<ReplicaAck> sent_ack_;
   TimeMs ack_at_ = UINT64_MAX;
 };

@@ -77,6 +77,10 @@ uint8_t put(std::string* out, const ReplicaAck& message) {
   put_varint64(out, message.log_received);
   put_varint64(out, message.applied);
   put_varint64(out, message.acknowledged);
+  if (message.promise.term != 0) {
+    put_varint64(out, message.promise.term);
+    out->push_back(message.promise.recovering ? 1 : 0);
+  }
   return kReplicaAck;
 }
 
@@ -264,8 +268,13 @@ bool read(ByteReader* in, Follow* message) {
 bool read(ByteReader* in, HandOverData* message) { return read_piece(in, &message->piece); }
 
 bool read(ByteReader* in, ReplicaAck* message) {
-  return read_flag(in, &message->following) && in->read_varint64(&message->log_received) &&
-         in->read_varint64(&message->applied) && in->read_varint64(&message->acknowledged);
+  if (!read_flag(in, &message->following) || !in->read_varint64(&message->log_received) ||
+      !in->read_varint64(&message->applied) || !in->read_varint64(&message->acknowledged)) {
+    return false;
+  }
+  Promise& promise = message->promise;
+  return in->at_end() || (in->read_varint64(&promise.term) && promise.term != 0 &&
+                          promise.term <= kMaxTerm && read_flag(in, &promise.recovering));
 }
 
 bool read(ByteReader* in, Refused* message) { return read_rest(in, &message->reason); }

@@ -4,6 +4,7 @@
 //   32 Follow        session position purged:u64
 //   33 HandOverData  session piece
 //   34 ReplicaAck    session following:u8 log:varint applied:varint acknowledged:varint
+//                    [term:varint recovering:u8]       the term is not 0
 //   35 Ask           session round:varint piece
 //   36 ReplyAck      session round:varint received:varint
 //   48 Refused       session reason:rest

@@ -56,6 +56,7 @@ void ReplicationDriver::wake() {
 // --- roles ---------------------------------------------------------------------------------------
 
 void ReplicationDriver::lead(HlcStamp lost_clock, bool emptied) {
+  predecessor_ = upstream_.followed_at != 0 ? primary_ : NodeId();
   leave_role();
   leads_ = true;
   lost_clock_ = lost_clock;
@@ -89,6 +90,8 @@ void ReplicationDriver::leave_role() {
   replicas_.clear();
   has_replicas_ = false;
   acks_.fail_all();
+  leadership_ = {};
+  set_commit_point({});
   tell_outcomes();
   upstream_.pipe.close();
   upstream_.session.reset();
@@ -107,12 +110,13 @@ void ReplicationDriver::change_role() {
       done = applier_.stop_writing(lineage ? LogApplier::Keep::kNothing : keep);
     if (done.ok() && empty) done = discard_rows(keyspace_);
     if (done.ok() && lineage) done = applier_.begin_lineage(lineage, lost_clock);
-    transport_.post([this, serial, done] { role_changed(serial, done); });
+    transport_.post(
+        [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });
     if (done.ok()) work_.when_durable([](const Status&) {});
   });
 }
 
-void ReplicationDriver::role_changed(uint64_t serial, const Status& result) {
+void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint64_t offset) {
   if (serial != role_serial_ || settled_) return;
   if (!result.ok()) {
     spdlog::error("replication: the role change failed: {}", result.message());
@@ -120,6 +124,7 @@ void ReplicationDriver::role_changed(uint64_t serial, const Status& result) {
     return events_.pumped();
   }
   settled_ = true;
+  inherited_ = offset;
   if (!leads_) begin_following();
   events_.settled();
   pump(transport_.now());
@@ -131,6 +136,7 @@ void ReplicationDriver::begin_following() {
   upstream_.serial = ++serial_;
   upstream_.session = std::make_unique<ReplicaSession>(log(), rows_, SlotRanges::all(),
                                                        options_.replica, random_, transport_.now());
+  upstream_.session->set_promise(promise_);
 }
 
 void ReplicationDriver::pause_writes(std::function<void(const LogPoint&)> stopped) {
@@ -487,6 +493,48 @@ void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
   const PrimarySession& session = *replica.session;
   if (!session.following()) return;
   acks_.acknowledged(stream, session.acknowledged());
+  advance_commit_point();
+  tell_outcomes();
+}
+
+void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
+                                  const Leadership& leadership) {
+  self_ = self;
+  if (std::exchange(promise_, promise) != promise && upstream_.session) {
+    upstream_.session->set_promise(promise);
+    pump(transport_.now());
+  }
+  if (!leading() || leadership == leadership_) return;
+  if (leadership.term != leadership_.term || leadership.config.empty()) acks_.fail_commits();
+  leadership_ = leadership;
+  advance_commit_point();
+  tell_outcomes();
+  show();
+}
+
+void ReplicationDriver::advance_commit_point() {
+  CommitPoint point = commit_point(self_, leadership_, progress());
+  // A replica that goes away keeps what it has acknowledged.
+  std::optional<uint64_t> before = acks_.commit_point().majority;
+  if (before == CommitPoint::kWholeLog) before = log().offset();
+  const auto has_inherited = [this](const NodeId& node) {
+    return node == self_ || node == predecessor_;
+  };
+  if (!before && leadership_.config.has_all(has_inherited)) before = inherited_;
+  point.majority = std::max(point.majority, before);
+  if (point != acks_.commit_point()) set_commit_point(point);
+}
+
+void ReplicationDriver::set_commit_point(const CommitPoint& point) {
+  acks_.set_commit_point(point);
+  events_.committed(point);
+}
+
+void ReplicationDriver::await(const Copies& copies, TimeMs deadline,
+                              std::function<void(bool)> done) {
+  if (copies.term != leadership_.term || leadership_.config.empty()) return done(false);
+  waits_.emplace(acks_.wait(copies.offset, copies.acks, deadline),
+                 [done = std::move(done)](bool met, uint64_t) { done(met); });
   tell_outcomes();
 }
 

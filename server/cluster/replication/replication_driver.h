@@ -8,12 +8,13 @@
 // there, so that the store is never changed by two sessions at once. Until it is done the node
 // isn't settled: it neither serves replicas nor follows. What fails is tried again.
 //
-// Guarantees of writes: wait() counts the replicas whose acknowledgement has come so far
-// (server/cluster/replication/ack_tracker.h).
+// Guarantees: wait() counts the replicas whose acknowledgement has come so far, and await() waits for
+// the commit point (ack_tracker.h, commit_point.h).
 //
 // Invariants
 //   1. A replica is counted once, by its latest stream.
 //   2. What the loop holds for a stream that isn't read is bounded by the session's windows.
+//   3. What is committed stays so until the role changes.
 //
 // Thread safety: the loop's, but for what says otherwise.
 #pragma once
@@ -67,6 +68,8 @@ class ReplicationDriver final : private CommitListener {
     std::function<void()> settled;
     /// Something was done: next_deadline() may be another.
     std::function<void()> pumped;
+    /// The commit point has moved.
+    std::function<void(const CommitPoint&)> committed = [](const CommitPoint&) {};
   };
 
   /// `keyspace` is replicated, `trees` are its. All references outlive this; no job of `work` may
@@ -136,6 +139,15 @@ class ReplicationDriver final : private CommitListener {
   /// `deadline` UINT64_MAX: none.
   void wait(uint64_t offset, size_t needed, TimeMs deadline,
             std::function<void(bool met, uint64_t replicas)> done);
+  /// Calls `done` with whether the log is committed as `copies` says. False at `deadline`, and when the
+  /// log doesn't commit under that term, or no longer.
+  void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done);
+  /// The members that haven't acknowledged the log up to `offset` in this term.
+  std::vector<NodeId> lacking(uint64_t offset) const;
+  /// What the shard's group has decided and stored. `self` is this node.
+  void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership);
+  const Leadership& leadership() const { return leadership_; }
+  LogProgress progress() const;
   /// Whether each of these nodes follows this one by the log.
   bool followed_by(const std::vector<NodeId>& nodes) const;
   /// Any thread.
@@ -163,6 +175,10 @@ class ReplicationDriver final : private CommitListener {
     bool counted = false;                   // in the figures of syncs
     uint64_t connected_at_offset = 0;       // where the log ended then
     uint64_t mended_rows = 0;               // of the session, as counted so far
+
+    bool has_caught_up() const {
+      return session->following() && session->acknowledged() >= connected_at_offset;
+    }
   };
   struct Upstream {
     explicit Upstream(Transport& transport) : pipe(transport) {}
@@ -191,6 +207,9 @@ class ReplicationDriver final : private CommitListener {
     TimeMs link_followed = 0;
     uint64_t link_pulled = 0;
     std::string link_refusal;
+    Term term = 0;
+    size_t members = 0;
+    std::optional<uint64_t> committed;
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
     uint64_t mended_rows = 0;
@@ -204,7 +223,7 @@ class ReplicationDriver final : private CommitListener {
   void wake();
   void leave_role();
   void change_role();
-  void role_changed(uint64_t serial, const Status& result);
+  void role_changed(uint64_t serial, const Status& result, uint64_t offset);
   void begin_following();
   void close_of(const NodeId& node);
 
@@ -220,6 +239,8 @@ class ReplicationDriver final : private CommitListener {
   Downstream& serve(StreamId stream, const NodeId& node);
   void erase(StreamId stream);
   void erase_closed();
+  void advance_commit_point();
+  void set_commit_point(const CommitPoint& point);
   void tell_outcomes();
   bool hands_over(TimeMs now) const;
   void prove_deaths(TimeMs now);
@@ -253,6 +274,12 @@ class ReplicationDriver final : private CommitListener {
   std::vector<StreamId> closed_;  // while pumping
   TimeMs log_unserved_at_ = 0;    // not before
 
+  NodeId self_;
+  Promise promise_;
+  Leadership leadership_;
+  /// The primary that this node has replaced, and where its log ended then. Both nodes have that much.
+  NodeId predecessor_;
+  uint64_t inherited_ = 0;
   AckTracker acks_;
   std::map<AckTracker::Token, std::function<void(bool, uint64_t)>> waits_;
 

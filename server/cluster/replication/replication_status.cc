@@ -22,6 +22,26 @@ std::vector<NodeId> ReplicationDriver::followers() const {
   return nodes;
 }
 
+LogProgress ReplicationDriver::progress() const {
+  LogProgress progress{leading(), leadership_.config.stamp, log().offset()};
+  for (const auto& [stream, replica] : replicas_) {
+    const PrimarySession& session = *replica.session;
+    if (!session.following() || session.state() == PrimarySession::State::kClosed) continue;
+    progress.followers.push_back({replica.node, replica.serial, session.promise(),
+                                  replica.has_caught_up(), session.acknowledged()});
+  }
+  return progress;
+}
+
+std::vector<NodeId> ReplicationDriver::lacking(uint64_t offset) const {
+  const LogProgress log = progress();
+  std::vector<NodeId> nodes = leadership_.config.nodes();
+  std::erase_if(nodes, [&](const NodeId& node) {
+    return node == self_ || counted_offset(node, leadership_, log) >= offset;
+  });
+  return nodes;
+}
+
 OwnReplication ReplicationDriver::own(TimeMs now) const {
   const LogPosition position = log().position();
   OwnReplication own;
@@ -42,11 +62,9 @@ void ReplicationDriver::show() {
   shown_.replicas.clear();
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
-    const bool caught_up =
-        session.following() && session.acknowledged() >= replica.connected_at_offset;
     shown_.replicas.push_back({replica.node, session.state(), session.acknowledged(),
                                session.following(), session.last_heard(), session.proof().at,
-                               caught_up});
+                               replica.has_caught_up()});
   }
   shown_.link = ReplicaSession::State::kIdle;
   shown_.link_pulled = 0;
@@ -58,6 +76,9 @@ void ReplicationDriver::show() {
     shown_.link_refusal = upstream_.session->refusal();
   }
   shown_.link_followed = upstream_.followed_at;
+  shown_.term = leads_ ? leadership_.term : promise_.term;
+  shown_.members = leadership_.config.members.size();
+  shown_.committed = acks_.commit_point().majority;
   shown_.full_syncs = full_syncs_;
   shown_.partial_syncs = partial_syncs_;
   shown_.mended_rows = mended_rows_;
@@ -104,6 +125,9 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
   status.primary.refusal = shown_.link_refusal;
   status.primary.idle_ms = now - std::min(now, shown_.link_heard);
   status.primary.down_ms = now - std::min(now, shown_.link_followed);
+  status.term = round_of(shown_.term);
+  status.members = shown_.members;
+  status.committed = std::min(shown_.committed.value_or(0), log().offset());
   status.full_syncs = shown_.full_syncs;
   status.partial_syncs = shown_.partial_syncs;
   status.mended_rows = shown_.mended_rows;

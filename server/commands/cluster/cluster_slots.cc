@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "server/cluster/node_name.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/counting.h"
@@ -98,6 +99,12 @@ std::string set_moving(Membership& membership, SlotAction action, uint16_t slot,
   const NodeId other = known_node(membership, id);
   if (!other) return "ERR I don't know about node " + std::string(id);
   if (is_replica(membership, other)) return std::string(kNotAPrimary);
+  // MIGRATE leaves no tombstones, so the rows of a member that returns would come back.
+  if (const auto& away = membership.group().leadership().missing; leaves && !away.empty()) {
+    return "ERR a node of this shard is away: wait for it, or remove it with CLUSTER FORGET "
+           "(missing: " +
+           node_names(membership, away) + ")";
+  }
   return error_text(leaves ? membership.set_slot_migrating(slot, other, now)
                            : membership.set_slot_importing(slot, other, now));
 }

@@ -390,6 +390,11 @@ void info_replication(const Call& call, InfoSection& out) {
   if (follower != nullptr) info_follower(follower->view(), out);
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
+  if (status.term != 0) out.field("shard_term", status.term);
+  if (status.members != 0) {
+    out.field("shard_members", status.members);
+    out.field("shard_commit_offset", status.committed);
+  }
   const ReplicationLog* const log = call.server.keyspace.replication_log();
   const ReplicaFeed::View feed = feed_view(call);
   for (size_t i = 0; i < feed.failing.size(); ++i) {

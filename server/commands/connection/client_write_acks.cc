@@ -8,21 +8,6 @@
 #include "server/execution/context.h"
 
 namespace syntropy {
-namespace {
-
-std::string_view name_of(WriteAcks acks) {
-  switch (acks) {
-    case WriteAcks::kOne:
-      return "1";
-    case WriteAcks::kMajority:
-      return "majority";
-    case WriteAcks::kAll:
-      break;
-  }
-  return "all";
-}
-
-}  // namespace
 
 void client_write_acks_command(Call& call) {
   if (call.client.asking != 0 && !call.client.in_transaction)
@@ -32,7 +17,7 @@ void client_write_acks_command(Call& call) {
   std::optional<WriteAcks>& acks = call.client.write_acks;
   if (call.argc() == 2) {
     return call.reply.bulk(
-        name_of(acks.value_or(call.server.config.current()->cluster.write_acks)));
+        write_acks_name(acks.value_or(call.server.config.current()->cluster.write_acks)));
   }
   const std::string_view wanted = call.args[2];
   if (wanted == "1" || equals_ignoring_case(wanted, "one")) {

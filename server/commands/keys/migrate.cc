@@ -12,6 +12,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/values.h"
+#include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "server/execution/execution.h"
 #include "server/protocol/client/node_connection.h"
@@ -169,6 +170,11 @@ class Migration {
     select_ = request_.db != 0 || call_.server.cluster == nullptr;
     if (select_) target_->queue({"SELECT", std::to_string(request_.db)});
     auth_ = !request_.auth.empty();
+    // A key leaves this shard only when it is as safe in the other one.
+    const WriteAcks acks =
+        call_.client.write_acks.value_or(call_.server.config.current()->cluster.write_acks);
+    acks_ = call_.server.cluster != nullptr && acks != WriteAcks::kOne;
+    if (acks_) target_->queue({"CLIENT", "WRITE-ACKS", std::string(write_acks_name(acks))});
     return true;
   }
 
@@ -178,11 +184,12 @@ class Migration {
       call_.reply.error("IOERR error or timeout writing to target instance");
       return false;
     }
-    for (bool* const wanted : {&auth_, &select_}) {
+    for (bool* const wanted : {&auth_, &select_, &acks_}) {
       if (!std::exchange(*wanted, false)) continue;
       const Result<RespReply> reply = target_->receive();
       if (!reply.ok()) return lost();
-      if (reply->is_error()) {
+      // A redis-server and a standalone node have no such guarantee.
+      if (reply->is_error() && (wanted != &acks_ || !reply->text.starts_with("ERR "))) {
         call_.reply.error("ERR Target instance replied with error: " + reply->text);
         return false;
       }
@@ -230,9 +237,11 @@ class Migration {
   const MigrateRequest& request_;
   std::optional<NodeConnection> target_;
   bool unreachable_ = false;
-  bool auth_ = false;    // its reply has yet to come
-  bool select_ = false;  // the same
-  std::string error_;    // the first of the target's
+  // Whether the reply to AUTH, SELECT or CLIENT WRITE-ACKS has yet to come.
+  bool auth_ = false;
+  bool select_ = false;
+  bool acks_ = false;
+  std::string error_;  // the first of the target's
   uint64_t removed_ = 0;
 };
 

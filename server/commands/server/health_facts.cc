@@ -65,7 +65,13 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
     if (replica.equal_ms != UINT64_MAX)
       facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
   }
-  if (!routing.primary) return;
+  if (!routing.primary) {
+    const WriteAcks acks = server.config.current()->cluster.write_acks;
+    if (routing.quorum.state_for(acks, /*writes=*/true) == Quorum::State::kMissing) {
+      facts->missing_quorum = routing.quorum.missing;
+    }
+    return;
+  }
   facts->lacks_replicas = false;
   if (replication.primary.state == ReplicationStatus::Link::State::kConnected) return;
   facts->lost_primary = known_address(replication.primary);

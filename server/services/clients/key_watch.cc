@@ -1,5 +1,8 @@
 #include "server/services/clients/key_watch.h"
 
+#include <cassert>
+#include <utility>
+
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -32,7 +35,19 @@ void KeyWatch::committed(const CommitView& commit, bool written) {
   if (changes.empty()) return;
   waiters_.signal(changes.filled, /*wakes=*/true);
   tracking_.invalidate(changes);
-  for (const KeyEvent& event : changes.events) {
+  if (changes.events.empty()) return;
+  if (!has_delay_ || !delay_.applies()) return publish(changes.events);
+  delay_.run([this, events = changes.events] { publish(events); });
+}
+
+void KeyWatch::set_delay(Delay delay) {
+  assert(!has_delay_);
+  delay_ = std::move(delay);
+  has_delay_ = true;
+}
+
+void KeyWatch::publish(const std::vector<KeyEvent>& events) {
+  for (const KeyEvent& event : events) {
     if (!publishes(event.type)) continue;
     const std::string db = std::to_string(event.db) + "__:";
     if (publishes(kKeyspaceChannels)) pubsub_.publish("__keyspace@" + db + event.key, event.name);

@@ -111,6 +111,11 @@ void ProblemFinder::check_service() {
             "refuses writes because it has too few replicas",
             "Start a replica or lower 'min-replicas-to-write'.");
   }
+  if (!facts_.missing_quorum.empty()) {
+    add_own(Severity::kCritical, "no-quorum",
+            "refuses writes because 'cluster-write-acks' needs " + facts_.missing_quorum,
+            "Start the missing nodes. Remove those that are gone for good with CLUSTER FORGET.");
+  }
   if (facts_.max_clients != 0 && facts_.clients * 10 >= facts_.max_clients * 9) {
     const bool full = facts_.clients >= facts_.max_clients;
     add_own(full ? Severity::kCritical : Severity::kWarning,

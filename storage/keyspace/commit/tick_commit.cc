@@ -232,7 +232,20 @@ Status TickCommit::stage_log(ReplicationLog& log) {
   }
   const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
   log_staged_ = staged.ok();
+  if (log_staged_ && !log_change_) note_slots(log.slot_offsets());
   return staged;
+}
+
+void TickCommit::note_slots(SlotOffsets& offsets) const {
+  const auto is_set = [](HlcStamp stamp) { return stamp != 0; };
+  if (!spool_records_.empty() || std::ranges::any_of(databases_.changes().flush_stamp, is_set)) {
+    return offsets.note_all();
+  }
+  // A row's key begins with its slot.
+  for (const auto& [position, entry] : sorted_) {
+    if (entry->removed() || !entry->unchanged())
+      offsets.note(static_cast<uint16_t>(position >> 48));
+  }
 }
 
 // From those who read without the lock, until they are in the engine.

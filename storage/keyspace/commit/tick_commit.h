@@ -36,6 +36,7 @@ class TickCommit {
   void fill_batch(EngineBatch& batch);
   void fill_row(EngineBatch& batch, Overlay::Entry& entry);
   Status stage_log(ReplicationLog& log);
+  void note_slots(SlotOffsets& offsets) const;
   bool changes_covered_rows() const;
   Status write_and_notify();
   Status write_batch();

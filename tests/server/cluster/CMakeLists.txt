@@ -20,6 +20,7 @@ syntropy_test(
   SOURCES
     cluster_node_test.cc
     long_write_test.cc
+    majority_test.cc
     promotion_clock_test.cc
     purger_test.cc
     replication_driver_test.cc

@@ -34,7 +34,8 @@ class ClusterNodeTest : public testing::ClusterScene {
   /// What await() tells within `ms`.
   Status await(SimNode& node, WriteAcks acks, uint64_t ms) {
     std::optional<Status> told;
-    node.cluster().await(acks, ms, [&told](const Status& status) { told = status; });
+    const Copies copies{acks, node.cluster().gate().routing()->quorum.term, node.log().offset()};
+    node.cluster().await(copies, ms, [&told](const Status& status) { told = status; });
     run_until([&told] { return told.has_value(); }, ms + 100);
     return told.value_or(Status::unavailable("nothing is told"));
   }
@@ -271,7 +272,6 @@ TEST_F(ClusterNodeTest, ReplicasThatAreAwayCountAmongAllAndAmongTheMajority) {
   run(5000);
   ASSERT_EQ(node(0).membership().liveness(node(3).id()), Liveness::kFailed);
   EXPECT_FALSE(await(node(0), WriteAcks::kMajority, 300).ok()) << "nor when they are FAIL";
-  EXPECT_TRUE(await(node(0), WriteAcks::kOne, 300).ok());
 }
 
 TEST_F(ClusterNodeTest, NothingIsPurgedWhileAPrimaryThatWasReplacedIsAway) {

@@ -60,7 +60,7 @@ class ClusterScene : public ::testing::Test {
       ASSERT_TRUE(done.ok()) << done.message();
       node(i).cluster().obey_membership();
     }
-    ASSERT_TRUE(run_until([&] { return at_rest(); }, 30'000));
+    ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, 30'000));
   }
 
   SimNode& node(size_t index) { return *nodes_[index]; }
@@ -139,6 +139,10 @@ class ClusterScene : public ::testing::Test {
                return !member->value(EntryKey::kRole).empty();
              });
     });
+  }
+  /// Each node that is up counts in the quorums of its shard, and knows that.
+  bool all_are_members() {
+    return std::ranges::all_of(nodes_, [](const auto& node) { return node->is_member(); });
   }
   /// All nodes that are up serve, or follow by the log alone.
   bool at_rest() {

@@ -52,6 +52,7 @@ function serving(cluster) {
     'disk-failed',
     'store-full',
     'too-few-replicas',
+    'no-quorum',
     'clients-at-limit',
   );
   if (refusal) return ['critical', 'Not every request', `${refusal.title}.`];

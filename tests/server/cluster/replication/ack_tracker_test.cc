@@ -7,14 +7,46 @@ namespace {
 
 using Outcomes = std::vector<AckTracker::Outcome>;
 
-TEST(WriteAcks, MajorityCountsThePrimary) {
-  EXPECT_EQ(replicas_needed(WriteAcks::kOne, 3), 0u);
-  EXPECT_EQ(replicas_needed(WriteAcks::kAll, 3), 3u);
-  // Replicas of a shard, and how many of them are needed.
-  const size_t majorities[] = {0, 1, 1, 2, 2, 3};
-  for (size_t replicas = 0; replicas < std::size(majorities); ++replicas) {
-    EXPECT_EQ(replicas_needed(WriteAcks::kMajority, replicas), majorities[replicas]) << replicas;
-  }
+NodeId member(char name) { return *NodeId::from_bytes(std::string(NodeId::kBytes, name)); }
+
+TEST(CommitPoint, MajorityCountsThePrimaryAndOnlyFollowersOfItsTerm) {
+  const Leadership leader{7, {{7, 0}, {member('a'), member('b'), member('c')}}};
+  LogProgress progress;
+  EXPECT_EQ(commit_point(member('a'), leader, progress), (CommitPoint{7}));
+  progress.followers = {{member('b'), 1, {7, false}, true, 10},
+                        {member('c'), 2, {9, false}, true, 20}};
+  EXPECT_EQ(commit_point(member('a'), leader, progress), (CommitPoint{7, 10}));
+  progress.followers[1].promise = {7, /*recovering=*/true};
+  EXPECT_EQ(commit_point(member('a'), leader, progress), (CommitPoint{7, 10}));
+  progress.followers[1].promise.recovering = false;
+  EXPECT_EQ(commit_point(member('a'), leader, progress), (CommitPoint{7, 20, 10}));
+}
+
+TEST(CommitPoint, AJointConfigNeedsAMajorityOfBothSets) {
+  const Leadership leader{
+      7, {{7, 1}, {member('a'), member('b'), member('c')}, {member('a'), member('b')}}};
+  LogProgress progress;
+  progress.followers = {{member('b'), 1, {7, false}, true, 10},
+                        {member('c'), 2, {7, false}, true, 20},
+                        {member('d'), 3, {7, false}, true, 30}};
+  EXPECT_EQ(commit_point(member('a'), leader, progress).majority, 10u);
+}
+
+TEST(AckTracker, WaitForTheCommitPointEndsWithItsTerm) {
+  AckTracker tracker;
+  const AckTracker::Token first = tracker.wait(0, WriteAcks::kMajority, UINT64_MAX);
+  const AckTracker::Token all = tracker.wait(5, WriteAcks::kAll, UINT64_MAX);
+  tracker.wait(5, 1, UINT64_MAX);
+  EXPECT_TRUE(tracker.take_outcomes().empty()) << "not even an empty log is committed";
+  tracker.set_commit_point({7, 9, 4});
+  Outcomes outcomes = tracker.take_outcomes();
+  ASSERT_EQ(outcomes.size(), 1u);
+  EXPECT_TRUE(outcomes[0].token == first && outcomes[0].met);
+  tracker.fail_commits();
+  outcomes = tracker.take_outcomes();
+  ASSERT_EQ(outcomes.size(), 1u);
+  EXPECT_TRUE(outcomes[0].token == all && !outcomes[0].met);
+  EXPECT_EQ(tracker.waiting(), 1u) << "WAIT goes on";
 }
 
 TEST(AckTracker, WaitIsMetWhenEnoughReplicasHaveTheOffset) {

@@ -460,7 +460,7 @@ void ShardSimulation::client() {
     writes_.push_back(std::move(write));
   }
   figures_.writes += written.size();
-  const size_t needed = replicas_needed(WriteAcks::kMajority, nodes_.size() - 1);
+  const size_t needed = nodes_.size() / 2;  // a majority, with the primary
   node.waiting[node.tracker.wait(node.log().offset(), needed, UINT64_MAX)] = numbers;
   committed(node);
 }

@@ -1,0 +1,44 @@
+// KnownShard: what gossip and the failure detector say of a node's own shard.
+//
+// Quorums don't come from here (shard_config.h). This tells which members have left for good, and
+// which nodes are the members of a shard that has no config.
+//
+// Thread safety: a value and a pure function.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "membership/base/facts.h"
+#include "membership/base/member_list.h"
+#include "membership/slots/slot_map.h"
+
+namespace syntropy {
+
+struct KnownShard {
+  struct Node {
+    NodeId id;
+    NodeId primary = {};  // that it replicates; no node: it is a primary
+    bool silent = false;  // it is suspected or FAIL, or it is a primary that has lost its data
+    bool operator==(const Node&) const = default;
+  };
+
+  NodeId id;
+  NodeId primary = {};           // that this node replicates; no node: it is a primary
+  std::vector<Node> nodes = {};  // ascending by id, with this node, whether they are up or down
+  bool reads_terms = true;       // all of them read FormatLevel::kTerms
+  /// The primary is silent, and too few primaries are left to elect its successor. But most shards
+  /// have their primary or most of their nodes in reach, so a successor could serve.
+  bool must_elect_alone = false;
+
+  /// Null if the node was forgotten, or has gone to another shard.
+  const Node* find(const NodeId& node) const;
+
+  bool operator==(const KnownShard&) const = default;
+};
+
+/// `role` is that of `self`, whose record may not say so yet. Takes time in proportion to `members`.
+KnownShard known_shard(const NodeId& self, const RoleFact& role, const MemberList& members,
+                       const SlotMap& slots, const std::function<bool(const NodeId&)>& is_silent);
+
+}  // namespace syntropy

@@ -1,0 +1,265 @@
+// What `majority` promises over failovers and changes of the members, one fault at a time.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "rpc/codec.h"
+#include "tests/server/cluster/cluster_scene.h"
+#include "tests/simulation/request_path.h"
+
+namespace syntropy {
+namespace {
+
+using testing::SimNode;
+
+class MajorityTest : public testing::ClusterScene {
+ protected:
+  enum class Reply { kNotAdmitted, kFailed, kAbsent, kPresent };
+  static constexpr TimeMs kFailoverMs = 30'000;
+
+  /// SET key NX, or a GET. The reply says whether the key was there before.
+  Reply request(SimNode& at, const std::string& key, const testing::Wish& wish) {
+    const std::optional<testing::Admitted> admitted = testing::admit_at(at, key, wish);
+    if (!admitted) return Reply::kNotAdmitted;
+    bool found = false;
+    const Status done = testing::execute_admitted(*admitted, [&](Tick& tick) {
+      found = tick.get(0, key).has_value();
+      if (wish.writes && !found) tick.put(0, key, RowKind::kString, "v", 0);
+    });
+    if (!done.ok()) return Reply::kFailed;
+    const auto released = std::make_shared<bool>(false);
+    testing::when_released(at, wish.writes && !found, admitted->guarantee,
+                           [released] { *released = true; });
+    if (!run_until([&] { return *released; }, SimNode::kWriteAcksTimeoutMs + 10)) {
+      return Reply::kFailed;
+    }
+    return found ? Reply::kPresent : Reply::kAbsent;
+  }
+  Reply set_nx(SimNode& at, const std::string& key, WriteAcks acks = WriteAcks::kMajority) {
+    return request(at, key, {acks});
+  }
+  Reply get(SimNode& at, const std::string& key) {
+    return request(at, key, {WriteAcks::kMajority, /*writes=*/false});
+  }
+  bool admits(SimNode& at) {
+    return testing::admit_at(at, key_, {WriteAcks::kMajority}).has_value();
+  }
+  void cut(size_t a, size_t b) {
+    network_.cut(node(a).host(), node(b).host());
+    network_.cut(node(b).host(), node(a).host());
+  }
+  /// Of the two nodes, the one that serves slot 0 within the time of a failover.
+  SimNode* await_heir(size_t a, size_t b) {
+    if (!run_until([&] { return node(a).serves(0) || node(b).serves(0); }, kFailoverMs)) {
+      return nullptr;
+    }
+    return node(a).serves(0) ? &node(a) : &node(b);
+  }
+  void forget(size_t at, size_t whom) {
+    ASSERT_TRUE(node(at).membership().forget(node(whom).id(), node(at).now()).ok());
+    node(at).cluster().obey_membership();
+  }
+  size_t members(size_t index) { return node(index).cluster().replication().members; }
+
+  // Of node 0, in different slots.
+  const std::string key_ = keys_in({{0, 1000}}, 1).front();
+  const std::string other_key_ = keys_in({{1001, 2000}}, 1).front();
+};
+
+// With form(3, 7), nodes 3 and 6 replicate node 0.
+
+TEST_F(MajorityTest, LastSurvivorServesButAcknowledgesNoMajority) {
+  form(3, 7);
+  node(6).kill();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  run(2000);
+  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kNotAdmitted);
+  EXPECT_EQ(set_nx(node(3), other_key_, WriteAcks::kAll), Reply::kNotAdmitted);
+  EXPECT_EQ(set_nx(node(3), other_key_, WriteAcks::kOne), Reply::kAbsent);
+  const Quorum quorum = node(3).cluster().gate().routing()->quorum;
+  EXPECT_EQ(quorum.majority, Quorum::State::kMissing);
+  EXPECT_NE(quorum.missing.find(node(0).id().hex()), std::string::npos);
+  EXPECT_NE(quorum.missing.find(node(6).id().hex()), std::string::npos);
+  node(6).start();
+  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, kFailoverMs));
+  EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
+}
+
+TEST_F(MajorityTest, LockIsNotGivenAgainByAReplicaThatLacksIt) {
+  form(3, 7);
+  cut(0, 6);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(3).stop();
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(6).serves(0); }, kFailoverMs));
+  ASSERT_FALSE(has_row(node(6), key_));
+  EXPECT_EQ(set_nx(node(6), key_), Reply::kNotAdmitted);
+  EXPECT_EQ(get(node(6), key_), Reply::kNotAdmitted);
+  node(3).resume();
+  ASSERT_TRUE(run_until([&] { return admits(node(6)); }, kFailoverMs));
+  EXPECT_EQ(set_nx(node(6), key_), Reply::kPresent);
+}
+
+TEST_F(MajorityTest, WriteThatIsNotCommittedIsShownByNoReply) {
+  form(3, 7);
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  // The replicas are heard through the other nodes, so the primary still counts on them.
+  cut(0, 3);
+  cut(0, 6);
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kFailed);
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kFailed) << "though it changes nothing";
+  EXPECT_EQ(get(node(0), key_), Reply::kFailed);
+  EXPECT_EQ(get(node(0), other_key_), Reply::kPresent) << "its slot is committed";
+  heal(0);
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), key_) && admits(node(0)); }, kFailoverMs));
+  EXPECT_EQ(get(node(0), key_), Reply::kPresent);
+}
+
+TEST_F(MajorityTest, ShardOfTwoReadsAfterAFailoverAndWritesWhenItsPrimaryIsForgotten) {
+  form(3, 4);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  EXPECT_EQ(get(node(3), key_), Reply::kPresent);
+  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kNotAdmitted);
+  forget(1, 0);
+  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, 5000));
+  EXPECT_EQ(set_nx(node(3), other_key_), Reply::kAbsent);
+}
+
+TEST_F(MajorityTest, OnlyShardOfAClusterElectsByItself) {
+  form(1, 3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  const TimeMs killed_at = network_.now();
+  SimNode* const heir = await_heir(1, 2);
+  ASSERT_NE(heir, nullptr);
+  ASSERT_TRUE(run_until([&] { return admits(*heir); }, kFailoverMs));
+  EXPECT_LT(network_.now() - killed_at, 2 * settings_.node_timeout);
+  EXPECT_EQ(set_nx(*heir, key_), Reply::kPresent);
+  node(0).start();
+  EXPECT_TRUE(run_until([&] { return node(0).membership().primary() == heir->id(); }, kFailoverMs));
+}
+
+TEST_F(MajorityTest, ShardsElectWhenMostPrimariesDie) {
+  form(3, 9);
+  node(0).kill();
+  node(1).kill();
+  EXPECT_NE(await_heir(3, 6), nullptr);
+  EXPECT_TRUE(run_until([&] { return node(4).serves(6000) || node(7).serves(6000); }, kFailoverMs));
+}
+
+TEST_F(MajorityTest, PrimaryThatItsShardHasReplacedAcknowledgesNothing) {
+  form(1, 3);
+  cut_off(0);
+  SimNode* const heir = await_heir(1, 2);
+  ASSERT_NE(heir, nullptr);
+  ASSERT_TRUE(run_until([&] { return admits(*heir); }, kFailoverMs));
+  EXPECT_EQ(set_nx(*heir, key_), Reply::kAbsent);
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kNotAdmitted);
+  EXPECT_EQ(get(node(0), key_), Reply::kNotAdmitted);
+}
+
+TEST_F(MajorityTest, ReplicaThatIsCutOffAloneTakesNoPlace) {
+  form(1, 3);
+  cut_off(2);
+  run(10'000);
+  EXPECT_TRUE(node(2).membership().primary());
+  heal(2);
+  run(3000);
+  EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
+  EXPECT_EQ(node(0).cluster().replication().term, 1u) << "its return has disturbed nobody";
+}
+
+TEST_F(MajorityTest, MemberWithAnEmptyDiskDoesNotVouchForWhatItHasLost) {
+  form(3, 7);
+  cut(0, 6);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  node(3).kill();
+  node(3).empty_disk();
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return node(6).serves(0) && at_rest(); }, kFailoverMs));
+  run(3000);
+  EXPECT_EQ(set_nx(node(6), key_), Reply::kNotAdmitted);
+  heal(0);
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return admits(node(6)); }, kFailoverMs));
+  EXPECT_EQ(set_nx(node(6), key_), Reply::kPresent);
+}
+
+TEST_F(MajorityTest, MembersOutliveARestartOfAllNodes) {
+  form(1, 3);
+  for (size_t i = 0; i < 3; ++i) node(i).lose_power();
+  node(0).start();
+  run(5000);
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kNotAdmitted);
+  node(1).start();
+  EXPECT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
+}
+
+TEST_F(MajorityTest, ForgottenMemberLeavesWithoutANewTerm) {
+  form(1, 5);
+  node(4).kill();
+  run(5000);
+  ASSERT_EQ(members(0), 5u);
+  forget(1, 4);
+  ASSERT_TRUE(run_until([&] { return members(0) == 4 && all_are_members(); }, 5000));
+  EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
+  EXPECT_EQ(node(0).cluster().replication().term, 1u);
+}
+
+TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {
+  form(1, 3);
+  node(0).kill();
+  node(1).kill();
+  run(5000);
+  ASSERT_TRUE(node(2).membership().fail_over(FailoverMode::kTakeover, node(2).now()).ok());
+  node(2).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return admits(node(2)); }, kFailoverMs));
+  EXPECT_EQ(members(2), 1u);
+  node(0).start();
+  node(1).start();
+  EXPECT_TRUE(run_until([&] { return members(2) == 3; }, kFailoverMs));
+}
+
+TEST_F(MajorityTest, ShardWithAnOlderNodeCountsByGossipAndSendsItNoTerm) {
+  form(3, 7);
+  node(6).kill();
+  node(6).install(FormatLevel::kSpools);
+  node(6).start();
+  ASSERT_TRUE(run_until([&] { return node(0).cluster().replication().term == 0 && at_rest(); },
+                        kFailoverMs));
+  sent_ = [&](SimNode&, const NodeId& to, uint8_t type, std::string_view) {
+    EXPECT_FALSE(to == node(6).id() && type == static_cast<uint8_t>(MessageType::kShardCall));
+  };
+  run(1000);
+  EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
+  node(3).kill();
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(6).serves(0); }, kFailoverMs));
+  EXPECT_EQ(set_nx(node(6), other_key_), Reply::kNotAdmitted);
+}
+
+TEST_F(MajorityTest, ReplacedPrimaryFollowsItsSuccessorAndNotWhoTookItsLastSlot) {
+  form(3, 4);
+  const uint16_t last = node(0).membership().epochs().slots.ranges().back().last;
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  for (const size_t index : {1, 3}) {
+    ASSERT_TRUE(
+        node(index).membership().set_slot_owner(last, node(1).id(), node(index).now()).ok());
+    node(index).cluster().obey_membership();
+  }
+  run(3000);
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return bool{node(0).membership().primary()}; }, kFailoverMs));
+  EXPECT_EQ(node(0).membership().primary(), node(3).id());
+}
+
+}  // namespace
+}  // namespace syntropy
