@@ -109,11 +109,11 @@ constexpr Mutant kMutants[] = {
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .found_by = 6},
+     .found_by = 22},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
-     .found_by = 53},
+     .found_by = 59},
     {.name = "PurgesTombstones", .breaks = "other rows", .world = WorldFault::kPurge},
 };
 
