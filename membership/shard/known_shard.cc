@@ -53,9 +53,10 @@ KnownShard known_shard(const NodeId& self, const RoleFact& role, const MemberLis
     const auto other = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!other.ok()) continue;
     // A primary that was replaced by one that didn't know all of its slots owns the rest of them, and
-    // goes on with those who follow it.
+    // goes on with those who follow it. Not so one that has yet to hear of its successor: its old claim
+    // holds for a moment whenever a slot passes from that successor to another shard.
     const NodeId& leader = other->is_primary() ? member->id : other->primary;
-    const bool is_apart = slots.owns_slots(leader);
+    const bool is_apart = slots.owns_slots(leader) && !slots.is_superseded(leader);
     if (leader != own_leader && (other->shard != role.shard || is_apart)) continue;
     shard.nodes.push_back({member->id, other->primary, is_silent(member->id)});
     if (formats_read_by(*member) < FormatLevel::kTerms) shard.reads_terms = false;

@@ -537,7 +537,9 @@ std::optional<std::vector<NodeId>> ClusterNode::others_of_shard() const {
     // A primary that was replaced by one that didn't know all of its slots owns the rest of them, and
     // goes on with those who follow it.
     const NodeId& leader = role->is_primary() ? member->id : role->primary;
-    const bool apart = leader != membership_->self() && membership_->slots().owns_slots(leader);
+    const SlotMap& slots = membership_->slots();
+    const bool apart =
+        leader != membership_->self() && slots.owns_slots(leader) && !slots.is_superseded(leader);
     const bool same = role->shard == membership_->shard() && !apart;
     if (same || role->primary == membership_->self()) others.push_back(member->id);
   }

@@ -131,6 +131,17 @@ TEST_F(MajorityTest, ShardOfTwoReadsAfterAFailoverAndWritesWhenItsPrimaryIsForgo
   EXPECT_EQ(set_nx(node(3), other_key_), Reply::kAbsent);
 }
 
+TEST_F(MajorityTest, DeadPrimaryStaysAMemberWhenItsOldClaimHoldsForASlot) {
+  form(3, 4);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  ASSERT_TRUE(node(3).membership().set_slot_owner(5000, node(1).id(), node(3).now()).ok());
+  node(3).cluster().obey_membership();
+  ASSERT_TRUE(node(3).membership().slots().owns_slots(node(0).id()));
+  run(100);
+  EXPECT_EQ(members(3), 2u);
+}
+
 TEST_F(MajorityTest, OnlyShardOfAClusterElectsByItself) {
   form(1, 3);
   ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
