@@ -216,12 +216,12 @@ void ShardGroup::win(ShardConfig voters) {
   took_over_ = false;
   state_.promised = term_;
   voters.stamp = {term_, 0};
-  install(std::move(voters));
+  install(voters);
 }
 
 // --- members -------------------------------------------------------------------------------------
 
-void ShardGroup::install(ShardConfig config) {
+void ShardGroup::install(const ShardConfig& config) {
   assert(role_ == Role::kLeader && config.stamp.term == term_ && !config.empty());
   assert(config.stamp > state_.config.stamp);
   adopt(config);
@@ -257,7 +257,7 @@ void ShardGroup::change_members() {
     if (next.members == config.members) return;
     next.former = config.members;
   }
-  if (is_committed()) return install(std::move(next));
+  if (is_committed()) return install(next);
   awaits_offsets_ = true;
 }
 

@@ -116,7 +116,7 @@ class ShardGroup {
   void win(ShardConfig voters);
   void find_caught_up();
   void change_members();
-  void install(ShardConfig config);
+  void install(const ShardConfig& config);
 
   bool has_left(const NodeId& node) const { return known_.find(node) == nullptr; }
   bool is_in_reach(const NodeId& node) const;
