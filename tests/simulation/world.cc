@@ -186,12 +186,6 @@ bool World::is_forgotten(const SimNode& node) const {
   });
 }
 
-// It may have been away for a moment in which somebody counted.
-bool World::was_forgotten(const NodeId& id) {
-  const SimNode* const node = find(id);
-  return node != nullptr && past_.forgotten.contains(node->index());
-}
-
 void World::note_purges(SimNode& node) {
   if (!node.running()) return;
   ledger_.find_again(node.engine());

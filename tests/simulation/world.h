@@ -126,7 +126,6 @@ class World {
   /// SimNode::Watch::goes_on.
   void on_resume(std::function<void(SimNode&)> resumed) { watch_.goes_on = std::move(resumed); }
   bool is_forgotten(const SimNode& node) const;
-  bool was_forgotten(const NodeId& id);
   std::vector<Engine*> other_stores(const SimNode& but);
   /// Tells the ledger of deletions that the node has purged.
   void note_purges(SimNode& node);
