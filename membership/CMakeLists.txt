@@ -42,6 +42,8 @@ syntropy_library(
           shard/shard_config.cc
           shard/shard_group.cc
           shard/shard_message.cc
+          shard/shard_slots.cc
           shard/shard_state.cc
+          shard/slot_custodian.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

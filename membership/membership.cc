@@ -3,6 +3,7 @@
 #include "membership/membership.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "membership/base/announced_formats.h"
@@ -91,7 +92,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
       detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
       election_(ownership_, *this, random, election_options(options)),
-      group_(state.id, state.shard),
+      group_(state.id, state.shard, now),
       joining_(state.id, options.detector.node_timeout, now),
       lost_data_(state.store, state.lost_clock),
       forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
@@ -240,8 +241,10 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
   } else if (const auto* detector = std::get_if<DetectorMessage>(&message)) {
     detector_.step(from, *detector, now);
   } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {
-    if (!joining_.listening()) group_.step(from, *shard);
+    const bool was_strict = group_.is_strict();
+    if (!joining_.listening()) group_.step(from, *shard, now);
     group_due_ = true;
+    shard_stale_ = shard_stale_ || was_strict != group_.is_strict();
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
     if (lost_data_.may_vote(now) || !std::holds_alternative<VoteRequest>(election)) {
@@ -316,6 +319,8 @@ void Membership::take_ready(MembershipReady& into) {
 
 void Membership::lose_time(TimeMs span, TimeMs now) {
   detector_.lose_time(span, now);
+  group_.lose_time(now);
+  group_due_ = true;
   pump(now);
 }
 
@@ -344,7 +349,7 @@ void Membership::set_options(const MembershipOptions& options, TimeMs now) {
   ownership_.allow_replica_migration(options.allow_replica_migration);
   role_.no_failover = options.election.replica_no_failover;
   tell_role(now);
-  election_due_ = true;
+  election_due_ = group_due_ = true;
   pump(now);
 }
 
@@ -630,8 +635,13 @@ bool Membership::pump_given(TimeMs now) {
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!role.ok() || role->shard == epochs().given_to) return false;
   }
-  ownership_.take_back();
-  return true;
+  if (!group_.is_strict()) {
+    ownership_.take_back();
+    return true;
+  }
+  shards_changed_ = !custodian_.take_back().ok();
+  group_due_ = group_due_ || !shards_changed_;
+  return !shards_changed_;
 }
 
 bool Membership::pump_ownership(TimeMs now) {
@@ -656,7 +666,10 @@ bool Membership::pump_ownership(TimeMs now) {
   // Its successor may have given some of the slots to another shard meanwhile.
   const NodeId successor = ownership.follow ? owner_in_shard() : NodeId();
   const NodeId& follow = successor ? successor : ownership.follow;
-  if (follow && follow != self_ && follow != role_.primary) become_replica(follow, now);
+  const bool is_held_back = custodian_.holds_slots() && follow && shard_of(follow) != role_.shard;
+  if (follow && follow != self_ && follow != role_.primary && !is_held_back) {
+    become_replica(follow, now);
+  }
   return ownership.publish || !ownership.moves.empty() || static_cast<bool>(follow);
 }
 
@@ -688,6 +701,7 @@ bool Membership::pump_election(TimeMs now) {
   for (auto& [to, message] : election.send) ready_.sends.push_back({to, std::move(message)});
   for (const ElectionEvent& event : election.events) {
     if (event.kind == ElectionEvent::kWon) {
+      custodian_.trim_claim();
       become_primary(now);
       ready_.promoted_over = event.primary;
     }
@@ -704,17 +718,38 @@ bool Membership::pump_election(TimeMs now) {
   return !election.events.empty() || !election.send.empty();
 }
 
-bool Membership::pump_group(TimeMs now) {
-  if (!has_log_ || joining_.listening()) return false;
-  const bool could_elect = group_.can_elect_alone();
+// Tells the group what the other cores know.
+void Membership::update_group() {
   if (std::exchange(shard_stale_, false)) {
-    group_.set_known(known_shard(self_, role_, members(), slots(), [this](const NodeId& node) {
-      return node != self_ && (liveness(node) != Liveness::kAlive || failed(node));
-    }));
+    const auto presence_of = [this](const NodeId& node) {
+      if (node == self_) return Presence::kInReach;
+      if (liveness(node) != Liveness::kAlive) return Presence::kSilent;
+      return failed(node) ? Presence::kHollow : Presence::kInReach;
+    };
+    group_.set_known(
+        known_shard(self_, role_, group_.is_strict(), members(), slots(), presence_of));
     group_due_ = true;
   }
-  const bool seeks_anew = group_.seek(group_.can_elect_alone() ? election_.asked_epoch() : 0);
-  if (!std::exchange(group_due_, false) && !seeks_anew) return false;
+  ShardWishes wishes{options_.wants_strict,
+                     std::clamp<uint64_t>(node_timeout_ms() / 3, 1, kMaxLeaseMs)};
+  if (options_.wants_strict || group_.state().config.mode != Consistency::kMerge) {
+    if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
+    if (lost_data_.active()) wishes.stance = ShardWishes::Stance::kStepsAside;
+    wishes.claimed = custodian_.claimed();
+    wishes.has_open_slots = !epochs().migrating.empty() || !epochs().importing.empty();
+  }
+  group_due_ = group_.set_wishes(std::move(wishes)) || group_due_;
+  group_due_ = group_.seek(election_.asked_epoch()) || group_due_;
+}
+
+bool Membership::pump_group(TimeMs now) {
+  if (!has_log_ || joining_.listening()) return false;
+  const auto chances = [this] {
+    return std::tuple(group_.can_elect_alone(), group_.may_be_elected(), group_.is_strict());
+  };
+  const auto before = chances();
+  update_group();
+  if (!std::exchange(group_due_, false)) return false;
   group_.tick(now);
   ShardReady shard = group_.take_ready();
   for (auto& [to, message] : shard.send) ready_.sends.push_back({to, std::move(message)});
@@ -722,13 +757,18 @@ bool Membership::pump_group(TimeMs now) {
   ready_.shard_changed = ready_.shard_changed || shard.changed;
   ready_.members_reset = ready_.members_reset || shard.reset;
   if (shard.verdict != ShardReady::Verdict::kNone) {
-    ready_.elected_by_shard = shard.verdict == ShardReady::Verdict::kElected;
+    ready_.elected_by_shard = shard.verdict == ShardReady::Verdict::kElected && std::get<0>(before);
     ownership_.observe_epoch(shard.seen_epoch);
-    election_.step_shard(ready_.elected_by_shard, now);
+    election_.step_shard(shard.verdict == ShardReady::Verdict::kElected, now);
     return true;
   }
-  if (could_elect == group_.can_elect_alone()) return false;
-  return election_due_ = true;
+  if (shard.is_behind && !lost_data_.active()) {
+    lose_data(now);
+    return true;
+  }
+  if (custodian_.align()) return group_due_ = true;
+  if (before == chances()) return false;
+  return election_due_ = shard_stale_ = true;
 }
 
 }  // namespace syntropy

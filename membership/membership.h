@@ -12,6 +12,7 @@
 //                                   |  Ownership        epochs, claims, slot map
 //                                   |  Election         votes, manual failover
 //                                   |  ShardGroup       the shard's members and term
+//                                   |  SlotCustodian    the slots of a strict shard
 //
 // Four smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
@@ -43,6 +44,7 @@
 #include "membership/membership_state.h"
 #include "membership/message.h"
 #include "membership/shard/shard_group.h"
+#include "membership/shard/slot_custodian.h"
 #include "membership/slots/ownership.h"
 
 namespace syntropy {
@@ -54,6 +56,7 @@ struct MembershipOptions {
   bool require_full_coverage = true;  // cluster-require-full-coverage
   TimeMs linger_ms = 2000;            // a slot that was given up, until its next owner is heard of
   bool allow_replica_migration = true;  // cluster-allow-replica-migration
+  bool wants_strict = false;            // cluster-consistency
   std::string software;                 // version of the program; at most 64 bytes
 };
 
@@ -209,6 +212,8 @@ class Membership final : private Roster, private ElectionView {
   /// kUnavailable: this node is no primary that may serve, or in its view they are another's than
   /// `giver`'s, or it gives slots away itself. `epoch`: of the giver's claim; 0: not told.
   Status take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch, TimeMs now);
+  /// Rows of the slots are about to come from `giver`. kUnavailable: a strict shard can't store that now.
+  Status expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now);
   void add_spare_slots(const SlotRanges& slots, TimeMs now);
   void remove_spare_slots(const SlotRanges& slots, TimeMs now);
   Status set_config_epoch(uint64_t epoch, TimeMs now);
@@ -240,6 +245,10 @@ class Membership final : private Roster, private ElectionView {
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
   const ShardGroup& group() const { return group_; }
+  /// SlotCustodian::is_settled().
+  bool has_settled_slots() const { return custodian_.is_settled(); }
+  /// No node: it is unknown, or hasn't told its role.
+  NodeId shard_of(const NodeId& node) const;
   /// ShardGroup::promise(). None while the node doesn't know whether its disk is its latest.
   Promise promise() const { return joining_.listening() ? Promise() : group_.promise(); }
   ClusterHealth health(TimeMs now) const;
@@ -276,6 +285,8 @@ class Membership final : private Roster, private ElectionView {
   bool failed(const NodeId& node) const override;
   bool doubted() const override { return doubted_; }
   bool shard_elects() const override { return group_.can_elect_alone(); }
+  bool shard_confirms() const override { return group_.is_strict(); }
+  bool may_be_confirmed() const override { return group_.may_be_elected(); }
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
@@ -315,6 +326,7 @@ class Membership final : private Roster, private ElectionView {
   bool pump_shard(TimeMs now);
   bool pump_election(TimeMs now);
   bool pump_group(TimeMs now);
+  void update_group();
   void on_change(const MemberChange& change, TimeMs now);
   void on_own_change(const MemberChange& change, TimeMs now);
   void on_suspects(const MemberRecord& observer, TimeMs now);
@@ -335,6 +347,7 @@ class Membership final : private Roster, private ElectionView {
   Ownership ownership_;
   Election election_;
   ShardGroup group_;
+  SlotCustodian custodian_{ownership_, group_, [this](const NodeId& id) { return shard_of(id); }};
   Joining joining_;
   LostData lost_data_;
   ForgottenMembers forgotten_;

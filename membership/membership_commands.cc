@@ -132,6 +132,10 @@ void Membership::set_load(const LoadFact& load, TimeMs now) {
 
 void Membership::set_replication(const OwnReplication& replication, TimeMs now) {
   replication_ = replication;
+  const LogMark mark{replication.term, replication.offset, !replication.owes};
+  if (group_.set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
+    group_due_ = election_due_ = true;
+  }
   tell_replication(now);
   tell_clock(now);
   pump(now);
@@ -148,7 +152,8 @@ bool Membership::set_progress(LogProgress progress, TimeMs now) {
 // --- slots and epochs ----------------------------------------------------------------------------
 
 Status Membership::add_slots(const SlotRanges& slots, TimeMs now) {
-  const Status added = ownership_.add_slots(slots);
+  const Status added = group_.is_strict() ? custodian_.add(slots) : ownership_.add_slots(slots);
+  group_due_ = true;
   if (members().size() == 1) introduce(now);  // there is nobody who could know more
   pump(now);
   return added;
@@ -208,9 +213,15 @@ Status Membership::give_slots(const SlotRanges& slots, const NodeId& shard, Time
   }
   if (!own.given.empty()) return Status::unavailable("other slots are on their way already");
   if (!primary_of_shard(shard)) return Status::unavailable("the target is no primary any more");
-  ownership_.give(slots, shard);
+  Status given;
+  if (group_.is_strict()) {
+    given = custodian_.give(slots, shard);
+    group_due_ = true;
+  } else {
+    ownership_.give(slots, shard);
+  }
   pump(now);
-  return Status();
+  return given;
 }
 
 Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint64_t epoch,
@@ -222,7 +233,11 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
   if (!this->slots().slots_of(giver).contains(others)) {
     return Status::unavailable("the slots are another node's");
   }
-  if (!others.empty() && !ownership_.take(others, giver, epoch)) {
+  if (group_.is_strict()) {
+    if (Status taken = custodian_.take(others, giver); !taken.ok()) return taken;
+    ownership_.observe_epoch(epoch);
+    group_due_ = true;
+  } else if (!others.empty() && !ownership_.take(others, giver, epoch)) {
     return Status::unavailable("this node gives slots away itself");
   }
   pump(now);
@@ -232,6 +247,13 @@ Status Membership::take_slots(const SlotRanges& slots, const NodeId& giver, uint
   return Status();
 }
 
+Status Membership::expect_slots(const SlotRanges& slots, const NodeId& giver, TimeMs now) {
+  Status expected = group_.is_strict() ? custodian_.expect(slots, giver) : Status();
+  group_due_ = true;
+  if (expected.ok()) add_spare_slots(slots, now);
+  return expected;
+}
+
 void Membership::add_spare_slots(const SlotRanges& slots, TimeMs now) {
   ownership_.add_spare(slots);
   pump(now);
@@ -239,6 +261,8 @@ void Membership::add_spare_slots(const SlotRanges& slots, TimeMs now) {
 
 void Membership::remove_spare_slots(const SlotRanges& slots, TimeMs now) {
   ownership_.remove_spare(slots);
+  custodian_.end_arriving(slots);
+  group_due_ = true;
   pump(now);
 }
 
@@ -433,6 +457,11 @@ std::vector<ReplicaView> Membership::replicas_of(const NodeId& primary) const {
                         role.no_failover, detector_.is_failed(member->id)});
   }
   return replicas;
+}
+
+NodeId Membership::shard_of(const NodeId& node) const {
+  const MemberRecordPtr* found = members().find(node);
+  return found == nullptr ? NodeId() : told<RoleFact>(**found, EntryKey::kRole).shard;
 }
 
 LineageId Membership::lineage_of(const NodeId& primary) const {

@@ -224,20 +224,31 @@ bool from_wire(wire::MfPaused& from, MfPaused* to) {
   return (to->attempt = from.attempt()) != 0 && take_any(from.lineage(), &to->lineage);
 }
 
+template <class Wire>
+bool take_mark(const Wire& from, LogMark* to) {
+  *to = {from.log_term(), from.log_offset(), from.log_is_whole()};
+  return to->term <= kMaxTerm;
+}
+
 bool from_wire(wire::ShardCall& from, ShardCall* to) {
   to->term = from.term();
   to->epoch = from.epoch();
   to->caught_up = from.caught_up();
+  to->beat = from.beat();
+  to->yields = from.yields();
   return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
-         to->term != 0 && to->term <= kMaxTerm && to->epoch <= kMaxEpoch;
+         take_mark(from, &to->log) && to->term != 0 && to->term <= kMaxTerm &&
+         to->epoch <= kMaxEpoch;
 }
 
 bool from_wire(wire::ShardAnswer& from, ShardAnswer* to) {
   to->promised = from.promised();
   to->epoch = from.epoch();
   to->recovering = from.recovering();
+  to->beat = from.beat();
+  to->wants_strict = from.wants_strict();
   return take_node(from.shard(), &to->shard) && take_config(from.config(), &to->config) &&
-         to->promised <= kMaxTerm && to->epoch <= kMaxEpoch;
+         take_mark(from, &to->log) && to->promised <= kMaxTerm && to->epoch <= kMaxEpoch;
 }
 
 bool from_wire(wire::Meet& from, Meet* to) {

@@ -190,6 +190,13 @@ wire::MfPaused to_wire(const MfPaused& m) {
   return out;
 }
 
+template <class Wire>
+void put_mark(const LogMark& mark, Wire* out) {
+  out->set_log_term(mark.term);
+  out->set_log_offset(mark.offset);
+  out->set_log_is_whole(mark.is_whole);
+}
+
 wire::ShardCall to_wire(const ShardCall& m) {
   wire::ShardCall out;
   out.set_shard(id_bytes(m.shard));
@@ -197,6 +204,9 @@ wire::ShardCall to_wire(const ShardCall& m) {
   encode(m.config, out.mutable_config());
   out.set_epoch(m.epoch);
   out.set_caught_up(m.caught_up);
+  out.set_beat(m.beat);
+  out.set_yields(m.yields);
+  put_mark(m.log, &out);
   return out;
 }
 
@@ -207,6 +217,9 @@ wire::ShardAnswer to_wire(const ShardAnswer& m) {
   encode(m.config, out.mutable_config());
   out.set_epoch(m.epoch);
   out.set_recovering(m.recovering);
+  out.set_beat(m.beat);
+  out.set_wants_strict(m.wants_strict);
+  put_mark(m.log, &out);
   return out;
 }
 

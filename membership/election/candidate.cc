@@ -19,8 +19,9 @@ constexpr uint32_t kMaxDoublings = 5;
 
 bool Candidate::eligible() const {
   const OwnReplication own = view_.own_replication();
-  if (options_.replica_no_failover || !own.complete) return false;
-  if (options_.replica_validity_factor == 0) return true;
+  if (options_.replica_no_failover || !own.complete || !view_.may_be_confirmed()) return false;
+  // The members compare logs, so the age of the copy doesn't matter.
+  if (options_.replica_validity_factor == 0 || view_.shard_confirms()) return true;
   const uint64_t timeout = options_.node_timeout_ms;
   // The node timeout passes before anybody knows that the primary failed: it doesn't count.
   const uint64_t age = own.data_age_ms > timeout ? own.data_age_ms - timeout : own.data_age_ms;
@@ -138,7 +139,7 @@ void Candidate::ask(TimeMs now) {
   slots_ = std::make_shared<const SlotRanges>(map.slots_of(primary_));
   primary_epoch_ = map.claim_of(primary_)->epoch;
   electorate_ = map.owners_hash();
-  split_with_sibling_ = false;
+  split_with_sibling_ = has_majority_ = false;
   asked_.clear();
   for (const NodeId& voter : map.owners()) {
     asked_.push_back({voter});
@@ -189,7 +190,8 @@ void Candidate::step(const NodeId& from, const VoteRefusal& message, TimeMs now)
 }
 
 uint64_t Candidate::asked_epoch() const {
-  return phase_ == Phase::kAsking && primary_ != ownership_.self() ? epoch_ : 0;
+  const bool asks = phase_ == Phase::kAsking && primary_ != ownership_.self();
+  return asks && (has_majority_ || view_.shard_elects()) ? epoch_ : 0;
 }
 
 void Candidate::step_shard(bool elected, TimeMs now) {
@@ -212,7 +214,8 @@ void Candidate::count_votes(TimeMs now) {
     }
   }
   if (granted >= quorum) {
-    win(now);
+    has_majority_ = true;
+    if (primary_ == ownership_.self() || !view_.shard_confirms()) win(now);
   } else if (asked_.size() - gone >= quorum && asked_.size() - gone - refused < quorum) {
     // Not where it is cut off from the majority: it would run through the epochs.
     give_up_epoch(now);

@@ -20,6 +20,9 @@
 // Where too few primaries are left (ElectionView::shard_elects), the owner asks the members of the
 // shard for the same epoch, and their majority elects the replica (membership/shard/shard_group.h).
 //
+// In a strict shard (ElectionView::shard_confirms) the members always have the last word. They are asked
+// when the primaries' majority is there.
+//
 // A primary that others doubt (ElectionView::doubted) asks in the same way for its own slots, without
 // standing, and votes for itself. It waits a node timeout between attempts.
 //
@@ -52,7 +55,7 @@ class Candidate {
   void step(const NodeId& from, const Standing& message, TimeMs now);
   void step(const NodeId& from, const Vote& message, TimeMs now);
   void step(const NodeId& from, const VoteRefusal& message, TimeMs now);
-  /// The epoch for which this replica asks. 0: it doesn't ask.
+  /// The epoch for which this replica asks the members of its shard. 0: it doesn't ask them.
   uint64_t asked_epoch() const;
   /// The members of the shard have answered the request for asked_epoch().
   void step_shard(bool elected, TimeMs now);
@@ -120,6 +123,7 @@ class Candidate {
   uint64_t primary_epoch_ = 0;
   uint64_t electorate_ = 0;
   std::vector<Asked> asked_;  // all voters, ascending by id
+  bool has_majority_ = false;  // of the primaries
   bool split_with_sibling_ = false;
   TimeMs send_interval_ = 0;
   TimeMs ask_until_ = 0;

@@ -66,7 +66,7 @@ class Election {
   /// no slots in this view; kUnavailable: it is FAIL, and the mode is kDefault. One that is under
   /// way is replaced. TAKEOVER has won when this returns: see take_ready().
   Status start_manual(FailoverMode mode, TimeMs now);
-  /// The epoch for which this replica asks for its primary's place. 0: it doesn't ask.
+  /// The epoch for which this replica asks the members of its shard. 0: it doesn't ask them.
   uint64_t asked_epoch() const { return candidate_.asked_epoch(); }
   /// The members of the shard have answered the request for asked_epoch().
   void step_shard(bool elected, TimeMs now);
@@ -74,6 +74,8 @@ class Election {
   TimeMs longest_ask() const { return candidate_.longest_ask(); }
   /// Whether `primary` may have been replaced without this node's knowing: see Voter.
   bool is_open(const NodeId& primary) const { return voter_.election_open(primary); }
+  /// This primary has stopped its writes for a manual failover.
+  bool is_pausing() const { return handshake_.pausing(); }
   bool manual_in_progress() const { return handshake_.in_progress(); }
 
   /// The primary's side, after ElectionReady::pause_writes_until: no write follows `offset`.

@@ -44,6 +44,8 @@ struct OwnReplication {
   uint64_t data_age_ms = 0;  // since the last word from the primary
   LineageId next_lineage{};  // of the next byte: a primary that hasn't written yet has begun it
   HlcStamp clock = 0;        // of its store
+  uint64_t term = 0;         // LogMark::term
+  bool owes = false;         // its rows aren't those of its log (LogPosition::owed)
 };
 
 /// What an election asks of the rest of the node. Answers may change at any time; the owner calls
@@ -60,6 +62,10 @@ class ElectionView {
   virtual bool doubted() const = 0;
   /// The primaries can't replace this node's silent primary, and the members of its shard can.
   virtual bool shard_elects() const { return false; }
+  /// The shard is strict: a replica that the primaries have elected needs its members' votes too.
+  virtual bool shard_confirms() const { return false; }
+  /// False if the members of a strict shard would refuse this replica for the state of its rows.
+  virtual bool may_be_confirmed() const { return true; }
   /// The replicas of `primary`, without this node, ascending by id.
   virtual std::vector<ReplicaView> replicas_of(const NodeId& primary) const = 0;
   virtual OwnReplication own_replication() const = 0;

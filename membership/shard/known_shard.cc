@@ -41,10 +41,21 @@ const KnownShard::Node* KnownShard::find(const NodeId& node) const {
   return at != nodes.end() && at->id == node ? &*at : nullptr;
 }
 
-KnownShard known_shard(const NodeId& self, const RoleFact& role, const MemberList& members,
-                       const SlotMap& slots, const std::function<bool(const NodeId&)>& is_silent) {
+// A primary that was replaced by one that didn't know all of its slots owns the rest of them, and goes
+// on with those who follow it. Not so one that has yet to hear of its successor: its old claim holds for
+// a moment whenever a slot passes from that successor to another shard.
+bool is_in_shard(const NodeId& self, const RoleFact& own, const NodeId& node, const RoleFact& other,
+                 const SlotMap& slots) {
+  const NodeId& leader = other.is_primary() ? node : other.primary;
+  if (leader == (own.primary ? own.primary : self)) return true;
+  const bool is_apart = slots.owns_slots(leader) && !slots.is_superseded(leader);
+  return other.shard == own.shard && !is_apart;
+}
+
+KnownShard known_shard(const NodeId& self, const RoleFact& role, bool is_strict,
+                       const MemberList& members, const SlotMap& slots,
+                       const std::function<Presence(const NodeId&)>& presence_of) {
   KnownShard shard{role.shard, role.primary};
-  const NodeId& own_leader = role.primary ? role.primary : self;
   for (const MemberRecordPtr& member : members) {
     if (member->id == self) {
       shard.nodes.push_back({self, role.primary});
@@ -52,15 +63,20 @@ KnownShard known_shard(const NodeId& self, const RoleFact& role, const MemberLis
     }
     const auto other = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!other.ok()) continue;
-    // A primary that was replaced by one that didn't know all of its slots owns the rest of them, and
-    // goes on with those who follow it. Not so one that has yet to hear of its successor: its old claim
-    // holds for a moment whenever a slot passes from that successor to another shard.
-    const NodeId& leader = other->is_primary() ? member->id : other->primary;
-    const bool is_apart = slots.owns_slots(leader) && !slots.is_superseded(leader);
-    if (leader != own_leader && (other->shard != role.shard || is_apart)) continue;
-    shard.nodes.push_back({member->id, other->primary, is_silent(member->id)});
-    if (formats_read_by(*member) < FormatLevel::kTerms) shard.reads_terms = false;
+    // The slots of a strict shard are in its config, so it never falls apart.
+    const bool stays = is_strict && other->shard == role.shard;
+    if (!stays && !is_in_shard(self, role, member->id, *other, slots)) continue;
+    Presence presence = presence_of(member->id);
+    if (formats_read_by(*member) < FormatLevel::kTerms) {
+      shard.reads_terms = is_strict;
+      if (is_strict) presence = Presence::kSilent;
+    }
+    shard.nodes.push_back({member->id, other->primary, presence != Presence::kInReach,
+                           presence == Presence::kHollow});
   }
+  const auto is_silent = [&](const NodeId& node) {
+    return presence_of(node) != Presence::kInReach;
+  };
   shard.must_elect_alone =
       role.primary && is_silent(role.primary) && shards_must_elect_alone(members, slots, is_silent);
   return shard;

@@ -20,6 +20,7 @@ struct KnownShard {
     NodeId id;
     NodeId primary = {};  // that it replicates; no node: it is a primary
     bool silent = false;  // it is suspected or FAIL, or it is a primary that has lost its data
+    bool is_hollow = false;  // it is silent only because it has lost its data
     bool operator==(const Node&) const = default;
   };
 
@@ -37,8 +38,17 @@ struct KnownShard {
   bool operator==(const KnownShard&) const = default;
 };
 
-/// `role` is that of `self`, whose record may not say so yet. Takes time in proportion to `members`.
-KnownShard known_shard(const NodeId& self, const RoleFact& role, const MemberList& members,
-                       const SlotMap& slots, const std::function<bool(const NodeId&)>& is_silent);
+/// What the failure detector and gossip say of a node.
+enum class Presence : uint8_t { kInReach, kHollow, kSilent };
+
+/// Whether the node with the role `other` may hold rows of the shard of `self`, whose role is `own`.
+bool is_in_shard(const NodeId& self, const RoleFact& own, const NodeId& node, const RoleFact& other,
+                 const SlotMap& slots);
+
+/// `role` is that of `self`, whose record may not say so yet. In a strict shard, a node that can't read
+/// terms is silent. Takes time in proportion to `members`.
+KnownShard known_shard(const NodeId& self, const RoleFact& role, bool is_strict,
+                       const MemberList& members, const SlotMap& slots,
+                       const std::function<Presence(const NodeId&)>& presence_of);
 
 }  // namespace syntropy

@@ -6,12 +6,23 @@
 // Thread safety: values.
 #pragma once
 
+#include <compare>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "membership/shard/shard_config.h"
 
 namespace syntropy {
+
+/// How far a node's log has come. A strict shard elects no node whose mark is below a voter's.
+struct LogMark {
+  Term term = 0;  // of the last lineage that the log has reached; 0: no strict leader began it
+  uint64_t offset = 0;
+  bool is_whole = false;  // the node's rows are those of its log, no more and no fewer
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0
+  auto operator<=>(const LogMark&) const = default;
+};
 
 /// What a replica says with each acknowledgement. It must be stored first.
 struct Promise {
@@ -30,6 +41,10 @@ struct Leadership {
   bool has_majority = false;  // `has_commits`, and a majority follows
   bool has_all = false;       // `has_commits`, and every member follows
   std::vector<NodeId> missing = {};  // members that don't follow, or don't count yet; ascending
+  /// Of the config, also on a replica. But kSwitching on a primary that waits for its shard to become
+  /// strict.
+  Consistency mode = Consistency::kMerge;
+  std::string obstacle = {};  // why the shard can't become strict; empty: `missing` says it
 
   bool operator==(const Leadership&) const = default;
 };
@@ -48,6 +63,7 @@ struct LogProgress {
   ConfigStamp stamp = {};  // of the config by which the log commits
   uint64_t offset = 0;     // where the log ends
   std::vector<FollowerProgress> followers = {};
+  Term term = 0;  // of the lineage that this node writes, as LogMark::term
 
   /// Null if that node doesn't follow.
   const FollowerProgress* find(const NodeId& node) const {

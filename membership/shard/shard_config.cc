@@ -30,6 +30,16 @@ bool decode_members(ByteReader* reader, std::vector<NodeId>* nodes) {
   return true;
 }
 
+bool decode_mode(ByteReader* reader, ShardConfig* config) {
+  uint8_t mode = 0;
+  if (!reader->read_u8(&mode)) return false;
+  config->mode = static_cast<Consistency>(mode);
+  return (config->mode == Consistency::kSwitching || config->mode == Consistency::kStrict) &&
+         reader->read_varint64(&config->lease_ms) && config->lease_ms != 0 &&
+         config->lease_ms <= kMaxLeaseMs && decode_shard_slots(reader, &config->slots) &&
+         reader->at_end();
+}
+
 }  // namespace
 
 Term next_term(Term highest, const NodeId& node) {
@@ -48,9 +58,12 @@ bool ShardConfig::has_majority(const NodeTest& test) const {
   return holds(members) && (former.empty() || holds(former));
 }
 
-bool ShardConfig::has_half(const NodeTest& test) const {
-  const auto holds = [&](const auto& set) { return 2 * count_in(set, test) >= set.size(); };
-  return !empty() && holds(members) && holds(former);
+bool ShardConfig::has_half(const NodeTest& test, const NodeId& self) const {
+  const auto holds = [&](const auto& set) {
+    const bool breaks_tie = std::ranges::binary_search(set, self) && test(self);
+    return 2 * count_in(set, test) + (breaks_tie ? 1 : 0) > set.size();
+  };
+  return holds(members) && (former.empty() || holds(former));
 }
 
 bool ShardConfig::has_all(const NodeTest& test) const {
@@ -76,12 +89,17 @@ void encode(const ShardConfig& config, std::string* out) {
   put_varint64(out, config.stamp.version);
   encode_members(config.members, out);
   encode_members(config.former, out);
+  if (config.mode == Consistency::kMerge) return;
+  out->push_back(static_cast<char>(config.mode));
+  put_varint64(out, config.lease_ms);
+  encode(config.slots, out);
 }
 
 bool decode_shard_config(ByteReader* reader, ShardConfig* config) {
   if (!reader->read_varint64(&config->stamp.term) || config->stamp.term > kMaxTerm ||
       !reader->read_varint64(&config->stamp.version) || !decode_members(reader, &config->members) ||
-      !decode_members(reader, &config->former)) {
+      !decode_members(reader, &config->former) ||
+      !(reader->at_end() || decode_mode(reader, config))) {
     return false;
   }
   return config->empty() ? *config == ShardConfig() : config->stamp.term != 0;

@@ -1,4 +1,4 @@
-// ShardConfig: the members of a shard, as data, and the quorums that follow from them.
+// ShardConfig: the members and the consistency mode of a shard, as data, and the quorums that follow.
 //
 // The members change in two steps (joint consensus: Ongaro and Ousterhout, USENIX ATC 2014, section
 // 6). In between, a config has two sets of members, and every quorum must hold in both.
@@ -10,6 +10,7 @@
 //         5          3      3
 //
 //   config := term:varint version:varint ids ids      the members, then the former members
+//             [mode:u8 lease_ms:varint slots]         unless the mode is kMerge; shard_slots.h
 //   ids    := count:varint id:20*                     ascending; count <= kMaxShardMembers
 //   Check: the empty config is 00 00 00 00.
 //
@@ -21,9 +22,11 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "membership/base/node_id.h"
+#include "membership/shard/shard_slots.h"
 #include "storage/base/coding.h"
 
 namespace syntropy {
@@ -38,8 +41,33 @@ inline constexpr Term kMaxTerm = uint64_t{1} << 63;
 inline constexpr size_t kMaxShardMembers = 256;
 
 constexpr uint64_t round_of(Term term) { return term >> 32; }
+/// Whether one node has asked for both terms.
+constexpr bool is_of_same_node(Term a, Term b) { return ((a ^ b) & UINT32_MAX) == 0; }
 /// The term of `node` in the round after that of `highest`.
 Term next_term(Term highest, const NodeId& node);
+
+/// A shard goes from kMerge to kStrict, and back, only through kSwitching (docs/consistency.md).
+enum class Consistency : uint8_t {
+  kMerge,      // a node that returns hands over what only it has
+  kSwitching,  // as kMerge, but no request runs
+  kStrict,     // a node that returns discards what only it has
+};
+
+constexpr std::string_view consistency_name(Consistency mode) {
+  switch (mode) {
+    case Consistency::kMerge:
+      return "merge";
+    case Consistency::kSwitching:
+      return "switching";
+    case Consistency::kStrict:
+      break;
+  }
+  return "strict";
+}
+
+/// With fewer members, a shard doesn't become strict.
+inline constexpr size_t kMinStrictMembers = 3;
+inline constexpr uint64_t kMaxLeaseMs = UINT32_MAX;
 
 /// Orders the configs of a shard. The greater one replaces the other.
 struct ConfigStamp {
@@ -55,6 +83,9 @@ struct ShardConfig {
   ConfigStamp stamp = {};
   std::vector<NodeId> members = {};  // ascending; empty: the shard has no config yet
   std::vector<NodeId> former = {};   // ascending; empty: no change is under way
+  Consistency mode = Consistency::kMerge;
+  uint64_t lease_ms = 0;  // for which a member binds itself to its leader; 0 with kMerge
+  ShardSlots slots = {};  // empty with kMerge
 
   bool empty() const { return members.empty(); }
   bool is_joint() const { return !former.empty(); }
@@ -63,8 +94,9 @@ struct ShardConfig {
 
   /// Whether `test` holds for a majority of each set. False for the empty config.
   bool has_majority(const NodeTest& test) const;
-  /// Whether `test` holds for at least half of each set. False for the empty config.
-  bool has_half(const NodeTest& test) const;
+  /// Whether `test` holds for a majority of each set, or for half of it with `self` among them. False
+  /// for the empty config.
+  bool has_half(const NodeTest& test, const NodeId& self) const;
   /// Whether `test` holds for every node of both sets. False for the empty config.
   bool has_all(const NodeTest& test) const;
   /// The highest value that a majority of each set reaches. 0 for the empty config.
@@ -74,7 +106,7 @@ struct ShardConfig {
 };
 
 void encode(const ShardConfig& config, std::string* out);
-/// False if the next bytes are not what encode() writes.
+/// Reads to the end. False if the bytes are not what encode() writes.
 bool decode_shard_config(ByteReader* reader, ShardConfig* config);
 
 }  // namespace syntropy

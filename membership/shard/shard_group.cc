@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cassert>
+#include <string>
+
+#include "membership/shard/mode_switch.h"
 
 namespace syntropy {
 namespace {
@@ -9,6 +12,10 @@ namespace {
 // A call that has no effect is sent again, after twice the time of the last one.
 constexpr TimeMs kFirstCallIntervalMs = 20;
 constexpr TimeMs kMaxCallIntervalMs = 500;
+constexpr TimeMs kMaxStrictCallIntervalMs = 40;  // a voter's grant may end at any moment
+constexpr TimeMs kBeatsPerLease = 4;
+
+using Stance = ShardWishes::Stance;
 
 bool differ_only_in_offset(const FollowerProgress& a, const FollowerProgress& b) {
   return a.id == b.id && a.session == b.session && a.promise == b.promise &&
@@ -33,6 +40,7 @@ void ShardGroup::set_known(KnownShard known) {
 bool ShardGroup::set_progress(LogProgress progress) {
   const bool is_same =
       progress.leading == progress_.leading && progress.stamp == progress_.stamp &&
+      progress.term == progress_.term &&
       std::ranges::equal(progress.followers, progress_.followers, differ_only_in_offset);
   progress_ = std::move(progress);
   for (const FollowerProgress& follower : progress_.followers) {
@@ -40,6 +48,21 @@ bool ShardGroup::set_progress(LogProgress progress) {
   }
   if (!is_same) call_soon();
   return !is_same || awaits_offsets_;
+}
+
+bool ShardGroup::set_wishes(ShardWishes wishes) {
+  assert(wishes.lease_ms != 0 && wishes.lease_ms <= kMaxLeaseMs);
+  if (wishes == wishes_) return false;
+  wishes_ = std::move(wishes);
+  return true;
+}
+
+bool ShardGroup::set_mark(const std::optional<LogMark>& mark) {
+  const bool was_whole = own_mark().is_whole;
+  mark_ = mark.value_or(LogMark());
+  // It may have acknowledged what was in the log that it has dropped.
+  if (!mark && is_strict()) lose_data();
+  return ready_.store || (is_strict() && own_mark().is_whole != was_whole);
 }
 
 bool ShardGroup::seek(uint64_t epoch) {
@@ -54,46 +77,71 @@ void ShardGroup::lose_data() {
   if (!std::exchange(state_.recovering, true)) ready_.store = true;
 }
 
-void ShardGroup::step(const NodeId& from, const ShardMessage& message) {
+void ShardGroup::lose_time(TimeMs now) {
+  lease_.forget(now);
+  if (role_ == Role::kLeader) beat_at_ = now + 1;
+  call_soon();
+}
+
+void ShardGroup::change_slots(ShardSlots slots) {
+  assert(role_ == Role::kLeader && is_strict());
+  next_slots_ = std::move(slots);
+}
+
+void ShardGroup::step(const NodeId& from, const ShardMessage& message, TimeMs now) {
   std::visit(
       [&](const auto& known) {
-        if (known.shard == state_.shard && from != self_) on(from, known);
+        if (known.shard == state_.shard && from != self_) on(from, known, now);
       },
       message);
 }
 
-void ShardGroup::on(const NodeId& from, const ShardCall& call) {
+void ShardGroup::on(const NodeId& from, const ShardCall& call, TimeMs now) {
   adopt(call.config);
-  if (may_promise(from, call)) {
+  if (may_promise(from, call, now)) {
     assert(call.term > state_.promised);
     state_.promised = call.term;
     state_.epoch = std::max(state_.epoch, call.epoch);
     ready_.store = true;
   }
-  if (call.caught_up && call.term == state_.promised && std::exchange(state_.recovering, false)) {
-    ready_.store = true;
-  }
-  ready_.send.emplace_back(from, ShardAnswer{state_.shard, state_.promised, state_.config,
-                                             state_.epoch, state_.recovering});
+  if (call.term != state_.promised) return answer(from, 0);
+  if (call.caught_up && std::exchange(state_.recovering, false)) ready_.store = true;
+  if (call.yields) grant_.release(call.term);
+  // A candidate may hold the vote of a member that has lost its disk since.
+  const bool keeps_to_leader = call.beat != 0 && role_ == Role::kFollower &&
+                               grant_.extend(call.term, now + call.config.lease_ms);
+  answer(from, keeps_to_leader ? call.beat : 0);
 }
 
-bool ShardGroup::may_promise(const NodeId& from, const ShardCall& call) const {
-  if (!known_.primary || call.term <= state_.promised) return false;
+void ShardGroup::answer(const NodeId& to, uint64_t beat) {
+  ready_.send.emplace_back(
+      to, ShardAnswer{state_.shard, state_.promised, state_.config, state_.epoch, state_.recovering,
+                      beat, wishes_.wants_strict, own_mark()});
+}
+
+bool ShardGroup::may_promise(const NodeId& from, const ShardCall& call, TimeMs now) const {
+  if (call.term <= state_.promised || grant_.forbids(call.term, state_.promised, now)) return false;
   if (from == known_.primary) return true;
   const KnownShard::Node* const caller = known_.find(from);
-  const bool is_sibling = caller != nullptr && caller->primary == known_.primary;
   // Of two replicas that ask at once, the one with the lower term gives way.
-  return is_sibling && !is_in_reach(known_.primary) && call.epoch > state_.epoch &&
-         call.term > term_;
+  if (caller == nullptr || call.epoch <= state_.epoch || call.term <= term_) return false;
+  const bool is_sibling = known_.primary && caller->primary == known_.primary;
+  if (!is_strict()) return is_sibling && !is_in_reach(known_.primary);
+  const bool is_successor = caller->primary == self_ && wishes_.stance != Stance::kLeads &&
+                            lease_until_ == 0 && (role_ == Role::kFollower || has_yielded_);
+  return (is_sibling || is_successor) && call.log >= own_mark();
 }
 
-void ShardGroup::on(const NodeId& from, const ShardAnswer& answer) {
+void ShardGroup::on(const NodeId& from, const ShardAnswer& answer, TimeMs now) {
   adopt(answer.config);
   highest_ = std::max(highest_, answer.promised);
   if (role_ == Role::kFollower) return;
+  marks_[from] = answer.log;
   if (answer.promised == term_) {
     Answered& answered = promised_[from];
-    answered = {std::max(answered.stamp, answer.config.stamp), answer.recovering};
+    answered = {std::max(answered.stamp, answer.config.stamp), answer.recovering,
+                answer.wants_strict};
+    lease_.note_echo(from, answer.beat, now);
   } else if (role_ == Role::kCandidate && epoch_ != 0 && answer.epoch >= epoch_) {
     ready_.verdict = ShardReady::Verdict::kRefused;
     ready_.seen_epoch = answer.epoch;
@@ -109,67 +157,158 @@ void ShardGroup::adopt(const ShardConfig& config) {
 }
 
 void ShardGroup::tick(TimeMs now) {
-  highest_ = std::max({highest_, state_.promised, state_.config.stamp.term});
+  highest_ = std::max({highest_, state_.promised, state_.config.stamp.term, mark_.term});
   awaits_offsets_ = false;
+  wake_at_ = UINT64_MAX;
   if (!known_.reads_terms || (known_.primary && epoch_ == 0)) {
     resign();
     took_over_ = false;
   } else if (known_.primary) {
-    count_for_slots();
-  } else if (progress_.leading) {
-    lead();
+    count_for_slots(now);
+  } else if (progress_.leading || is_strict()) {
+    lead(now);
   }
-  if (now >= call_at_) send_calls(now);
+  if (role_ == Role::kCandidate && grant_.until() > now) {
+    wake_at_ = std::min(wake_at_, grant_.until());
+  }
+  renew_lease(now);
+  send_calls(now);
   const Promise promise{known_.reads_terms ? state_.promised : 0, state_.recovering};
   Leadership leadership = make_leadership();
+  add_mode(&leadership);
   ready_.changed = ready_.changed || promise != promise_ || leadership != leadership_;
   promise_ = promise;
   leadership_ = std::move(leadership);
 }
 
+std::optional<Term> ShardGroup::lineage_term() const {
+  if (role_ == Role::kLeader && (is_strict() || keeps_lineage_)) return term_;
+  return is_strict() ? std::nullopt : std::optional<Term>(0);
+}
+
+const ShardSlots* ShardGroup::committed_slots() const {
+  return is_strict() && leadership_.has_commits && committed_slots_ ? &*committed_slots_ : nullptr;
+}
+
 // --- elections -----------------------------------------------------------------------------------
+
+bool ShardGroup::may_be_elected() const {
+  return !is_strict() || own_mark().is_whole ||
+         state_.config.has_all([this](const NodeId& n) { return may_answer(n) || has_left(n); });
+}
 
 bool ShardGroup::can_elect_alone() const {
   return known_.must_elect_alone && known_.reads_terms &&
-         state_.config.has_majority([this](const NodeId& node) { return is_in_reach(node); });
+         state_.config.has_majority([this](const NodeId& node) { return may_answer(node); });
 }
 
-void ShardGroup::count_for_slots() {
+void ShardGroup::count_for_slots(TimeMs now) {
   if (role_ != Role::kCandidate) return;
-  if (is_outdated() || state_.epoch >= epoch_) {
+  if (is_outdated() || state_.epoch >= epoch_ || is_behind(state_.config)) {
     ready_.verdict = ShardReady::Verdict::kRefused;
     ready_.seen_epoch = state_.epoch;
     return resign();
   }
-  const auto votes = [this](const NodeId& node) { return has_promised(node); };
-  if (!state_.config.has_majority(votes) || !meets_all_majorities(state_.config, votes)) return;
+  const auto votes = [this](const NodeId& node) { return has_promised(node) && !is_ahead(node); };
+  if (!state_.config.has_majority(votes) || !is_elected(state_.config, now)) return;
   state_.epoch = epoch_;
   win(state_.config);
   ready_.verdict = ShardReady::Verdict::kElected;
 }
 
-void ShardGroup::lead() {
-  if (role_ == Role::kFollower && state_.config.empty() && !may_found()) return;
-  const bool keeps_members = voters() == state_.config;
-  if (role_ == Role::kFollower || is_outdated() || (role_ == Role::kLeader && !keeps_members)) {
+void ShardGroup::lead(TimeMs now) {
+  if (stands_back() || (role_ == Role::kFollower && state_.config.empty() && !may_found())) return;
+  if (role_ == Role::kFollower || is_outdated() ||
+      (role_ == Role::kLeader && voters() != state_.config)) {
     campaign();
   }
-  if (role_ == Role::kCandidate) {
-    ShardConfig config = voters();
-    if (!meets_all_majorities(config, [this](const NodeId& node) { return has_promised(node); })) {
-      return;
-    }
-    ready_.reset = !keeps_members && !state_.config.empty();
-    win(std::move(config));
+  if (role_ == Role::kCandidate) count_for_term(now);
+  if (role_ != Role::kLeader) return;
+  const auto counts = [this](const NodeId& node) { return follows(node); };
+  if (keeps_lineage_ && !state_.config.has_majority(counts)) keeps_lineage_ = false;
+  if (!writes_log() || !meets_all_majorities(state_.config, counts)) return;
+  if (state_.recovering && is_vouched_for(self_, 0)) {
+    state_.recovering = false;
+    ready_.store = true;
   }
-  if (!meets_all_majorities(state_.config, [this](const NodeId& node) { return follows(node); })) {
-    return;
-  }
-  if (std::exchange(state_.recovering, false)) ready_.store = true;
   if (!inherited_ && progress_.stamp == state_.config.stamp) inherited_ = progress_.offset;
   if (!inherited_) return;
-  find_caught_up();
-  change_members();
+  find_caught_up(now);
+  if (!state_.recovering) change_config(now);
+}
+
+// Whether this primary leaves its strict shard to a replica for now.
+bool ShardGroup::stands_back() {
+  if (!is_strict()) return false;
+  if (wishes_.stance == Stance::kLeads) {
+    // A role change that was under way has spoilt the rows since the election.
+    const bool is_spoilt = role_ == Role::kLeader && !writes_log() && !own_mark().is_whole;
+    if (has_yielded_ || is_spoilt) resign();
+    return false;
+  }
+  if (wishes_.stance == Stance::kStepsAside || role_ != Role::kLeader || is_outdated()) {
+    resign();
+    return true;
+  }
+  // The writes that are under way get their replies first.
+  const bool is_drained = state_.config.has_majority([this](const NodeId& node) {
+    return node == self_ || (follows(node) && progress_.find(node)->offset >= progress_.offset);
+  });
+  if (is_drained && !std::exchange(has_yielded_, true)) beat_at_ = 0;
+  awaits_offsets_ = !has_yielded_;
+  return true;
+}
+
+void ShardGroup::count_for_term(TimeMs now) {
+  ShardConfig config = voters();
+  const bool is_reset = config != state_.config && !state_.config.empty();
+  if (is_behind(config) && config.slots.served.empty() && config.slots.leaving.empty()) {
+    // Without slots no replica can take this node's place, and no client has been told anything.
+    config.mode = Consistency::kSwitching;
+  } else if (is_behind(config)) {
+    ready_.is_behind = true;
+  } else if (is_strict() && defers_to_members(now)) {
+    return;
+  }
+  if (!is_elected(config, now)) return;
+  ready_.reset = is_reset;
+  win(std::move(config));
+}
+
+// A majority is enough, unless the disk is an older copy and nobody has noticed. So a primary that has
+// started gives a member with more of the log one chance to take its place.
+bool ShardGroup::defers_to_members(TimeMs now) {
+  if (!defers_until_) defers_until_ = now + state_.config.lease_ms;
+  if (now >= *defers_until_ || state_.config.slots.served.empty()) return false;
+  const auto has_more = [this](const auto& mark) {
+    return mark.second.is_whole && is_ahead(mark.first);
+  };
+  if (std::ranges::any_of(marks_, has_more)) {
+    defers_until_ = 0;
+    return ready_.is_behind = true;
+  }
+  wake_at_ = *defers_until_;
+  return !state_.config.has_all([this](const NodeId& node) {
+    return node == self_ || !may_answer(node) || marks_.contains(node);
+  });
+}
+
+bool ShardGroup::is_elected(const ShardConfig& voters, TimeMs now) const {
+  if (grant_.forbids(term_, state_.promised, now)) return false;
+  const bool compares = voters.mode == Consistency::kStrict;
+  const auto votes = [&](const NodeId& node) {
+    return has_promised(node) && !(compares && is_ahead(node));
+  };
+  if (!compares || own_mark().is_whole) return meets_all_majorities(voters, votes);
+  return voters.has_all([&](const NodeId& node) { return votes(node) || has_left(node); });
+}
+
+// Whether the members that are ahead of this candidate keep it from winning.
+bool ShardGroup::is_behind(const ShardConfig& voters) const {
+  if (voters.has_all([this](const NodeId& node) { return !is_ahead(node); })) return false;
+  return is_strict() && (!own_mark().is_whole || !voters.has_majority([this](const NodeId& node) {
+           return may_answer(node) && !is_ahead(node) && may_count(node);
+         }));
 }
 
 // The first config waits for all nodes, so that a node which catches up after an upgrade stops no
@@ -198,8 +337,14 @@ void ShardGroup::resign() {
   role_ = Role::kFollower;
   term_ = 0;
   promised_.clear();
-  caught_up_.clear();
+  marks_.clear();
+  sessions_.clear();
   inherited_.reset();
+  lease_.clear();
+  lease_until_ = 0;
+  has_yielded_ = keeps_lineage_ = false;
+  next_slots_.reset();
+  committed_slots_.reset();
 }
 
 // The stored config, unless no majority of it can ever come together.
@@ -207,15 +352,24 @@ ShardConfig ShardGroup::voters() const {
   const auto can_vote = [this](const NodeId& node) {
     return took_over_ ? is_in_reach(node) : !has_left(node);
   };
-  return state_.config.has_majority(can_vote) ? state_.config : known_nodes(took_over_);
+  ShardConfig config = state_.config;
+  if (config.has_majority(can_vote)) return config;
+  config.members = known_nodes(took_over_).members;
+  config.former.clear();
+  // The config may be an old one, with slots that another shard has by now.
+  config.slots.served = config.slots.served.intersection(wishes_.claimed.served);
+  return config;
 }
 
 void ShardGroup::win(ShardConfig voters) {
   assert(role_ == Role::kCandidate && term_ > state_.promised);
   role_ = Role::kLeader;
   took_over_ = false;
+  defers_until_ = 0;
   state_.promised = term_;
   voters.stamp = {term_, 0};
+  // No member is sure to have all committed writes, so all hand over what they have.
+  if (is_strict() && !own_mark().is_whole) voters.mode = Consistency::kSwitching;
   install(voters);
 }
 
@@ -226,49 +380,117 @@ void ShardGroup::install(const ShardConfig& config) {
   assert(config.stamp > state_.config.stamp);
   adopt(config);
   inherited_.reset();
+  next_slots_.reset();
+  if (!is_strict()) committed_slots_.reset();
 }
 
-void ShardGroup::find_caught_up() {
-  std::erase_if(caught_up_, [this](const auto& entry) { return !has_caught_up(entry.first); });
+void ShardGroup::find_caught_up(TimeMs now) {
+  std::erase_if(sessions_, [this](const auto& entry) {
+    const FollowerProgress* const follower = progress_.find(entry.first);
+    return follower == nullptr || follower->session != entry.second.number;
+  });
   for (const FollowerProgress& follower : progress_.followers) {
-    if (caught_up_.contains(follower.id)) continue;
-    if (follower.caught_up && follower.offset >= *inherited_) {
-      caught_up_[follower.id] = follower.session;
-      call_soon();
-    } else {
+    const auto [entry, is_new] = sessions_.try_emplace(follower.id, Session{follower.session, now});
+    Session& session = entry->second;
+    if (is_new) call_soon();
+    if (session.has_caught_up) continue;
+    if (!follower.caught_up || follower.offset < *inherited_) {
       awaits_offsets_ = true;
+    } else if (!follower.promise.recovering || is_vouched_for(follower.id, session.since)) {
+      session.has_caught_up = true;
+      call_soon();
     }
   }
 }
 
-void ShardGroup::change_members() {
+// Whether no node can lead by a promise that `node` has forgotten before `since`.
+bool ShardGroup::is_vouched_for(const NodeId& node, TimeMs since) const {
+  const auto has_kept = [&](const NodeId& other) {
+    return other == self_ || lease_.has_echoed(other, since);
+  };
   const ShardConfig& config = state_.config;
-  ShardConfig next{{term_, config.stamp.version + 1}, config.members};
+  return config.has_majority([&](const NodeId& n) {
+    return n != node && has_kept(n) && !is_recovering(n);
+  }) || config.has_all([&](const NodeId& n) { return n == node || has_kept(n) || has_left(n); });
+}
+
+void ShardGroup::change_config(TimeMs now) {
+  const ShardConfig& config = state_.config;
+  ShardConfig next = config;
+  next.former.clear();
+  next.slots = slots();
   if (!config.is_joint()) {
-    std::erase_if(next.members, [this](const NodeId& node) { return has_left(node); });
-    for (const KnownShard::Node& node : known_.nodes) {
-      const bool joins = node.id == self_ || caught_up_.contains(node.id);
-      if (joins && next.members.size() < kMaxShardMembers &&
-          !std::ranges::binary_search(config.members, node.id)) {
-        next.members.push_back(node.id);
-      }
+    next.members = next_members();
+    if (next.members != config.members) {
+      next.former = config.members;
+    } else if (!keeps_lineage_) {
+      change_mode(&next);
     }
-    std::ranges::sort(next.members);
-    if (next.members == config.members) return;
-    next.former = config.members;
   }
-  if (is_committed()) return install(next);
-  awaits_offsets_ = true;
+  if (next.mode != Consistency::kMerge) next.lease_ms = wishes_.lease_ms;
+  const bool waits_for_all = config.mode == Consistency::kSwitching ||
+                             (config.mode == Consistency::kMerge && wishes_.wants_strict);
+  if (next == config && !keeps_lineage_) {
+    next_slots_.reset();
+    awaits_offsets_ = awaits_offsets_ || waits_for_all;
+  } else if (!is_committed()) {
+    awaits_offsets_ = true;
+  } else if (!std::exchange(keeps_lineage_, false)) {
+    keeps_lineage_ = is_strict() && next.mode != Consistency::kStrict;
+    if (is_strict()) committed_slots_ = config.slots;
+    // The members were bound for the former time.
+    if (next.lease_ms != config.lease_ms) lose_time(now);
+    ++next.stamp.version;
+    install(next);
+  }
+}
+
+std::vector<NodeId> ShardGroup::next_members() const {
+  const std::vector<NodeId>& present = state_.config.members;
+  std::vector<NodeId> members = present;
+  std::erase_if(members, [this](const NodeId& node) { return has_left(node); });
+  for (const KnownShard::Node& node : known_.nodes) {
+    const bool joins = node.id == self_ || has_caught_up(node.id);
+    if (joins && members.size() < kMaxShardMembers &&
+        !std::ranges::binary_search(present, node.id)) {
+      members.push_back(node.id);
+    }
+  }
+  std::ranges::sort(members);
+  return members;
+}
+
+void ShardGroup::change_mode(ShardConfig* next) const {
+  const auto wants_strict = [this](const NodeId& node) {
+    const auto answered = promised_.find(node);
+    return node == self_ ? wishes_.wants_strict
+                         : answered != promised_.end() && answered->second.wants_strict;
+  };
+  const auto level = [this](const NodeId& node) { return is_level(node); };
+  const Consistency mode = next_mode(
+      {.mode = next->mode,
+       .members = next->members.size(),
+       .leader_wants_strict = wishes_.wants_strict,
+       .any_wants_strict = std::ranges::any_of(next->members, wants_strict),
+       .all_have_answered = next->has_all([this](const NodeId& n) { return has_promised(n); }),
+       .all_are_level =
+           !wishes_.has_open_slots && next->has_all(level) && known_nodes(false).has_all(level)});
+  if (std::exchange(next->mode, mode) == mode) return;
+  if (mode == Consistency::kMerge) {
+    next->lease_ms = 0;
+    next->slots = {};
+  } else if (mode == Consistency::kStrict) {
+    const std::vector<ShardSlots::Arrival> expected = next->slots.arriving;
+    next->slots = wishes_.claimed;
+    for (const ShardSlots::Arrival& arrival : expected) {
+      next->slots.expect(arrival.slots.difference(next->slots.served), arrival.from);
+    }
+  }
 }
 
 // Whether a majority has stored the present config in this term, and holds the inherited log.
 bool ShardGroup::is_committed() const {
-  return state_.config.has_majority([this](const NodeId& node) {
-    if (node == self_) return true;
-    const auto answered = promised_.find(node);
-    return answered != promised_.end() && answered->second.stamp == state_.config.stamp &&
-           follows(node) && !is_recovering(node) && progress_.find(node)->offset >= *inherited_;
-  });
+  return state_.config.has_majority([this](const NodeId& node) { return is_level(node); });
 }
 
 // --- questions -----------------------------------------------------------------------------------
@@ -276,6 +498,33 @@ bool ShardGroup::is_committed() const {
 bool ShardGroup::is_in_reach(const NodeId& node) const {
   const KnownShard::Node* const known = known_.find(node);
   return known != nullptr && !known->silent;
+}
+
+// A primary that has lost data still votes in a strict shard.
+bool ShardGroup::may_answer(const NodeId& node) const {
+  return is_in_reach(node) || (is_strict() && !has_left(node) && known_.find(node)->is_hollow);
+}
+
+bool ShardGroup::is_ahead(const NodeId& node) const {
+  const auto mark = marks_.find(node);
+  return is_strict() && mark != marks_.end() && mark->second > own_mark();
+}
+
+// Also true of a node that hasn't answered.
+bool ShardGroup::may_count(const NodeId& node) const {
+  const auto mark = marks_.find(node);
+  return mark == marks_.end() || mark->second != LogMark();
+}
+
+bool ShardGroup::has_stored_config(const NodeId& node) const {
+  const auto answered = promised_.find(node);
+  return node == self_ ||
+         (answered != promised_.end() && answered->second.stamp == state_.config.stamp);
+}
+
+bool ShardGroup::is_level(const NodeId& node) const {
+  return node == self_ || (has_stored_config(node) && follows(node) && !is_recovering(node) &&
+                           progress_.find(node)->offset >= *inherited_);
 }
 
 bool ShardGroup::has_promised(const NodeId& node) const {
@@ -291,8 +540,9 @@ bool ShardGroup::follows(const NodeId& node) const {
 
 bool ShardGroup::has_caught_up(const NodeId& node) const {
   const FollowerProgress* const follower = progress_.find(node);
-  const auto found = caught_up_.find(node);
-  return follower != nullptr && found != caught_up_.end() && found->second == follower->session;
+  const auto session = sessions_.find(node);
+  return follower != nullptr && session != sessions_.end() && session->second.has_caught_up &&
+         session->second.number == follower->session;
 }
 
 bool ShardGroup::is_recovering(const NodeId& node) const {
@@ -307,7 +557,8 @@ bool ShardGroup::is_recovering(const NodeId& node) const {
 
 bool ShardGroup::meets_all_majorities(const ShardConfig& config,
                                       const ShardConfig::NodeTest& takes_part) const {
-  return config.has_half([&](const NodeId& n) { return takes_part(n) && !is_recovering(n); }) ||
+  const auto counts = [&](const NodeId& n) { return takes_part(n) && !is_recovering(n); };
+  return config.has_half(counts, self_) ||
          config.has_all([&](const NodeId& n) { return takes_part(n) || has_left(n); });
 }
 
@@ -322,10 +573,10 @@ ShardConfig ShardGroup::known_nodes(bool only_in_reach) const {
 
 Leadership ShardGroup::make_leadership() const {
   Leadership leadership;
-  if (known_.primary || !progress_.leading) return leadership;
+  if (known_.primary || (!progress_.leading && !is_strict())) return leadership;
   const auto counts = [this](const NodeId& node) { return follows(node); };
   const bool has_terms = known_.reads_terms && !state_.config.empty();
-  if (has_terms && role_ != Role::kLeader) {
+  if (has_terms && (role_ != Role::kLeader || !writes_log())) {
     for (const NodeId& node : voters().nodes()) {
       if (!has_promised(node)) leadership.missing.push_back(node);
     }
@@ -334,8 +585,8 @@ Leadership ShardGroup::make_leadership() const {
   leadership.term = has_terms ? term_ : 0;
   leadership.config = has_terms ? state_.config : known_nodes(false);
   const ShardConfig& config = leadership.config;
-  leadership.has_commits =
-      has_terms ? meets_all_majorities(config, counts) : config.has_half(counts);
+  leadership.has_commits = has_terms ? !state_.recovering && meets_all_majorities(config, counts)
+                                     : config.has_half(counts, self_);
   leadership.has_majority = leadership.has_commits && config.has_majority(counts);
   leadership.has_all = leadership.has_commits && config.has_all(counts);
   for (const NodeId& node : config.nodes()) {
@@ -344,14 +595,46 @@ Leadership ShardGroup::make_leadership() const {
   return leadership;
 }
 
+void ShardGroup::add_mode(Leadership* leadership) const {
+  const ShardConfig& config = state_.config;
+  leadership->mode = config.mode;
+  if (known_.primary) return;
+  if (config.mode == Consistency::kMerge) {
+    if (!wishes_.wants_strict) return;
+    leadership->mode = Consistency::kSwitching;
+    if (known_.nodes.size() < kMinStrictMembers) {
+      leadership->obstacle = "the shard has " + std::to_string(known_.nodes.size()) + " of the " +
+                             std::to_string(kMinStrictMembers) + " nodes that it needs";
+    } else if (!known_.reads_terms) {
+      leadership->obstacle = "a node of the shard runs an older version";
+    }
+  }
+  if (!is_strict() && wishes_.has_open_slots) {
+    leadership->obstacle = "a slot is open for MIGRATE";
+  }
+  if (is_strict() && lease_until_ != 0 && committed_slots_ && leadership->has_majority) return;
+  leadership->has_commits = leadership->has_majority = leadership->has_all = false;
+  if (!is_strict() || !leadership->missing.empty() || role_ != Role::kLeader) return;
+  for (const NodeId& node : config.nodes()) {
+    if (node != self_ && !lease_.has_echoed(node, beat_at_ - std::min(beat_at_, config.lease_ms))) {
+      leadership->missing.push_back(node);
+    }
+  }
+}
+
 // --- calls ---------------------------------------------------------------------------------------
 
 bool ShardGroup::needs_call(const NodeId& node) const {
-  if (node == self_ || !is_in_reach(node)) return false;
   const auto answered = promised_.find(node);
   if (answered == promised_.end()) return true;
   if (role_ == Role::kCandidate) return false;
   if (answered->second.stamp != state_.config.stamp) return true;
+  if (state_.recovering && !lease_.has_echoed(node, 0)) return true;
+  for (const auto& [id, session] : sessions_) {
+    if (!session.has_caught_up && is_recovering(id) && !lease_.has_echoed(node, session.since)) {
+      return true;
+    }
+  }
   // A follower may have lost its disk since it answered.
   const FollowerProgress* const follower = progress_.find(node);
   return follower != nullptr &&
@@ -364,15 +647,51 @@ void ShardGroup::call_soon() {
 }
 
 void ShardGroup::send_calls(TimeMs now) {
-  call_at_ = UINT64_MAX;
-  if (role_ == Role::kFollower) return;
+  const ShardConfig& config = state_.config;
+  const bool has_beats = role_ == Role::kLeader && config.mode != Consistency::kMerge;
+  if (!has_beats) remind_primary(now);
+  const bool beats = has_beats && (now >= beat_at_ || beat_at_ == UINT64_MAX);
+  if (beats) beat_at_ = now + 1 + config.lease_ms / kBeatsPerLease;
+  const bool is_due = now >= call_at_;
+  if (is_due) call_at_ = UINT64_MAX;
+  if (role_ == Role::kFollower || (!is_due && !beats)) return;
   for (const KnownShard::Node& node : known_.nodes) {
-    if (!needs_call(node.id)) continue;
+    if (node.id == self_ || !may_answer(node.id)) continue;
+    const bool is_needed = is_due && needs_call(node.id);
+    if (is_needed) call_at_ = now + call_interval_ms_;
+    if (!is_needed && !beats) continue;
     ready_.send.emplace_back(
-        node.id, ShardCall{state_.shard, term_, state_.config, epoch_, has_caught_up(node.id)});
-    call_at_ = now + call_interval_ms_;
+        node.id,
+        ShardCall{state_.shard, term_, config, epoch_, has_caught_up(node.id),
+                  role_ == Role::kLeader ? ReadLease::beat_at(now) : 0, has_yielded_, own_mark()});
   }
-  call_interval_ms_ = std::min(2 * call_interval_ms_, kMaxCallIntervalMs);
+  if (!is_due) return;
+  call_interval_ms_ =
+      std::min(2 * call_interval_ms_, is_strict() ? kMaxStrictCallIntervalMs : kMaxCallIntervalMs);
+}
+
+// A primary that sends no beats may have lost its disk, and not know that its shard is strict.
+void ShardGroup::remind_primary(TimeMs now) {
+  if (!is_strict() || !known_.primary) {
+    beat_at_ = UINT64_MAX;
+    return;
+  }
+  if (now >= beat_at_ && now >= grant_.until() && may_answer(known_.primary)) {
+    answer(known_.primary, 0);
+  }
+  if (now >= beat_at_ || beat_at_ == UINT64_MAX) beat_at_ = now + state_.config.lease_ms;
+}
+
+void ShardGroup::renew_lease(TimeMs now) {
+  lease_until_ = 0;
+  if (role_ != Role::kLeader || !is_strict() || wishes_.stance != Stance::kLeads) return;
+  const ShardConfig& config = state_.config;
+  const auto counts = [this](const NodeId& node) { return !is_recovering(node); };
+  if (config.has_majority([&](const NodeId& n) { return has_stored_config(n) && counts(n); })) {
+    committed_slots_ = config.slots;
+  }
+  const TimeMs until = lease_.until(config, self_, counts);
+  if (until > now) wake_at_ = lease_until_ = until;
 }
 
 }  // namespace syntropy

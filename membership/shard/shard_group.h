@@ -20,7 +20,18 @@
 // It needs a majority of the members, which must find their primary silent as well.
 //
 // A *recovering* member (ShardState) commits nothing. It counts in steps 2 and 3 only if all members
-// take part.
+// take part. It may have forgotten a promise of a higher term. So it counts again only when a majority
+// without it has since kept to the leader (Liskov and Cowling, "Viewstamped Replication Revisited",
+// 2012, section 4.3).
+//
+// In a *strict* shard nothing is handed over, so step 3 gives way to Raft's rules:
+//
+//   a. A promise counts only if the member's log is not ahead of the candidate's (LogMark). A replica
+//      always needs such a majority. A primary that can't get one steps aside.
+//   b. The leader begins a lineage that names its term. Only members that have reached it count.
+//   c. The leader admits requests only during its lease (read_lease.h).
+//
+// mode_switch.h says how a shard becomes strict, and shard_slots.h how it keeps its slots.
 //
 // Three cases start from the nodes that gossip knows of, and may lose what only other nodes hold:
 // a shard without a config, a config of which half has left, and CLUSTER FAILOVER TAKEOVER without
@@ -33,6 +44,7 @@
 // Thread safety: belongs to one thread. No clock, no I/O.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -42,6 +54,7 @@
 #include "membership/base/entry.h"
 #include "membership/shard/known_shard.h"
 #include "membership/shard/leadership.h"
+#include "membership/shard/read_lease.h"
 #include "membership/shard/shard_message.h"
 #include "membership/shard/shard_state.h"
 
@@ -56,14 +69,37 @@ struct ShardReady {
   std::vector<std::pair<NodeId, ShardMessage>> send;
   bool changed = false;  // promise() or leadership()
   bool reset = false;    // the members were replaced without a majority of them
+  bool is_behind = false;  // this primary can't be elected, because members have more of the log
   Verdict verdict = Verdict::kNone;
   uint64_t seen_epoch = 0;  // with kRefused: the next epoch must be higher
+};
+
+/// What the rest of the node wants and has.
+struct ShardWishes {
+  /// What a primary does about its term. Only a strict shard looks at it.
+  enum class Stance : uint8_t {
+    kLeads,
+    kHandsOver,   // for a manual failover: it gives up its lease, and votes for its replicas
+    kStepsAside,  // it has lost data: it asks for no term, and votes for its replicas
+  };
+
+  bool wants_strict = false;  // cluster-consistency
+  uint64_t lease_ms = 1;      // 1 to kMaxLeaseMs
+  Stance stance = Stance::kLeads;
+  /// What this node claims. A shard that becomes strict begins with these slots.
+  ShardSlots claimed = {};
+  bool has_open_slots = false;  // by CLUSTER SETSLOT
+
+  bool operator==(const ShardWishes&) const = default;
 };
 
 class ShardGroup {
  public:
   /// `stored` is what state() was when it was stored last.
-  ShardGroup(const NodeId& self, ShardState stored) : self_(self), state_(std::move(stored)) {}
+  ShardGroup(const NodeId& self, ShardState stored, TimeMs now)
+      : self_(self), state_(std::move(stored)), grant_(now + state_.config.lease_ms) {
+    leadership_.mode = state_.config.mode;
+  }
 
   // tick() must follow each of these.
 
@@ -71,6 +107,10 @@ class ShardGroup {
   void set_known(KnownShard known);
   /// Returns false if tick() has nothing to do because of it.
   bool set_progress(LogProgress progress);
+  /// Returns false if that is no change.
+  bool set_wishes(ShardWishes wishes);
+  /// Unset: the node has no log. Returns false if tick() has nothing to do because of it.
+  bool set_mark(const std::optional<LogMark>& mark);
   /// This replica asks for its primary's place under `epoch`. 0: it doesn't. Returns false if that is
   /// no change.
   bool seek(uint64_t epoch);
@@ -78,17 +118,33 @@ class ShardGroup {
   void take_over() { took_over_ = true; }
   /// The node's disk is older than what the node has told.
   void lose_data();
-  void step(const NodeId& from, const ShardMessage& message);
+  /// The node's clock has stood still.
+  void lose_time(TimeMs now);
+  /// Of the leader of a strict shard: the next config is to have these slots.
+  void change_slots(ShardSlots slots);
+  void step(const NodeId& from, const ShardMessage& message, TimeMs now);
 
   void tick(TimeMs now);
   /// UINT64_MAX: there is nothing to wait for.
-  TimeMs next_deadline() const { return call_at_; }
+  TimeMs next_deadline() const { return std::min({call_at_, beat_at_, wake_at_}); }
   ShardReady take_ready() { return std::exchange(ready_, {}); }
 
   const ShardState& state() const { return state_; }
   const KnownShard& known() const { return known_; }
   const Promise& promise() const { return promise_; }
   const Leadership& leadership() const { return leadership_; }
+  bool is_strict() const { return state_.config.mode == Consistency::kStrict; }
+  /// The term that the lineage of this primary's log must name (LogMark::term). Unset: it must not
+  /// begin one yet.
+  std::optional<Term> lineage_term() const;
+  /// When this node's lease ends. 0: it has none.
+  TimeMs lease_until() const { return lease_until_; }
+  /// Of the config, with the changes that wait for the next one.
+  const ShardSlots& slots() const { return next_slots_ ? *next_slots_ : state_.config.slots; }
+  /// Those that a majority has stored last. Null unless this node leads a strict shard with a lease.
+  const ShardSlots* committed_slots() const;
+  /// Whether the members could elect this replica, as far as its own log tells.
+  bool may_be_elected() const;
   /// Whether seek() is this replica's way to its primary's place, and enough members are in reach.
   bool can_elect_alone() const;
 
@@ -99,28 +155,50 @@ class ShardGroup {
   struct Answered {
     ConfigStamp stamp;
     bool recovering = true;
+    bool wants_strict = false;
+  };
+  struct Session {
+    uint64_t number = 0;  // FollowerProgress::session
+    TimeMs since = 0;
+    bool has_caught_up = false;
   };
 
-  void on(const NodeId& from, const ShardCall& call);
-  void on(const NodeId& from, const ShardAnswer& answer);
-  bool may_promise(const NodeId& from, const ShardCall& call) const;
+  void on(const NodeId& from, const ShardCall& call, TimeMs now);
+  void on(const NodeId& from, const ShardAnswer& answer, TimeMs now);
+  bool may_promise(const NodeId& from, const ShardCall& call, TimeMs now) const;
+  void answer(const NodeId& to, uint64_t beat);
   void adopt(const ShardConfig& config);
 
-  void lead();
-  void count_for_slots();
+  void lead(TimeMs now);
+  bool stands_back();
+  void count_for_term(TimeMs now);
+  void count_for_slots(TimeMs now);
+  bool defers_to_members(TimeMs now);
+  bool is_elected(const ShardConfig& voters, TimeMs now) const;
+  bool is_behind(const ShardConfig& voters) const;
   bool may_found() const;
   void campaign();
   bool is_outdated() const;
   void resign();
   ShardConfig voters() const;
   void win(ShardConfig voters);
-  void find_caught_up();
-  void change_members();
+  void find_caught_up(TimeMs now);
+  bool is_vouched_for(const NodeId& node, TimeMs since) const;
+  void change_config(TimeMs now);
+  std::vector<NodeId> next_members() const;
+  void change_mode(ShardConfig* next) const;
   void install(const ShardConfig& config);
 
   bool has_left(const NodeId& node) const { return known_.find(node) == nullptr; }
   bool is_in_reach(const NodeId& node) const;
   bool has_promised(const NodeId& node) const;
+  bool may_answer(const NodeId& node) const;
+  bool is_ahead(const NodeId& node) const;
+  bool may_count(const NodeId& node) const;
+  bool has_stored_config(const NodeId& node) const;
+  bool is_level(const NodeId& node) const;
+  bool writes_log() const { return progress_.leading && progress_.term == lineage_term(); }
+  LogMark own_mark() const { return state_.recovering ? LogMark() : mark_; }
   bool follows(const NodeId& node) const;
   bool has_caught_up(const NodeId& node) const;
   bool is_recovering(const NodeId& node) const;
@@ -132,11 +210,16 @@ class ShardGroup {
   bool needs_call(const NodeId& node) const;
   void call_soon();
   void send_calls(TimeMs now);
+  void renew_lease(TimeMs now);
+  void remind_primary(TimeMs now);
   Leadership make_leadership() const;
+  void add_mode(Leadership* leadership) const;
 
   const NodeId self_;
   ShardState state_;
   KnownShard known_;
+  ShardWishes wishes_;
+  LogMark mark_;
   LogProgress progress_;
   Promise promise_;
   Leadership leadership_;
@@ -148,13 +231,27 @@ class ShardGroup {
   uint64_t epoch_ = 0;  // of seek()
   bool took_over_ = false;
   std::map<NodeId, Answered> promised_;   // the other nodes that have promised term_
-  std::map<NodeId, uint64_t> caught_up_;  // followers that were found so, with their sessions
+  std::map<NodeId, LogMark> marks_;       // of the nodes that have answered in this campaign
+  std::map<NodeId, Session> sessions_;    // of the followers
   /// A leader's log has every write that was committed under earlier configs up to here. Unset: not
   /// known yet.
   std::optional<uint64_t> inherited_;
   bool awaits_offsets_ = false;  // the leader's next step waits for acknowledgements
   TimeMs call_at_ = UINT64_MAX;
   TimeMs call_interval_ms_ = 0;
+
+  // Unless the mode is kMerge.
+  LeaseGrant grant_;
+  ReadLease lease_;
+  TimeMs lease_until_ = 0;
+  /// A primary that has started waits until then for all answers. Unset: it hasn't asked yet.
+  std::optional<TimeMs> defers_until_;
+  bool has_yielded_ = false;    // in this term
+  bool keeps_lineage_ = false;  // until the last strict writes are committed
+  std::optional<ShardSlots> next_slots_;
+  std::optional<ShardSlots> committed_slots_;
+  TimeMs beat_at_ = UINT64_MAX;  // of a leader's next beat, or a replica's next reminder
+  TimeMs wake_at_ = UINT64_MAX;  // a lease ends
 };
 
 }  // namespace syntropy

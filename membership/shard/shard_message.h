@@ -5,9 +5,10 @@
 // Zero fields are not written, and a config is as in shard_config.h.
 //
 //   ShardCall   { bytes shard = 1; uint64 term = 2; bytes config = 3; uint64 epoch = 4;
-//                 bool caught_up = 5; }
+//                 bool caught_up = 5; uint64 beat = 6; bool yields = 7; log }
 //   ShardAnswer { bytes shard = 1; uint64 promised = 2; bytes config = 3; uint64 epoch = 4;
-//                 bool recovering = 5; }
+//                 bool recovering = 5; uint64 beat = 6; bool wants_strict = 7; log }
+//   log :=        uint64 log_term = 8; uint64 log_offset = 9; bool log_is_whole = 10;
 //
 // Thread safety: values.
 #pragma once
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <variant>
 
+#include "membership/shard/leadership.h"
 #include "membership/shard/shard_config.h"
 
 namespace syntropy {
@@ -27,6 +29,9 @@ struct ShardCall {
   ShardConfig config = {};
   uint64_t epoch = 0;  // with which a replica would claim its primary's slots; 0: a primary calls
   bool caught_up = false;  // the receiver has all that it may have acknowledged before
+  uint64_t beat = 0;       // a leader's time in ms, plus 1; 0: a candidate calls
+  bool yields = false;     // the leader has given up its lease for the rest of the term
+  LogMark log = {};        // the caller's
 };
 
 /// The receiver's ShardState after a call. It is stored before it is sent.
@@ -36,6 +41,9 @@ struct ShardAnswer {
   ShardConfig config = {};
   uint64_t epoch = 0;
   bool recovering = false;
+  uint64_t beat = 0;          // the call's, if the sender keeps to that leader; else 0
+  bool wants_strict = false;  // the sender's cluster-consistency
+  LogMark log = {};           // the sender's
 };
 
 using ShardMessage = std::variant<ShardCall, ShardAnswer>;

@@ -234,6 +234,20 @@ void Ownership::take_back() {
   claim_changed();
 }
 
+bool Ownership::assume(const SlotRanges& served, const SlotRanges& given, const NodeId& given_to) {
+  SlotRanges slots = served;
+  slots.add(given);
+  if (slots == state_.slots && given == state_.given) return false;
+  if (!state_.slots.contains(slots)) state_.config_epoch = next_epoch();
+  map_.drop_hints(slots);
+  state_.slots = std::move(slots);
+  state_.given = given;
+  state_.given_to = given_to;
+  ready_.view_changed = true;
+  claim_changed();
+  return true;
+}
+
 void Ownership::add_spare(const SlotRanges& slots) {
   state_.spare.add(slots.difference(state_.slots));
   ready_.persist = true;

@@ -149,6 +149,10 @@ class Ownership {
   /// Nobody is left who could take what is given: it stays, under a new epoch, above that of a claim
   /// which hasn't been heard of.
   void take_back();
+  /// Claims exactly these slots, under a new epoch if some are new. `given` are none of `served`, and
+  /// have been given to the shard `given_to`. Rule 5 doesn't hold: a strict shard that loses a slot in
+  /// this way claims it again. Returns false if nothing has changed.
+  bool assume(const SlotRanges& served, const SlotRanges& given, const NodeId& given_to);
   /// Rows of these, of other nodes, are copies from now on; or there are none any more.
   void add_spare(const SlotRanges& slots);
   void remove_spare(const SlotRanges& slots);

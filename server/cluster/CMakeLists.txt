@@ -11,6 +11,7 @@ syntropy_library(
           duplicate_node_check.cc
           health_log.cc
           make_routing.cc
+          membership_log.cc
           replication/oldest_reader.cc
           own_address.cc
           replication/purger.cc

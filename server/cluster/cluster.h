@@ -79,6 +79,9 @@ class Cluster {
   /// Any thread. WAIT: calls `done` with the number of replicas that hold what is in the log up to
   /// now, when it is `replicas` or more, or when `timeout_ms` has passed (0: never).
   virtual void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) = 0;
+  /// Any thread. WAITAOF: as wait(), for replicas that have synced the log. They are asked to.
+  virtual void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
+                              std::function<void(uint64_t)> done) = 0;
   /// Any thread. How many replicas' last acknowledgement is not older than `max_lag_ms`
   /// (min-replicas-to-write).
   virtual uint64_t good_replicas(uint64_t max_lag_ms) const = 0;

@@ -9,6 +9,7 @@
 #include "membership/lost_data.h"
 #include "rpc/codec.h"
 #include "server/cluster/make_routing.h"
+#include "server/cluster/membership_log.h"
 #include "server/cluster/node_name.h"
 #include "server/cluster/replication/oldest_reader.h"
 
@@ -88,6 +89,7 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
            .complete = [this](TimeMs most_ms, auto done) { await_shard(most_ms, std::move(done)); },
            .persist = [this] { return persist_for_move(); },
            .secure = [this](auto done) { secure(std::move(done)); },
+           .commit = [this](auto done) { await_commit(std::move(done)); },
            .pumped = [this] { obey_membership(); }}),
       joining_(joining_after_load(stored, *membership_)),
       shard_(membership_->shard()) {}
@@ -112,6 +114,7 @@ Status ClusterNode::start() {
   if (!begun.ok()) return begun;
   transport_.post([this, before] {
     started_ = true;
+    quorum_.begin(transport_.now() + options_.write_acks_timeout_ms);
     duplicates_.start(membership_->self(), before);
     on_alarm(transport_.now());
   });
@@ -306,17 +309,31 @@ void ClusterNode::obey_membership() {
       break;
     }
   }
-  // Its log may have begun before it was told what it lost: it begins anew, above its former clock.
-  if (membership_->has_lost_data() && !membership_->primary()) lead_due_ = true;
-  // A primary that comes back takes up its log when the others have let it serve: by then they have
-  // told it if they remember more of it than its disk does, and it has told where that stands.
-  if (lead_due_ && !duplicates_.pending() && membership_->health(at) != ClusterHealth::kCutOff) {
-    lead_due_ = false;
-    replication_.lead(membership_->lost_clock());
-  }
+  if (!membership_->primary()) lead_if_due(at);
+  const bool has_settled = membership_->has_settled_slots();
+  if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
+  gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));
   publish();
   publish_lease(at);
   rearm();
+}
+
+void ClusterNode::lead_if_due(TimeMs at) {
+  // Its log may have begun before it was told what it lost: it begins anew, above its former clock.
+  if (membership_->has_lost_data()) lead_due_ = true;
+  const std::optional<Term> term = membership_->group().lineage_term();
+  if (!term || duplicates_.pending() || membership_->yields_to_twin()) return;
+  if (lead_due_ && *term == 0) {
+    // A primary that comes back takes up its log when the others have let it serve: by then they have
+    // told it if they remember more of it than its disk does, and it has told where that stands.
+    if (membership_->health(at) == ClusterHealth::kCutOff) return;
+    lead_due_ = false;
+    replication_.lead(membership_->lost_clock());
+  } else if (!unstored_ && *term != replication_.lineage_term()) {
+    // A write that was admitted without a majority must not run in a strict term.
+    if (replication_.lineage_term() == 0) fence_.depose();
+    change_role(NodeId());
+  }
 }
 
 Status ClusterNode::commit_membership() {
@@ -344,15 +361,9 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   }
   if (!unstored_ && !membership_->yields_to_twin()) send(ready);
   duplicates_.on_ready(*membership_, ready, at);
-  log_events(ready);
+  log_membership(ready, *membership_, gate().routing().get());
   if (ready.routing_changed || !ready.moves.empty()) routing_due_ = true;
-  if (!ready.moves.empty()) {
-    // Not at once: this may be what a move has asked for.
-    transport_.post([this] {
-      mover_.tick(now());
-      obey_membership();
-    });
-  }
+  if (!ready.moves.empty()) wake_mover();
   expect_unheard(ready);
   if (ready.follow) change_role(*ready.follow);
   if (ready.pause_writes_until != 0) pause_writes(ready.pause_writes_until, at);
@@ -364,11 +375,25 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   }
 }
 
+// Not at once: this may be what a move has asked for.
+void ClusterNode::wake_mover() {
+  transport_.post([this] {
+    mover_.tick(now());
+    obey_membership();
+  });
+}
+
 // Only with what is stored. Returns whether the log commits by another rule now.
 bool ClusterNode::obey_group(TimeMs at) {
-  replication_.set_shard(membership_->self(), membership_->promise(),
-                         membership_->group().leadership());
-  if (!quorum_.set(replication_.leadership(), at + options_.write_acks_timeout_ms)) return false;
+  const Leadership& decided = membership_->group().leadership();
+  replication_.set_shard(membership_->self(), membership_->promise(), decided);
+  if (decided.mode != std::exchange(logged_mode_, decided.mode)) {
+    spdlog::warn("cluster: the consistency mode of this shard is {}",
+                 consistency_name(decided.mode));
+  }
+  // A strict primary names the members that are missing before it has begun its log.
+  const bool is_shown = replication_.leading() || decided.config.empty();
+  if (!is_shown || !quorum_.set(decided, at + options_.write_acks_timeout_ms)) return false;
   return routing_due_ = true;
 }
 
@@ -423,14 +448,18 @@ void ClusterNode::change_role(const NodeId& primary) {
     fence_.depose();
     publish();  // before the log stops: clients go to the new primary instead of failing here
     replication_.follow(primary, joining_);
-  } else {
+  } else if (const std::optional<Term> term = membership_->group().lineage_term()) {
     // The old primary may have followed another node's clock since its last write came here. A
     // clock starts ahead of the date after a restart, and slots bring that lead with them.
     constexpr uint64_t kMaxLeadMs = 30'000;  // more comes only from a wrong date
     const HlcStamp limit = hlc_stamp(std::min(clock_.wall_ms() + kMaxLeadMs, kHlcMaxMs), 0);
-    replication_.lead(std::max(membership_->lost_clock(),
-                               highest_published_clock(membership_->members(), limit)));
+    replication_.lead(
+        std::max(membership_->lost_clock(), highest_published_clock(membership_->members(), limit)),
+        /*emptied=*/false, *term);
+  } else {
+    replication_.stop();  // until the members have elected it
   }
+  quorum_.begin(now() + options_.write_acks_timeout_ms);
   // Not before: what is under way would be executed where the log was to stand still.
   release_slots();
   resume_writes();
@@ -444,36 +473,6 @@ void ClusterNode::on_settled() {
   quorum_.begin(now() + options_.write_acks_timeout_ms);
   routing_due_ = true;
   obey_membership();
-}
-
-void ClusterNode::log_events(const MembershipReady& ready) const {
-  const auto name = [this](const NodeId& id) {
-    return node_name(*membership_, id, gate().routing().get());
-  };
-  for (const NodeId& node : ready.failed) spdlog::warn("cluster: node {} is FAIL", name(node));
-  for (const NodeId& node : ready.refuted) spdlog::warn("cluster: node {} is back", name(node));
-  for (const NodeId& node : ready.removed) spdlog::warn("cluster: {} is forgotten", name(node));
-  if (ready.promoted_over) {
-    spdlog::warn("cluster: this node has replaced {} as primary{}", name(ready.promoted_over),
-                 ready.elected_by_shard ? ", by the votes of its shard" : "");
-  } else if (ready.follow && *ready.follow) {
-    spdlog::warn("cluster: this node is a replica of {}", name(*ready.follow));
-  }
-  if (ready.kept_epoch != 0) {
-    spdlog::warn(
-        "cluster: claiming this node's slots again under epoch {}, because the result of an "
-        "election to replace it is unknown",
-        ready.kept_epoch);
-  }
-  if (ready.members_reset) {
-    spdlog::warn(
-        "cluster: the shard goes on without a majority of its former members, so it may lack "
-        "writes "
-        "that only they hold; its members are now {}",
-        node_names(*membership_, membership_->group().state().config.members));
-  }
-  if (ready.manual_failed) spdlog::warn("cluster: the manual failover did not complete");
-  if (ready.forgotten) spdlog::warn("cluster: the others were told to forget this node");
 }
 
 // --- for clients ---------------------------------------------------------------------------------
@@ -490,13 +489,16 @@ void ClusterNode::publish() {
   // Who has given all its slots away is still the writer for a moment.
   keyspace_.set_gives_slots(!membership_->epochs().given.empty() ||
                             membership_->epochs().slots.empty());
-  if (!routing_due_ || (!membership_->primary() && !replication_.leading())) return;
+  const bool holds_requests = quorum_.mode() != Consistency::kMerge;
+  if (!routing_due_ || !(membership_->primary() || replication_.leading() || holds_requests))
+    return;
   routing_due_ = false;
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
   const bool fences = fence_.next_routing(gate().routing(), membership_->epochs().given);
-  const std::shared_ptr<const Routing> routing = make_routing(
+  const std::shared_ptr<Routing> routing = make_routing(
       *membership_, options_.membership.require_full_coverage, fence_.held(), fence_.generation(),
-      quorum_.quorum(node_names(*membership_, replication_.leadership().missing)));
+      quorum_.quorum(node_names(*membership_, quorum_.missing())));
+  routing->serial = gate().routing()->serial + 1;
   gate().publish(routing);
   if (fences) {
     work_.change([this, generation = fence_.generation()] {
@@ -517,31 +519,34 @@ void ClusterNode::publish_lease(TimeMs at) {
   health_log_.note(*membership_, health, gate().routing().get(), at,
                    options_.membership.detector.node_timeout);
   if (health == ClusterHealth::kCutOff || duplicates_.pending()) until = 0;
-  if (until == 0 || until == UINT64_MAX) return gate().set_serve_until(until);
-  // The gate is asked with the clock's time, whose zero may be another one than the transport's. When
-  // the process is stopped between these two, the lease becomes shorter.
+  const LeaseEnd end = lease_end(until);
+  gate().set_serve_until(end.lease_ms, end.wall_ms);
+}
+
+// The gate is asked with the clock's time, whose zero may be another one than the transport's. When
+// the process is stopped between these two, the lease becomes shorter.
+LeaseEnd ClusterNode::lease_end(TimeMs until) const {
+  if (until == 0 || until == UINT64_MAX) return {until, UINT64_MAX};
   const uint64_t clock_ms = clock_.lease_ms();
   until = until + clock_ms - now();
-  gate().set_serve_until(until, clock_watch_.wall_ms_at(until));
+  return {until, clock_watch_.wall_ms_at(until)};
 }
 
 // Who may hold rows of this shard: replicas, and a primary that was replaced and isn't back yet.
 std::optional<std::vector<NodeId>> ClusterNode::others_of_shard() const {
   // Who is cut off, or has only begun to listen, may not have heard of all.
   if (membership_->health(now()) != ClusterHealth::kOk) return std::nullopt;
+  RoleFact own;
+  own.shard = membership_->shard();
   std::vector<NodeId> others;
   for (const MemberRecordPtr& member : membership_->members()) {
     if (member->id == membership_->self()) continue;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!role.ok()) return std::nullopt;
-    // A primary that was replaced by one that didn't know all of its slots owns the rest of them, and
-    // goes on with those who follow it.
-    const NodeId& leader = role->is_primary() ? member->id : role->primary;
-    const SlotMap& slots = membership_->slots();
-    const bool apart =
-        leader != membership_->self() && slots.owns_slots(leader) && !slots.is_superseded(leader);
-    const bool same = role->shard == membership_->shard() && !apart;
-    if (same || role->primary == membership_->self()) others.push_back(member->id);
+    const bool stays = membership_->group().is_strict() && role->shard == own.shard;
+    if (stays || is_in_shard(membership_->self(), own, member->id, *role, membership_->slots())) {
+      others.push_back(member->id);
+    }
   }
   return others;
 }
@@ -569,6 +574,7 @@ void ClusterNode::expect_unheard(const MembershipReady& ready) {
 void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
                         std::function<void(const Status&)> done) {
   post([this, copies, timeout_ms, done = std::move(done)] {
+    if (copies.offset == Copies::kSlotHasLeft) return done(no_guarantee("a slot has moved"));
     const TimeMs deadline = now() + timeout_ms;
     replication_.await(copies, deadline, [this, offset = copies.offset, deadline, done](bool met) {
       if (met) return done(Status());
@@ -586,6 +592,16 @@ void ClusterNode::wait(uint64_t replicas, uint64_t timeout_ms, std::function<voi
   post([this, replicas, timeout_ms, offset = log().offset(), done = std::move(done)] {
     const TimeMs deadline = timeout_ms == 0 ? UINT64_MAX : now() + timeout_ms;
     replication_.wait(offset, replicas, deadline, [done](bool, uint64_t have) { done(have); });
+    rearm();
+  });
+}
+
+void ClusterNode::wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
+                                 std::function<void(uint64_t)> done) {
+  post([this, replicas, timeout_ms, offset = log().offset(), done = std::move(done)] {
+    const TimeMs deadline = timeout_ms == 0 ? UINT64_MAX : now() + timeout_ms;
+    replication_.wait_for_syncs(offset, replicas, deadline,
+                                [done](bool, uint64_t have) { done(have); });
     rearm();
   });
 }
@@ -697,6 +713,14 @@ void ClusterNode::secure(std::function<void(const Status&)> done) {
       obey_membership();
     });
   });
+}
+
+void ClusterNode::await_commit(std::function<void(const Status&)> done) {
+  if (!membership_->group().is_strict()) return done(Status());
+  await({WriteAcks::kMajority, replication_.lineage_term(), log().offset()},
+        options_.write_acks_timeout_ms, [this, done = std::move(done)](const Status& committed) {
+          post([done, committed] { done(committed); });
+        });
 }
 
 void ClusterNode::resume_writes() {

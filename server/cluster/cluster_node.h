@@ -18,7 +18,7 @@
 //      stored, nothing leaves at all.
 //   2. Clients are sent here for writes only once the log is this node's to write: a Routing with
 //      this node as primary is published after ReplicationDriver has settled, and one without it
-//      before the log stops.
+//      before the log stops. A strict shard's Routing comes earlier, and its Quorum admits nothing.
 //
 // Thread safety: as Cluster says; open(), start() and stop() by the thread that owns the node.
 #pragma once
@@ -108,6 +108,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
              std::function<void(const Status&)> done) override;
   const SlotOffsets& slot_offsets() const override { return log().slot_offsets(); }
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
+  void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
+                      std::function<void(uint64_t)> done) override;
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
   ReplicationStatus replication() const override;
   bool publish(std::string channel, std::string message, bool to_shard) override;
@@ -148,6 +150,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void report_progress();
   void obey(const MembershipReady& ready, TimeMs at);
   bool obey_group(TimeMs at);
+  void lead_if_due(TimeMs at);
+  void wake_mover();
   void send(const MembershipReady& ready);
   StateStore::Keep what_to_keep(const MembershipReady& ready) const;
   void change_role(const NodeId& primary);
@@ -159,11 +163,12 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void await_shard(TimeMs most_ms, std::function<void(const Status&)> done);
   bool persist_for_move();
   void secure(std::function<void(const Status&)> done);
+  void await_commit(std::function<void(const Status&)> done);
   void resume_writes();
-  void log_events(const MembershipReady& ready) const;
   void limit_formats();
   void publish();
   void publish_lease(TimeMs at);
+  LeaseEnd lease_end(TimeMs until) const;
   void rearm();
   std::optional<std::vector<NodeId>> others_of_shard() const;
   void expect_unheard(const MembershipReady& ready);
@@ -192,6 +197,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   bool unstored_ = false;  // what membership wanted stored isn't
   TimeMs store_retry_at_ = 0;
   bool routing_due_ = true;
+  bool has_settled_slots_ = true;  // when membership was obeyed last
+  Consistency logged_mode_ = Consistency::kMerge;
   std::atomic<bool> paused_{false};
   HealthLog health_log_;
   ClockWatch clock_watch_;

@@ -39,9 +39,8 @@ void fill_owner(Routing& routing, SlotRange range, uint16_t index) {
 
 }  // namespace
 
-std::shared_ptr<const Routing> make_routing(const Membership& membership, bool full_coverage,
-                                            const SlotRanges& held, uint64_t generation,
-                                            Quorum quorum) {
+std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_coverage,
+                                      const SlotRanges& held, uint64_t generation, Quorum quorum) {
   auto routing = std::make_shared<Routing>();
   routing->self = membership.self();
   routing->generation = generation;

@@ -11,8 +11,7 @@
 namespace syntropy {
 
 /// `full_coverage`: cluster-require-full-coverage. `held`, `generation`, `quorum`: Routing's.
-std::shared_ptr<const Routing> make_routing(const Membership& membership, bool full_coverage,
-                                            const SlotRanges& held, uint64_t generation,
-                                            Quorum quorum);
+std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_coverage,
+                                      const SlotRanges& held, uint64_t generation, Quorum quorum);
 
 }  // namespace syntropy

@@ -8,6 +8,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "membership/base/entry.h"
 #include "membership/shard/leadership.h"
@@ -19,7 +20,7 @@ class QuorumWatch {
  public:
   /// The node has become a primary. Requests wait for its members until `until`.
   void begin(TimeMs until) {
-    leadership_ = {};
+    leadership_ = {.mode = leadership_.mode};
     awaited_until_ = until;
   }
   /// If a quorum is lost, requests wait for it until `until`. Returns whether quorum() has changed.
@@ -28,7 +29,7 @@ class QuorumWatch {
     const Leadership before = std::exchange(leadership_, leadership);
     if ((before.has_commits && !leadership.has_commits) ||
         (before.has_majority && !leadership.has_majority) ||
-        (before.has_all && !leadership.has_all)) {
+        (before.has_all && !leadership.has_all) || before.mode != leadership.mode) {
       awaited_until_ = until;
     }
     return true;
@@ -41,14 +42,21 @@ class QuorumWatch {
   }
   TimeMs next_deadline() const { return awaited_until_; }
 
-  /// `missing`: the names of Leadership::missing.
+  Consistency mode() const { return leadership_.mode; }
+  const std::vector<NodeId>& missing() const { return leadership_.missing; }
+  /// `missing`: the names of missing().
   Quorum quorum(std::string missing) const {
     const auto state = [this](bool is_met) {
       if (is_met) return Quorum::State::kMet;
       return awaited_until_ != UINT64_MAX ? Quorum::State::kAwaited : Quorum::State::kMissing;
     };
-    return {leadership_.term, state(leadership_.has_commits), state(leadership_.has_majority),
-            state(leadership_.has_all), std::move(missing)};
+    return {leadership_.term,
+            state(leadership_.has_commits),
+            state(leadership_.has_majority),
+            state(leadership_.has_all),
+            std::move(missing),
+            leadership_.mode,
+            leadership_.obstacle};
   }
 
  private:

@@ -37,8 +37,18 @@ struct Quorum {
   State majority = State::kMet;  // Leadership::has_majority
   State all = State::kMet;       // Leadership::has_all
   std::string missing = {};      // the names of the members that don't follow
+  Consistency mode = Consistency::kMerge;  // Leadership::mode
+  std::string obstacle = {};               // Leadership::obstacle
 
-  State state_for(WriteAcks acks, bool writes) const {
+  bool is_strict() const { return mode == Consistency::kStrict; }
+  /// The level that a client gets which asks for `acks`.
+  WriteAcks level_for(WriteAcks acks) const {
+    return acks == WriteAcks::kOne && mode != Consistency::kMerge ? WriteAcks::kMajority : acks;
+  }
+  /// `has_lease`: ClusterGate::has_lease().
+  State state_for(WriteAcks acks, bool writes, bool has_lease = true) const {
+    if (is_strict() && !has_lease && reads == State::kMet) return State::kAwaited;
+    acks = level_for(acks);
     if (acks == WriteAcks::kOne) return State::kMet;
     if (!writes) return reads;
     return acks == WriteAcks::kAll ? all : majority;
@@ -76,12 +86,19 @@ struct Routing {
   SlotRanges held;
   /// Grows with what `given` and `held` forbid (Tick::set_routing_generation()).
   uint64_t generation = 0;
-  Quorum quorum;  // meaningless on a replica
+  uint64_t serial = 0;  // grows with each Routing
+  Quorum quorum;        // on a replica, only its mode has a meaning
 
   /// The owner of `slot` in this view; null when it has none.
   const Node* owner_of(uint16_t slot) const {
     return owner[slot] == kNobody ? nullptr : &nodes[owner[slot]];
   }
+};
+
+/// When a lease ends, by Clock::lease_ms() and by the date. 0: there is none.
+struct LeaseEnd {
+  uint64_t lease_ms = 0;
+  uint64_t wall_ms = 0;
 };
 
 class ClusterGate {
@@ -93,7 +110,16 @@ class ClusterGate {
   }
   void publish(std::shared_ptr<const Routing> routing) {
     const std::lock_guard<std::mutex> lock(mutex_);
+    serial_.store(routing == nullptr ? 0 : routing->serial);
     routing_ = std::move(routing);
+  }
+  /// Whether the slot has gone to another node since the Routing with that serial. Its rows are removed
+  /// only after that.
+  bool has_left(uint16_t slot, uint64_t serial) const {
+    if (serial == serial_.load()) return false;
+    const std::shared_ptr<const Routing> present = routing();
+    const Routing::Node* const owner = present->owner_of(slot);
+    return !present->primary && (owner == nullptr || owner->id != present->self);
   }
 
   /// False from the moment at which others may have replaced this node: it must neither write nor
@@ -109,6 +135,16 @@ class ClusterGate {
     serve_until_ms_.store(lease_ms, std::memory_order_release);
   }
 
+  /// Whether no other node can lead this strict shard now. The times are those of may_serve().
+  bool has_lease(uint64_t lease_ms, uint64_t wall_ms) const {
+    return lease_ms < lease_until_ms_.load(std::memory_order_acquire) &&
+           wall_ms < lease_until_wall_ms_.load(std::memory_order_acquire);
+  }
+  void set_lease_until(const LeaseEnd& end) {
+    lease_until_wall_ms_.store(end.wall_ms, std::memory_order_release);
+    lease_until_ms_.store(end.lease_ms, std::memory_order_release);
+  }
+
   /// Whether the log is known to be committed up to `offset`, and still commits under `term`. `acks` is
   /// not kOne.
   bool has_committed(WriteAcks acks, Term term, uint64_t offset) const {
@@ -121,6 +157,7 @@ class ClusterGate {
   }
 
  private:
+  std::atomic<uint64_t> serial_{0};  // of routing_
   std::atomic<Term> term_{0};
   std::atomic<uint64_t> majority_end_{0};  // one more than the commit point; 0: there is none
   std::atomic<uint64_t> all_end_{0};
@@ -128,6 +165,8 @@ class ClusterGate {
   std::shared_ptr<const Routing> routing_;
   std::atomic<uint64_t> serve_until_ms_{0};
   std::atomic<uint64_t> serve_until_wall_ms_{0};
+  std::atomic<uint64_t> lease_until_ms_{0};
+  std::atomic<uint64_t> lease_until_wall_ms_{0};
 };
 
 }  // namespace syntropy

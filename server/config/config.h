@@ -288,6 +288,7 @@ struct ClusterConfig {
   bool allow_replica_migration = true;
   WriteAcks write_acks = WriteAcks::kOne;
   std::uint64_t write_acks_timeout_ms = 1000;
+  bool strict = false;  // cluster-consistency
 
   bool operator==(const ClusterConfig&) const = default;
 };

@@ -191,6 +191,10 @@ void add_failover(TableBuilder& table) {
   table.add("cluster-allow-replica-migration", kChangeable,
             "A primary that loses its last slot becomes a replica of the new owner.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_replica_migration)));
+  table.add("cluster-consistency", kChangeable,
+            "After a failover, merge what only the old primary has. Or be strict: every reply is "
+            "linearizable, and a shard needs three nodes.",
+            enum_option(SYNTROPY_FIELD(int, cluster.strict), {{"merge", 0}, {"strict", 1}}));
   table.add("cluster-write-acks", kChangeable,
             "How many nodes of a shard must hold a write before the reply: this one, a majority, "
             "or all. CLIENT WRITE-ACKS overrides it for a connection.",

@@ -96,7 +96,8 @@ class Session {
   void note_reply(const ServerContext& server, const Request& request, ReplySpan span, Turn& turn) {
     const bool is_pending = turn.tick.touched_uncommitted();
     const bool wants_copies =
-        client_->write_acks.value_or(turn.config.cluster.write_acks) != WriteAcks::kOne;
+        client_->write_acks.value_or(turn.config.cluster.write_acks) != WriteAcks::kOne ||
+        (turn.known_routing != nullptr && turn.known_routing->quorum.is_strict());
     if ((wants_copies && await_copies(server, request, is_pending, turn)) || is_pending) {
       turn.dependents.push_back({this, span, request.spec});
     }

@@ -37,6 +37,7 @@ bool runs_beside_script(const Request& request) {
 }
 
 Admission route(const Request& request, const Client& client, const NodeState& node) {
+  if (request.keys.empty() && !request.may_write) return {Action::kRun};
   Redirect to{Redirect::Kind::kClusterDown};
   if (node.routing != nullptr) {
     // The keys of a shard channel are no rows, and any node of the shard serves them.
@@ -80,7 +81,7 @@ bool is_paused(const Request& request, NodeState::Pause pause) {
 Admission check_quorum(const Request& request, const Client& client, const NodeState& node) {
   const WriteAcks acks = client.write_acks.value_or(node.write_acks);
   if (node.routing == nullptr || !wants_copies(request, acks, *node.routing)) return {Action::kRun};
-  switch (node.routing->quorum.state_for(acks, request.may_write)) {
+  switch (node.routing->quorum.state_for(acks, request.may_write, node.has_lease)) {
     case Quorum::State::kMet:
       break;
     case Quorum::State::kAwaited:
@@ -116,7 +117,7 @@ RefusalCode check_write(const NodeState& node) {
 bool is_routed(const Request& request, const Client& client) {
   // What a client of the proxy queues is routed with its EXEC.
   if (client.proxied && client.transaction.is_queueing() && !request.is_exec()) return false;
-  return !request.keys.empty() || request.may_write;
+  return !request.keys.empty() || request.may_write || request.reads();
 }
 
 // Every request passes here, so the checks are compiled into it.

@@ -78,6 +78,7 @@ struct Request {
   bool waited_for_slot = false;
   bool waited_for_room = false;
 
+  bool reads() const { return (all_flags & kReadOnly) != 0 || runs_scripts; }
   bool is_exec() const { return (flags & kExec) != 0; }
 };
 
@@ -92,6 +93,7 @@ struct NodeState {
   bool in_cluster = false;
   const Routing* routing = nullptr;        // null until the node has one
   bool may_serve = false;                  // ClusterGate::may_serve()
+  bool has_lease = false;                  // ClusterGate::has_lease(), if the shard is strict
   bool reads_when_down = false;            // the option for this kind of request
   WriteAcks write_acks = WriteAcks::kOne;  // cluster-write-acks
 
@@ -134,8 +136,9 @@ RefusalCode check_write(const NodeState& node);
 bool is_routed(const Request& request, const Client& client);
 /// Whether the request needs the shard's quorum, if its client's level is `acks`.
 inline bool wants_copies(const Request& request, WriteAcks acks, const Routing& routing) {
-  if (acks == WriteAcks::kOne || routing.primary) return false;
-  return request.may_write || (!request.keys.empty() && (request.flags & kPubSub) == 0);
+  if (routing.quorum.level_for(acks) == WriteAcks::kOne || routing.primary) return false;
+  if (request.may_write || (!request.keys.empty() && (request.flags & kPubSub) == 0)) return true;
+  return routing.quorum.is_strict() && request.reads();
 }
 
 /// The client that stands for the node's own program. It may do everything.

@@ -21,6 +21,21 @@
 #include "storage/keyspace/spool/spool_applier.h"
 
 namespace syntropy {
+namespace {
+
+std::string no_quorum_error(const Quorum& quorum) {
+  const std::string missing = "(missing: " + quorum.missing + ")";
+  if (quorum.mode != Consistency::kSwitching) {
+    return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed " +
+           missing;
+  }
+  const std::string why = !quorum.obstacle.empty() ? quorum.obstacle
+                          : quorum.missing.empty() ? "the switch is under way"
+                                                   : "all its nodes must follow once " + missing;
+  return "NOREPLICAS the shard isn't strict yet, so nothing was executed: " + why;
+}
+
+}  // namespace
 
 NodeState node_state(const ServerContext& server, const Config& config, const Request& request,
                      uint64_t now_ms) {
@@ -43,7 +58,12 @@ void add_routing(const ServerContext& server, const Config& config, const Reques
   if (routing != nullptr) tick.set_routing_generation(routing->generation);
   node->routing = routing;
   node->write_acks = config.cluster.write_acks;
-  node->may_serve = server.cluster->gate().may_serve(server.clock.lease_ms(), now_ms);
+  const uint64_t lease_ms = server.clock.lease_ms();
+  node->may_serve = server.cluster->gate().may_serve(lease_ms, now_ms);
+  if (routing != nullptr && routing->quorum.is_strict() && !routing->primary) {
+    node->has_lease = server.cluster->gate().has_lease(lease_ms, now_ms);
+    tick.note_expired_keys();
+  }
   node->reads_when_down = (request.flags & kPubSub) != 0
                               ? config.cluster.allow_pubsubshard_when_down
                               : config.cluster.allow_reads_when_down;
@@ -98,9 +118,7 @@ std::string admission_error(const Admission& admission, const Request& request,
     case RefusalCode::kNoReplicas:
       return std::string(kNoReplicas);
     case RefusalCode::kNoQuorum:
-      return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed "
-             "(missing: " +
-             node.routing->quorum.missing + ")";
+      return no_quorum_error(node.routing->quorum);
     case RefusalCode::kStoreFull:
       return std::string(kStoreIsFull);
   }
@@ -114,9 +132,10 @@ std::string tick_error(const Status& why) {
 }
 
 Commit commit_tick(Tick& tick, Durability& durability) {
+  const bool saw_expiry = tick.bury_expired_keys();
   const bool has_writes = tick.has_writes();
   const Durability::Committing committing(durability, has_writes);
-  Commit commit{.status = tick.commit()};
+  Commit commit{.status = tick.commit(), .saw_expiry = saw_expiry};
   assert(!tick.holds_lock());
   pass_stop_point(StopPoint::kTickCommitted);
   if (!commit.status.ok()) return commit;
@@ -153,7 +172,9 @@ Guarantee await_quorum(const ServerContext& server, const Request& request) {
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
     if (routing == nullptr || !wants_copies(request, acks, *routing)) break;
-    if (routing->quorum.state_for(acks, request.may_write) != Quorum::State::kAwaited) {
+    const bool has_lease =
+        server.cluster->gate().has_lease(server.clock.lease_ms(), server.clock.wall_ms());
+    if (routing->quorum.state_for(acks, request.may_write, has_lease) != Quorum::State::kAwaited) {
       return guarantee_of(request, acks, *routing);
     }
     std::this_thread::sleep_for(kPollInterval);
@@ -163,8 +184,9 @@ Guarantee await_quorum(const ServerContext& server, const Request& request) {
 
 void hold_notifications(const ServerContext& server) {
   const auto applies = [&server] {
-    return server.config.current()->cluster.write_acks != WriteAcks::kOne &&
-           server.keyspace.replication_log()->writer();
+    if (!server.keyspace.replication_log()->writer()) return false;
+    const WriteAcks acks = server.config.current()->cluster.write_acks;
+    return server.cluster->gate().routing()->quorum.level_for(acks) != WriteAcks::kOne;
   };
   const auto run = [&server](std::function<void()> publish) {
     const Copies copies{WriteAcks::kMajority, server.cluster->gate().routing()->quorum.term,

@@ -40,6 +40,7 @@ struct [[nodiscard]] Commit {
   bool applied = false;         // the tick took effect, even if `status` is an error
   bool wrote = false;           // it took effect and changed something
   Durability::Point point = 0;  // the sync that its replies wait for; 0: none
+  bool saw_expiry = false;      // Tick::bury_expired_keys(): another tick may have replaced the key
 };
 
 class ReplyGate {

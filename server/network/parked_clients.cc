@@ -66,6 +66,23 @@ struct FeedWait {
   uint64_t pause_ms = 0;
 };
 
+// Calls `expire` after `left_ms`. It holds no timer for long once the wait is over.
+struct Countdown {
+  void operator()() {
+    constexpr uint64_t kMaxStepMs = 1000;
+    if (is_over()) return;
+    if (left_ms == 0) return expire();
+    const uint64_t step_ms = std::min(left_ms, kMaxStepMs);
+    left_ms -= step_ms;
+    loop.post_after(std::chrono::milliseconds(step_ms), *this);
+  }
+
+  EventLoop& loop;
+  uint64_t left_ms;
+  std::function<bool()> is_over;
+  std::function<void()> expire;
+};
+
 }  // namespace
 
 void ParkedClients::park(const ConnectionPtr& connection) {
@@ -204,22 +221,12 @@ void ParkedClients::send_forwards() {
 // What the connection wrote is committed by now.
 void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
   const Client::ReplicaWait wait = *std::exchange(connection->session.client().replica_wait, {});
+  if (wait.for_syncs) return start_sync_wait(connection, wait);
   const auto answer = [this, wanted = wait.replicas,
                        weak = std::weak_ptr<Connection>(connection)](uint64_t replicas) {
-    const ConnectionPtr alive = weak.lock();
-    if (alive == nullptr || alive->closed) return;
-    Session& session = alive->session;
-    std::string reply;
-    ReplyWriter writer(&reply, session.client().protocol);
-    // The routing names the new primary before the wait ends.
-    if (const auto now = routing(); replicas < wanted && now != nullptr && now->primary) {
-      writer.error(kSteppedDown);
-      session.client().close_after_reply = true;
-    } else {
-      writer.integer(static_cast<int64_t>(replicas));
-    }
-    session.output() += parts_.dispatcher.end_wait(session, std::move(reply), parts_.stats);
-    resume(alive);
+    end_replica_wait(weak, replicas >= wanted, [replicas](ReplyWriter& reply) {
+      reply.integer(static_cast<int64_t>(replicas));
+    });
   };
   if (Cluster* const cluster = parts_.server.cluster) {
     return cluster->wait(wait.replicas, wait.timeout_ms, [this, answer](uint64_t replicas) {
@@ -228,6 +235,73 @@ void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
   }
   const uint64_t left_ms = wait.timeout_ms == 0 ? UINT64_MAX : wait.timeout_ms;
   FeedWait{parts_.server.feed, parts_.loop, connection, answer, wait.replicas, left_ms}();
+}
+
+// The disk and the replicas are waited for side by side. A redis-server that follows never counts.
+void ParkedClients::start_sync_wait(const ConnectionPtr& connection,
+                                    const Client::ReplicaWait& wait) {
+  struct Syncs {
+    std::optional<bool> own;           // unset: not known yet
+    std::optional<uint64_t> replicas;  // the same
+    bool is_answered = false;
+  };
+  const auto syncs = std::make_shared<Syncs>();
+  const auto answer = [this, syncs, wait, weak = std::weak_ptr<Connection>(connection)] {
+    const bool awaits_own = wait.for_own_sync && !syncs->own;
+    if (awaits_own || !syncs->replicas || std::exchange(syncs->is_answered, true)) return;
+    end_replica_wait(weak, *syncs->replicas >= wait.replicas, [&](ReplyWriter& reply) {
+      reply.array(2);
+      reply.integer(syncs->own.value_or(!parts_.server.durability.has_unsynced()) ? 1 : 0);
+      reply.integer(static_cast<int64_t>(*syncs->replicas));
+    });
+  };
+  Cluster* const cluster = parts_.server.cluster;
+  if (cluster != nullptr) {
+    cluster->wait_for_syncs(wait.replicas, wait.timeout_ms, [=, this](uint64_t replicas) {
+      parts_.loop.post([=] {
+        syncs->replicas = replicas;
+        answer();
+      });
+    });
+  } else if (wait.replicas == 0) {
+    syncs->replicas = 0;
+  }
+  if (wait.for_own_sync) {
+    parts_.server.durability.await_sync([=, this](const Status& synced) {
+      parts_.loop.post([=] {
+        syncs->own = synced.ok();
+        answer();
+      });
+    });
+  }
+  if (wait.timeout_ms == 0) return;
+  const auto give_up = [syncs, answer, wait, is_alone = cluster == nullptr] {
+    if (wait.for_own_sync && !syncs->own) syncs->own = false;
+    if (is_alone) syncs->replicas = 0;
+    answer();
+  };
+  const auto is_over = [syncs, weak = std::weak_ptr<Connection>(connection)] {
+    return syncs->is_answered || weak.expired();
+  };
+  Countdown{parts_.loop, wait.timeout_ms, is_over, give_up}();
+}
+
+void ParkedClients::end_replica_wait(const std::weak_ptr<Connection>& connection, bool has_enough,
+                                     const std::function<void(ReplyWriter&)>& reply) {
+  const ConnectionPtr alive = connection.lock();
+  if (alive == nullptr || alive->closed) return;
+  Session& session = alive->session;
+  std::string output;
+  ReplyWriter writer(&output, session.client().protocol);
+  // The routing names the new primary before the wait ends.
+  if (const auto now = routing(); !has_enough && now != nullptr && now->primary) {
+    writer.error(kSteppedDown);
+    session.client().close_after_reply = true;
+  } else {
+    reply(writer);
+  }
+  session.output() += parts_.dispatcher.end_wait(session, std::move(output), parts_.stats);
+  resume(alive);
 }
 
 // --- logins and pauses ---------------------------------------------------------------------------

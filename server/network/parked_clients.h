@@ -79,6 +79,9 @@ class ParkedClients {
   void start_eviction(const ConnectionPtr& connection);
   void start_worker(const ConnectionPtr& connection);
   void start_replica_wait(const ConnectionPtr& connection);
+  void start_sync_wait(const ConnectionPtr& connection, const Client::ReplicaWait& wait);
+  void end_replica_wait(const std::weak_ptr<Connection>& connection, bool has_enough,
+                        const std::function<void(ReplyWriter&)>& reply);
   void resume_logins();
 
   void watch_pauses();

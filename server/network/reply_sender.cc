@@ -92,7 +92,9 @@ void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) 
     Held apart = split(tick, acks);
     if (apart.connections.empty() && apart.served.empty()) continue;
     Copies copies{acks, turn.known_routing->quorum.term, turn.read_offset};
-    if (commit.wrote) copies.offset = server_.cluster->slot_offsets().end();
+    if (commit.wrote || commit.saw_expiry) {
+      copies.offset = std::max(copies.offset, server_.cluster->slot_offsets().end());
+    }
     hold(std::move(apart), ReplyGate(commit, copies));
   }
 }

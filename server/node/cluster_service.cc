@@ -35,6 +35,7 @@ MembershipOptions membership_options(const Config& config) {
       static_cast<uint32_t>(config.replication.ping_replica_period_s) * 1000;
   options.require_full_coverage = config.cluster.require_full_coverage;
   options.allow_replica_migration = config.cluster.allow_replica_migration;
+  options.wants_strict = config.cluster.strict;
   options.software = server_version();
   return options;
 }
@@ -251,6 +252,31 @@ Status ClusterService::reload_certificates(const Config& config) {
 void ClusterService::stop() {
   if (std::exchange(started_, false)) node_->stop();
   if (work_) work_->stop();
+}
+
+Status ClusterService::check_strict() const {
+  const std::shared_ptr<const Routing> routing = started_ ? node_->gate().routing() : nullptr;
+  if (routing == nullptr || routing->quorum.mode != Consistency::kMerge) return {};
+  const NodeId& primary = routing->primary ? routing->primary : routing->self;
+  size_t nodes = 0;
+  for (const Routing::Node& node : routing->nodes) {
+    if (node.id != primary && node.primary != primary) continue;
+    ++nodes;
+    if (node.formats < FormatLevel::kTerms) {
+      return Status::unavailable("a node of this shard runs an older version: upgrade it first");
+    }
+  }
+  if (nodes < kMinStrictMembers) {
+    return Status::unavailable("a strict shard needs " + std::to_string(kMinStrictMembers) +
+                               " nodes, and this one has " + std::to_string(nodes) +
+                               ": add replicas first");
+  }
+  if (!routing->migrating.empty() || !routing->importing.empty()) {
+    return Status::unavailable("a slot is open for MIGRATE: finish its move first");
+  }
+  if (routing->primary || routing->quorum.missing.empty()) return {};
+  return Status::unavailable("all nodes of the shard must follow its primary first (missing: " +
+                             routing->quorum.missing + ")");
 }
 
 void ClusterService::apply(const Config& config) {

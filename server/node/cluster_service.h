@@ -54,6 +54,8 @@ class ClusterService {
   void stop();
   /// CONFIG SET.
   void apply(const Config& config);
+  /// kUnavailable, with the reason: the shard can't become strict now.
+  Status check_strict() const;
 
   /// CLUSTER SECRET, on a worker. kInvalidArgument if the secret is an option, or if `next` is given and the node knows others.
   Result<std::string> secret(const Config& config, std::optional<std::string_view> next);

@@ -263,6 +263,9 @@ Status Server::apply(const Config& previous, const Config& next) {
         "The operating system is not able to handle the specified number of clients, try with " +
         std::to_string(descriptors_.clients));
   }
+  if (cluster_ && next.cluster.strict && !previous.cluster.strict) {
+    if (const Status fits = cluster_->check_strict(); !fits.ok()) return fits;
+  }
   if (const Status moved = apply_access(previous, next); !moved.ok()) return moved;
   durability_->set_policy(sync_policy(next.storage.append_fsync));
   slowlog_.configure(next.monitor.slowlog_log_slower_than_us, next.monitor.slowlog_max_len);

@@ -26,6 +26,9 @@ class StoreThreads final : public StoreWork {
   void change(std::function<void()> job) override { changes_.add(std::move(job)); }
   void read(std::function<void()> job) override { reads_.add(std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
+  void when_synced(std::function<void(const Status&)> done) override {
+    durability_.await_sync(std::move(done));
+  }
 
  private:
   class Lane {

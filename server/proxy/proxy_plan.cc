@@ -316,8 +316,8 @@ bool leaves_connection_unchanged(const CommandSpec& spec) {
                                        "publish",      "pubsub",   "role",
                                        "script",       "select",   "sentinel",
                                        "slowlog",      "spublish", "time",
-                                       "unwatch",      "wait",     "xgroup",
-                                       "xinfo"});
+                                       "unwatch",      "wait",     "waitaof",
+                                       "xgroup",       "xinfo"});
   const std::string_view name = full_name(spec);
   return std::ranges::any_of(kOthers, [name](std::string_view other) {
     return other == name || other == name.substr(0, name.find('|'));

@@ -80,6 +80,12 @@ void Durability::await(Point point, size_t replies, Done done) {
   if (wake) wake_.notify_one();
 }
 
+void Durability::await_sync(Done done) {
+  if (const Status health = engine_.health(); !health.ok()) return done(health);
+  note_write();
+  await(written_.load(), 1, std::move(done));
+}
+
 Status Durability::wait(Point point) {
   std::promise<Status> synced;
   await(point, 1, [&](const Status& status) { synced.set_value(status); });

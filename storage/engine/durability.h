@@ -91,6 +91,8 @@ class Durability {
   /// Calls `done` once, soon after everything up to the point is durable, or when that failed. From
   /// the thread that syncs: it must not block. `replies`: how many clients it lets go on.
   void await(Point point, size_t replies, Done done);
+  /// await() for everything that was committed before, whatever the policy.
+  void await_sync(Done done);
   /// Syncs on this thread if that is short and nobody else waits for a sync or is at it. Ok: everything up to
   /// the point is durable. Nullopt: await() it.
   std::optional<Status> sync_here(Point point);

@@ -257,6 +257,7 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
   const bool is_live = store_.live(*row, at.db, at.row_key);
   note_use(at, is_live);
   if (!is_live) {
+    if (notes_expired_) note_expired(at, *row);
     ++lookups_.absent;
     return std::nullopt;
   }

@@ -250,6 +250,12 @@ class Tick {
   void put_elements(uint16_t db, std::string_view key, RowKind kind,
                     std::span<ElementChange> elements, uint64_t expires_at_ms);
 
+  /// From now on, the tick notes each key that get() finds expired, as touched_uncommitted().
+  void note_expired_keys() { notes_expired_ = true; }
+  /// Before commit(), also without begin_write(): deletes the noted keys, so that no node with an
+  /// earlier date shows them again. Returns false if there were none.
+  bool bury_expired_keys();
+
   /// Deletes all keys of the database, in constant time.
   void flush_db(uint16_t db);
   /// Exchanges two databases, in constant time.
@@ -300,6 +306,7 @@ class Tick {
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   void bury_unheard(RowPlace& at);
+  void note_expired(const RowPlace& at, const RowView& row);
   void note_use(const RowPlace& at, bool is_live);
   void note_overwrite(const RowPlace& at);
 
@@ -314,6 +321,8 @@ class Tick {
   TickCommit commit_{store_, this};
   KeyCounts counts_{store_};  // for commands; the commit measures for itself
   Lock lock_ = Lock::kNone;
+  bool notes_expired_ = false;
+  std::vector<std::pair<std::string, RowRef>> expired_;  // by row key, as they were found
 
   // The current command.
   Savepoint command_began_;

@@ -50,6 +50,27 @@ void Tick::bury_unheard(RowPlace& at) {
   write_key(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
 }
 
+void Tick::note_expired(const RowPlace& at, const RowView& row) {
+  if (row.expires_at_ms == 0 || !is_there(row, databases_.flush_stamp(at.db))) return;
+  rows_.note_uncommitted();
+  if (expired_.empty() || expired_.back().first != at.row_key) {
+    expired_.emplace_back(at.row_key, at.row);
+  }
+}
+
+bool Tick::bury_expired_keys() {
+  if (expired_.empty()) return false;
+  begin_command(expiry_.now_ms(), ReadTier::kDisk);
+  begin_write();
+  for (const auto& [row_key, found] : std::exchange(expired_, {})) {
+    const Result<RowPlace*> at = store_.locate_given(row_key);
+    if (!at.ok() || !(*at)->row || (*at)->row->value() != found->value()) continue;
+    if (shared_.spools->is_locked(decode_row_key(row_key)->key, /*for_writing=*/true)) continue;
+    store_.write_row(**at, RowView{RowKind::kTombstone, store_.next_version(**at), 0, {}});
+  }
+  return true;
+}
+
 bool Tick::erase(uint16_t db, std::string_view key) {
   if (spool_ != nullptr) {
     const bool is_there = get(db, key).has_value();

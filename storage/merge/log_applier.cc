@@ -155,6 +155,7 @@ Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender
   assert(sender.same_shard || !sender.purged_further);
   const Status role = log().check_writer();
   if (!role.ok()) return role;
+  if (sender.slot_owner == RowSender::SlotOwner::kStrictShard) records = {};
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
     return for_each_row(tick, records,
                         [&](const LogItem& item) { return take_over_item(tick, item, sender); });
@@ -368,6 +369,30 @@ Status LogApplier::drop(std::span<const std::string> row_keys, HlcStamp watermar
     for (const std::string& row_key : row_keys) {
       const Result<bool> purged = RowPurger(tick).purge_row(row_key, watermark);
       if (!purged.ok()) return purged.status();
+    }
+    return Status();
+  });
+}
+
+Status LogApplier::begin_discard() {
+  LogChange change;
+  change.kind = LogChange::Kind::kMerge;
+  change.owed = LogPoint{log().position().lineage(), kAnyRow};
+  const Status owed = commit(std::move(change), [](Tick&) { return Status(); });
+  return owed.ok() ? unlogged_spools().drop_all() : owed;
+}
+
+// A head says which parts are dead, and an older head would not bring those back to life.
+Status LogApplier::discard(std::span<const std::string> row_keys) {
+  LogChange change;
+  change.kind = LogChange::Kind::kNone;
+  return commit(std::move(change), [&](Tick& tick) {
+    for (const std::string& row_key : row_keys) {
+      RowPurger purger(tick);
+      const Result<bool> removed =
+          has_subkey(row_key) ? purger.purge_row(row_key, kLastStamp, RowPurger::LiveRow::kRemove)
+                              : purger.remove_value(row_key, kLastStamp);
+      if (!removed.ok()) return removed.status();
     }
     return Status();
   });

@@ -15,6 +15,8 @@
 //                drop()            rows that were purged while this node was away
 //                raise_watermark() what was purged, once such a copy is complete
 //                follow_clock()    before it says that it holds what the primary does
+//                begin_discard()   in a strict shard, before its rows are compared with the primary's
+//                discard()         rows that the primary doesn't have as they are here
 //
 // A call that returns ok is visible; whether it is durable is Durability's business, as after every
 // commit. Those that take rows read the disk, so they belong on a thread that may wait.
@@ -50,6 +52,8 @@ struct RowSender {
     /// Not known: the sender has left another shard to join this one. Every row is taken, and its
     /// flushes don't count.
     kUnknown,
+    /// This shard, which is strict. Nothing is taken: whatever it lacks was never committed.
+    kStrictShard,
   };
 
   /// Its purges were proved of this shard's replicas. So its watermark holds here, and a row that
@@ -139,6 +143,10 @@ class LogApplier {
   /// Nothing is written here from now on, even after the loss of power, with a stamp up to this
   /// one. As drop().
   Status follow_clock(HlcStamp stamp);
+  /// Any row is owed from here on, until arrive(). The spools are dropped. As drop().
+  Status begin_discard();
+  /// Removes rows without a trace in the log, and with a first row all parts of its key. As drop().
+  Status discard(std::span<const std::string> row_keys);
 
  private:
   ReplicationLog& log() { return *keyspace_.replication_log(); }

@@ -6,7 +6,8 @@
  * and other steps may come between any two.
  *
  * One write stands for all. The property: once a majority has acknowledged it in some term, no
- * leader of a higher term admits requests without it, whichever of the two comes first.
+ * leader of a higher term admits requests without it, whichever of the two comes first. A leader that
+ * only half of the members follow can acknowledge nothing. So what it has admitted ends with its disk.
  *
  * NODES  nodes              TERMS    terms in all         LOSSES  disks that are lost
  * FIRST  first members,     CHANGES  changes of the       BUG     a deliberate bug; 0 is none
@@ -17,9 +18,11 @@
 #define BIT(n) (1 << (n))
 #define COUNT(s) (((s) & 1) + ((s) >> 1 & 1) + ((s) >> 2 & 1) + ((s) >> 3 & 1))
 #define MOST(s, of) ((of) == 0 || 2 * COUNT((s) & (of)) > COUNT(of))
-#define HALF(s, of) (2 * COUNT((s) & (of)) >= COUNT(of))
+/* Exactly half is enough only for a node that is one of the set. */
+#define HALF(s, of, n) \
+  (2 * COUNT((s) & (of)) + (((of) >> (n) & 1) || (of) == 0 || BUG == 8 -> 1 : 0) > COUNT(of))
 #define MAJORITY(s, n) (MOST(s, members[n]) && (BUG == 4 || MOST(s, former[n])))
-#define MEETS(s, n) (HALF(s, members[n]) && (BUG == 4 || HALF(s, former[n])))
+#define MEETS(s, n) (HALF(s, members[n], n) && (BUG == 4 || HALF(s, former[n], n)))
 #define STAMP(n) (config_term[n] * 16 + version[n])
 #define MAY_CHANGE(n) (changes < CHANGES || former[n] != 0) /* else some facts needn't be kept */
 #define ADMITS(n) (leads[n] && (BUG == 1 || MEETS(following[n], n)))
@@ -36,17 +39,19 @@ byte votes[NODES];      /* have promised the term */
 byte following[NODES];  /* have handed over, and acknowledge in the term */
 byte holding[NODES];    /* have acknowledged the write in the term */
 byte stored[NODES];     /* have stored the present config in the term */
+byte vouched[NODES];    /* have kept to the term, without a campaign, since a disk was lost */
 bool inherited[NODES];  /* the write was in the log when the present config took effect */
 
 hidden byte each;
 byte used_terms, changes, losses;
 bool written;
 byte committed_in = NONE; /* the lowest term in which a majority has acknowledged the write */
-byte lacked_in;           /* the highest term in which a leader has admitted without it */
+byte lacked_in[NODES];    /* the highest term in which this leader has admitted without it */
+byte lacked_by_majority;  /* the highest of those in which a majority has followed */
 
 inline resign(n) {
   term[n] = 0; leads[n] = false; inherited[n] = false;
-  votes[n] = 0; following[n] = 0; holding[n] = 0; stored[n] = 0
+  votes[n] = 0; following[n] = 0; holding[n] = 0; stored[n] = 0; vouched[n] = 0
 }
 
 inline adopt(to, from) {
@@ -71,13 +76,19 @@ inline install(n, new_members, old_members) {
 inline observe() {
   for (each : 0 .. NODES - 1) {
     if
-    :: ADMITS(each) && !has[each] && term[each] > lacked_in -> lacked_in = term[each]
+    :: ADMITS(each) && !has[each] -> lacked_in[each] = term[each]
     :: ADMITS(each) && has[each] && MAJORITY(holding[each] | BIT(each), each) &&
        term[each] < committed_in -> committed_in = term[each]
     :: else
+    fi;
+    if
+    :: leads[each] && lacked_in[each] == term[each] && MAJORITY(following[each], each) &&
+       term[each] > lacked_by_majority -> lacked_by_majority = term[each]
+    :: else
     fi
   }
-  assert(lacked_in <= committed_in)
+  for (each : 0 .. NODES - 1) { assert(lacked_in[each] <= committed_in) }
+  assert(lacked_by_majority <= committed_in)
 }
 
 inline win() {
@@ -101,6 +112,11 @@ inline call(v) {
   if
   :: term[SELF] == 0 || promised[v] != term[SELF] || recovering[v]
   :: else ->
+     if
+     :: leads[SELF] && losses > 0 && (term[v] == 0 || BUG == 10) ->
+        vouched[SELF] = vouched[SELF] | BIT(v)
+     :: else
+     fi;
      if
      :: !leads[SELF] -> votes[SELF] = votes[SELF] | BIT(v)
      :: leads[SELF] && STAMP(v) == STAMP(SELF) && MAY_CHANGE(SELF) ->
@@ -127,17 +143,20 @@ inline serve(v, whole_log) {
 }
 
 inline lose_disk() {
-  losses++; resign(SELF);
+  losses++; resign(SELF); lacked_in[SELF] = 0;
   promised[SELF] = 0; config_term[SELF] = 0; version[SELF] = 0; members[SELF] = 0; former[SELF] = 0;
+  for (each : 0 .. NODES - 1) { vouched[each] = 0 }
   has[SELF] = false; recovering[SELF] = BUG != 7
 }
 
 #define STORED (BUG == 5 -> 15 : stored[SELF])
 #define HOLDING (BUG == 6 || !inherited[SELF] -> 15 : holding[SELF] | BIT(SELF))
 #define IS_COMMITTED (ADMITS(SELF) && MAJORITY(STORED & HOLDING, SELF))
-/* When a leader finds that a node has caught up, its other sessions are alive. */
-#define IS_ALIVE(v) (v >= NODES || !(following[SELF] & BIT(v)) || promised[v % NODES] == term[SELF])
-#define ALL_ALIVE (IS_ALIVE(0) && IS_ALIVE(1) && IS_ALIVE(2) && IS_ALIVE(3))
+/* Whoever has a promise that v has forgotten is among these nodes, or has one of theirs too. */
+#define VOUCHERS(v) ((vouched[SELF] | BIT(SELF)) & ~BIT(v))
+#define IS_VOUCHED_FOR(v) \
+  (MAJORITY(VOUCHERS(v), SELF) || ((members[SELF] | former[SELF]) & ~VOUCHERS(v) & ~BIT(v)) == 0 || \
+   (BUG == 9 && MEETS(VOUCHERS(v), SELF)))
 #define IS_OTHER(v) (v < NODES && v != SELF)
 
 #define STEP(guard, effect) :: d_step { guard -> effect; observe() }
@@ -152,7 +171,7 @@ inline lose_disk() {
   STEP(IS_OTHER(v) && leads[SELF], serve(v % NODES, true)) \
   STEP(IS_OTHER(v) && leads[SELF] && has[SELF], serve(v % NODES, false)) \
   STEP(IS_OTHER(v) && leads[SELF] && recovering[v % NODES] && promised[v % NODES] == term[SELF] && \
-       MEETS(following[SELF] & ~BIT(v), SELF) && ALL_ALIVE, \
+       MEETS(following[SELF] & ~BIT(v), SELF) && IS_VOUCHED_FOR(v), \
        has[v % NODES] = has[SELF]; recovering[v % NODES] = false)
 #define CHANGE_TO(s) \
   STEP(s < BIT(NODES) && (s & BIT(SELF)) && s != members[SELF] && former[SELF] == 0 && \

@@ -17,6 +17,7 @@ syntropy_library(
           sim_node.cc
           simulation.cc
           stream_clients.cc
+          strict_clients.cc
           troubles.cc
           virtual_work.cc
           world.cc

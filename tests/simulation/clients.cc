@@ -81,7 +81,8 @@ Clients::Clients(World& world)
                      [&world](std::string what) { world.fail(std::move(what)); }),
       streams_(world.options().seed),
       long_writes_(world.options().seed),
-      majorities_(world) {
+      majorities_(world),
+      banks_(world) {
   world.on_resume([this](SimNode& node) { ask_at_once(node); });
 }
 
@@ -89,7 +90,7 @@ void Clients::begin(bool flushes) {
   client();
   client_of_expiring_keys();
   client_of_streams();
-  client_of_majorities();
+  world_.options().strict ? client_of_banks() : client_of_majorities();
   if (world_.options().long_writes) client_of_long_writes();
   if (flushes) flush_some();
 }
@@ -100,6 +101,7 @@ const std::set<uint16_t>& Clients::slots() {
     for (const std::string& key : keys_of_clients()) slots.insert(slot_of(key));
     ExpiringKeys::add_slots(&slots);
     MajorityClients::add_slots(&slots);
+    StrictClients::add_slots(&slots);
     return slots;
   }();
   return kSlots;
@@ -167,9 +169,16 @@ void Clients::client_of_majorities() {
   majorities_.request();
 }
 
+void Clients::client_of_banks() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(15), [this] { client_of_banks(); });
+  banks_.request();
+}
+
 // What clients have sent while a node stood still lies in its sockets, and comes before anything that
 // the others have to tell it.
 void Clients::ask_at_once(SimNode& node) {
+  if (world_.options().strict) banks_.read_at(node);
   for (int i = 0; i < kRequestsAtOnce && !world_.over(); ++i) {
     const std::string& key = keys_of_clients()[world_.random().below(keys_of_clients().size())];
     if (const auto request = admit_at(node, key)) return execute(*request, key);
@@ -229,7 +238,7 @@ void Clients::execute(const Admitted& request, const std::string& key) {
       tick.put(0, key, RowKind::kString, std::string(1 + world_.random().below(150), 'v'), 0);
     }
   });
-  if (done.ok() && !wrote && write.kind == Write::Kind::kErase) found_nothing(node, write);
+  if (done.ok() && !wrote && write.kind == Write::Kind::kErase) found_nothing(request, write);
   if (!done.ok() || !wrote) return;
   world_.observer().served(node, slot_of(key), world_.past().forced);
   world_.observer().look(node, world_.past().took_over);
@@ -295,12 +304,13 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
 void Clients::await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee) {
   const WriteAcks acks = guarantee.acks;
   const size_t asked = copies_needed(node, acks);
-  when_released(node, /*wrote=*/true, guarantee, [this, &node, number, acks, asked] {
+  const bool durable =
+      world_.settings().sync == SyncPolicy::kAlways || node.membership().group().is_strict();
+  when_released(node, /*wrote=*/true, guarantee, [this, &node, number, acks, asked, durable] {
     // A replica may have been forgotten meanwhile.
     const size_t needed = std::min(asked, copies_needed(node, acks));
     acknowledge(number);
     ++world_.figures().guaranteed;
-    const bool durable = world_.settings().sync == SyncPolicy::kAlways;
     size_t have = 0;
     // The node's own shard first: a durable read replays the log, and most often the others need none.
     for (const bool own_shard : {true, false}) {
@@ -336,15 +346,16 @@ void Clients::delete_key(Tick& tick, const std::string& key) {
 }
 
 // The client is answered that there was no such key, and the node has written nothing.
-void Clients::found_nothing(SimNode& node, const Write& write) {
-  if (!admit_at(node, write.key)) return;  // a read that came too late
+void Clients::found_nothing(const Admitted& request, const Write& write) {
+  if (!admit_at(*request.node, write.key)) return;  // a read that came too late
   ++world_.figures().absent;
-  acknowledge_when_durable(node, /*wrote=*/false, {world_.ledger().add_rowless(write, Version())});
+  acknowledge_when_durable(request, /*wrote=*/false,
+                           {world_.ledger().add_rowless(write, Version())});
 }
 
-void Clients::acknowledge_when_durable(SimNode& node, bool wrote,
+void Clients::acknowledge_when_durable(const Admitted& request, bool wrote,
                                        std::vector<Ledger::Number> numbers) {
-  when_released(node, wrote, Guarantee(), [this, numbers = std::move(numbers)] {
+  when_released(*request.node, wrote, request.guarantee, [this, numbers = std::move(numbers)] {
     for (const Ledger::Number number : numbers) world_.ledger().acknowledge(number, world_.now());
   });
 }
@@ -380,7 +391,8 @@ void Clients::flush(SimNode& node) {
     write.kind = Write::Kind::kErase;
     numbers.push_back(world_.ledger().add_rowless(std::move(write), Version{*stamp, UINT64_MAX}));
   }
-  acknowledge_when_durable(node, /*wrote=*/true, std::move(numbers));
+  request->guarantee.slot.reset();
+  acknowledge_when_durable(*request, /*wrote=*/true, std::move(numbers));
 }
 
 }  // namespace syntropy::testing

@@ -14,6 +14,7 @@
 #include "tests/simulation/majority_clients.h"
 #include "tests/simulation/request_path.h"
 #include "tests/simulation/stream_clients.h"
+#include "tests/simulation/strict_clients.h"
 #include "tests/simulation/world.h"
 
 namespace syntropy::testing {
@@ -30,6 +31,7 @@ class Clients {
 
   ExpiringKeys& expiring_keys() { return expiring_keys_; }
   StreamClients& streams() { return streams_; }
+  StrictClients& banks() { return banks_; }
 
  private:
   void client();
@@ -37,6 +39,7 @@ class Clients {
   void client_of_streams();
   void client_of_long_writes();
   void client_of_majorities();
+  void client_of_banks();
   void ask_at_once(SimNode& node);
   Write write_at(SimNode& node, const std::string& key);
   void execute(const Admitted& request, const std::string& key);
@@ -46,8 +49,9 @@ class Clients {
   void await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee);
 
   void delete_key(Tick& tick, const std::string& key);
-  void found_nothing(SimNode& node, const Write& write);
-  void acknowledge_when_durable(SimNode& node, bool wrote, std::vector<Ledger::Number> numbers);
+  void found_nothing(const Admitted& request, const Write& write);
+  void acknowledge_when_durable(const Admitted& request, bool wrote,
+                                std::vector<Ledger::Number> numbers);
   void flush_some();
   void flush(SimNode& node);
 
@@ -56,6 +60,7 @@ class Clients {
   StreamClients streams_;
   LongWriteClients long_writes_;
   MajorityClients majorities_;
+  StrictClients banks_;
 };
 
 }  // namespace syntropy::testing

@@ -28,7 +28,7 @@ void Observer::sent(SimNode& from, const NodeId& to, uint8_t type, std::string_v
 
 void Observer::sent_to_shard(SimNode& from, const ShardMessage& message) {
   if (const auto* call = std::get_if<ShardCall>(&message)) {
-    may_be_split_ = may_be_split_ || call->epoch != 0;
+    if (call->epoch != 0) asked_shard_.emplace(from.id(), call->epoch);
     return;
   }
   const auto& answer = std::get<ShardAnswer>(message);
@@ -53,9 +53,17 @@ void Observer::disk_changed(const NodeId& node,
 
 void Observer::look(SimNode& node, bool took_over) {
   if (!node.up()) return;
+  note_win(node);
   if (!took_over && !may_be_split_) look_at_claims(node);
   look_at_log(node);
   look_at_routing(node);
+}
+
+void Observer::note_win(SimNode& node) {
+  // The node may have taken another epoch since its win.
+  const auto asked = asked_shard_.upper_bound({node.id(), node.membership().epochs().config_epoch});
+  const bool has_asked = asked != asked_shard_.begin() && std::prev(asked)->first == node.id();
+  may_be_split_ = may_be_split_ || (has_asked && !node.membership().primary());
 }
 
 void Observer::restarted(SimNode& node) {
@@ -140,6 +148,7 @@ void Observer::look_at_log(SimNode& node) {
 }
 
 void Observer::served(SimNode& node, uint16_t slot, bool forced) {
+  note_win(node);
   const OwnershipState& own = node.membership().epochs();
   if (!forced && (own.given.contains(slot) || !own.slots.contains(slot))) {
     violation_(node.name() + " executes a write of slot " + std::to_string(slot) +

@@ -54,7 +54,7 @@ class Observer {
   void disk_changed(const NodeId& node, const std::function<uint64_t(const NodeId&)>& known_epoch);
   /// An operator says whose it is: its former owner and the next may claim it in one epoch.
   void assigned(uint16_t slot) { assigned_.add({{slot, slot}}); }
-  /// Whether a shard has begun to elect by itself.
+  /// Whether a replica has won under an epoch for which it had asked its shard.
   bool may_be_split() const { return may_be_split_; }
   /// Who served what, under which epoch.
   void forget_service() { service_.clear(); }
@@ -73,6 +73,7 @@ class Observer {
   };
 
   void sent_to_shard(SimNode& from, const ShardMessage& message);
+  void note_win(SimNode& node);
   void look_at_claims(SimNode& node);
   void look_at_log(SimNode& node);
   void look_at_routing(SimNode& node);
@@ -87,7 +88,8 @@ class Observer {
   std::set<size_t> left_;
   SlotRanges assigned_;
   std::map<uint16_t, Service> service_;
-  bool may_be_split_ = false;                           // a shard has begun to elect by itself
+  std::set<std::pair<NodeId, uint64_t>> asked_shard_;  // candidates, with their epochs
+  bool may_be_split_ = false;
   std::map<std::pair<NodeId, NodeId>, Term> promises_;  // by node and shard
 };
 

@@ -31,6 +31,14 @@ void Operator::fail_over() {
   node.cluster().obey_membership();
 }
 
+void Operator::switch_mode() {
+  world_.past().left_strict = true;
+  world_.settings().strict = !world_.settings().strict;
+  world_.trace(world_.settings().strict ? "the nodes are to be strict" : "the nodes are to merge");
+  for (auto& node : world_.nodes())
+    world_.in(world_.random().below(50), [&node] { node->configure(); });
+}
+
 void Operator::forget_and_meet() {
   SimNode& node = world_.any_node();
   SimNode& other = world_.any_node();
@@ -123,7 +131,7 @@ void Operator::move_slots() {
   if (world_.random().one_in(3))
     world_.in(10 + world_.random().below(120),
               [this, &node] { processes_.lose_power_of_shard(node); });
-  if (world_.random().one_in(4))
+  if (world_.random().one_in(4) && !world_.options().strict)
     lose_receiver(node, target.membership().shard(), world_.now() + 1000);
 }
 

@@ -18,6 +18,8 @@ class Operator {
 
   // Kinds of trouble. Each draws the nodes that it hits.
   void fail_over();
+  /// From strict to merge, or back.
+  void switch_mode();
   void forget_and_meet();
   void move_slots();
   void set_slot();

@@ -66,17 +66,19 @@ void ProcessTrouble::lose_power_of(const std::vector<SimNode*>& nodes, TimeMs mo
     held.push_back(world_.held_by(*node));
   }
   for (SimNode* const node : nodes) power_off(*node);
+  const bool is_synced = world_.settings().sync == SyncPolicy::kAlways ||
+                         (world_.options().strict && !world_.past().left_strict);
   size_t lost = 0;
   for (size_t i = 0; i < nodes.size(); ++i) {
     SimNode& node = *nodes[i];
-    world_.past().may_have_lost |= world_.settings().sync != SyncPolicy::kAlways;
-    world_.past().lost_unnoticed |= world_.settings().sync != SyncPolicy::kAlways;
+    world_.past().may_have_lost |= !is_synced;
+    world_.past().lost_unnoticed |= !is_synced;
     lost += world_.ledger().lose_since(held[i], node.engine(), world_.other_stores(node));
     world_.ledger().disk_changed(node.index(), node.engine());
     world_.in(50 + world_.random().below(most_ms), [this, &node] { start_again(node); });
   }
   world_.figures().lost_with_disks += lost;
-  if (lost != 0 && world_.settings().sync == SyncPolicy::kAlways) {
+  if (lost != 0 && is_synced) {
     world_.fail("a power cut lost what was acknowledged as synced");
   }
 }

@@ -15,6 +15,7 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish
       .in_cluster = true,
       .routing = routing.get(),
       .may_serve = node.may_serve(),
+      .has_lease = node.has_lease(),
       .write_acks = wish.acks,
       .disk = node.engine().health(),
       .pause = node.clients_wait() ? NodeState::Pause::kWrites : NodeState::Pause::kNone};
@@ -31,7 +32,7 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish
   }
   if (admission.action != Admission::Action::kRun) return std::nullopt;
   return Admitted{&node, routing->generation, node.began(),
-                  guarantee_of(request, wish.acks, *routing)};
+                  guarantee_of(request, wish.acks, *routing), routing->quorum.is_strict()};
 }
 
 std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish) {
@@ -49,7 +50,10 @@ bool may_still_execute(const Admitted& request) {
 }
 
 Status execute_admitted(const Admitted& request, const std::function<void(Tick&)>& command) {
-  return request.node->write(request.generation, command);
+  return request.node->write(request.generation, [&](Tick& tick) {
+    if (request.is_strict) tick.note_expired_keys();
+    command(tick);
+  });
 }
 
 void when_released(SimNode& node, bool wrote, const Guarantee& guarantee,

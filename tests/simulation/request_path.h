@@ -25,6 +25,7 @@ struct Admitted {
   uint64_t generation = 0;  // Routing::generation at that moment
   TimeMs began = 0;         // SimNode::began() at that moment
   Guarantee guarantee = {};
+  bool is_strict = false;  // the shard, at that moment
 };
 
 /// What kind of request a client sends.

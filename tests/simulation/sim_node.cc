@@ -35,6 +35,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   ClusterNodeOptions options;
   options.membership.detector.node_timeout = settings_.node_timeout;
   options.membership.software = "simulation";
+  options.membership.wants_strict = settings_.strict;
   options.formats = formats_;
   if (settings_.no_linger) options.membership.linger_ms = 0;
   ReplicationSessionOptions session;
@@ -66,6 +67,10 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.mover.rows_per_step = 10;
   options.mover.log_length = 5;
   return options;
+}
+
+void SimNode::configure() {
+  if (up()) cluster_->set_options(cluster_options());
 }
 
 void SimNode::change_address() {
@@ -240,6 +245,7 @@ Status SimNode::write(uint64_t generation, const std::function<void(Tick&)>& wri
   tick.begin_write();
   write(tick);
   if (!tick.error().ok()) return tick.error();
+  (void)tick.bury_expired_keys();
   return tick.commit();
 }
 

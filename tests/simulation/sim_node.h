@@ -33,6 +33,7 @@ struct SimSettings {
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead
   bool no_linger = false;      // slots that were given up have no owner at once
+  bool strict = false;         // cluster-consistency
   MessageTrouble messages;
 };
 
@@ -62,6 +63,8 @@ class SimNode {
   TimeMs began() const { return began_; }  // its present life
   bool running() const { return up() && !process_->stopped(); }
   void start();
+  /// Takes up changed settings, as after CONFIG SET.
+  void configure();
   /// While down: comes back as a version that announces this level.
   void install(FormatLevel formats) { formats_ = formats; }
   /// While down: comes back with another address.
@@ -87,6 +90,7 @@ class SimNode {
   /// Whether clients that write are served now; if so, by the authority of generation().
   bool serves(uint16_t slot) const;
   bool may_serve() const { return cluster_->gate().may_serve(clock_.lease_ms(), clock_.wall_ms()); }
+  bool has_lease() const { return cluster_->gate().has_lease(clock_.lease_ms(), clock_.wall_ms()); }
   uint64_t generation() const { return cluster_->gate().routing()->generation; }
   /// Executes `write` in a tick of its own, by the authority of that generation.
   Status write(uint64_t generation, const std::function<void(Tick&)>& write);

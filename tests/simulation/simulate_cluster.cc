@@ -5,6 +5,7 @@
 //   simulate_cluster --seeds 2000 [--from 1]
 //   simulate_cluster ... --moves --disks  slots move all the time, disks fail in all runs
 //   simulate_cluster ... --few-primaries  one or two shards, which elect by themselves
+//   simulate_cluster ... --strict         cluster-consistency strict
 //
 // Ends with 1 at the first violation, whose seed it prints.
 #include <spdlog/spdlog.h>
@@ -32,6 +33,7 @@ struct Arguments {
   bool disks = false;
   bool long_writes = false;
   bool few_primaries = false;
+  bool strict = false;
   std::string key;
 };
 
@@ -43,6 +45,7 @@ bool parse(int count, char** words, Arguments* arguments) {
                        : word == "--disks"         ? &arguments->disks
                        : word == "--long-writes"   ? &arguments->long_writes
                        : word == "--few-primaries" ? &arguments->few_primaries
+                       : word == "--strict"        ? &arguments->strict
                                                    : nullptr;
     if (flag != nullptr) {
       *flag = true;
@@ -72,14 +75,16 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
   const auto number = [](uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf(
       "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu of them by several nodes, %llu "
-      "ordered by majorities, %llu lost with disks, %llu refused, %llu troubles, %llu comparisons, "
+      "ordered by majorities, %llu replies linearized, %llu lost with disks, %llu refused, %llu "
+      "troubles, %llu comparisons, "
       "%llu deletions purged, %llu "
       "left no row, %llu flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at "
       "most; trace %016llx\n",
       number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.guaranteed),
-      number(sum.ordered), number(sum.lost_with_disks), number(sum.refused), number(sum.events),
-      number(sum.compared), number(sum.purged), number(sum.absent), number(sum.flushes),
-      number(sum.moved), number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
+      number(sum.ordered), number(sum.linearized), number(sum.lost_with_disks), number(sum.refused),
+      number(sum.events), number(sum.compared), number(sum.purged), number(sum.absent),
+      number(sum.flushes), number(sum.moved), number(sum.moves), number(sum.rest_ms),
+      number(sum.trace_hash));
 }
 
 }  // namespace
@@ -87,9 +92,10 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
 int main(int count, char** words) {
   Arguments arguments;
   if (!parse(count, words, &arguments)) {
-    std::fprintf(stderr,
-                 "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-                 " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries]\n");
+    std::fprintf(
+        stderr,
+        "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
+        " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries] [--strict]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -105,6 +111,7 @@ int main(int count, char** words) {
     options.disks = arguments.disks;
     options.long_writes = arguments.long_writes;
     options.few_primaries = arguments.few_primaries;
+    options.strict = arguments.strict;
     Simulation simulation(options);
     const std::string violation = simulation.run();
     const SimulationFigures& figures = simulation.figures();
@@ -112,6 +119,7 @@ int main(int count, char** words) {
     sum.acknowledged += figures.acknowledged;
     sum.guaranteed += figures.guaranteed;
     sum.ordered += figures.ordered;
+    sum.linearized += figures.linearized;
     sum.refused += figures.refused;
     sum.lost_with_disks += figures.lost_with_disks;
     sum.events += figures.events;

@@ -189,6 +189,12 @@ std::string Simulation::unrest() {
     if (!membership.primary() && !membership.group().leadership().has_all) {
       return node->name() + " lacks members";
     }
+    if (membership.group().is_strict() != world_.settings().strict) {
+      return node->name() + " is in the other mode";
+    }
+    if (!membership.primary() && !membership.has_settled_slots()) {
+      return node->name() + " changes its slots";
+    }
     if (node->keyspace().overrun_ms() != 0) return node->name() + " has early expiries to settle";
     if (node->keyspace().spools().pending_count() != 0) return node->name() + " has a spool";
     if (!node->cluster().mover().leaving().empty()) return node->name() + " moves slots";
@@ -287,6 +293,7 @@ void Simulation::check() {
     const std::string trees = compare_trees(*node, primary);
     if (!trees.empty()) world_.fail(trees);
   }
+  if (world_.options().strict && world_.past().breaks_elections()) return;
   for (const auto& node : world_.nodes()) world_.note_purges(*node);
   for (const char* const key : StreamClients::kKeys) {
     SimNode* const owner =
@@ -298,6 +305,7 @@ void Simulation::check() {
                   *owner, key, world_.past().may_have_lost || world_.figures().flushes != 0);
     if (!wrong.empty()) world_.fail(wrong);
   }
+  if (world_.options().strict) clients_.banks().check();
   if (world_.options().long_writes && !world_.past().may_have_lost) check_long_writes();
   const std::string violation = world_.ledger().check([this](const std::string& key) -> Engine* {
     SimNode* owner = world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));

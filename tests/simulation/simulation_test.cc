@@ -68,6 +68,16 @@ TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   EXPECT_GT(ordered, 0u);
 }
 
+TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
+  uint64_t linearized = 0;
+  for (uint64_t seed = 1; seed <= 25; ++seed) {
+    Simulation simulation({.seed = seed, .strict = true});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --strict --seed " << seed;
+    linearized += simulation.figures().linearized;
+  }
+  EXPECT_GT(linearized, 0u);
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});

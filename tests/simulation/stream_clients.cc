@@ -33,7 +33,7 @@ bool StreamClients::request(const Admitted& admitted, const std::string& key) {
     wrote = tick.pending_bytes() != 0;
   });
   if (!done.ok() || !wrote) return false;
-  when_released(node, /*wrote=*/true, Guarantee(), [this, &group, key, added, acknowledged] {
+  when_released(node, /*wrote=*/true, admitted.guarantee, [this, &group, key, added, acknowledged] {
     streams_[key].added.insert(added.begin(), added.end());
     group.acknowledged.insert(acknowledged.begin(), acknowledged.end());
   });

@@ -32,6 +32,10 @@ void Troubles::choose() {
   if (world_.options().seed % 4 == 2) kinds_.push_back(Kind::kSetSlot);
   flushes_ = world_.options().seed % 4 == 3;
   if (flushes_) std::erase(kinds_, Kind::kMoveSlots);
+  if (world_.options().strict) {
+    std::erase(kinds_, Kind::kSetSlot);  // a strict shard refuses it
+    if (world_.options().seed % 11 == 0) kinds_.push_back(Kind::kSwitchMode);
+  }
   kinds_.push_back(Kind::kHealNetwork);
   clocks_.skew_clocks();
 }
@@ -105,6 +109,8 @@ void Troubles::cause(Kind kind) {
       return operator_.move_slots();
     case Kind::kSetSlot:
       return operator_.set_slot();
+    case Kind::kSwitchMode:
+      return operator_.switch_mode();
   }
 }
 

@@ -52,6 +52,7 @@ class Troubles {
     kForgetAndMeet,
     kMoveSlots,
     kSetSlot,
+    kSwitchMode,
   };
 
   void cause(Kind kind);

@@ -38,6 +38,10 @@ void VirtualWork::next(Lane& lane) {
 
 void VirtualWork::when_durable(std::function<void(const Status&)> done) {
   if (policy_ != SyncPolicy::kAlways) return done(Status());
+  when_synced(std::move(done));
+}
+
+void VirtualWork::when_synced(std::function<void(const Status&)> done) {
   waiting_.push_back(std::move(done));
   if (!std::exchange(syncing_, true)) {
     process_.in(1 + random_.below(6), [this] { sync(); });

@@ -25,6 +25,7 @@ class VirtualWork final : public StoreWork {
   void change(std::function<void()> job) override { add(lanes_[0], std::move(job)); }
   void read(std::function<void()> job) override { add(lanes_[1], std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
+  void when_synced(std::function<void(const Status&)> done) override;
   /// What a tick waits for, as Durability::end_tick() says it. 0: no sync.
   Durability::Point sync_point() const { return policy_ == SyncPolicy::kAlways ? 1 : 0; }
 

@@ -52,6 +52,11 @@ World::World(const SimulationOptions& options)
     primaries_ = 1 + random_.below(2);
     count = primaries_ == 2 ? 6 : 3 + random_.below(3);
   }
+  if (options.strict) {
+    primaries_ = 1 + random_.below(3);
+    count = primaries_ == 1 ? 3 + random_.below(3) : 3 * primaries_;
+  }
+  settings_.strict = options.strict;
   for (size_t i = 0; i < count; ++i) {
     nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, random_.next(), watch_));
   }
@@ -90,6 +95,15 @@ std::string World::describe(SimNode& node, bool all) {
   for (const auto& other : nodes_) {
     constexpr const char* kMarks[] = {"+", "?", "-"};
     text += kMarks[static_cast<size_t>(membership.liveness(other->id()))];
+  }
+  if (options_.strict) {
+    const ShardGroup& group = membership.group();
+    text += ", " + std::string(consistency_name(group.state().config.mode)) + " in term " +
+            std::to_string(round_of(group.state().promised)) +
+            (group.state().recovering ? ", recovering" : "") +
+            (membership.has_lost_data() ? ", hollow" : "") +
+            (group.leadership().has_commits ? ", leads" : "") + ", serves '" +
+            group.slots().served.text() + "' gives '" + group.slots().leaving.text() + "'";
   }
   if (!options_.trace_key.empty()) text += ", has " + describe_row(node);
   if (!all) return text;

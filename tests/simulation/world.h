@@ -42,6 +42,7 @@ struct SimulationOptions {
   bool disks = false;          // writes and syncs fail; else in every fifth run
   bool long_writes = false;    // some clients write through spools
   bool few_primaries = false;  // one or two, whose shards elect by themselves
+  bool strict = false;         // every shard has three nodes or more, and is strict
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;
@@ -52,6 +53,7 @@ struct SimulationFigures {
   uint64_t acknowledged = 0;
   uint64_t guaranteed = 0;  // by several nodes
   uint64_t ordered = 0;     // writes that MajorityClients have checked
+  uint64_t linearized = 0;  // replies that StrictClients have checked
   uint64_t refused = 0;     // nobody served the slot
   uint64_t lost_with_disks = 0;
   uint64_t purged = 0;  // deletions of which nothing is left
@@ -77,7 +79,15 @@ struct Past {
   std::map<LineageId, uint64_t> skewed_at;  // Write::skewed_at
   size_t changed_disks = 0;                 // empty, salvaged or older ones
   bool lost_unnoticed = false;              // a node may lack acknowledged writes, and not know it
+  bool left_strict = false;                 // the nodes were told to merge for a while
 
+  /// Whether a strict shard may have elected a node that lacks a committed write. The others then
+  /// discard that write.
+  bool breaks_elections() const {
+    return took_over || forgotten.size() + changed_disks > 1 || lost_unnoticed;
+  }
+  /// Whether a strict shard may have shown a history that isn't linearizable.
+  bool breaks_strictness() const { return breaks_elections() || left_strict; }
   /// Whether a write that a majority has acknowledged may be missing at a later primary.
   bool breaks_majority() const {
     return took_over || !forgotten.empty() || changed_disks > 1 || lost_unnoticed;

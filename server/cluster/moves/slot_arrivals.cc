@@ -31,7 +31,8 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
     if (leaves || !own.slots.contains(slots)) {
       return refuse("the rows belong to another node", true);
     }
-    return import.session.accept(flushed);
+    if (!membership.has_settled_slots()) return refuse("the owner has no majority now", true);
+    return import.session.accept(flushed, /*takes_rows=*/!membership.group().is_strict());
   }
   Status whole;
   events_.complete(0, [&whole](const Status& all) { whole = all; });
@@ -51,7 +52,9 @@ void SlotMover::judge(Import& import, const SlotOffer& offer, TimeMs now) {
   if (removal_.slots.intersects(slots) || arriving().intersects(slots)) {
     return refuse("the target is busy with rows of the slots", true);
   }
-  membership.add_spare_slots(slots, now);
+  if (const Status expected = membership.expect_slots(slots, import.from, now); !expected.ok()) {
+    return refuse("at the target: " + std::string(expected.message()), true);
+  }
   if (!events_.persist()) return refuse("the target can't store its state", true);
   import.session.accept(flushed);
   SlotMigration migration;
@@ -95,7 +98,8 @@ bool SlotMover::pump_import(Import& import, TimeMs now) {
       events_.secure([this, stream, serial = import.serial](const Status& done) {
         const auto at = imports_.find(stream);
         if (at == imports_.end() || at->second.serial != serial) return;
-        at->second.session.secured(done);
+        const Status unsettled = Status::unavailable("the shard's slots are changing");
+        at->second.session.secured(membership().has_settled_slots() ? done : unsettled);
         pump(transport_.now());
         events_.pumped();
       });

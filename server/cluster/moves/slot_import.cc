@@ -37,7 +37,8 @@ Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
     if (next) {
       // Of its own slots this node knows what has gone for good.
       using SlotOwner = RowSender::SlotOwner;
-      const SlotOwner owner = offer_.hand_over ? SlotOwner::kThisShard : SlotOwner::kSender;
+      const SlotOwner this_shard = takes_rows_ ? SlotOwner::kThisShard : SlotOwner::kStrictShard;
+      const SlotOwner owner = offer_.hand_over ? this_shard : SlotOwner::kSender;
       answerer_.emplace(ask->round, rows_.answers({.same_shard = false, .slot_owner = owner}),
                         /*told_flushes=*/true, rate_, stream_);
     }
@@ -50,7 +51,8 @@ Status SlotImport::step(const ReplicaMessage& message, TimeMs now) {
   return {};
 }
 
-void SlotImport::accept(HlcStamp flushed) {
+void SlotImport::accept(HlcStamp flushed, bool takes_rows) {
+  takes_rows_ = takes_rows;
   slots_ = offer_.slots;
   verdict_ = SlotAccept{session_, flushed};
   verdict_due_ = true;

@@ -39,7 +39,8 @@ class SlotImport {
   void step(const SlotMessage& message, TimeMs now);
   /// Ask and ReplyAck; others are ignored. kCorruption: those are no asks.
   Status step(const ReplicaMessage& message, TimeMs now);
-  void accept(HlcStamp flushed);
+  /// Without `takes_rows`, the rows of a hand-over are dropped.
+  void accept(HlcStamp flushed, bool takes_rows = true);
   void refuse(std::string reason, bool later);
   /// Not ok: the session can't go on.
   Status answered(const Result<std::string>& reply, TimeMs now);
@@ -66,6 +67,7 @@ class SlotImport {
   ReplicationSessionId session_ = 0;
   SlotOffer offer_;
   SlotRanges slots_;
+  bool takes_rows_ = true;
   bool judge_due_ = false;
   std::optional<SlotMessage> verdict_;
   bool verdict_due_ = false;

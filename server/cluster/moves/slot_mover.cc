@@ -120,11 +120,6 @@ SlotRanges SlotMover::arriving() const {
   return slots;
 }
 
-NodeId SlotMover::shard_of(const NodeId& node) const {
-  const std::optional<MemberView> member = membership().member(node);
-  return member ? member->role.shard : NodeId();
-}
-
 NodeId SlotMover::goal_of(const Export& moving) const {
   return moving.owner ? moving.owner : membership().primary_of_shard(moving.shard);
 }
@@ -194,7 +189,7 @@ void SlotMover::begin_next(TimeMs now) {
       const std::lock_guard<std::mutex> lock(mutex_);
       migration = *note(*next.number);
     }
-    next.shard = shard_of(migration.target);
+    next.shard = membership().shard_of(migration.target);
     open(&next, migration.slots, SlotExport::Kind::kMove, now);
   }
   export_.emplace(std::move(next));
@@ -239,6 +234,7 @@ void SlotMover::pump_export(Export& moving, TimeMs now) {
     }
     for (SlotMessage& message : ready.send) {
       auto* const grant = std::get_if<SlotGrant>(&message);
+      if (grant != nullptr && !membership().has_settled_slots()) continue;  // it comes again
       if (grant != nullptr && !moving.plain) grant->epoch = membership().epochs().config_epoch;
       moving.pipe.push(message);
     }
@@ -274,12 +270,11 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
       const bool rows_go = step.ok() && step->pushed != 0 && !step->requests.empty();
       const Status synced = rows_go ? keyspace_.engine().sync() : Status();
       if (!synced.ok()) step = synced;
-      transport_.post([this, serial, step] {
-        Export* const asking = find_export(serial);
-        if (asking == nullptr) return;
-        asking->session->asked(step, transport_.now());
-        pump(transport_.now());
-        events_.pumped();
+      transport_.post([this, serial, step, rows_go] {
+        if (!rows_go) return asked(serial, step);
+        events_.commit([this, serial, step](const Status& committed) {
+          asked(serial, committed.ok() ? step : Result<RowStep>(committed));
+        });
       });
     });
   }
@@ -298,10 +293,18 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   });
 }
 
+void SlotMover::asked(uint64_t serial, const Result<RowStep>& step) {
+  Export* const asking = find_export(serial);
+  if (asking == nullptr) return;
+  asking->session->asked(step, transport_.now());
+  pump(transport_.now());
+  events_.pumped();
+}
+
 // The target has all, and nothing is written there any more.
 void SlotMover::give(Export& moving, TimeMs now) {
   if (moving.storing) {
-    moving.storing = !events_.persist();
+    moving.storing = !events_.persist() || !membership().has_settled_slots();
     if (!moving.storing) moving.session->given(Status(), now);
   } else if (!std::exchange(moving.completing, true)) {
     events_.complete(kCompleteMs, [this, serial = moving.serial](const Status& all) {

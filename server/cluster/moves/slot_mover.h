@@ -24,6 +24,8 @@
 //   2. Rows are removed only of slots that this node neither owns nor is about to get.
 //   3. Rows are on disk here before the target gets them. Should this shard lose them with the power
 //      and the move come to nothing, it would take them, when they come back, for purged.
+//   4. A strict shard sends only committed rows. It confirms and grants only what its committed config
+//      says (membership/shard/shard_slots.h), and it takes no spare rows of other nodes.
 //
 // Thread safety: the loop's, but for what SlotMoves says otherwise.
 #pragma once
@@ -82,6 +84,8 @@ class SlotMover final : public SlotMoves {
     std::function<bool()> persist;
     /// Tells when all that this node's log has is on disk here and held by all of this shard.
     std::function<void(std::function<void(const Status&)>)> secure;
+    /// Tells when no failover can take back what the log has now; at once unless the shard is strict.
+    std::function<void(std::function<void(const Status&)>)> commit;
     /// Something was done: next_deadline() may be another.
     std::function<void()> pumped;
   };
@@ -170,6 +174,7 @@ class SlotMover final : public SlotMoves {
   void look_at_claims();
   void pump_export(Export& moving, TimeMs now);
   void act(Export& moving, const SlotExport::Ready& ready);
+  void asked(uint64_t serial, const Result<RowStep>& step);
   void give(Export& moving, TimeMs now);
   void complete(uint64_t serial, const Status& all);
   void end_export();
@@ -187,7 +192,6 @@ class SlotMover final : public SlotMoves {
   void end_note(size_t number, std::string_view state, std::string_view message);
   size_t add(SlotMigration migration);
   void describe_export(const char* end = nullptr);
-  NodeId shard_of(const NodeId& node) const;
   NodeId goal_of(const Export& moving) const;
   SlotRanges arriving() const;
 

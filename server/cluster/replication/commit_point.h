@@ -18,6 +18,9 @@ namespace syntropy {
 
 /// What a reply waits for.
 struct Copies {
+  /// An offset that is never committed: the request's slot has left while it ran.
+  static constexpr uint64_t kSlotHasLeft = UINT64_MAX;
+
   WriteAcks acks = WriteAcks::kOne;  // kOne: it doesn't wait
   Term term = 0;                     // in which its request was admitted
   uint64_t offset = 0;               // of the log

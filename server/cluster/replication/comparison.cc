@@ -120,7 +120,7 @@ void ComparisonAsker::worked(const RowStep& step) {
   // Otherwise the primary's rows are frozen already, and it has what flushed rows here.
   if (asks_.next_offset() == 0) {
     if (purpose_ == Purpose::kHandOver) ask(kFlushes, step.flushes);
-    if (purpose_ == Purpose::kMove) ask(kFlushes, {});
+    if (purpose_ == Purpose::kMove || purpose_ == Purpose::kDiscard) ask(kFlushes, {});
   }
   for (const std::string& request : step.requests) ask(kRequest, request);
   if (!step.purges.empty()) ask(kPurges, step.purges);

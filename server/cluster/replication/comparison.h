@@ -38,6 +38,7 @@ class ComparisonAsker {
  public:
   enum class Purpose : uint8_t {
     kHandOver,  // the primary may lack rows that this node has
+    kDiscard,   // this node may have rows that the primary's log doesn't account for
     kCopy,      // the other way round, and the log doesn't tell which
     kCheck,     // nothing should differ: both stand at the same point of one log
     kMove,      // slots go to the other side, which has flushes of its own

@@ -5,6 +5,9 @@
 // follows from the point up to which both are the same. Rows that it owes (storage/log/lineage.h) to a
 // point that the primary's log doesn't have, it can't tell from others, so it hands over all.
 //
+// In a strict shard the replica discards those rows instead. If it has nothing of the primary's log,
+// it discards all its rows by itself.
+//
 // Thread safety: pure functions.
 #pragma once
 
@@ -21,8 +24,9 @@ struct FollowPlan {
   std::optional<uint64_t> common;
   enum class HandOver {
     kNothing,
-    kLog,   // what the replica has beyond `common`
-    kRows,  // it may be any of its rows
+    kLog,      // what the replica has beyond `common`
+    kRows,     // it may be any of its rows
+    kDiscard,  // it removes the rows that differ
   };
   HandOver hand_over = HandOver::kNothing;
 };
@@ -54,6 +58,18 @@ inline FollowPlan plan_to_follow(const LogPosition& primary, const LogPosition& 
     plan.hand_over = FollowPlan::HandOver::kLog;
   }
   return plan;
+}
+
+inline FollowPlan plan_to_follow_strictly(const LogPosition& primary, const LogPosition& replica) {
+  FollowPlan plan = plan_to_follow(primary, replica);
+  const bool has_tail = plan.common && plan.hand_over != FollowPlan::HandOver::kNothing;
+  plan.hand_over = has_tail ? FollowPlan::HandOver::kDiscard : FollowPlan::HandOver::kNothing;
+  return plan;
+}
+
+/// Whether all rows of the replica have come with a copy from the primary's log, which has broken off.
+inline bool has_part_of_copy(const LogPosition& primary, const LogPosition& replica) {
+  return replica.history.empty() && replica.owed && primary.contains(*replica.owed);
 }
 
 }  // namespace syntropy

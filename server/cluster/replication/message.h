@@ -52,6 +52,7 @@ struct Follow {
   ReplicationSessionId session = 0;
   LogPosition position;
   HlcStamp purged = 0;  // RowSessions::purged_for_sure()
+  bool strict = false;  // the replica has stored that its shard is strict
 };
 
 /// The rounds of comparisons that are part of the way to follow; later ones are checks.
@@ -59,7 +60,8 @@ inline constexpr uint64_t kHandOverRound = 1;
 inline constexpr uint64_t kCopyRound = 2;
 
 /// The replica is to hand over what it has beyond `common`, up to where both logs are the same; or,
-/// if that isn't known, those of its rows that differ, in a comparison.
+/// if that isn't known, those of its rows that differ, in a comparison. In a strict shard it discards
+/// those rows.
 struct HandOver {
   ReplicationSessionId session = 0;
   std::optional<uint64_t> common;
@@ -141,6 +143,9 @@ struct ReplyAck {
 struct PrimaryHeartbeat {
   ReplicationSessionId session = 0;
   uint64_t log_end = 0;
+  /// The replica is to sync its log up to here (WAITAOF). 0: not at all. Only for a replica that has
+  /// promised a term, because older versions don't read it.
+  uint64_t sync_to = 0;
 };
 
 struct Refused {
@@ -157,6 +162,7 @@ struct ReplicaAck {
   uint64_t applied = 0;       // visible to readers of the replica
   uint64_t acknowledged = 0;  // as durable as the replica's appendfsync demands; <= applied
   Promise promise = {};       // when the acknowledgement was sent
+  uint64_t synced = 0;        // after PrimaryHeartbeat::sync_to; <= applied; 0 without a promise
 };
 
 using ReplicaMessage = std::variant<Follow, HandOverData, ReplicaAck, Ask, ReplyAck>;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/cluster/replication/term_lineage.h"
+
 namespace syntropy {
 
 PrimarySession::PrimarySession(ReplicationLog& log, RowSessions& rows,
@@ -41,8 +43,13 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   const LogPosition position = log_.position();
   if (!log_.writer() || position.history.empty()) return close("this node is not a primary");
   lineage_ = position.history.back().id;
-  plan_ = plan_to_follow(position, message.position);
-  if (!is_of_shard(position, message.position)) {
+  if (const Status fits = check_mode(message); !fits.ok())
+    return close(std::string(fits.message()));
+  plan_ = message.strict ? plan_to_follow_strictly(position, message.position)
+                         : plan_to_follow(position, message.position);
+  if (message.strict) {
+    sender_.slot_owner = RowSender::SlotOwner::kStrictShard;
+  } else if (!is_of_shard(position, message.position)) {
     sender_ = {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
   } else if (message.purged > rows_.purged_for_sure()) {
     sender_.purged_further = true;
@@ -57,6 +64,22 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     answerer_.emplace(kHandOverRound, rows_.answers(sender_), /*told_flushes=*/true,
                       options_.compare_rate, options_.stream);
   }
+}
+
+Status PrimarySession::check_mode(const Follow& message) const {
+  const Term term = term_of(lineage_);
+  if (message.strict != (term != 0)) {
+    return Status::unavailable(term != 0 ? "the shard is strict, and the replica doesn't know it"
+                                         : "the primary hasn't begun a strict term");
+  }
+  const bool is_outdated = term != 0 && term_of(message.position) > term;
+  return is_outdated ? Status::unavailable("the replica has followed a later term") : Status();
+}
+
+void PrimarySession::request_sync(uint64_t offset) {
+  if (offset <= sync_to_) return;
+  sync_to_ = offset;
+  sync_due_ = 0;
 }
 
 void PrimarySession::on(const HandOverData& message, TimeMs now) {
@@ -201,7 +224,9 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   log_out_->acknowledged(message.log_received, now);
   // Acknowledgements may come out of order; within a session they only grow.
   if (message.following < ack_.following || message.acknowledged > message.applied) return;
-  if (message.applied > log_.offset()) return;
+  if (message.applied > log_.offset() || message.synced > message.applied) return;
+  ack_.synced = std::max(ack_.synced, message.synced);
+  if (ack_.synced < sync_to_ && ack_.promise.term == 0) sync_due_ = 0;
   ack_.following = message.following;
   ack_.applied = std::max(ack_.applied, message.applied);
   ack_.acknowledged = std::max(ack_.acknowledged, message.acknowledged);
@@ -266,6 +291,11 @@ void PrimarySession::send_control(TimeMs now, Ready* ready) {
     ready->send.push_back(*compare_);
     compare_due_ = now + options_.stream.retry_ms;
   }
+  if (now >= sync_due_) {
+    const bool is_wanted = ack_.synced < sync_to_ && ack_.promise.term != 0;
+    if (is_wanted) ready->send.push_back(PrimaryHeartbeat{session_, log_.offset(), sync_to_});
+    sync_due_ = is_wanted ? now + options_.heartbeat_ms : UINT64_MAX;
+  }
   if (handed_over_ && std::exchange(ack_hand_over_, false)) {
     ready->send.push_back(HandOverAck{session_, handed_over_->received()});
   }
@@ -306,7 +336,7 @@ TimeMs PrimarySession::next_deadline() const {
   if (state_ == State::kClosed) return UINT64_MAX;
   TimeMs deadline = last_heard_ + options_.timeout_ms;
   if (session_ != 0) deadline = std::min(deadline, last_sent_ + options_.heartbeat_ms);
-  deadline = std::min(deadline, control_due_);
+  deadline = std::min({deadline, control_due_, sync_due_});
   if (log_out_) deadline = std::min(deadline, log_out_->next_deadline());
   if (!answerer_ || answerer_->end()) deadline = std::min(deadline, check_at_);
   deadline = std::min(deadline, compare_due_);

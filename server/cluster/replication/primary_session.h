@@ -8,6 +8,9 @@
 // longer has what it must send next, when the replica isn't heard for timeout_ms, or when this node
 // is no longer the writer of the lineage.
 //
+// If the lineage names a term (term_lineage.h), the shard is strict. The session then serves only a
+// replica that knows this, and whose log has no later term. That replica hands nothing over.
+//
 // Anti-entropy. Every check_interval_ms the rows of both are compared as of one point of the log,
 // at which they must be equal whatever is written: that takes one round trip, and what differs all
 // the same is mended.
@@ -72,6 +75,8 @@ class PrimarySession {
   /// The replica is told why, and nothing else.
   void refuse(std::string reason) { close(std::move(reason)); }
   void step(const ReplicaMessage& message, TimeMs now);
+  /// Asks the replica to sync its log up to `offset`, until synced() says that it has.
+  void request_sync(uint64_t offset);
   void taken_over(const Result<LogPoint>& result);
   void answered(const Result<std::string>& result, TimeMs now);
   /// To be called after each of these, at next_deadline(), and when the log has grown.
@@ -83,6 +88,8 @@ class PrimarySession {
   /// follows by the log alone.
   uint64_t acknowledged() const { return ack_.following ? ack_.acknowledged : 0; }
   uint64_t applied() const { return ack_.following ? ack_.applied : 0; }
+  /// The replica has synced this much of the log, as far as request_sync() has found out.
+  uint64_t synced() const { return ack_.following ? ack_.synced : 0; }
   bool following() const { return ack_.following; }
   /// The replica's latest. acknowledged() counts for no other term.
   const Promise& promise() const { return ack_.promise; }
@@ -109,6 +116,7 @@ class PrimarySession {
   void on(const ReplicaAck& message, TimeMs now);
   void on(const Ask& message, TimeMs now);
   void on(const ReplyAck& message, TimeMs now);
+  Status check_mode(const Follow& message) const;
   void begin();
   void begin_with_rows();
   void begin_to_stream();
@@ -151,6 +159,8 @@ class PrimarySession {
   std::optional<StreamSender> log_out_;
   bool copied_ = false;
   ReplicaAck ack_;
+  uint64_t sync_to_ = 0;
+  TimeMs sync_due_ = UINT64_MAX;  // when the replica is asked for it (again)
 
   // Comparing.
   std::optional<ComparisonAnswerer> answerer_;

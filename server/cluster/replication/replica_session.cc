@@ -11,7 +11,7 @@ namespace {
 
 bool same(const ReplicaAck& a, const ReplicaAck& b) {
   return a.log_received == b.log_received && a.following == b.following && a.applied == b.applied &&
-         a.acknowledged == b.acknowledged && a.promise == b.promise;
+         a.acknowledged == b.acknowledged && a.promise == b.promise && a.synced == b.synced;
 }
 
 }  // namespace
@@ -62,7 +62,8 @@ void ReplicaSession::forget_session() {
   comparison_.reset();
   purges_.clear();
   pulled_rows_ = 0;
-  acknowledged_ = 0;
+  acknowledged_ = sync_to_ = synced_ = 0;
+  is_syncing_ = false;
   sent_ack_.reset();
   ack_at_ = UINT64_MAX;
 }
@@ -82,6 +83,13 @@ void ReplicaSession::connected(TimeMs now) {
   while (session_ == 0) session_ = random_.next();
   heard_since_ = now;
   ask_at_ = now;
+  is_strict_ = wants_strict_;
+}
+
+void ReplicaSession::set_strict(bool strict, TimeMs now) {
+  if (std::exchange(wants_strict_, strict) == strict) return;
+  backoff_ms_ = options_.backoff_min_ms;
+  if (state_ == State::kIdle) connect_at_ = now;
 }
 
 void ReplicaSession::disconnected(TimeMs now) {
@@ -119,7 +127,9 @@ void ReplicaSession::begin_comparison(uint64_t round, ComparisonAsker::Purpose p
 void ReplicaSession::on(const HandOver& message, TimeMs) {
   if (state_ != State::kAsking) return;
   state_ = State::kHandingOver;
-  if (message.common && log_.covers(*message.common)) {
+  if (is_strict_) {
+    begin_comparison(kHandOverRound, ComparisonAsker::Purpose::kDiscard, RowFlow::kDiscard, {}, 0);
+  } else if (message.common && log_.covers(*message.common)) {
     hand_over_.emplace(0, options_.stream);
     own_log_ = std::make_unique<LogReader>(log_, *message.common);
   } else {
@@ -149,12 +159,22 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
   comparison_.reset();
   ask_at_ = UINT64_MAX;
   begin_ = message;
+  if (is_strict_) begin_->owed.reset();  // the primary has taken nothing
   log_in_.emplace(message.log_offset);
   if (message.copy) {
-    begin_comparison(kCopyRound, ComparisonAsker::Purpose::kCopy, RowFlow::kPull, message.marks, 0);
+    begin_comparison(kCopyRound, ComparisonAsker::Purpose::kCopy, flow_of_copy(message),
+                     message.marks, 0);
   }
   state_ = message.copy ? State::kCopying : State::kFollowing;
   backoff_ms_ = options_.backoff_min_ms;
+}
+
+RowFlow ReplicaSession::flow_of_copy(const Begin& begin) const {
+  if (!is_strict_) return RowFlow::kPull;
+  if (state_ == State::kHandingOver) return RowFlow::kPullAfterDiscard;
+  const LogPosition primary{begin.history, begin.log_offset, std::nullopt};
+  return begin.common || has_part_of_copy(primary, log_.position()) ? RowFlow::kPull
+                                                                    : RowFlow::kPullAfresh;
 }
 
 void ReplicaSession::on(const LogData& message, TimeMs now) {
@@ -168,6 +188,7 @@ void ReplicaSession::on(const LogData& message, TimeMs now) {
 }
 
 void ReplicaSession::on(const PrimaryHeartbeat& message, TimeMs) {
+  sync_to_ = std::max(sync_to_, message.sync_to);
   primary_log_end_ = message.log_end;
 }
 
@@ -211,6 +232,16 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
 
 void ReplicaSession::acknowledged(ReplicationSessionId session, uint64_t offset) {
   if (session == session_) acknowledged_ = std::max(acknowledged_, offset);
+}
+
+void ReplicaSession::synced(const Ready::Sync& sync, bool is_done) {
+  if (sync.session != session_) return;
+  is_syncing_ = false;
+  if (is_done) {
+    synced_ = std::max(synced_, sync.offset);
+  } else {
+    sync_to_ = 0;  // the primary asks again
+  }
 }
 
 std::optional<StoreOp> ReplicaSession::next_op() {
@@ -286,7 +317,7 @@ std::optional<StoreOp> ReplicaSession::next_comparison_op() {
 void ReplicaSession::ask(TimeMs now, Ready* ready) {
   // A step on the store that an earlier session asked for may still move the log.
   if (now < ask_at_ || op_) return;
-  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure()});
+  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure(), is_strict_});
   ask_at_ = now + options_.stream.retry_ms;
 }
 
@@ -312,6 +343,7 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
   if (ack.following) {
     ack.applied = log_.offset();
     ack.acknowledged = std::min(acknowledged_, ack.applied);
+    if (promise_.term != 0) ack.synced = std::min(synced_, ack.applied);
   }
   if (sent_ack_ && same(*sent_ack_, ack) && now < ack_at_) return;
   ready->send.push_back(ack);
@@ -347,6 +379,11 @@ ReplicaSession::Ready ReplicaSession::take_ready(TimeMs now) {
     }
   }
   if (comparison_) comparison_->collect(session_, now, &ready.send);
+  const bool has_log = state_ == State::kFollowing && op_ != StoreOp::Kind::kFollow;
+  if (has_log && synced_ < sync_to_ && sync_to_ <= log_.offset() && !is_syncing_) {
+    is_syncing_ = true;
+    ready.sync = {session_, log_.offset()};
+  }
   send_ack(now, &ready);
   return ready;
 }

@@ -7,6 +7,8 @@
 // what these mean). When anything fails, or the primary isn't heard for timeout_ms, it connects
 // anew after a back-off, from wherever the store stands.
 //
+// In a strict shard it hands nothing over: it discards the rows that differ, and copies them anew.
+//
 // The node must have stopped to write when the session starts.
 //
 // Thread safety: one thread. No socket, thread or clock inside; the log is read in take_ready()
@@ -77,6 +79,12 @@ class ReplicaSession {
     std::vector<ReplicaMessage> send;
     /// What is to be done on the store; stored() follows. Nothing more is asked for until then.
     std::optional<StoreOp> op;
+    /// Sync the store, which has the log of this session up to `sync->offset`; synced() follows.
+    struct Sync {
+      ReplicationSessionId session = 0;
+      uint64_t offset = 0;
+    };
+    std::optional<Sync> sync;
   };
 
   /// `slots`: whose rows are compared. `log`, `rows` and `random` must outlive the session.
@@ -94,6 +102,13 @@ class ReplicaSession {
   /// says nothing: the log may have gone back since.
   void acknowledged(ReplicationSessionId session, uint64_t offset);
 
+  /// After Ready::sync. `is_done` false: the sync has failed.
+  void synced(const Ready::Sync& sync, bool is_done);
+
+  /// Whether the node has stored that its shard is strict. A session that has begun keeps its mode.
+  void set_strict(bool strict, TimeMs now);
+  /// Of the present session: its log must be synced before it is acknowledged().
+  bool is_strict() const { return is_strict_; }
   /// What the acknowledgements say from now on.
   void set_promise(const Promise& promise) { promise_ = promise; }
 
@@ -130,6 +145,7 @@ class ReplicaSession {
   void fill_hand_over(TimeMs now);
   void begin_comparison(uint64_t round, ComparisonAsker::Purpose purpose, RowFlow flow,
                         StoreMarks theirs, uint64_t offset);
+  RowFlow flow_of_copy(const Begin& begin) const;
   std::optional<StoreOp> next_op();
   std::optional<StoreOp> next_log_op();
   std::optional<StoreOp> next_comparison_op();
@@ -154,6 +170,8 @@ class ReplicaSession {
 
   ReplicationSessionId session_ = 0;
   TimeMs ask_at_ = UINT64_MAX;
+  bool wants_strict_ = false;
+  bool is_strict_ = false;
 
   // Handing over from the log. By rows: comparison_.
   std::unique_ptr<LogReader> own_log_;
@@ -170,6 +188,9 @@ class ReplicaSession {
   std::optional<StoreOp::Kind> op_;  // under way; outlives the session that asked for it
   ReplicationSessionId op_session_ = 0;
   uint64_t acknowledged_ = 0;
+  uint64_t sync_to_ = 0;  // PrimaryHeartbeat::sync_to
+  uint64_t synced_ = 0;
+  bool is_syncing_ = false;
   Promise promise_;
   std::optional<ReplicaAck> sent_ack_;
   TimeMs ack_at_ = UINT64_MAX;

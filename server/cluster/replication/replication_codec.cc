@@ -64,6 +64,7 @@ uint8_t put(std::string* out, const Follow& message) {
   put_point(out, message.position.owed);
   encode_history(message.position.history, out);
   put_fixed64_le(out, message.purged);
+  if (message.strict) out->push_back(1);
   return kFollow;
 }
 
@@ -80,6 +81,7 @@ uint8_t put(std::string* out, const ReplicaAck& message) {
   if (message.promise.term != 0) {
     put_varint64(out, message.promise.term);
     out->push_back(message.promise.recovering ? 1 : 0);
+    if (message.synced != 0) put_varint64(out, message.synced);
   }
   return kReplicaAck;
 }
@@ -117,6 +119,7 @@ uint8_t put(std::string* out, const LogData& message) {
 
 uint8_t put(std::string* out, const PrimaryHeartbeat& message) {
   put_varint64(out, message.log_end);
+  if (message.sync_to != 0) put_varint64(out, message.sync_to);
   return kHeartbeat;
 }
 
@@ -260,9 +263,15 @@ bool read_marks(ByteReader* in, StoreMarks* marks) {
          read_ranges(in, &marks->foreign) && read_rest(in, &marks->flushes);
 }
 
+// A last field, which is left out when it is 0.
+bool read_unless_zero(ByteReader* in, uint64_t* number) {
+  return in->at_end() || (in->read_varint64(number) && *number != 0);
+}
+
 bool read(ByteReader* in, Follow* message) {
   return in->read_varint64(&message->position.offset) && read_point(in, &message->position.owed) &&
-         read_history(in, &message->position.history) && in->read_fixed64_le(&message->purged);
+         read_history(in, &message->position.history) && in->read_fixed64_le(&message->purged) &&
+         (in->at_end() || (read_flag(in, &message->strict) && message->strict));
 }
 
 bool read(ByteReader* in, HandOverData* message) { return read_piece(in, &message->piece); }
@@ -273,8 +282,9 @@ bool read(ByteReader* in, ReplicaAck* message) {
     return false;
   }
   Promise& promise = message->promise;
-  return in->at_end() || (in->read_varint64(&promise.term) && promise.term != 0 &&
-                          promise.term <= kMaxTerm && read_flag(in, &promise.recovering));
+  return in->at_end() ||
+         (in->read_varint64(&promise.term) && promise.term != 0 && promise.term <= kMaxTerm &&
+          read_flag(in, &promise.recovering) && read_unless_zero(in, &message->synced));
 }
 
 bool read(ByteReader* in, Refused* message) { return read_rest(in, &message->reason); }
@@ -292,7 +302,7 @@ bool read(ByteReader* in, LogData* message) {
 }
 
 bool read(ByteReader* in, PrimaryHeartbeat* message) {
-  return in->read_varint64(&message->log_end);
+  return in->read_varint64(&message->log_end) && read_unless_zero(in, &message->sync_to);
 }
 
 bool read(ByteReader* in, Compare* message) {

@@ -1,10 +1,10 @@
 // The bytes of the messages between a primary and its replica (server/cluster/replication/message.h), as
 // frames of a stream of the bus. A frame's type says which message it is:
 //
-//   32 Follow        session position purged:u64
+//   32 Follow        session position purged:u64 [01]           the shard is strict
 //   33 HandOverData  session piece
 //   34 ReplicaAck    session following:u8 log:varint applied:varint acknowledged:varint
-//                    [term:varint recovering:u8]       the term is not 0
+//                    [term:varint recovering:u8 [synced:varint]]       neither number is 0
 //   35 Ask           session round:varint piece
 //   36 ReplyAck      session round:varint received:varint
 //   48 Refused       session reason:rest
@@ -12,7 +12,7 @@
 //   50 HandOverAck   session received:varint
 //   51 Begin         session copy:u8 optional point log_offset:varint history marks
 //   52 LogData       session log_end:varint piece
-//   53 PrimaryHeartbeat     session log_end:varint
+//   53 PrimaryHeartbeat     session log_end:varint [sync_to:varint]       not 0
 //   54 Compare       session round:varint offset:varint marks
 //   55 AskAck        session round:varint received:varint
 //   56 Reply         session round:varint piece

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "server/cluster/replication/term_lineage.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/upkeep/discard.h"
 
@@ -40,7 +41,9 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
 ReplicationDriver::~ReplicationDriver() { keyspace_.listeners().remove(this); }
 
 void ReplicationDriver::log_moved() {
-  if (has_replicas_.load(std::memory_order_relaxed)) wake();
+  if (has_replicas_.load(std::memory_order_relaxed) || syncs_log_.load(std::memory_order_relaxed)) {
+    wake();
+  }
 }
 
 // From any thread.
@@ -55,9 +58,11 @@ void ReplicationDriver::wake() {
 
 // --- roles ---------------------------------------------------------------------------------------
 
-void ReplicationDriver::lead(HlcStamp lost_clock, bool emptied) {
-  predecessor_ = upstream_.followed_at != 0 ? primary_ : NodeId();
+void ReplicationDriver::lead(HlcStamp lost_clock, bool emptied, Term term) {
+  predecessor_ = upstream_.followed_at != 0 && term == 0 ? primary_ : NodeId();
   leave_role();
+  lineage_term_ = term;
+  syncs_log_ = term != 0;
   leads_ = true;
   lost_clock_ = lost_clock;
   empty_first_ = emptied;
@@ -84,12 +89,17 @@ void ReplicationDriver::leave_role() {
   settled_ = false;
   purger_.stop(transport_.now());
   for (auto& [stream, replica] : replicas_) {
-    acks_.remove(stream);
+    acks_.tracker.remove(stream);
+    syncs_.tracker.remove(stream);
     replica.pipe.close();
   }
   replicas_.clear();
   has_replicas_ = false;
-  acks_.fail_all();
+  lineage_term_ = sync_to_ = 0;
+  syncs_log_ = is_syncing_ = false;
+  sync_retry_at_ = Transport::kNoAlarm;
+  acks_.tracker.fail_all();
+  syncs_.tracker.fail_all();
   leadership_ = {};
   set_commit_point({});
   tell_outcomes();
@@ -101,7 +111,7 @@ void ReplicationDriver::leave_role() {
 void ReplicationDriver::change_role() {
   role_serial_ = ++serial_;
   role_retry_at_ = Transport::kNoAlarm;
-  const LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
+  const LineageId lineage = leads_ ? make_lineage(lineage_term_, random_) : LineageId();
   work_.change([this, serial = role_serial_, lineage, keep = keep_, empty = empty_first_,
                 lost_clock = lost_clock_] {
     // Nobody writes while rows are discarded.
@@ -109,7 +119,10 @@ void ReplicationDriver::change_role() {
     if (!lineage || empty)
       done = applier_.stop_writing(lineage ? LogApplier::Keep::kNothing : keep);
     if (done.ok() && empty) done = discard_rows(keyspace_);
+    const bool is_strict = term_of(lineage) != 0;
+    if (is_strict && log().position().owed) done = Status::unavailable("rows are missing");
     if (done.ok() && lineage) done = applier_.begin_lineage(lineage, lost_clock);
+    if (done.ok() && is_strict) done = keyspace_.engine().sync();
     transport_.post(
         [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });
     if (done.ok()) work_.when_durable([](const Status&) {});
@@ -124,7 +137,7 @@ void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint
     return events_.pumped();
   }
   settled_ = true;
-  inherited_ = offset;
+  inherited_ = synced_ = offset;
   if (!leads_) begin_following();
   events_.settled();
   pump(transport_.now());
@@ -137,6 +150,7 @@ void ReplicationDriver::begin_following() {
   upstream_.session = std::make_unique<ReplicaSession>(log(), rows_, SlotRanges::all(),
                                                        options_.replica, random_, transport_.now());
   upstream_.session->set_promise(promise_);
+  upstream_.session->set_strict(is_strict_, transport_.now());
 }
 
 void ReplicationDriver::pause_writes(std::function<void(const LogPoint&)> stopped) {
@@ -210,6 +224,7 @@ ReplicationDriver::Downstream& ReplicationDriver::serve(StreamId stream, const N
   replica.connected_at_offset = log().offset();
   replica.session =
       std::make_unique<PrimarySession>(log(), rows_, options_.primary, transport_.now());
+  replica.session->request_sync(sync_to_);
   has_replicas_ = true;
   return replica;
 }
@@ -268,7 +283,8 @@ void ReplicationDriver::erase_closed() {
 
 void ReplicationDriver::erase(StreamId stream) {
   if (replicas_.erase(stream) == 0) return;
-  acks_.remove(stream);
+  acks_.tracker.remove(stream);
+  syncs_.tracker.remove(stream);
   has_replicas_ = !replicas_.empty();
 }
 
@@ -296,7 +312,8 @@ void ReplicationDriver::tick(TimeMs now) {
     if (purger_.wants_proof(now) || purger_.wants_step(now)) prove_deaths(now);
     purger_.tick(now);
   }
-  acks_.tick(now);
+  acks_.tracker.tick(now);
+  syncs_.tracker.tick(now);
   tell_outcomes();
   pump(now);
 }
@@ -314,6 +331,7 @@ void ReplicationDriver::pump(TimeMs now) {
     pump(replica, now);
   }
   pump_upstream(now);
+  sync_own_log(now);
   pumping_ = false;
   erase_closed();
   show();
@@ -428,6 +446,7 @@ void ReplicationDriver::pump_upstream(TimeMs now) {
     }
     for (const ReplicaMessage& message : ready.send) upstream_.pipe.push(message);
     if (ready.op) apply(std::move(*ready.op));
+    if (ready.sync) sync_upstream(*ready.sync);
     if (session.state() == ReplicaSession::State::kFollowing) upstream_.followed_at = now;
     if (session.refusal() != upstream_.logged_refusal) {
       upstream_.logged_refusal = session.refusal();
@@ -440,14 +459,50 @@ void ReplicationDriver::pump_upstream(TimeMs now) {
 }
 
 void ReplicationDriver::apply(StoreOp op) {
-  work_.change([this, serial = upstream_.serial, op = std::move(op)] {
+  work_.change([this, serial = upstream_.serial, op = std::move(op),
+                is_strict = upstream_.session->is_strict()] {
     const StoreOpResult applied = apply_store_op(applier_, op);
     const uint64_t offset = log().offset();
     transport_.post([this, serial, applied] { stored(serial, applied); });
     if (!applied.status.ok()) return;
     if (!op.moves_log()) return work_.when_durable([](const Status&) {});
-    work_.when_durable([this, serial, offset, session = op.session](const Status& durable) {
+    auto acknowledge = [this, serial, offset, session = op.session](const Status& durable) {
       if (durable.ok()) log_is_durable(serial, session, offset);
+    };
+    is_strict ? work_.when_synced(acknowledge) : work_.when_durable(acknowledge);
+  });
+}
+
+void ReplicationDriver::sync_upstream(const ReplicaSession::Ready::Sync& sync) {
+  work_.when_synced([this, serial = upstream_.serial, sync](const Status& done) {
+    transport_.post([this, serial, sync, done] {
+      if (upstream_.serial != serial || !upstream_.session) return;
+      upstream_.session->synced(sync, done.ok());
+      pump(transport_.now());
+      events_.pumped();
+    });
+  });
+}
+
+// One sync at a time: the next one covers all that was written meanwhile.
+void ReplicationDriver::sync_own_log(TimeMs now) {
+  if (sync_retry_at_ != Transport::kNoAlarm && now < sync_retry_at_) return;
+  sync_retry_at_ = Transport::kNoAlarm;
+  const uint64_t offset = log().offset();
+  if (lineage_term_ == 0 || offset <= synced_ || std::exchange(is_syncing_, true)) return;
+  work_.when_synced([this, serial = role_serial_, offset](const Status& done) {
+    transport_.post([this, serial, offset, done] {
+      if (serial != role_serial_) return;
+      is_syncing_ = false;
+      if (done.ok()) {
+        synced_ = offset;
+      } else {
+        sync_retry_at_ = transport_.now() + kRoleRetryMs;
+      }
+      advance_commit_point();
+      tell_outcomes();
+      pump(transport_.now());
+      events_.pumped();
     });
   });
 }
@@ -471,7 +526,8 @@ void ReplicationDriver::stored(uint64_t serial, const StoreOpResult& result) {
 }
 
 TimeMs ReplicationDriver::next_deadline() const {
-  TimeMs deadline = std::min(role_retry_at_, acks_.next_deadline());
+  TimeMs deadline = std::min({role_retry_at_, sync_retry_at_, acks_.tracker.next_deadline(),
+                              syncs_.tracker.next_deadline()});
   if (!settled_) return deadline;
   if (leads_) deadline = std::min(deadline, purger_.next_deadline());
   for (const auto& [stream, replica] : replicas_) {
@@ -492,7 +548,8 @@ TimeMs ReplicationDriver::next_deadline() const {
 void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
   const PrimarySession& session = *replica.session;
   if (!session.following()) return;
-  acks_.acknowledged(stream, session.acknowledged());
+  acks_.tracker.acknowledged(stream, session.acknowledged());
+  syncs_.tracker.acknowledged(stream, session.synced());
   advance_commit_point();
   tell_outcomes();
 }
@@ -500,12 +557,18 @@ void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
 void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
                                   const Leadership& leadership) {
   self_ = self;
-  if (std::exchange(promise_, promise) != promise && upstream_.session) {
+  const bool is_strict = leadership.mode == Consistency::kStrict;
+  const bool has_changed = promise != promise_ || is_strict != is_strict_;
+  promise_ = promise;
+  is_strict_ = is_strict;
+  if (has_changed && upstream_.session) {
     upstream_.session->set_promise(promise);
+    upstream_.session->set_strict(is_strict, transport_.now());
     pump(transport_.now());
   }
   if (!leading() || leadership == leadership_) return;
-  if (leadership.term != leadership_.term || leadership.config.empty()) acks_.fail_commits();
+  if (leadership.term != leadership_.term || leadership.config.empty())
+    acks_.tracker.fail_commits();
   leadership_ = leadership;
   advance_commit_point();
   tell_outcomes();
@@ -515,34 +578,48 @@ void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
 void ReplicationDriver::advance_commit_point() {
   CommitPoint point = commit_point(self_, leadership_, progress());
   // A replica that goes away keeps what it has acknowledged.
-  std::optional<uint64_t> before = acks_.commit_point().majority;
+  std::optional<uint64_t> before = acks_.tracker.commit_point().majority;
   if (before == CommitPoint::kWholeLog) before = log().offset();
   const auto has_inherited = [this](const NodeId& node) {
     return node == self_ || node == predecessor_;
   };
   if (!before && leadership_.config.has_all(has_inherited)) before = inherited_;
+  if (lineage_term_ != 0) {
+    if (point.majority) point.majority = std::min(*point.majority, synced_);
+    if (point.all) point.all = std::min(*point.all, synced_);
+  }
   point.majority = std::max(point.majority, before);
-  if (point != acks_.commit_point()) set_commit_point(point);
+  if (point != acks_.tracker.commit_point()) set_commit_point(point);
 }
 
 void ReplicationDriver::set_commit_point(const CommitPoint& point) {
-  acks_.set_commit_point(point);
+  acks_.tracker.set_commit_point(point);
   events_.committed(point);
 }
 
 void ReplicationDriver::await(const Copies& copies, TimeMs deadline,
                               std::function<void(bool)> done) {
   if (copies.term != leadership_.term || leadership_.config.empty()) return done(false);
-  waits_.emplace(acks_.wait(copies.offset, copies.acks, deadline),
-                 [done = std::move(done)](bool met, uint64_t) { done(met); });
+  acks_.callbacks.emplace(acks_.tracker.wait(copies.offset, copies.acks, deadline),
+                          [done = std::move(done)](bool met, uint64_t) { done(met); });
   tell_outcomes();
 }
 
 void ReplicationDriver::wait(uint64_t offset, size_t needed, TimeMs deadline,
                              std::function<void(bool, uint64_t)> done) {
   if (!leading()) return done(false, 0);
-  waits_.emplace(acks_.wait(offset, needed, deadline), std::move(done));
+  acks_.callbacks.emplace(acks_.tracker.wait(offset, needed, deadline), std::move(done));
   tell_outcomes();
+}
+
+void ReplicationDriver::wait_for_syncs(uint64_t offset, size_t needed, TimeMs deadline,
+                                       std::function<void(bool, uint64_t)> done) {
+  if (!leading()) return done(false, 0);
+  sync_to_ = std::max(sync_to_, offset);
+  for (auto& [stream, replica] : replicas_) replica.session->request_sync(offset);
+  syncs_.callbacks.emplace(syncs_.tracker.wait(offset, needed, deadline), std::move(done));
+  tell_outcomes();
+  pump(transport_.now());
 }
 
 bool ReplicationDriver::followed_by(const std::vector<NodeId>& nodes) const {
@@ -554,12 +631,11 @@ bool ReplicationDriver::followed_by(const std::vector<NodeId>& nodes) const {
 }
 
 void ReplicationDriver::tell_outcomes() {
-  for (const AckTracker::Outcome& outcome : acks_.take_outcomes()) {
-    const auto at = waits_.find(outcome.token);
-    if (at == waits_.end()) continue;
-    const auto done = std::move(at->second);
-    waits_.erase(at);
-    done(outcome.met, outcome.replicas);
+  for (OffsetWaits* const waits : {&acks_, &syncs_}) {
+    for (const AckTracker::Outcome& outcome : waits->tracker.take_outcomes()) {
+      const auto wait = waits->callbacks.extract(outcome.token);
+      if (wait) wait.mapped()(outcome.met, outcome.replicas);
+    }
   }
 }
 

@@ -11,6 +11,9 @@
 // Guarantees: wait() counts the replicas whose acknowledgement has come so far, and await() waits for
 // the commit point (ack_tracker.h, commit_point.h).
 //
+// In a strict shard the lineage names the leader's term (term_lineage.h). The primary and its replicas
+// then sync their logs whatever appendfsync says, and only what is synced counts.
+//
 // Invariants
 //   1. A replica is counted once, by its latest stream.
 //   2. What the loop holds for a stream that isn't read is bounded by the session's windows.
@@ -89,8 +92,10 @@ class ReplicationDriver final : private CommitListener {
   }
 
   /// `lost_clock`: LogApplier::begin_lineage(). `emptied`: without the rows that are there (CLUSTER
-  /// RESET).
-  void lead(HlcStamp lost_clock = 0, bool emptied = false);
+  /// RESET). `term`: ShardGroup::lineage_term().
+  void lead(HlcStamp lost_clock = 0, bool emptied = false, Term term = 0);
+  /// Of the last lead(); 0 after follow().
+  Term lineage_term() const { return lineage_term_; }
   /// `keep` kNothing: the rows that are there go first.
   void follow(const NodeId& primary, LogApplier::Keep keep);
   /// Ends all sessions; whoever waits is told so. Nothing follows.
@@ -139,6 +144,9 @@ class ReplicationDriver final : private CommitListener {
   /// `deadline` UINT64_MAX: none.
   void wait(uint64_t offset, size_t needed, TimeMs deadline,
             std::function<void(bool met, uint64_t replicas)> done);
+  /// The same for replicas that have synced the log. They are asked to.
+  void wait_for_syncs(uint64_t offset, size_t needed, TimeMs deadline,
+                      std::function<void(bool met, uint64_t replicas)> done);
   /// Calls `done` with whether the log is committed as `copies` says. False at `deadline`, and when the
   /// log doesn't commit under that term, or no longer.
   void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done);
@@ -190,6 +198,10 @@ class ReplicationDriver final : private CommitListener {
     TimeMs followed_at = 0;      // kFollowing last; 0: never
     std::string logged_refusal;  // ReplicaSession::refusal()
   };
+  struct OffsetWaits {
+    AckTracker tracker;
+    std::map<AckTracker::Token, std::function<void(bool, uint64_t)>> callbacks;
+  };
   // What other threads may ask, as of the last pump.
   struct Shown {
     struct Replica {
@@ -200,6 +212,7 @@ class ReplicationDriver final : private CommitListener {
       TimeMs heard;
       TimeMs equal;  // 0: never
       bool caught_up;
+      uint64_t synced;
     };
     std::vector<Replica> replicas;
     ReplicaSession::State link = ReplicaSession::State::kIdle;
@@ -235,6 +248,9 @@ class ReplicationDriver final : private CommitListener {
   void apply(StoreOp op);
   void stored(uint64_t serial, const StoreOpResult& result);
   void log_is_durable(uint64_t serial, ReplicationSessionId session, uint64_t offset);
+  void sync_upstream(const ReplicaSession::Ready::Sync& sync);
+  void sync_own_log(TimeMs now);
+  bool counts(const Downstream& replica) const;
   void note_ack(StreamId stream, Downstream& replica);
   Downstream& serve(StreamId stream, const NodeId& node);
   void erase(StreamId stream);
@@ -257,6 +273,7 @@ class ReplicationDriver final : private CommitListener {
   Purger purger_;
   std::atomic<bool> woken_{false};  // a pump is on its way
   std::atomic<bool> has_replicas_{false};
+  std::atomic<bool> syncs_log_{false};  // lineage_term_ isn't 0
 
   bool leads_ = false;
   bool settled_ = false;
@@ -264,6 +281,7 @@ class ReplicationDriver final : private CommitListener {
   LogApplier::Keep keep_ = LogApplier::Keep::kLog;
   bool empty_first_ = false;
   HlcStamp lost_clock_ = 0;
+  Term lineage_term_ = 0;
   uint64_t serial_ = 0;  // of roles and sessions
   uint64_t role_serial_ = 0;
   TimeMs role_retry_at_ = Transport::kNoAlarm;
@@ -276,12 +294,18 @@ class ReplicationDriver final : private CommitListener {
 
   NodeId self_;
   Promise promise_;
+  bool is_strict_ = false;  // as stored
   Leadership leadership_;
   /// The primary that this node has replaced, and where its log ended then. Both nodes have that much.
   NodeId predecessor_;
   uint64_t inherited_ = 0;
-  AckTracker acks_;
-  std::map<AckTracker::Token, std::function<void(bool, uint64_t)>> waits_;
+  // With a lineage_term_.
+  uint64_t synced_ = 0;
+  bool is_syncing_ = false;
+  TimeMs sync_retry_at_ = Transport::kNoAlarm;  // after a sync has failed
+  OffsetWaits acks_;
+  OffsetWaits syncs_;
+  uint64_t sync_to_ = 0;  // the highest offset of wait_for_syncs() in this role
 
   mutable std::mutex shown_mutex_;  // guards shown_
   Shown shown_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/cluster/replication/replication_driver.h"
+#include "server/cluster/replication/term_lineage.h"
 
 namespace syntropy {
 
@@ -22,11 +23,19 @@ std::vector<NodeId> ReplicationDriver::followers() const {
   return nodes;
 }
 
+// In a strict shard a replica counts only once its log names this term, as it does from the start of
+// the lineage on. Otherwise it could still elect a node that lacks what it has acknowledged.
+bool ReplicationDriver::counts(const Downstream& replica) const {
+  const PrimarySession& session = *replica.session;
+  return session.following() && session.state() != PrimarySession::State::kClosed &&
+         (lineage_term_ == 0 || session.acknowledged() >= inherited_);
+}
+
 LogProgress ReplicationDriver::progress() const {
-  LogProgress progress{leading(), leadership_.config.stamp, log().offset()};
+  LogProgress progress{leading(), leadership_.config.stamp, log().offset(), {}, lineage_term_};
   for (const auto& [stream, replica] : replicas_) {
     const PrimarySession& session = *replica.session;
-    if (!session.following() || session.state() == PrimarySession::State::kClosed) continue;
+    if (!counts(replica)) continue;
     progress.followers.push_back({replica.node, replica.serial, session.promise(),
                                   replica.has_caught_up(), session.acknowledged()});
   }
@@ -49,6 +58,8 @@ OwnReplication ReplicationDriver::own(TimeMs now) const {
   own.offset = position.offset;
   own.complete = !position.history.empty();
   if (own.complete) own.next_lineage = position.history.back().id;
+  own.term = term_of(position);
+  own.owes = position.owed.has_value();
   own.clock = keyspace_.latest_stamp();
   if (upstream_.session) {
     const TimeMs heard = upstream_.session->last_heard();
@@ -64,7 +75,7 @@ void ReplicationDriver::show() {
     const PrimarySession& session = *replica.session;
     shown_.replicas.push_back({replica.node, session.state(), session.acknowledged(),
                                session.following(), session.last_heard(), session.proof().at,
-                               replica.has_caught_up()});
+                               replica.has_caught_up(), session.synced()});
   }
   shown_.link = ReplicaSession::State::kIdle;
   shown_.link_pulled = 0;
@@ -78,7 +89,7 @@ void ReplicationDriver::show() {
   shown_.link_followed = upstream_.followed_at;
   shown_.term = leads_ ? leadership_.term : promise_.term;
   shown_.members = leadership_.config.members.size();
-  shown_.committed = acks_.commit_point().majority;
+  shown_.committed = acks_.tracker.commit_point().majority;
   shown_.full_syncs = full_syncs_;
   shown_.partial_syncs = partial_syncs_;
   shown_.mended_rows = mended_rows_;
@@ -101,6 +112,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
                                                                      : Replica::State::kSyncing;
     replica.offset = shown.offset;
     replica.caught_up = shown.caught_up;
+    replica.synced = shown.synced;
     replica.lag_ms = now - std::min(now, shown.heard);
     if (shown.equal != 0) replica.equal_ms = now - std::min(now, shown.equal);
     status.replicas.push_back(replica);

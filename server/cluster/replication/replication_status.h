@@ -26,6 +26,7 @@ struct ReplicationStatus {
     uint64_t equal_ms = UINT64_MAX;
     /// It is online, and has acknowledged all that the log had when it connected.
     bool caught_up = false;
+    uint64_t synced = 0;  // as far as a WAITAOF has found out
   };
   /// A replica's side of the stream from its primary.
   struct Link {

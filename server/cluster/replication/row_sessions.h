@@ -67,6 +67,10 @@ enum class RowFlow : uint8_t {
   kPull,  // takes in what the other has
   kPush,  // gives it what is here
   kBoth,
+  // Of a replica in a strict shard.
+  kDiscard,           // removes its own row, and takes nothing
+  kPullAfterDiscard,  // kPull, but it first removes all rows if the other side lacks one of its flushes
+  kPullAfresh,        // kPull, but it first removes all rows, and forgets its log
 };
 
 struct RowStep {

@@ -24,6 +24,8 @@ class StoreWork {
   /// Calls `done` once, from whatever thread, when all that was committed before is as durable as
   /// appendfsync demands of a client's write; not ok: it isn't, and won't be.
   virtual void when_durable(std::function<void(const Status&)> done) = 0;
+  /// Calls `done` in that way when all that was committed before is synced, whatever appendfsync says.
+  virtual void when_synced(std::function<void(const Status&)> done) = 0;
 };
 
 }  // namespace syntropy

@@ -12,6 +12,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
+#include "storage/upkeep/discard.h"
 
 namespace syntropy {
 namespace {
@@ -38,6 +39,19 @@ bool is_as_old_as(std::string_view row_value, HlcStamp stamp) {
   if (!row.ok()) return false;
   const Result<HlcStamp> newest = newest_stamp_of(*row);
   return newest.ok() && *newest <= stamp;
+}
+
+// `theirs`: as flushes_of() gives it.
+Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view theirs) {
+  auto stamps = coverage.flush_stamps;
+  LogRecordReader reader(theirs);
+  LogItem item;
+  Result<bool> more = reader.next(&item);
+  for (; more.ok() && *more; more = reader.next(&item)) {
+    if (item.db < stamps.size() && stamps[item.db] <= item.stamp) stamps[item.db] = 0;
+  }
+  if (!more.ok()) return more.status();
+  return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
 }
 
 void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
@@ -121,11 +135,12 @@ std::shared_ptr<RowAnswers> TreeSessions::answers(const RowSender& sender) {
 
 class TreeSessions::Questions final : public RowQuestions, private DifferenceListener {
  public:
-  Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots) : sessions_(sessions) {
+  Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots)
+      : sessions_(sessions), flow_(flow) {
     options_.slots = slots;
     options_.tagged_fetches = sessions.keyspace_.may_have_parts();
-    options_.pull = flow != RowFlow::kPush;
-    options_.push = flow != RowFlow::kPull;
+    options_.pull = flow != RowFlow::kPush && flow != RowFlow::kDiscard;
+    options_.push = flow == RowFlow::kPush || flow == RowFlow::kBoth;
     if (flow == RowFlow::kPush) {
       options_.window_bytes = kPushBytes;
       options_.most_outstanding = kPushesOutstanding;
@@ -133,10 +148,11 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   }
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override {
+    if (const Status cleared = clear_way(theirs); !cleared.ok()) return cleared;
     if (options_.pull) {
       const Status taken = take(theirs, source);
       if (!taken.ok()) return taken;
-    } else {
+    } else if (options_.push) {
       told_ = sessions_.purged_for_sure();
     }
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
@@ -191,10 +207,45 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull && kind == DifferenceKind::kMissingThere && purged_ != 0) {
       lacking_.emplace_back(row_key);
     }
+    if (flow_ == RowFlow::kDiscard && kind != DifferenceKind::kMissingHere) {
+      discarded_.emplace_back(row_key);
+    }
     if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_, row_key);
   }
   // As the summary does: what was moved stays counted, and what was only told is found again.
   void on_begin_anew() override { foreign_told_ = 0; }
+
+  Status clear_way(const StoreMarks& theirs) {
+    Keyspace& keyspace = sessions_.keyspace_;
+    switch (flow_) {
+      case RowFlow::kPull:
+      case RowFlow::kPush:
+      case RowFlow::kBoth:
+        break;
+      case RowFlow::kDiscard:
+        return sessions_.applier_.begin_discard();
+      case RowFlow::kPullAfterDiscard: {
+        // What a flush has killed may be gone from the disk, so the flush can't be undone.
+        const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);
+        return is_flushed.ok() && *is_flushed ? discard_rows(keyspace) : is_flushed.status();
+      }
+      case RowFlow::kPullAfresh: {
+        const Status forgotten = sessions_.applier_.stop_writing(LogApplier::Keep::kNothing);
+        return forgotten.ok() ? discard_rows(keyspace) : forgotten;
+      }
+    }
+    return {};
+  }
+
+  Status discard() {
+    const std::vector<std::string> row_keys = std::exchange(discarded_, {});
+    Status done;
+    for (size_t i = 0; i < row_keys.size() && done.ok(); i += kRowsPerCommit) {
+      done = sessions_.applier_.discard(
+          std::span(row_keys).subspan(i, std::min(kRowsPerCommit, row_keys.size() - i)));
+    }
+    return done;
+  }
 
   Status take(const StoreMarks& theirs, const LogPoint& source) {
     purged_ = theirs.purged;
@@ -237,6 +288,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
   // What came with the replies, in one commit.
   Status store(const LogPoint& source, bool done) {
+    if (flow_ == RowFlow::kDiscard) return discard();
     if (!merged_.empty()) {
       Result<std::string> record = merged_.take();
       if (!record.ok()) return record.status();
@@ -259,6 +311,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   }
 
   TreeSessions& sessions_;
+  const RowFlow flow_;
   ReconcileOptions options_;
   HlcStamp purged_ = 0;               // the other side's watermark, in a pull
   SlotRanges foreign_;                // of the other side, in a pull
@@ -266,6 +319,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
   LogRecordBuilder merged_;           // rows that came and aren't merged yet
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
+  std::vector<std::string> discarded_;  // rows that differ, and aren't removed yet
   uint64_t foreign_moved_ = 0;        // differences in slots of other shards, whose rows were sent
   uint64_t foreign_told_ = 0;         // the other differences there
   std::unordered_set<std::string> brought_again_;  // old rows of this side, by the log

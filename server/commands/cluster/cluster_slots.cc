@@ -65,10 +65,17 @@ void add_slots(Call& call, const SlotRanges& slots) {
   });
 }
 
+// A strict shard keeps its slots in its config, and changes them only with the other shard.
+constexpr std::string_view kSlotsAreStrict =
+    "ERR the shard is strict: move its slots with CLUSTER MIGRATESLOTS or 'syntropy cluster'";
+
 void del_slots(Call& call, const SlotRanges& slots) {
   change_membership(call, [&slots](Membership& membership, TimeMs now) -> std::string {
     if (const auto unowned = membership.slots().first_with_owner(slots, false)) {
       return "ERR Slot " + std::to_string(*unowned) + " is already unassigned";
+    }
+    if (membership.group().is_strict() && membership.epochs().slots.intersects(slots)) {
+      return std::string(kSlotsAreStrict);
     }
     return error_text(membership.del_slots(slots, now));
   });
@@ -92,6 +99,7 @@ std::optional<SlotAction> slot_action(const Call& call) {
 /// MIGRATING or IMPORTING. `id` names the other end of the move.
 std::string set_moving(Membership& membership, SlotAction action, uint16_t slot,
                        std::string_view id, TimeMs now) {
+  if (membership.group().is_strict()) return std::string(kSlotsAreStrict);
   const bool leaves = action == SlotAction::kMigrating;
   const bool is_owner = membership.slots().owner(slot) == membership.self();
   if (leaves && !is_owner) return "ERR I'm not the owner of hash slot " + std::to_string(slot);
@@ -115,6 +123,10 @@ std::string set_owner(Membership& membership, uint16_t slot, std::string_view id
   if (!node) return "ERR Unknown node " + std::string(id);
   if (is_replica(membership, node)) return std::string(kNotAPrimary);
   const NodeId& self = membership.self();
+  if (membership.group().is_strict() &&
+      (node == self) != membership.epochs().slots.contains(slot)) {
+    return std::string(kSlotsAreStrict);
+  }
   if (holds_keys && node != self && membership.slots().owner(slot) == self) {
     return "ERR Can't assign hashslot " + std::to_string(slot) +
            " to a different node while I still hold keys for this hash slot.";
@@ -145,6 +157,7 @@ void cluster_flushslots_command(Call& call) {
     return call.reply.error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
   }
   change_membership(call, [](Membership& membership, TimeMs now) {
+    if (membership.group().is_strict()) return std::string(kSlotsAreStrict);
     membership.flush_slots(now);
     return std::string();
   });

@@ -14,6 +14,7 @@
 #include "server/execution/context.h"
 #include "server/services/follower.h"
 #include "server/services/replica_feed.h"
+#include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/replication_log.h"
 
@@ -168,16 +169,21 @@ void role_command(Call& call) {
   }
 }
 
-/// How many replicas hold all that was written up to now.
-uint64_t complete_replicas(const Call& call) {
+/// How many replicas hold all that was written up to now, by that offset of theirs.
+uint64_t complete_replicas(const Call& call, uint64_t Replica::*held = &Replica::offset) {
   // What the tick has written gets its offset with the commit: until then nobody else has it.
   if (call.tick.has_writes()) return 0;
   const uint64_t offset = log_offset(call);
   const std::vector<Replica> replicas = replication_status(call).replicas;
-  return static_cast<uint64_t>(
-      std::count_if(replicas.begin(), replicas.end(), [offset](const Replica& r) {
-        return r.state == Replica::State::kOnline && r.offset >= offset;
-      }));
+  return static_cast<uint64_t>(std::count_if(
+      replicas.begin(), replicas.end(),
+      [&](const Replica& r) { return r.state == Replica::State::kOnline && r.*held >= offset; }));
+}
+
+std::optional<uint64_t> wait_timeout(Call& call, size_t index) {
+  const auto timeout = int64_argument(call, index, "ERR timeout is not an integer or out of range");
+  if (timeout && *timeout < 0) call.reply.error("ERR timeout is negative");
+  return timeout && *timeout >= 0 ? std::optional<uint64_t>(*timeout) : std::nullopt;
 }
 
 void wait_command(Call& call) {
@@ -189,14 +195,40 @@ void wait_command(Call& call) {
   }
   const std::optional<int64_t> replicas = int64_argument(call, 1);
   if (!replicas) return;
-  const auto timeout = int64_argument(call, 2, "ERR timeout is not an integer or out of range");
+  const std::optional<uint64_t> timeout = wait_timeout(call, 2);
   if (!timeout) return;
-  if (*timeout < 0) return call.reply.error("ERR timeout is negative");
   // A transaction doesn't wait: nobody could read or write meanwhile.
   if (call.client.in_transaction || *replicas <= 0) {
     return call.reply.integer(static_cast<int64_t>(complete_replicas(call)));
   }
-  call.client.replica_wait = {static_cast<uint64_t>(*replicas), static_cast<uint64_t>(*timeout)};
+  call.client.replica_wait = {static_cast<uint64_t>(*replicas), *timeout};
+}
+
+void waitaof_command(Call& call) {
+  const std::optional<int64_t> local = int64_argument(call, 1);
+  if (!local) return;
+  if (*local < 0 || *local > 1) {
+    return call.reply.error("ERR value is out of range, value must between 0 and 1");
+  }
+  const std::optional<int64_t> replicas = int64_argument(call, 2);
+  if (!replicas) return;
+  if (*replicas < 0) return call.reply.error("ERR value is out of range, must be positive");
+  const std::optional<uint64_t> timeout = wait_timeout(call, 3);
+  if (!timeout) return;
+  if (follows_another(call)) {
+    return call.reply.error(
+        "ERR WAITAOF cannot be used with replica instances. Please also note that writes to "
+        "replicas are just local and are not propagated.");
+  }
+  if (!call.client.in_transaction && (*local != 0 || *replicas != 0)) {
+    call.client.replica_wait = {static_cast<uint64_t>(*replicas), *timeout, true, *local != 0};
+    return;
+  }
+  const bool in_cluster = call.server.cluster != nullptr;
+  call.reply.array(2);
+  call.reply.integer(call.tick.has_writes() || call.server.durability.has_unsynced() ? 0 : 1);
+  call.reply.integer(in_cluster ? static_cast<int64_t>(complete_replicas(call, &Replica::synced))
+                                : 0);
 }
 
 void follow_nobody(Call& call, Follower& follower) {
@@ -368,6 +400,17 @@ constexpr CommandSpec kReplicationSpecs[] = {
      .syntax = "numreplicas timeout",
      .categories = "@slow @connection",
      .tips = "request_policy:all_shards response_policy:agg_min"},
+    {.name = "waitaof",
+     .arity = 4,
+     .flags = kNoScript | kNoRows,
+     .handler = waitaof_command,
+     .group = "generic",
+     .since = "7.2.0",
+     .summary = "Has this node and its replicas sync earlier writes to disk, and counts them.",
+     .complexity = "O(1)",
+     .syntax = "numlocal numreplicas timeout",
+     .categories = "@slow @connection",
+     .tips = "request_policy:all_shards response_policy:agg_min"},
 };
 
 }  // namespace
@@ -390,6 +433,9 @@ void info_replication(const Call& call, InfoSection& out) {
   if (follower != nullptr) info_follower(follower->view(), out);
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
+  if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
+    out.field("shard_consistency", consistency_name(routing->quorum.mode));
+  }
   if (status.term != 0) out.field("shard_term", status.term);
   if (status.members != 0) {
     out.field("shard_members", status.members);

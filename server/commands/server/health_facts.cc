@@ -69,6 +69,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     if (routing.quorum.state_for(acks, /*writes=*/true) == Quorum::State::kMissing) {
       facts->missing_quorum = routing.quorum.missing;
+      facts->strict_obstacle = routing.quorum.obstacle;
     }
     return;
   }

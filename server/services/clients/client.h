@@ -109,10 +109,12 @@ struct Client {
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
   uint8_t asking = 0;    // ASKING goes for the next command: 2 while it runs, 1 for that one
-  /// Set by WAIT, outside of transactions: the connection waits, and the count is its reply.
+  /// Set by WAIT and WAITAOF, outside of transactions: the connection waits, and the count is its reply.
   struct ReplicaWait {
     uint64_t replicas = 0;
     uint64_t timeout_ms = 0;  // 0: never
+    bool for_syncs = false;   // WAITAOF
+    bool for_own_sync = false;
   };
   std::optional<ReplicaWait> replica_wait;
 

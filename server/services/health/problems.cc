@@ -111,9 +111,13 @@ void ProblemFinder::check_service() {
             "refuses writes because it has too few replicas",
             "Start a replica or lower 'min-replicas-to-write'.");
   }
-  if (!facts_.missing_quorum.empty()) {
+  if (!facts_.strict_obstacle.empty()) {
+    add_own(Severity::kCritical, "not-strict",
+            "refuses requests because its shard can't become strict: " + facts_.strict_obstacle,
+            "Mend that, or set 'cluster-consistency' to merge.");
+  } else if (!facts_.missing_quorum.empty()) {
     add_own(Severity::kCritical, "no-quorum",
-            "refuses writes because 'cluster-write-acks' needs " + facts_.missing_quorum,
+            "refuses writes because its shard's majority needs " + facts_.missing_quorum,
             "Start the missing nodes. Remove those that are gone for good with CLUSTER FORGET.");
   }
   if (facts_.max_clients != 0 && facts_.clients * 10 >= facts_.max_clients * 9) {

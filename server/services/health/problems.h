@@ -56,7 +56,8 @@ struct HealthFacts {
   bool tail_dropped = false;    // unsynced writes were lost before this start
   bool store_full = false;      // at its limit, with nothing to evict
   bool lacks_replicas = false;  // min-replicas-to-write
-  std::string missing_quorum;   // the members for which cluster-write-acks refuses writes; or empty
+  std::string missing_quorum;   // the members for lack of which writes are refused; or empty
+  std::string strict_obstacle;  // why the shard can't become strict, as it must; or empty
   uint64_t disk_recoveries = 0;
   uint64_t store_bytes = 0;
   std::optional<uint64_t> free_bytes;

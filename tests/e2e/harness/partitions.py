@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import signal
+import struct
 import sys
 import threading
 import time
@@ -66,23 +67,37 @@ class PlacedNode(Node):
         with self.place.inside():
             return super().connect()
 
+    def allow_all_faults(self):
+        """Before its start: its power can fail, and its date can be set."""
+        self.set_date_ahead(0)
+        self.server.environment += [f"{power_can_fail()}:{os.environ[SHIFT_LIBRARY]}",
+                                    f"SYNTROPY_CLOCK_FILE={self.server.home}/clock"]
+
+    def set_date_ahead(self, ahead_ms):
+        descriptor = os.open(f"{self.server.home}/clock", os.O_WRONLY | os.O_CREAT)
+        os.write(descriptor, struct.pack("qq", ahead_ms, 0))
+        os.close(descriptor)
+
 
 class PlacedCluster(Cluster):
-    """Six nodes, `near` and `far` for clients. Leave it by `with`: then all is gone.
+    """Three shards, `near` and `far` for clients. Leave it by `with`: then all is gone.
 
     `environments`: for each node what is added to its environment ("NAME=value")."""
 
-    def __init__(self, binary, options=(), environments=()):  # pylint: disable=super-init-not-called
+    def __init__(self, binary, options=(), environments=(), nodes=NODES,
+                 has_all_faults=False):  # pylint: disable=super-init-not-called
         self.nodes = []
         self.network = Network()
         try:
-            for index in range(NODES):
+            for index in range(nodes):
                 place = self.network.add(f"n{index}")
                 self.nodes.append(PlacedNode(PlacedServer(
                     binary, place, self._arguments(place) + list(options),
                     environments[index] if environments else ()), BUS_PORT))
             self.near, self.far = self.network.add("near"), self.network.add("far")
             for node in self.nodes:
+                if has_all_faults:
+                    node.allow_all_faults()
                 node.start()
             self.create(PRIMARIES)
         except BaseException:
@@ -147,7 +162,7 @@ class PlacedCluster(Cluster):
 
     def _not_followed(self, primary):
         replicas = self.replicas(primary)
-        if len(replicas) != NODES // PRIMARIES - 1:
+        if len(replicas) != len(self.nodes) // PRIMARIES - 1:
             return f"{primary.server.host} has {len(replicas)} replicas"
         offset = primary.fields("INFO", "replication")["master_repl_offset"]
         for node in replicas:
@@ -171,6 +186,14 @@ class PlacedCluster(Cluster):
         except ServerFailure as failure:
             raise ServerFailure(f"{failure}: {reasons[0]}") from failure
         return time.monotonic() - begin
+
+    def set_aside(self):
+        """All that the primaries have set aside, as bytes."""
+        return b""
+
+    def print_logs(self):
+        for node in self.nodes:
+            print(f"--- log of {node.server.host}\n{node.server.log_tail()}---", file=sys.stderr)
 
     def read_from_owners(self, commands):
         """The replies to commands with a key each."""
@@ -525,8 +548,7 @@ def run(scenario, binary, rounds=None, logs=None):
             if logs:
                 _keep_logs(cluster, os.path.join(logs, re.sub(r"\W+", "_", scenario.name)))
             elif result is None or not result.is_clean():
-                for node in cluster.nodes:
-                    print(f"--- log of {node.server.host}\n{node.server.log_tail()}---", file=sys.stderr)
+                cluster.print_logs()
 
 
 def _keep_logs(cluster, folder):

@@ -50,7 +50,7 @@ class ShardGroupTest : public ::testing::Test {
     }
   }
   void answer(char from, const ShardConfig& config, bool recovering = false) {
-    group_.step(named(from), ShardAnswer{shard_, term_, config, 0, recovering});
+    group_.step(named(from), ShardAnswer{shard_, term_, config, 0, recovering, now_ + 1}, now_);
     tick();
   }
   void store(char from) { answer(from, ShardConfig(group_.state().config)); }
@@ -61,14 +61,14 @@ class ShardGroupTest : public ::testing::Test {
   }
   /// What this node has promised after the call.
   Term call(char from, Term term, uint64_t epoch = 0) {
-    group_.step(named(from), ShardCall{shard_, term, {}, epoch});
+    group_.step(named(from), ShardCall{shard_, term, {}, epoch}, now_);
     tick();
     return std::get<ShardAnswer>(ready_.send.front().second).promised;
   }
   const ShardConfig& config() const { return group_.state().config; }
 
   const NodeId shard_ = named('s');
-  ShardGroup group_{named('a'), {shard_, 1, 0, false, config_of("abc")}};
+  ShardGroup group_{named('a'), {shard_, 1, 0, false, config_of("abc")}, 0};
   LogProgress progress_{false, {}, 100};
   ShardReady ready_;
   Term term_ = 0;

@@ -26,6 +26,9 @@ class TestWork final : public StoreWork {
     waiting_.push_back(std::move(done));
     if (!held_) soon_([this] { sync(); });
   }
+  void when_synced(std::function<void(const Status&)> done) override {
+    when_durable(std::move(done));
+  }
 
   /// No job begins from here on, until release_jobs().
   void hold_jobs() { jobs_held_ = true; }

@@ -1,0 +1,1 @@
+"""What applications would see go wrong while a cluster of real processes suffers faults."""

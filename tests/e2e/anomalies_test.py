@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""Transfers, locks, registers, lists, queues, stream groups and BullMQ on nine nodes that are cut off,
+stopped, killed and replaced. Needs root.
+
+As a test it runs a few rounds. With --table it runs many, also on Redis, and prints a table:
+
+    tests/e2e/anomalies_test.py --table [--rounds N] [--modes strict,merge,redis] [--only WORD]
+"""
+
+import argparse
+import collections
+import itertools
+import math
+import sys
+import unittest
+
+from anomalies import faults, rounds, workloads
+from anomalies.bullmq import install_bullmq
+from anomalies.linearizable import Operation, is_linearizable
+from harness import netns
+from harness.case import E2ETest, main
+from harness.server import find_redis_server, server_under_test
+
+WHY_NOT = netns.missing()
+FORBIDDEN = {"strict": workloads.ALL, "merge": workloads.OF_TRANSACTIONS, "redis": ()}
+
+
+class Checker(unittest.TestCase):
+    WRITES = (Operation("a", 0, 1), Operation("b", 2, 6))
+
+    def test_reads_beside_a_write_may_see_either_value_in_their_order(self):
+        self.assertTrue(is_linearizable(self.WRITES, [Operation("a", 3, 4), Operation("b", 4, 5)]))
+        self.assertFalse(is_linearizable(self.WRITES, [Operation("b", 3, 4), Operation("a", 5, 5)]))
+
+    def test_a_read_sees_no_overwritten_unwritten_or_future_value(self):
+        for read in (("a", 7, 8), (None, 1.5, 2), ("c", 3, 4), ("b", 1, 1.5)):
+            self.assertFalse(is_linearizable(self.WRITES, [Operation(*read)]), read)
+
+    def test_a_write_without_a_reply_happens_once_or_never(self):
+        writes = [*self.WRITES, Operation("c", 0, math.inf)]
+        self.assertTrue(is_linearizable(writes, [Operation("b", 7, 8)]))
+        self.assertTrue(is_linearizable(writes, [Operation("b", 7, 8), Operation("c", 9, 10)]))
+        self.assertFalse(is_linearizable(writes, [Operation("c", 7, 8), Operation("b", 9, 10)]))
+
+
+@unittest.skipIf(WHY_NOT, WHY_NOT)
+class Rounds(E2ETest):
+    def check(self, name, *chosen):
+        mode = rounds.STRICT if name == "strict" else rounds.MERGE
+        for fault, found in rounds.run(server_under_test(), mode, chosen):
+            self.assertGreater(found[rounds.ACKNOWLEDGED], 0, fault.__name__)
+            self.assertEqual([kind for kind in FORBIDDEN[name] if found[kind]], [], fault.__name__)
+
+    def test_strict_shards_show_no_anomaly(self):
+        self.check("strict", faults.cut_primary, faults.move_slot, faults.power_of_shard)
+
+
+def table(options):
+    """The exit code: 1 if a mode has shown an anomaly that it must avoid."""
+    chosen = [fault for fault in faults.ALL if options.only in fault.__name__]
+    packages = install_bullmq()
+    sums = {name: collections.Counter() for name in options.modes.split(",")}
+    for name, total in sums.items():
+        binary = find_redis_server() if name == "redis" else server_under_test()
+        mode = rounds.STRICT if name == "strict" else rounds.MERGE
+        in_turn = itertools.islice(itertools.cycle(chosen), options.rounds)
+        for fault, found in rounds.run(binary, mode, in_turn, packages):
+            print(f"{name}, {fault.__name__}: {dict(+found)}", file=sys.stderr, flush=True)
+            total.update(found)
+    rows = [(f"in {options.rounds} rounds", *sums), ("---",) * (len(sums) + 1)]
+    rows += [(kind, *(f"{total[kind]:,}" for total in sums.values()))
+             for kind in (rounds.ACKNOWLEDGED, *workloads.ALL)]
+    print("\n".join(f"| {' | '.join(row)} |" for row in rows))
+    return int(any(total[kind] for name, total in sums.items() for kind in FORBIDDEN[name]))
+
+
+def arguments():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--table", action="store_true")
+    parser.add_argument("--rounds", type=int, default=50)
+    parser.add_argument("--modes", default=",".join(FORBIDDEN))
+    parser.add_argument("--only", default="", help="what the names of the faults contain")
+    return parser.parse_args()
+
+
+if __name__ == "__main__":
+    if "--table" in sys.argv:
+        if WHY_NOT:
+            sys.exit(f"anomalies_test: {WHY_NOT}")
+        sys.exit(table(arguments()))
+    main()

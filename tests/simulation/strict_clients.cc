@@ -1,0 +1,126 @@
+#include "tests/simulation/strict_clients.h"
+
+#include "storage/base/slot.h"
+#include "storage/row/counter.h"
+
+namespace syntropy::testing {
+
+bool StrictClients::Bank::descends(size_t state, size_t ancestor) const {
+  while (state > ancestor) state = states[state].parent;
+  return state == ancestor;
+}
+
+std::string StrictClients::key_of(size_t bank, const char* name) {
+  return "{bank" + std::to_string(bank) + "}" + name;
+}
+
+void StrictClients::add_slots(std::set<uint16_t>* slots) {
+  for (size_t bank = 0; bank < kBanks; ++bank) slots->insert(slot_of(key_of(bank, "")));
+}
+
+StrictClients::Expected StrictClients::expect(size_t bank) const {
+  return {bank, banks_[bank].newest_shown, banks_[bank].expired_locks};
+}
+
+void StrictClients::request() {
+  constexpr TimeMs kMaxDelayMs = 400;
+  const Expected expected = expect(world_.random().below(kBanks));
+  const bool writes = world_.random().one_in(2);
+  const std::optional<Admitted> request =
+      admit_anywhere(world_, key_of(expected.bank, ""), {WriteAcks::kOne, writes});
+  if (!request) return;
+  if (!world_.random().one_in(8)) return execute(*request, expected, writes);
+  world_.in(1 + world_.random().below(kMaxDelayMs), [this, request, expected, writes] {
+    if (may_still_execute(*request)) execute(*request, expected, writes);
+  });
+}
+
+void StrictClients::read_at(SimNode& node) {
+  for (size_t bank = 0; bank < kBanks; ++bank) {
+    const auto request = admit_at(node, key_of(bank, ""), {WriteAcks::kOne, /*writes=*/false});
+    if (request) execute(*request, expect(bank), /*writes=*/false);
+  }
+}
+
+void StrictClients::execute(const Admitted& request, const Expected& expected, bool writes) {
+  std::optional<Seen> seen;
+  size_t state = 0;
+  const Status done = execute_admitted(request, [&](Tick& tick) {
+    seen = read(tick, expected.bank);
+    if (seen) state = writes ? transfer(tick, expected.bank, seen->state) : seen->state;
+  });
+  if (!done.ok()) return;
+  when_released(*request.node, writes, request.guarantee, [=, this] {
+    if (seen) return show(expected, *seen, state);
+    fail(expected.bank, "is shown in no state that a transfer has left");
+  });
+}
+
+// Nullopt: the keys are of different states.
+std::optional<StrictClients::Seen> StrictClients::read(Tick& tick, size_t bank) {
+  const auto number = [&](const char* name) -> int64_t {
+    const std::optional<RowView> row = tick.get(0, key_of(bank, name));
+    return row ? *counter_value(*row) : 0;
+  };
+  const auto id = static_cast<size_t>(number("state"));
+  const auto lock = static_cast<size_t>(number("lock"));
+  const State& state = banks_[bank].states.at(id);
+  const bool is_whole = number("first") == state.balance && number("second") == -state.balance &&
+                        (lock == 0 || lock == state.lock);
+  return is_whole ? std::optional(Seen{id, lock != 0}) : std::nullopt;
+}
+
+size_t StrictClients::transfer(Tick& tick, size_t bank, size_t from) {
+  constexpr uint64_t kMaxLockMs = 3000;
+  std::vector<State>& states = banks_[bank].states;
+  const size_t id = states.size();
+  const auto amount = static_cast<int64_t>(1 + world_.random().below(100));
+  State state{from, states[from].balance + amount, states[from].lock};
+  (void)tick.increment(0, key_of(bank, "first"), amount);
+  tick.put(0, key_of(bank, "second"), RowKind::kString, std::to_string(-state.balance), 0);
+  tick.put(0, key_of(bank, "state"), RowKind::kString, std::to_string(id), 0);
+  if (world_.random().one_in(20)) {
+    state.lock = id;
+    tick.put(0, key_of(bank, "lock"), RowKind::kString, std::to_string(id),
+             tick.now_ms() + 1 + world_.random().below(kMaxLockMs));
+  }
+  states.push_back(state);
+  return id;
+}
+
+void StrictClients::show(const Expected& expected, const Seen& seen, size_t state) {
+  Bank& bank = banks_[expected.bank];
+  const std::string shown = "is shown in state " + std::to_string(state);
+  if (!bank.descends(seen.state, expected.state)) {
+    fail(expected.bank, shown + ", without the earlier shown " + std::to_string(expected.state));
+  } else if (bank.descends(state, bank.newest_shown)) {
+    bank.newest_shown = state;
+  } else if (!bank.descends(bank.newest_shown, state)) {
+    fail(expected.bank, shown + ", and in the unrelated " + std::to_string(bank.newest_shown));
+  }
+  const size_t lock = bank.states[seen.state].lock;
+  if (seen.has_lock && expected.expired_locks.contains(lock)) {
+    fail(expected.bank, shown + " with a lock that was shown as expired");
+  }
+  if (!seen.has_lock) bank.expired_locks.insert(lock);
+  if (!world_.past().breaks_strictness()) ++world_.figures().linearized;
+}
+
+void StrictClients::check() {
+  for (size_t bank = 0; bank < kBanks; ++bank) {
+    const SlotMap& slots = world_.nodes().front()->membership().slots();
+    SimNode& owner = *world_.find(slots.owner(slot_of(key_of(bank, ""))));
+    Tick tick(owner.keyspace());
+    tick.begin_command(owner.clock().wall_ms(), ReadTier::kDisk);
+    const std::optional<Seen> seen = read(tick, bank);
+    if (!seen) return fail(bank, "ends in no state that a transfer has left");
+    show(expect(bank), *seen, seen->state);
+  }
+}
+
+void StrictClients::fail(size_t bank, const std::string& what) {
+  if (world_.past().breaks_strictness() || world_.figures().flushes != 0) return;
+  world_.fail("bank " + std::to_string(bank) + " " + what);
+}
+
+}  // namespace syntropy::testing
