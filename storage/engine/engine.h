@@ -75,6 +75,9 @@ class EngineIterator {
  public:
   virtual ~EngineIterator() = default;
   virtual void seek(std::string_view key) = 0;  // first key >= `key`
+  /// seek() for a caller that reads no key from `end` on: until the next seek, those may be left out.
+  /// So the iterator need not pass over the keys behind `end` that are erased, or newer than its snapshot.
+  virtual void seek_before(std::string_view key, std::string_view /*end*/) { seek(key); }
   virtual void next() = 0;
   /// False at the end of the range and after an error: ask status().
   virtual bool valid() const = 0;

@@ -33,7 +33,7 @@ void CoveredRows::seek(Run& run, uint16_t db, uint64_t first, uint64_t end) cons
     encode_row_position(slot_of_position(first), static_cast<uint16_t>(db + 1), 0, &run.upper);
   }
   if (run.rows == nullptr) run.rows = engine_.iterate({}, std::string(kRowKeysEnd), snapshot_);
-  run.rows->seek(lower);
+  run.rows->seek_before(lower, run.upper);
   find_covered(run);
 }
 

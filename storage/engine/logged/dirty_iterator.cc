@@ -20,7 +20,16 @@ DirtyIterator::DirtyIterator(std::shared_ptr<const DirtySet::View> view,
 void DirtyIterator::seek(std::string_view key) {
   // `key` may point into the current row, so the cursor goes first and the row is released last.
   cursor_.seek(std::max<std::string_view>(key, lower_));
+  end_ = upper_;
   stored_->seek(key);
+  take_next_dirty();
+  settle();
+}
+
+void DirtyIterator::seek_before(std::string_view key, std::string_view end) {
+  cursor_.seek(std::max<std::string_view>(key, lower_));
+  end_ = upper_.empty() ? end : std::min<std::string_view>(end, upper_);
+  stored_->seek_before(key, end_);
   take_next_dirty();
   settle();
 }
@@ -50,7 +59,7 @@ void DirtyIterator::take_next_dirty() {
       if (entry.key() != dirty_->key()) return;
       continue;  // an older table has the same key
     }
-    if (!upper_.empty() && entry.key() >= upper_) return;
+    if (!end_.empty() && entry.key() >= end_) return;
     if (std::optional<RowRef> row = view_->value_of(entry, cursor_.layer())) {
       dirty_ = &entry;
       dirty_row_ = *std::move(row);
@@ -62,7 +71,8 @@ void DirtyIterator::take_next_dirty() {
 void DirtyIterator::settle() {
   while (stored_->valid() || stored_->status().ok()) {
     if (dirty_ == nullptr) {
-      source_ = stored_->valid() ? Source::kStored : Source::kNone;
+      const bool has_more = stored_->valid() && (end_.empty() || stored_->key() < end_);
+      source_ = has_more ? Source::kStored : Source::kNone;
       return;
     }
     const int order = stored_->valid() ? stored_->key().compare(dirty_->key()) : 1;

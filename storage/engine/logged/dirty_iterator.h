@@ -20,6 +20,7 @@ class DirtyIterator final : public EngineIterator {
                 std::string lower, std::string upper);
 
   void seek(std::string_view key) override;
+  void seek_before(std::string_view key, std::string_view end) override;
   void next() override;
   bool valid() const override { return source_ != Source::kNone; }
   std::string_view key() const override;
@@ -36,6 +37,7 @@ class DirtyIterator final : public EngineIterator {
   const std::unique_ptr<EngineIterator> stored_;
   const std::string lower_;
   const std::string upper_;
+  std::string end_;                    // of the last seek; empty: no bound
   DirtyCursor cursor_;                 // behind dirty_
   const DirtyEntry* dirty_ = nullptr;  // the next dirty key of the view; null: there is none
   RowRef dirty_row_;                   // its value; empty if it is erased

@@ -89,7 +89,16 @@ class RocksIterator final : public EngineIterator {
     iterator_.reset(db.NewIterator(options));
   }
 
-  void seek(std::string_view key) override { iterator_->Seek(key); }
+  void seek(std::string_view key) override {
+    upper_slice_ = upper_;
+    iterator_->Seek(key);
+  }
+  // RocksDB reads the bound anew at each seek.
+  void seek_before(std::string_view key, std::string_view end) override {
+    end_ = std::min<std::string_view>(end, upper_);
+    upper_slice_ = end_;
+    iterator_->Seek(key);
+  }
   void next() override { iterator_->Next(); }
   bool valid() const override { return iterator_->Valid(); }
   std::string_view key() const override { return iterator_->key().ToStringView(); }
@@ -105,7 +114,8 @@ class RocksIterator final : public EngineIterator {
   const std::string lower_;
   const std::string upper_;
   const Slice lower_slice_;
-  const Slice upper_slice_;
+  std::string end_;    // of seek_before()
+  Slice upper_slice_;  // upper_ or end_
   std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 

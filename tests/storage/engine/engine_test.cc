@@ -64,6 +64,24 @@ TEST_P(EngineTest, ReadsWhatWasWritten) {
   EXPECT_EQ(get(*engine_, "a"), std::nullopt);
 }
 
+TEST_P(EngineTest, TheEndOfOneSeekHidesNothingFromTheNext) {
+  for (const char* key : {"a", "b", "c", "d"}) ASSERT_TRUE(put(*engine_, key, "").ok());
+  ASSERT_TRUE(engine_->compact({}, {}).ok());
+  const auto at = engine_->iterate({}, "d", nullptr);
+  const auto read_up_to = [&](std::string_view end) {
+    std::string keys;
+    for (; at->valid() && at->key() < end; at->next()) keys += at->key();
+    return keys;
+  };
+  at->seek_before("a", "b");
+  EXPECT_EQ(read_up_to("b"), "a");
+  at->seek_before("b", "z");
+  EXPECT_EQ(read_up_to("z"), "bc");
+  at->seek_before("a", "b");
+  at->seek("a");
+  EXPECT_EQ(read_up_to("z"), "abc");
+}
+
 TEST_P(EngineTest, KeysAndValuesAreBytes) {
   const std::string key("\0\xFF\x80k", 4);
   const std::string value("\0\r\n\xFF", 4);
