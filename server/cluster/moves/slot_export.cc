@@ -167,6 +167,7 @@ void SlotExport::given(const Status& done, TimeMs now) {
     return break_off(std::string(done.message()), now);
   }
   given_ = true;
+  pause_until_ = std::min(pause_until_, now + options_.pause_ms);
   stage_ = Stage::kGranting;
   control_at_ = now;
 }
@@ -236,15 +237,21 @@ void SlotExport::end_round(TimeMs now) {
   }
   stage_ = Stage::kPausing;
   pause_due_ = true;
-  pause_until_ = now + options_.pause_ms;
+  pause_until_ = now + pause_ms_;
 }
 
 bool SlotExport::pause_is_due(TimeMs now) {
   const TimeMs took = now - round_began_;
   const bool shrinks = step_rows_ < last_rows_ / 4 * 3;
   last_rows_ = step_rows_;
-  return step_rows_ <= options_.few_rows || took <= options_.short_ms ||
-         (!shrinks && 2 * took < options_.pause_ms);
+  if (step_rows_ <= options_.few_rows || took <= options_.short_ms) return true;
+  if (!shrinks && 2 * took >= pause_ms_) lengthen_pause();
+  return !shrinks && 2 * took < pause_ms_;
+}
+
+void SlotExport::lengthen_pause() {
+  constexpr TimeMs kMaxPauseMs = 3'600'000;
+  pause_ms_ = std::min(2 * pause_ms_, kMaxPauseMs);
 }
 
 // --- what goes -----------------------------------------------------------------------------------
@@ -273,6 +280,7 @@ SlotExport::Ready SlotExport::take_ready(TimeMs now) {
   if (holding() && !hands_over_ && now >= pause_until_) {
     // Clients have waited long enough.
     release_writes();
+    lengthen_pause();
     trouble_ = "the last rows took too long";
     settled_ = false;
     stage_ = Stage::kCopying;

@@ -32,10 +32,11 @@ struct SlotExportOptions {
   StreamOptions stream;
   CompareRate rate;  // its `percent` until a first round has ended, and when spare rows are removed
   // Writes are paused after a round that moved few rows, or was short; or when rounds don't become
-  // shorter and two of them fit into the pause.
+  // shorter and two of them fit into the pause. If they don't fit, or a pause was too short, the
+  // next pause is twice as long. So a move ends however fast clients write.
   uint64_t few_rows = 500;
   TimeMs short_ms = 50;
-  TimeMs pause_ms = 1000;       // of writes to the slots, at most; then the move tries again later
+  TimeMs pause_ms = 1000;       // of writes to the slots, at first; then the move tries again later
   TimeMs retry_ms = 500;        // of what wasn't answered
   TimeMs silence_ms = 10'000;   // ends a connection
   TimeMs patience_ms = 60'000;  // without a target that accepts: the move has failed
@@ -126,6 +127,7 @@ class SlotExport {
   void begin_round(TimeMs now);
   void end_round(TimeMs now);
   bool pause_is_due(TimeMs now);
+  void lengthen_pause();
   void break_off(std::string why, TimeMs now);
   void release_writes();
   void fail(std::string why);
@@ -168,6 +170,7 @@ class SlotExport {
   bool paused_ = false;
   bool resume_due_ = false;
   bool give_due_ = false;
+  TimeMs pause_ms_ = options_.pause_ms;  // of the next pause
   TimeMs pause_until_ = UINT64_MAX;
 };
 

@@ -215,6 +215,18 @@ TEST_F(SlotMove, LetsWritesGoOnAndSettlesAnewWhenTheLastRowsTakeTooLong) {
   EXPECT_EQ(std::count(events.begin(), events.end(), "pause"), 2);
 }
 
+TEST_F(SlotMove, EndsThoughClientsWriteAsFastAsItCopies) {
+  takes = 2 * options.pause_ms;
+  rows.rounds = {50'000};
+  begin();
+  for (const TimeMs end = now + 15 * takes; now < end && !owner->is_given(); ++now) {
+    // The first round of a pause still finds what was written before.
+    if (owner->stage() < Stage::kPausing) rows.rounds = {50'000};
+    turn();
+  }
+  EXPECT_TRUE(owner->is_given());
+}
+
 // Of slots that are its own a node knows what was purged; of those that it is given it is told.
 TEST_F(SlotMove, TheTargetJudgesRowsByWhoseTheSlotsAre) {
   begin();
