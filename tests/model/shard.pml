@@ -9,6 +9,8 @@
  * leader of a higher term admits requests without it, whichever of the two comes first. A leader that
  * only half of the members follow can acknowledge nothing. So what it has admitted ends with its disk.
  *
+ * With STRICT, nothing is handed over. Votes compare logs, and a follower discards what its leader lacks.
+ *
  * NODES  nodes              TERMS    terms in all         LOSSES  disks that are lost
  * FIRST  first members,     CHANGES  changes of the       BUG     a deliberate bug; 0 is none
  *        as a bit set                members, in all
@@ -25,12 +27,14 @@
 #define MEETS(s, n) (HALF(s, members[n], n) && (BUG == 4 || HALF(s, former[n], n)))
 #define STAMP(n) (config_term[n] * 16 + version[n])
 #define MAY_CHANGE(n) (changes < CHANGES || former[n] != 0) /* else some facts needn't be kept */
+#define MARK(n) (2 * log_term[n] + has[n])
 #define ADMITS(n) (leads[n] && (BUG == 1 || MEETS(following[n], n)))
 
 /* What a node stores. A config's term 0 with no members is no config. */
 byte promised[NODES], config_term[NODES], version[NODES], former[NODES];
 byte members[NODES] = FIRST;
 bool has[NODES], recovering[NODES];
+byte log_term[NODES]; /* STRICT: that of the last lineage whose start its log has reached */
 
 /* A candidate or a leader. The sets are of nodes, and hold the node itself. */
 byte term[NODES];
@@ -41,6 +45,7 @@ byte holding[NODES];    /* have acknowledged the write in the term */
 byte stored[NODES];     /* have stored the present config in the term */
 byte vouched[NODES];    /* have kept to the term, without a campaign, since a disk was lost */
 bool inherited[NODES];  /* the write was in the log when the present config took effect */
+bool began_with[NODES]; /* STRICT: the write was in the log when the leader's lineage began */
 
 hidden byte each;
 byte used_terms, changes, losses;
@@ -50,7 +55,7 @@ byte lacked_in[NODES];    /* the highest term in which this leader has admitted 
 byte lacked_by_majority;  /* the highest of those in which a majority has followed */
 
 inline resign(n) {
-  term[n] = 0; leads[n] = false; inherited[n] = false;
+  term[n] = 0; leads[n] = false; inherited[n] = false; began_with[n] = false;
   votes[n] = 0; following[n] = 0; holding[n] = 0; stored[n] = 0; vouched[n] = 0
 }
 
@@ -95,6 +100,7 @@ inline win() {
   leads[SELF] = true; promised[SELF] = term[SELF];
   votes[SELF] = 0; following[SELF] = BIT(SELF); stored[SELF] = BIT(SELF);
   inherited[SELF] = has[SELF] && MAY_CHANGE(SELF);
+  log_term[SELF] = STRICT * term[SELF]; began_with[SELF] = STRICT && has[SELF];
   config_term[SELF] = term[SELF]; version[SELF] = 0
 }
 
@@ -118,7 +124,8 @@ inline call(v) {
      :: else
      fi;
      if
-     :: !leads[SELF] -> votes[SELF] = votes[SELF] | BIT(v)
+     :: !leads[SELF] && (!STRICT || MARK(v) <= MARK(SELF) || BUG == 11) ->
+        votes[SELF] = votes[SELF] | BIT(v)
      :: leads[SELF] && STAMP(v) == STAMP(SELF) && MAY_CHANGE(SELF) ->
         stored[SELF] = stored[SELF] | BIT(v)
      :: else
@@ -130,7 +137,10 @@ inline call(v) {
 inline serve(v, whole_log) {
   resign(v);
   if
-  :: has[v] && !has[SELF] -> has[SELF] = true; inherited[SELF] = MAY_CHANGE(SELF)
+  :: STRICT ->
+     has[v] = has[SELF] && (has[v] || began_with[SELF]);
+     log_term[v] = (BUG == 12 && began_with[SELF] -> log_term[v] : term[SELF])
+  :: !STRICT && has[v] && !has[SELF] -> has[SELF] = true; inherited[SELF] = MAY_CHANGE(SELF)
   :: else
   fi;
   has[v] = has[v] || (whole_log && has[SELF]);
@@ -146,11 +156,12 @@ inline lose_disk() {
   losses++; resign(SELF); lacked_in[SELF] = 0;
   promised[SELF] = 0; config_term[SELF] = 0; version[SELF] = 0; members[SELF] = 0; former[SELF] = 0;
   for (each : 0 .. NODES - 1) { vouched[each] = 0 }
-  has[SELF] = false; recovering[SELF] = BUG != 7
+  has[SELF] = false; log_term[SELF] = 0; recovering[SELF] = BUG != 7
 }
 
 #define STORED (BUG == 5 -> 15 : stored[SELF])
-#define HOLDING (BUG == 6 || !inherited[SELF] -> 15 : holding[SELF] | BIT(SELF))
+#define FOLLOWING (STRICT -> following[SELF] : 15)
+#define HOLDING (BUG == 6 || !inherited[SELF] -> FOLLOWING : holding[SELF] | BIT(SELF))
 #define IS_COMMITTED (ADMITS(SELF) && MAJORITY(STORED & HOLDING, SELF))
 /* Whoever has a promise that v has forgotten is among these nodes, or has one of theirs too. */
 #define VOUCHERS(v) ((vouched[SELF] | BIT(SELF)) & ~BIT(v))
@@ -158,6 +169,7 @@ inline lose_disk() {
   (MAJORITY(VOUCHERS(v), SELF) || ((members[SELF] | former[SELF]) & ~VOUCHERS(v) & ~BIT(v)) == 0 || \
    (BUG == 9 && MEETS(VOUCHERS(v), SELF)))
 #define IS_OTHER(v) (v < NODES && v != SELF)
+#define MAY_SERVE(v) (IS_OTHER(v) && leads[SELF] && log_term[v % NODES] <= term[SELF])
 
 #define STEP(guard, effect) :: d_step { guard -> effect; observe() }
 /* No two nodes ask for the same term. Where all nodes are alike, they take their first terms in the
@@ -168,18 +180,18 @@ inline lose_disk() {
        used_terms = used_terms | BIT(t); resign(SELF); term[SELF] = t; votes[SELF] = BIT(SELF))
 #define DEAL_WITH(v) \
   STEP(IS_OTHER(v) && term[SELF] != 0, call(v % NODES)) \
-  STEP(IS_OTHER(v) && leads[SELF], serve(v % NODES, true)) \
-  STEP(IS_OTHER(v) && leads[SELF] && has[SELF], serve(v % NODES, false)) \
-  STEP(IS_OTHER(v) && leads[SELF] && recovering[v % NODES] && promised[v % NODES] == term[SELF] && \
+  STEP(MAY_SERVE(v), serve(v % NODES, true)) \
+  STEP(MAY_SERVE(v) && has[SELF], serve(v % NODES, false)) \
+  STEP(MAY_SERVE(v) && recovering[v % NODES] && promised[v % NODES] == term[SELF] && \
        MEETS(following[SELF] & ~BIT(v), SELF) && IS_VOUCHED_FOR(v), \
-       has[v % NODES] = has[SELF]; recovering[v % NODES] = false)
+       has[v % NODES] = has[SELF]; log_term[v % NODES] = log_term[SELF]; recovering[v % NODES] = false)
 #define CHANGE_TO(s) \
   STEP(s < BIT(NODES) && (s & BIT(SELF)) && s != members[SELF] && former[SELF] == 0 && \
        changes < CHANGES && IS_COMMITTED, changes++; install(SELF, s, members[SELF]))
 
 active [NODES] proctype node() {
   do
-  ASK(1) ASK(2) ASK(3)
+  ASK(1) ASK(2) ASK(3) ASK(4)
   STEP(term[SELF] != 0 && !leads[SELF] && MEETS(votes[SELF], SELF), win())
   DEAL_WITH(0) DEAL_WITH(1) DEAL_WITH(2) DEAL_WITH(3)
   STEP(ADMITS(SELF) && !written, written = true; has[SELF] = true)

@@ -3,6 +3,7 @@
 SYNTROPY_SOAK=1 adds larger settings, which take some minutes.
 """
 
+import itertools
 import os
 import re
 import shutil
@@ -17,7 +18,7 @@ SKIPPED = 77
 # Nodes, the first members as a bit set, terms, changes of the members, lost disks.
 QUICK = ((3, 0b111, 2, 2, 0), (3, 0b111, 3, 0, 1))
 LARGE = ((3, 0b111, 3, 1, 0), (3, 0b001, 2, 2, 0), (3, 0b011, 2, 1, 0), (3, 0b111, 2, 1, 1),
-         (4, 0b0111, 2, 1, 0), (4, 0b1111, 2, 1, 0))
+         (3, 0b111, 4, 0, 0), (4, 0b1111, 2, 0, 1), (4, 0b0111, 2, 1, 0), (4, 0b1111, 2, 1, 0))
 BUGS = {
     1: ("a leader admits before half of the members follow", (3, 0b111, 2, 0, 0)),
     2: ("an acknowledgement counts for any term", (3, 0b111, 2, 0, 0)),
@@ -26,13 +27,20 @@ BUGS = {
     5: ("a change goes on before a majority has stored it", (3, 0b111, 2, 2, 0)),
     6: ("a change goes on before a majority has the log", (3, 0b111, 2, 1, 0)),
     7: ("a node with an empty disk counts", (3, 0b111, 2, 0, 1)),
+    8: ("half of the members elect a node that is no member", (3, 0b111, 2, 1, 1)),
+    9: ("half of the members vouch for a node with an empty disk", (4, 0b1111, 2, 0, 1)),
+    10: ("a candidate vouches for a node with an empty disk", (3, 0b111, 2, 1, 1)),
+}
+STRICT_BUGS = {
+    11: ("a vote doesn't compare logs", (3, 0b111, 2, 0, 0)),
+    12: ("a follower counts before it has reached the leader's lineage", (3, 0b111, 4, 0, 0)),
 }
 
 
-def search(setting, bug=0):
+def search(setting, is_strict, bug=0):
     """Returns the number of counterexamples and the number of states."""
-    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "BUG")
-    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, bug))]
+    names = ("NODES", "FIRST", "TERMS", "CHANGES", "LOSSES", "STRICT", "BUG")
+    defines = [f"-D{name}={value}" for name, value in zip(names, (*setting, int(is_strict), bug))]
     with tempfile.TemporaryDirectory() as folder:
         def run(*command):
             return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True)
@@ -47,16 +55,17 @@ def search(setting, bug=0):
 
 class Shard(unittest.TestCase):
     def test_no_leader_lacks_a_committed_write(self):
-        for setting in QUICK + (LARGE if os.environ.get("SYNTROPY_SOAK") else ()):
-            with self.subTest(setting):
-                errors, states = search(setting)
-                print(f"{setting}: {states:,} states", flush=True)
+        settings = QUICK + (LARGE if os.environ.get("SYNTROPY_SOAK") else ())
+        for setting, is_strict in itertools.product(settings, (False, True)):
+            with self.subTest(setting, is_strict=is_strict):
+                errors, states = search(setting, is_strict)
+                print(f"{setting}, strict={is_strict}: {states:,} states", flush=True)
                 self.assertEqual(errors, 0)
 
     def test_each_deliberate_bug_is_found(self):
-        for bug, (name, setting) in BUGS.items():
+        for bug, (name, setting) in {**BUGS, **STRICT_BUGS}.items():
             with self.subTest(name):
-                self.assertEqual(search(setting, bug)[0], 1)
+                self.assertEqual(search(setting, bug in STRICT_BUGS, bug)[0], 1)
 
 
 if __name__ == "__main__":
