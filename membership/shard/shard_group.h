@@ -67,8 +67,8 @@ struct ShardReady {
   /// First: state() must be durable before anything below happens.
   bool store = false;
   std::vector<std::pair<NodeId, ShardMessage>> send;
-  bool changed = false;  // promise() or leadership()
-  bool reset = false;    // the members were replaced without a majority of them
+  bool changed = false;    // promise() or leadership()
+  bool reset = false;      // the members were replaced without a majority of them
   bool is_behind = false;  // this primary can't be elected, because members have more of the log
   Verdict verdict = Verdict::kNone;
   uint64_t seen_epoch = 0;  // with kRefused: the next epoch must be higher
@@ -230,9 +230,9 @@ class ShardGroup {
   Term highest_ = 0;    // that it has heard of
   uint64_t epoch_ = 0;  // of seek()
   bool took_over_ = false;
-  std::map<NodeId, Answered> promised_;   // the other nodes that have promised term_
-  std::map<NodeId, LogMark> marks_;       // of the nodes that have answered in this campaign
-  std::map<NodeId, Session> sessions_;    // of the followers
+  std::map<NodeId, Answered> promised_;  // the other nodes that have promised term_
+  std::map<NodeId, LogMark> marks_;      // of the nodes that have answered in this campaign
+  std::map<NodeId, Session> sessions_;   // of the followers
   /// A leader's log has every write that was committed under earlier configs up to here. Unset: not
   /// known yet.
   std::optional<uint64_t> inherited_;

@@ -260,6 +260,7 @@ void ClusterNode::on_alarm(TimeMs now) {
     membership_->set_load(options_.load(), now);
   }
   duplicates_.tick(now);
+  set_aside_.look();
   if (now >= pause_log_at_) stop_log();
   if (quorum_.tick(now)) routing_due_ = true;
   if (fence_.take_due(now)) {
@@ -434,7 +435,7 @@ StateStore::Keep ClusterNode::what_to_keep(const MembershipReady& ready) const {
   }
   if (lost.empty()) return StateStore::Keep::kNothing;
   // What was given away was proved to be there. What was lost before may not be handed over yet.
-  const bool given = !mover_.may_have_lost_rows();
+  const bool given = !mover_.may_have_lost_rows() && keyspace_.set_aside().entries == 0;
   return given ? StateStore::Keep::kCopies : StateStore::Keep::kForeignRows;
 }
 
@@ -447,6 +448,7 @@ void ClusterNode::change_role(const NodeId& primary) {
     // What was judged before is executed no more, though a failing disk may keep the log open.
     fence_.depose();
     publish();  // before the log stops: clients go to the new primary instead of failing here
+    log().fence(fence_.generation());  // at once: the store's thread may be busy
     replication_.follow(primary, joining_);
   } else if (const std::optional<Term> term = membership_->group().lineage_term()) {
     // The old primary may have followed another node's clock since its last write came here. A

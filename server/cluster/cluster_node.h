@@ -41,6 +41,7 @@
 #include "server/cluster/moves/slot_mover.h"
 #include "server/cluster/quorum_watch.h"
 #include "server/cluster/replication/replication_driver.h"
+#include "server/cluster/replication/set_aside_watch.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/state_store.h"
 #include "server/cluster/write_fence.h"
@@ -185,6 +186,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   SlotMover mover_;
   WriteFence fence_;
   QuorumWatch quorum_;
+  SetAsideWatch set_aside_{keyspace_, work_};
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 
   StateStore::Keep joining_;          // until the log has changed its role

@@ -17,6 +17,7 @@ syntropy_library(
     cluster/cluster_migrate.cc
     cluster/cluster_nodes.cc
     cluster/cluster_report.cc
+    cluster/cluster_set_aside.cc
     cluster/cluster_slot_stats.cc
     cluster/cluster_slots.cc
     cluster/cluster_view.cc

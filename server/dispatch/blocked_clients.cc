@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/dispatch/resolve.h"
+#include "server/dispatch/unit_scope.h"
 #include "server/services/clients/key_watch.h"
 
 namespace syntropy {
@@ -61,9 +62,11 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   std::string reply;
   ReplyWriter writer(&reply, waiter->protocol);
   tick.release_savepoints();
+  UnitScope unit(stand_in, request, turn);
   const RunOutcome outcome = run_command(tick, {turn.now_ms, RunLock::kExclusive}, [&] {
     CommandRunner(server_).call(stand_in, {*request.spec, args}, writer, turn);
   });
+  if (outcome == RunOutcome::kDone) unit.finish(reply);
   if (outcome != RunOutcome::kDone) reply = waiter->refusal(tick_error(tick.error()));
   turn.stats.add(kChanges, tick.take_changes());
   const Guarantee guarantee = turn.guarantee(stand_in, request);

@@ -5,6 +5,7 @@
 
 #include "server/commands/common/key_events.h"
 #include "server/commands/scripting/script_run.h"
+#include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/key_positions.h"
 #include "server/services/monitor.h"
@@ -99,11 +100,14 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
   const Command command{*request.spec, request.args,
                         request.is_exec() ? std::nullopt : request.keys.only_slot()};
   const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool};
+  UnitScope unit(client, request, turn);
   const RunOutcome outcome = run_command(turn.tick, terms, [&] {
     if (request.is_exec()) return call_transaction(client, request, tier, reply, turn);
     call(client, command, reply, turn);
   });
-  if (outcome != RunOutcome::kDone) {
+  if (outcome == RunOutcome::kDone) {
+    unit.finish(std::string_view(*output).substr(mark));
+  } else {
     reply.truncate(mark);
     client.waiter.reset();
     if (outcome == RunOutcome::kMissed) {
@@ -137,6 +141,7 @@ void CommandRunner::reject(Client& client, const Request& request, const Admissi
 void CommandRunner::call(Client& client, const Command& command, ReplyWriter& reply,
                          Turn& turn) const {
   (void)turn.tick.take_changes();  // of a first try that was rolled back
+  if (turn.unit != nullptr) turn.unit->note_command(command.spec, command.args);
   Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
   call_handler(call);
 }

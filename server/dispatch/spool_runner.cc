@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "server/dispatch/resolve.h"
+#include "server/dispatch/unit_scope.h"
 #include "server/execution/key_positions.h"
 #include "server/services/upkeep/background_pace.h"
 #include "storage/keyspace/spool/spool_applier.h"
@@ -90,6 +91,10 @@ SpoolRunner::Try SpoolRunner::commit(SpoolWriter& spool, Client& client, const R
   } else if (written == SpoolWriter::Outcome::kStale) {
     (void)turn.tick.commit();  // releases the lock
     return Try::kStale;
+  } else {
+    UnitScope unit(client, request, turn);
+    unit.note_command(*request.spec, request.args);
+    unit.finish(*reply);
   }
   return Try::kAnswered;
 }

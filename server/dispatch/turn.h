@@ -19,6 +19,7 @@
 namespace syntropy {
 
 class Session;
+class UnitScope;
 
 /// Where a reply lies in a session's output: the bytes [begin, end).
 struct ReplySpan {
@@ -66,6 +67,7 @@ struct Turn {
   /// Replies that wait for copies have read the log up to here (Session::awaited_acks()).
   uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
+  UnitScope* unit = nullptr;  // of the request that runs; null: it is no unit
 
   /// The same for the whole turn. Null until the node has one.
   const Routing* routing(const Cluster& cluster) {

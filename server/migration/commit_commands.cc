@@ -203,7 +203,10 @@ class CommitCommands {
   bool write() {
     if (databases_.rearranged() && !write_databases()) return false;
     commit_.for_each_written([&](const Overlay::Entry& entry) {
-      if (is_library_row(entry.current->key())) return libraries_.push_back(&entry);
+      if (is_library_row(entry.current->key())) {
+        if (holds_code(entry.current->key())) libraries_.push_back(&entry);
+        return;
+      }
       WrittenKey& key = written(entry.current->key());
       if (has_subkey(entry.current->key())) return key.parts.push_back(&entry);
       key.first_row = &entry;

@@ -91,7 +91,13 @@ struct Node::State {
     const ServerContext& context = server->context();
     const auto admitted = [&](Tick& tick) {
       const Status refused = refusal(tick, keys, /*writes=*/true);
-      return refused.ok() ? write(tick) : refused;
+      Status written = refused.ok() ? write(tick) : refused;
+      if (written.ok() && std::size(keys) > 1 && tick.wants_units()) {
+        Unit unit{tick.now_ms()};
+        for (const std::string_view key : keys) unit.note_key(key, /*is_written=*/true);
+        tick.add_unit(unit);
+      }
+      return written;
     };
     const Guarantee guarantee = guarantee_for(keys, /*writes=*/true);
     return run_alone(context, {context.clock.wall_ms(), RunLock::kExclusive}, admitted, guarantee);

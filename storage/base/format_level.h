@@ -14,12 +14,10 @@ enum class FormatLevel : uint32_t {
   kStrings = 1,   // strings in one row, counters, tombstones, flushes and purges
   kAllTypes = 2,  // collections, streams, HyperLogLogs, values in parts, libraries of functions
   kSpools = 3,    // spool records in the replication log
-  kTerms = 4,     // the messages of a shard's group, and terms in acknowledgements
+  kTerms = 4,     // terms and members, units, set-aside rows, expiry versions of strings
 };
 
 /// What this version reads.
 inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kTerms;
-/// No row needs more.
-inline constexpr FormatLevel kNewestRowLevel = FormatLevel::kAllTypes;
 
 }  // namespace syntropy

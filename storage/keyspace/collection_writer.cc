@@ -16,6 +16,7 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
   terms_.version = store.next_version(at);
   terms_.now_ms = store.expiry().now_ms();
   terms_.has_copies = store.shared().has_copies();
+  terms_.has_expiry_versions = store.shared().has_expiry_versions();
 }
 
 // A collection whose elements have gone one by one is still the same: what another node has added to

@@ -3,34 +3,46 @@
 #include <memory>
 #include <utility>
 
+#include "storage/row/collection.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
-#include "storage/row/part.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
 namespace {
 
-std::string held_level_key() { return meta_key("format-level"); }
+bool has_expiry_versions(const RowView& row) {
+  if (!kind_entry(row.kind).elements_expire) return row.has_expiry_version();
+  if (!has_expiring_elements(row)) return false;
+  const Result<CollectionView> view = parse_collection(row);
+  ElementReader reader(view.ok() ? view->elements : std::string_view());
+  for (ElementView element; reader.next(&element);) {
+    if (element.row().has_expiry_version()) return true;
+  }
+  return false;
+}
 
 Status write_held_level(Engine& engine, FormatLevel level) {
   const std::unique_ptr<EngineBatch> batch = engine.new_batch();
-  batch->put(held_level_key(), encode_u64(static_cast<uint64_t>(level)));
+  batch->put(format_level_record_key(), encode_u64(static_cast<uint64_t>(level)));
   return engine.write(*batch);
 }
 
 }  // namespace
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
-  if (is_library_row(row_key)) return FormatLevel::kAllTypes;
-  if (has_subkey(row_key)) return kind_entry(owner_of(*decode_row_key(row_key)).kind).level;
-  return kind_entry(decode_row(row)->kind).level;
+  if (is_library_row(row_key))
+    return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
+  const RowView decoded = *decode_row(row);
+  if (has_expiry_versions(decoded)) return FormatLevel::kTerms;
+  if (has_subkey(row_key)) return kind_entry(kind_of_owner(row_key)).level;
+  return kind_entry(decoded.kind).level;
 }
 
 Status FormatGate::load(Engine& engine, bool has_parts) {
   std::string record;
-  Status read = engine.get(held_level_key(), ReadTier::kDisk, &record);
+  Status read = engine.get(format_level_record_key(), ReadTier::kDisk, &record);
   if (read.is(StatusCode::kNotFound)) {
     held_ = has_parts ? FormatLevel::kAllTypes : FormatLevel::kStrings;
     return {};

@@ -38,6 +38,10 @@ class FormatGate {
   void set_limit(FormatLevel level, std::string reader);
 
   FormatLevel held() const { return held_.load(); }
+  /// The level that a node needs for the store's rows. Spools are only in the log.
+  FormatLevel held_by_rows() const {
+    return held() == FormatLevel::kSpools ? FormatLevel::kAllTypes : held();
+  }
   /// A writer that has an older form for its data asks this, and uses that form if it is false.
   bool allows(FormatLevel level) const { return level <= std::max(limit_.load(), held()); }
   /// Ok if allows(). Otherwise kInvalidArgument, with a text for the client.

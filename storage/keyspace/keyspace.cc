@@ -13,6 +13,7 @@
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
+#include "storage/log/unit_table.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -73,6 +74,7 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
   shared_.uses = std::make_shared<KeyUses>();
   shared_.sizes = std::make_shared<SizeLedger>();
   shared_.spools = std::make_shared<SpoolTable>(shared_.parts.has_locks);
+  shared_.units = std::make_shared<UnitTable>();
 }
 
 Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, PurgePolicy& purge,
@@ -107,6 +109,7 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
   Status loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();
   if (loaded.ok()) loaded = keyspace->spools().load(engine);
+  if (loaded.ok()) loaded = keyspace->units().load(engine, clock.monotonic_us() / 1000);
   if (!loaded.ok()) return loaded;
   const std::unique_ptr<EngineIterator> rows = engine.iterate({}, kRowKeysEnd, nullptr);
   rows->seek({});

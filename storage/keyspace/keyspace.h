@@ -179,6 +179,8 @@ class Keyspace {
   SizeLedger& sizes() { return *shared_.sizes; }
   KeyUses& uses() { return *shared_.uses; }
   SpoolTable& spools() { return *shared_.spools; }
+  UnitTable& units() { return *shared_.units; }
+  const SetAsideTotals& set_aside() const { return shared_.set_aside; }
   /// Whether all replicas and listeners can take a write that comes in several commits.
   bool can_spool() const {
     return shared_.interest.in_whole_commands == 0 && shared_.formats.allows(FormatLevel::kSpools);

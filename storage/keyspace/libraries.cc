@@ -18,14 +18,26 @@ void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit) {
 }
 
 void walk_library_rows(Tick& tick, const TickRows::Visitor& visit) {
-  walk_library_rows(tick.store().rows(), visit);
+  walk_library_rows(tick.store().rows(), [&](std::string_view key, std::string_view value) {
+    return !holds_code(key) || visit(key, value);
+  });
+}
+
+size_t count_live_library_rows(Tick& tick) {
+  size_t count = 0;
+  walk_library_rows(tick.store().rows(), [&](std::string_view, std::string_view value) {
+    const Result<RowView> row = decode_row(value);
+    count += row.ok() && row->kind != RowKind::kTombstone ? 1 : 0;
+    return true;
+  });
+  return count;
 }
 
 std::vector<StoredLibrary> read_libraries(Tick& tick) {
   TickRows& rows = tick.store().rows();
   if (tick.has_writes()) rows.note_uncommitted();
   std::vector<StoredLibrary> libraries;
-  walk_library_rows(rows, [&](std::string_view key, std::string_view value) {
+  walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
     const std::string_view name = decode_row_key(key)->key.substr(kLibraryPrefix.size());
     const Result<RowView> row = decode_row(value);
     if (!row.ok()) {

@@ -23,9 +23,12 @@ struct StoredLibrary {
 
 /// Those that aren't deleted, the oldest first. Needs no lock.
 std::vector<StoredLibrary> read_libraries(Tick& tick);
-/// Shows their rows, with the tombstones.
+/// Shows the rows that hold their code, with the tombstones.
 void walk_library_rows(Tick& tick, const TickRows::Visitor& visit);
+/// Shows those rows, and those of what is set aside.
 void walk_library_rows(TickRows& rows, const TickRows::Visitor& visit);
+/// Of all those rows, how many are no tombstones.
+size_t count_live_library_rows(Tick& tick);
 
 /// Stores the code; nullopt deletes it. Needs the lock exclusively. kInvalidArgument if clients
 /// have so many databases that none is left for libraries.

@@ -33,6 +33,7 @@ namespace syntropy {
 class KeyUses;
 class SizeLedger;
 class SpoolTable;
+class UnitTable;
 
 /// A reader-writer lock that doesn't let a stream of readers keep a writer out.
 class KeyspaceLock {
@@ -151,9 +152,18 @@ struct CommittedParts {
   std::atomic<uint64_t> merged_ms{0};  // monotonic; when a part last came from another node
 };
 
+/// As count_set_aside() (storage/merge/set_aside.h) has found them last.
+struct SetAsideTotals {
+  std::atomic<uint64_t> entries{0};
+  std::atomic<uint64_t> transactions{0};
+  std::atomic<uint64_t> bytes{0};
+};
+
 struct SharedState {
   /// Whether other nodes may hold the same rows, and so have to hear of dead ones.
   bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
+  /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
+  bool has_expiry_versions() const { return has_copies() && formats.allows(FormatLevel::kTerms); }
   /// Needs `lock`, shared or exclusive.
   RowCoverage coverage() const;
   void set_watermark(ExpiryWatermark to);
@@ -174,9 +184,11 @@ struct SharedState {
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated
   KeyInterest interest{};
-  std::shared_ptr<KeyUses> uses{};  // these three are null only where there is no Keyspace
+  std::shared_ptr<KeyUses> uses{};  // these four are null only where there is no Keyspace
   std::shared_ptr<SizeLedger> sizes{};
   std::shared_ptr<SpoolTable> spools{};
+  std::shared_ptr<UnitTable> units{};
+  SetAsideTotals set_aside{};
   CommitListeners listeners{};
   uint64_t commits = 0;         // the last CommitView::number() that was written
   bool stores_commits = false;  // Keyspace::store_commit_numbers()

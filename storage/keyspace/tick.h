@@ -268,6 +268,12 @@ class Tick {
   /// Says what commit() does to the replication log, instead of appending what the tick changes.
   /// The store must have one. Before what the tick changes. For LogApplier (storage/merge/log_applier.h).
   void change_log(LogChange change) { commit_.change_log(std::move(change)); }
+  /// Whether add_unit() is of use: another node may have to merge this one's writes.
+  bool wants_units() const { return shared_.units->is_recording(); }
+  /// After a command that has written, and is not rolled back. It is logged with the commit.
+  void add_unit(const Unit& unit) { commit_.add_unit(unit); }
+  /// For LogApplier: a checked item of the log that is appended.
+  void add_unit_record(UnitTable::Record record) { commit_.add_unit_record(std::move(record)); }
   /// Writes the overlay to the engine, makes it visible to all, releases the lock. What it changed
   /// is in the replication log, if the store keeps one, with the same write. On an error (of the
   /// engine, or kUnavailable: this node follows another one) nothing was written, and every reply

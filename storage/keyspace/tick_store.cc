@@ -17,7 +17,7 @@ namespace {
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
-  if (formats.held() >= kNewestRowLevel) return;
+  if (formats.held() >= kNewestFormatLevel) return;
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
   const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&
@@ -134,7 +134,10 @@ Version TickStore::next_version(const RowPlace& replaced) {
   HlcStamp floor = write_floor(replaced);
   if (replaced.row) {
     Result<RowView> row = decode_row(replaced.row->value());
-    if (row.ok()) floor = std::max(floor, expiry_version_of(*row).stamp);
+    if (row.ok()) {
+      const Result<HlcStamp> newest = newest_stamp_of(*row);
+      floor = std::max(floor, newest.ok() ? *newest : row->version.stamp);
+    }
   }
   return Version{stamp_above(floor), shared_.versions.writer()};
 }

@@ -104,6 +104,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
                          expire_collection(*row, version, expires_at_ms, shared_.has_copies()));
     return true;
   }
+  if (row->kind == RowKind::kString && !shared_.has_expiry_versions()) row->version = version;
   std::string payload;
   if (const Status set = set_row_expiry(&*row, version, expires_at_ms, &payload); !set.ok()) {
     rows_.fail(set);

@@ -49,6 +49,8 @@ class VersionClock {
   /// Not below any stamp that was too far ahead to be followed; 0: there was none.
   HlcStamp ahead() const { return ahead_stamp_; }
   HlcStamp highest() const { return std::max(hlc_.last(), ahead_stamp_); }
+  /// The greatest stamp that follow() has had since the start; 0: none.
+  HlcStamp newest_remote() const { return newest_remote_; }
   /// Writes are stamped above it: ahead() when this node became the writer.
   HlcStamp reign_floor() const { return reign_floor_; }
   /// highest() when the last commit ended. Any thread.

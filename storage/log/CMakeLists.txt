@@ -3,4 +3,5 @@ syntropy_library(
   SOURCES backup_item.cc lineage.cc
           log_record.cc
           replication_log.cc
+          unit_table.cc
   LINK syntropy_engine)

@@ -11,6 +11,7 @@ constexpr uint8_t kFlushItem = 2;
 constexpr uint8_t kPurgeWatermarkItem = 3;
 constexpr uint8_t kPurgeItem = 4;
 constexpr uint8_t kSpoolRecordItem = 5;
+constexpr uint8_t kUnitRecordItem = 6;
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("log record: ") + what);
@@ -40,6 +41,10 @@ void LogRecordBuilder::add_row(std::string_view row_key, std::string_view row_va
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
   add_key_and_value(kSpoolRecordItem, key, value);
+}
+
+void LogRecordBuilder::add_unit_record(std::string_view key, std::string_view value) {
+  add_key_and_value(kUnitRecordItem, key, value);
 }
 
 void LogRecordBuilder::add_flush(uint16_t physical_db, HlcStamp stamp) {
@@ -119,7 +124,9 @@ Result<bool> LogRecordReader::next(LogItem* item) {
   switch (kind) {
     case kRowItem:
     case kSpoolRecordItem:
-      item->kind = kind == kRowItem ? LogItem::Kind::kRow : LogItem::Kind::kSpoolRecord;
+    case kUnitRecordItem:
+      if (kind == kSpoolRecordItem) item->kind = LogItem::Kind::kSpoolRecord;
+      if (kind == kUnitRecordItem) item->kind = LogItem::Kind::kUnitRecord;
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_key);
       body_.read_varint32(&bytes);

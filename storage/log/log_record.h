@@ -7,9 +7,11 @@
 //           | 03 stamp:u64                                                   a purge watermark
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
 //           | 05 key_bytes:varint32 key value_bytes:varint32 value           a spool record
+//           | 06 key_bytes:varint32 key value_bytes:varint32 value           a unit record
 //
 // A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
-// a node that follows the log takes it. It needs format level 3.
+// a node that follows the log takes it. It needs format level 3. So it is with a unit record
+// (storage/log/unit_table.h), which needs level 4.
 //
 // A purge watermark is raised to at least its stamp (Keyspace::purged_up_to()). A purge removes the
 // row at the key for good, if nothing of it is newer than the stamp (RowPurger::purge_row()).
@@ -52,6 +54,7 @@ class LogRecordBuilder {
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
   void add_spool_record(std::string_view key, std::string_view value);
+  void add_unit_record(std::string_view key, std::string_view value);
 
   bool empty() const { return record_.empty(); }
   size_t bytes() const { return record_.size(); }
@@ -67,10 +70,10 @@ class LogRecordBuilder {
 };
 
 struct LogItem {
-  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord };
+  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord };
   Kind kind = Kind::kRow;
-  std::string_view row_key;    // of a row, a purge or a spool record; points into the record
-  std::string_view row_value;  // of a row or a spool record; points into the record
+  std::string_view row_key;    // unless it is a flush or a watermark; points into the record
+  std::string_view row_value;  // of a row, a spool or a unit record; points into the record
   uint16_t db = 0;             // of a flush; physical
   HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
 };

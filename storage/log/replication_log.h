@@ -118,8 +118,8 @@ class ReplicationLog {
   /// change of roles ends it. Under the keyspace's lock.
   void set_only_judged(bool only) { only_judged_.store(only, std::memory_order_release); }
 
-  /// Ticks that change rows under an older routing generation are refused from here on. Under the
-  /// keyspace's lock.
+  /// Ticks that change rows under an older routing generation are refused from here on. Without the
+  /// keyspace's lock, a commit that is under way may still succeed.
   void fence(uint64_t generation) { fence_.store(generation, std::memory_order_release); }
 
   // --- for commits, under the keyspace's lock

@@ -11,6 +11,9 @@ syntropy_library(
           element_merger.cc
           value_image.cc
           value_merger.cc
+          bundle.cc
+          late_writes.cc
+          set_aside.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_merge 12)

@@ -52,6 +52,8 @@ std::string map_versions(RowView row, const std::function<Version(Version)>& map
       break;
     }
     case Layout::kPlain:
+      if (row.has_expiry_version()) row.expiry_version = inner(row.expiry_version);
+      break;
     case Layout::kCollection:
       break;
   }

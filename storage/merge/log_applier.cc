@@ -8,10 +8,15 @@
 #include <utility>
 
 #include "storage/base/last_stamp.h"
+#include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/late_writes.h"
 #include "storage/merge/row_merger.h"
 #include "storage/merge/row_purger.h"
+#include "storage/row/library_row.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
 
 namespace syntropy {
 namespace {
@@ -67,6 +72,18 @@ Status for_each_row(Tick& tick, std::string_view records, Apply&& apply) {
 // Returns when the commit that is under way has ended.
 void await_commit(Keyspace& keyspace) { const std::shared_lock lock(keyspace.shared().lock); }
 
+// A shard gives its last slots away only without entries, so these rows only keep the books.
+std::vector<std::string> set_aside_row_keys(Keyspace& keyspace) {
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  std::vector<std::string> row_keys;
+  walk_library_rows(tick.store().rows(), [&](std::string_view row_key, std::string_view) {
+    if (!holds_code(row_key)) row_keys.emplace_back(row_key);
+    return true;
+  });
+  return row_keys;
+}
+
 Status store_spool_record(Tick& tick, const LogItem& item) {
   const std::optional<SpoolKey> key = decode_spool_key(item.row_key);
   if (!key || key->prefix != kSpoolPrefix)
@@ -77,6 +94,12 @@ Status store_spool_record(Tick& tick, const LogItem& item) {
   }
   put_spool_record(tick.store_to_write(), *key, item.row_value);
   return {};
+}
+
+Status store_unit_record(Tick& tick, const LogItem& item) {
+  Status checked = UnitTable::check(item.row_key, item.row_value);
+  if (checked.ok()) tick.add_unit_record({std::string(item.row_key), std::string(item.row_value)});
+  return checked;
 }
 
 Status apply_item(Tick& tick, const LogItem& item) {
@@ -91,12 +114,13 @@ Status apply_item(Tick& tick, const LogItem& item) {
     case LogItem::Kind::kPurge:
       return RowPurger(tick).purge_row(item.row_key, item.stamp).status();
     case LogItem::Kind::kSpoolRecord:
-      break;  // only the log that this node follows says which spools it has
+    case LogItem::Kind::kUnitRecord:
+      break;  // only the log that this node follows says which spools and units it has
   }
   return {};
 }
 
-Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender) {
+Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
     return RowPurger(tick)
@@ -106,6 +130,7 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender) 
   if (purges(item) && !sender.same_shard) return {};
   if (item.kind != LogItem::Kind::kRow) return apply_item(tick, item);
   if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
+  if (Status ready = late.before_row(item.row_key, item.row_value); !ready.ok()) return ready;
   if (sender.slot_owner == RowSender::SlotOwner::kThisShard && !sender.purged_further) {
     return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
   }
@@ -141,6 +166,13 @@ Status LogApplier::move(std::optional<HlcStamp> writes_above, Make&& make) {
   return tick.commit();
 }
 
+HlcStamp LogApplier::received() const {
+  std::string record;
+  if (!keyspace_.engine().get(received_record_key(), ReadTier::kDisk, &record).ok()) return 0;
+  const Result<uint64_t> stamp = decode_u64(record);
+  return stamp.ok() ? *stamp : 0;
+}
+
 Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
@@ -156,13 +188,40 @@ Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender
   const Status role = log().check_writer();
   if (!role.ok()) return role;
   if (sender.slot_owner == RowSender::SlotOwner::kStrictShard) records = {};
+  // In a commit of its own: a flush counts the committed rows that survive it.
+  const Status shielded = commit(std::nullopt, [&](Tick& tick) {
+    return for_each_item(records, [&](const LogItem& item) {
+      const bool is_flush = item.kind == LogItem::Kind::kFlush && sender.same_shard;
+      return is_flush ? LateWrites(tick, 0).before_flush(item.db, item.stamp) : Status();
+    });
+  });
+  if (!shielded.ok()) return shielded;
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
-    return for_each_row(tick, records,
-                        [&](const LogItem& item) { return take_over_item(tick, item, sender); });
+    LateWrites late(tick, sender.parted_at);
+    const Status taken = for_each_row(tick, records, [&](const LogItem& item) {
+      return take_over_item(tick, item, sender, late);
+    });
+    return taken.ok() ? late.set_aside_losers() : taken;
   });
   if (!merged.ok()) return merged;
   const LogPosition position = log().position();
   return LogPoint{position.history.back().id, position.offset};
+}
+
+Result<std::vector<BundleOutcome>> LogApplier::take_bundles(const BundleBatch& batch,
+                                                            const RowSender& sender) {
+  Result<std::vector<BundleOutcome>> outcomes = std::vector<BundleOutcome>();
+  Status done = commit(std::nullopt, [&](Tick& tick) {
+    if (Status role = log().check_writer(); !role.ok()) return role;
+    LateWrites late(tick, sender.parted_at);
+    outcomes = merge_bundles(tick, batch, log().position(), sender.parted_at, [&](const EncodedRow& row) {
+      return take_over_item(tick, {.row_key = row.first, .row_value = row.second}, sender, late);
+    });
+    return outcomes.ok() ? late.set_aside_losers() : outcomes.status();
+  });
+  // The sender discards its rows next.
+  if (done.ok()) done = keyspace_.engine().sync();
+  return done.ok() ? outcomes : done;
 }
 
 Status LogApplier::purge(HlcStamp watermark, std::span<const PurgedRow> rows) {
@@ -284,7 +343,7 @@ Status LogApplier::stop_writing(Keep keep) {
     if (done.ok()) done = owe_spools();
     if (!done.ok()) return done;
   }
-  return move(std::nullopt, [&] {
+  const Status moved = move(std::nullopt, [&] {
     LogPosition position = log().position();
     if (keep == Keep::kLog) return position;
     LogPosition afresh;
@@ -296,6 +355,7 @@ Status LogApplier::stop_writing(Keep keep) {
     }
     return afresh;
   });
+  return moved.ok() && keep == Keep::kCopies ? discard(set_aside_row_keys(keyspace_)) : moved;
 }
 
 Status LogApplier::follow(const History& history, uint64_t offset,
@@ -321,6 +381,7 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
   return commit(std::move(change), [&](Tick& tick) {
     keyspace_.shared().versions.note_handed_over();
     return for_each_row(tick, records, [&](const LogItem& item) {
+      if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
       const bool is_spooled = item.kind == LogItem::Kind::kSpoolRecord;
       return is_spooled ? store_spool_record(tick, item) : apply_item(tick, item);
     });

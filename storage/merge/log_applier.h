@@ -3,6 +3,7 @@
 //
 //   a primary    begin_lineage()   when it starts, and when it is promoted
 //                take_over()       rows that a node hands over which others don't have
+//                take_bundles()    transactions that such a node hands over
 //                purge()           rows that all replicas are proved to hold as dead
 //                remove()          rows of slots that have gone to another node
 //                restamp()         rows that a flush of the node that gets them would kill
@@ -15,7 +16,7 @@
 //                drop()            rows that were purged while this node was away
 //                raise_watermark() what was purged, once such a copy is complete
 //                follow_clock()    before it says that it holds what the primary does
-//                begin_discard()   in a strict shard, before its rows are compared with the primary's
+//                begin_discard()   before it removes rows that were never committed, or are set aside
 //                discard()         rows that the primary doesn't have as they are here
 //
 // A call that returns ok is visible; whether it is durable is Durability's business, as after every
@@ -29,11 +30,13 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/base/status.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/lineage.h"
 #include "storage/log/log_record.h"
+#include "storage/merge/bundle.h"
 #include "storage/merge/purge_scan.h"
 
 namespace syntropy {
@@ -64,6 +67,8 @@ struct RowSender {
   /// It is of this shard, and has the greater watermark. Every row is taken, and a row that it has
   /// purged is removed here, dead or alive, unless this writer wrote it.
   bool purged_further = false;
+  /// Writes with greater stamps were made after its log and this one had parted. 0: not known.
+  HlcStamp parted_at = 0;
 
   bool operator==(const RowSender&) const = default;
 };
@@ -73,12 +78,17 @@ class LogApplier {
   /// The keyspace must be replicated, and outlive this.
   explicit LogApplier(Keyspace& keyspace) : keyspace_(keyspace) {}
 
+  /// The greatest stamp that this node has received since it was the writer last. 0: not known.
+  HlcStamp received() const;
   /// From here on this node is the writer, of lineage `id`, which follows on what it has. What it
   /// writes is stamped above `lost_clock`, too: where it had come to before it lost its disk.
   Status begin_lineage(const LineageId& id, HlcStamp lost_clock = 0);
   /// Merges the rows of whole records in ticks of this writer, which log what they change. Returns
-  /// a point of the log that has them all. kUnavailable when this node isn't the writer.
+  /// a point of the log that has them all. kUnavailable when this node isn't the writer, or has no
+  /// room for what it must set aside (late_writes.h).
   Result<LogPoint> take_over(std::string_view records, const RowSender& sender = {});
+  /// merge_bundles() in one tick, which is synced. Errors as take_over().
+  Result<std::vector<BundleOutcome>> take_bundles(const BundleBatch& batch, const RowSender& sender);
   /// Raises the purge watermark and removes those of `rows` that RowPurger::purge_row() lets go, in one
   /// record of the log. `watermark` has to be proved: every replica holds what died at or before
   /// it, and its clock has followed it. Not above the newest stamp of any row that all of them hold

@@ -57,7 +57,7 @@ Result<bool> RowPurger::restamp_row(std::string_view row_key, HlcStamp floor) {
   const Status sound = row.ok() ? check_payload(*at.row.get(), *row) : row.status();
   if (!sound.ok()) return sound;
   if (!store_.live(*row, at.db, row_key)) return true;
-  const HlcStamp above = std::max({floor, store_.write_floor(at), expiry_version_of(*row).stamp});
+  const HlcStamp above = std::max({floor, store_.write_floor(at), *newest_stamp_of(*row)});
   const Version version{store_.stamp_above(above), shared_.versions.writer()};
   bool done = true;
   if (has_parts(*row)) {

@@ -226,6 +226,9 @@ Result<ValueImage> read_image(Tick& tick, const ValueQuery& query, uint64_t now_
   TickStore& store = tick.store();
   const bool is_database = query.db < store.shared().databases.count;
   if (!is_database && query.db != kLibraryDb) return image;
+  // What a shard has set aside is no part of its data.
+  const std::string& row_key = store.first_row_key(query.db, query.key);
+  if (is_library_row(row_key) && !holds_code(row_key)) return image;
   tick.begin_shared();
   tick.begin_command(now_ms, ReadTier::kDisk);
   const StoredKey stored(store, is_database ? store.databases().physical(query.db) : query.db,

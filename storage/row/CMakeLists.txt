@@ -15,6 +15,7 @@ syntropy_library(
           joinable.cc
           kinds.cc
           spool_records.cc
+          unit.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)

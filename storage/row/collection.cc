@@ -35,7 +35,7 @@ bool by_writer(const Version& a, const Version& b) { return a.writer < b.writer;
 
 // Whether a collection that doesn't have the element has seen it, so that it was deleted there.
 bool was_seen(const CollectionHead& by, const RowView& element) {
-  if (element.kind != RowKind::kCounter) return by.has_seen(element.version);
+  if (element.kind != RowKind::kCounter) return by.has_seen(expiry_version_of(element));
   // A counter may begin with a version that is nobody's; its increments are somebody's.
   if (element.version.writer != 0 && !by.has_seen(element.version)) return false;
   const Result<Counter> counter = parse_counter(element);
@@ -290,10 +290,12 @@ bool is_element_of(RowKind collection, const RowView& element) {
   if (!is_ordered(collection) || element.kind == RowKind::kTombstone)
     return is_element(element.kind);
   return element.kind == RowKind::kString && element.expires_at_ms == 0 &&
-         (!has_scores(collection) || is_score(element.payload));
+         !element.has_expiry_version() && (!has_scores(collection) || is_score(element.payload));
 }
 
 bool is_spread(const RowView& row) { return is_collection(row.kind) && has_flag(row, kSpread); }
+
+bool has_expiring_elements(const RowView& row) { return has_flag(row, kMayExpire); }
 
 Version cleared_of(const RowView& row) {
   Version cleared;
@@ -317,7 +319,7 @@ uint64_t key_expiry(const RowView& row) {
 
 void ElementTally::add(const RowView& element) {
   ++count;
-  may_expire = may_expire || element.expires_at_ms != 0;
+  may_expire = may_expire || element.expires_at_ms != 0 || element.has_expiry_version();
   if (element.kind == RowKind::kTombstone) return;
   ++living;
   expiring += element.expires_at_ms != 0;

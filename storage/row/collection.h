@@ -16,7 +16,7 @@
 // An element's value is an encoded row (storage/row/row.h): of a hash a string or a counter, of a
 // set an empty string, of a sorted set a score (score.h), of a list or stream a string; or a tombstone.
 // Flag 16 says that the row's own version counts as seen, 32
-// that some element expires.
+// that some element expires, or is a string whose expiry has a version.
 //
 // The row. Its version is that of the newest change to anything in it. Its expiry is the moment at
 // which the key dies: its own expiry, or that of its last element if all of them expire.
@@ -62,6 +62,9 @@ bool is_element_of(RowKind collection, const RowView& element);
 
 /// Whether the row is a collection whose elements are parts.
 bool is_spread(const RowView& row);
+
+/// CollectionView::may_expire of a row that is_collection().
+bool has_expiring_elements(const RowView& row);
 
 /// CollectionHead::cleared of a row that is_collection().
 Version cleared_of(const RowView& row);

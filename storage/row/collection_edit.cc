@@ -72,8 +72,8 @@ class Element {
     write_row(&writer, row);
     owned_ = std::move(encoded);
     bytes_ = owned_;
-    row_ = {row.kind, row.version, row.expires_at_ms,
-            bytes_.substr(bytes_.size() - row.payload.size())};
+    row_ = row;
+    row_.payload = bytes_.substr(bytes_.size() - row.payload.size());
     is_there_ = true;
     changed_ = true;
   }
@@ -102,11 +102,9 @@ class Element {
     if (expires_at_ms != 0 && expires_at_ms <= terms_.now_ms) return remove();
     std::string payload;
     RowView row = row_;
-    row.expires_at_ms = expires_at_ms;
-    if (row.kind == RowKind::kCounter && counter_set_expiry(row_, terms_.version, &payload).ok()) {
-      row.payload = payload;
-    } else {
-      row.version = terms_.version;
+    const bool keeps_version = row.kind == RowKind::kCounter || terms_.has_expiry_versions;
+    if (!keeps_version || !set_row_expiry(&row, terms_.version, expires_at_ms, &payload).ok()) {
+      row = {row.kind, terms_.version, expires_at_ms, row.payload};
     }
     write(row);
   }
@@ -157,8 +155,9 @@ void note_edit(const std::optional<RowView>& present, bool was_empty, const Edit
     head->expiry_version = terms.version;
     head->expires_at_ms = 0;
   }
-  // An expiry that was set elsewhere, and hasn't come here yet, would take what is written now with it.
-  if (terms.unheard != 0 && head->expiry_version.stamp <= terms.unheard) {
+  // In a shard with an older version, an expiry that is handed over would take later writes with it.
+  if (!terms.has_expiry_versions && terms.unheard != 0 &&
+      head->expiry_version.stamp <= terms.unheard) {
     head->expiry_version = terms.version;
   }
   if (terms.has_copies) {

@@ -42,6 +42,8 @@ struct EditTerms {
   bool has_copies = false;  // other nodes may have the row: they hear of deletions
   HlcStamp settled = 0;     // deletions up to it have come to all of them
   HlcStamp unheard = 0;     // they may have elements up to it that never came here
+  /// SharedState::has_expiry_versions(): an expiry and a write leave each other's versions alone.
+  bool has_expiry_versions = false;
 };
 
 struct EditedCollection {

@@ -62,6 +62,10 @@ Result<Counter> parse_payload(const RowView& row) {
   return counter;
 }
 
+Version own_expiry_version(const RowView& string) {
+  return string.has_expiry_version() ? string.expiry_version : Version{};
+}
+
 Status no_integer() { return Status::invalid_argument("the row is not an integer"); }
 
 // Of a counter or integer string row; errors as parse_counter().
@@ -111,7 +115,7 @@ Result<Counter> parse_counter(const RowView& row) {
   if (row.kind == RowKind::kCounter) return parse_payload(row);
   if (row.kind == RowKind::kString) {
     const std::optional<int64_t> base = parse_integer(row.payload);
-    if (base) return Counter{*base, {}, {}};
+    if (base) return Counter{*base, own_expiry_version(row), {}};
   }
   return no_integer();
 }
@@ -151,7 +155,7 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
     if (!fits(*base + delta)) return out_of_range();
     own.total = delta;
     payload->clear();
-    encode_counter({static_cast<int64_t>(*base), {}, {own}}, payload);
+    encode_counter({static_cast<int64_t>(*base), own_expiry_version(row), {own}}, payload);
     return static_cast<int64_t>(*base + delta);
   }
 

@@ -52,7 +52,7 @@ Result<HlcStamp> newest_stamp_of(const RowView& row) {
     case Layout::kCollection:
       break;
   }
-  return row.version.stamp;
+  return expiry_version_of(row).stamp;
 }
 
 bool was_changed_by(const RowView& row, WriterId writer) {
@@ -76,10 +76,11 @@ bool was_changed_by(const RowView& row, WriterId writer) {
     case Layout::kPlain:
       break;
   }
-  return false;
+  return row.has_expiry_version() && is_its(row.expiry_version);
 }
 
 Version expiry_version_of(const RowView& row) {
+  if (row.has_expiry_version()) return row.expiry_version;
   if (!accumulates(row.kind)) return row.version;
   if (layout_of(row.kind) == Layout::kCounter) return counter_expiry_version(row);
   const Result<Joinable> value = parse_joinable(row);
@@ -99,7 +100,7 @@ Status set_row_expiry(RowView* row, Version version, uint64_t expires_at_ms, std
     row->payload = decode_row(*buffer)->payload;
   } else {
     assert(layout_of(row->kind) == Layout::kPlain);
-    row->version = version;
+    (row->kind == RowKind::kString ? row->expiry_version : row->version) = version;
   }
   row->expires_at_ms = expires_at_ms;
   return {};

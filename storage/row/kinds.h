@@ -22,7 +22,7 @@ namespace syntropy {
 
 struct RowView;
 
-/// What a row is. Numbers are part of the disk format, and below 128.
+/// What a row is. Numbers are part of the disk format, and below 64.
 enum class RowKind : uint8_t {
   kTombstone = 0,  // deleted at its version; no payload
   kString = 1,
@@ -186,12 +186,13 @@ Result<HlcStamp> newest_stamp_of(const RowView& row);
 /// Whether the payload shows a change by that writer. True of an ill-formed one.
 bool was_changed_by(const RowView& row, WriterId writer);
 
-/// The version at which the expiry of a row that accumulates() was set; of other rows their version.
+/// The version at which the expiry of a kString, or of a row that accumulates(), was set. Of other
+/// rows it is their version.
 Version expiry_version_of(const RowView& row);
 
 /// Gives the row another expiry (0: none), set at `version`. Its kind has no parts. The row may point
 /// into `buffer` afterwards. kCorruption, or kInvalidArgument if `version` isn't above a counter's;
-/// the row is unchanged then.
+/// the row is unchanged then. A kString keeps its version, and then needs FormatLevel::kTerms.
 Status set_row_expiry(RowView* row, Version version, uint64_t expires_at_ms, std::string* buffer);
 
 /// The checked row, written anew and encoded: a counter begins again from its sum. Its kind has no

@@ -3,6 +3,9 @@
 //
 //   key := "{" FF "functions}" name         in the physical database FFFE
 //
+// A name that begins with 00 is no library's. Such rows hold what the shard has set aside
+// (storage/merge/set_aside.h), and need FormatLevel::kTerms.
+//
 // These rows are replicated, merged and purged like others. But they aren't keys: they are never
 // counted or flushed, and they stay with their shard when their slot moves.
 //
@@ -29,6 +32,11 @@ inline bool is_library_row(std::string_view row_key) {
   if (load_be<uint16_t>(row_key.data() + sizeof(uint16_t)) != kLibraryDb) return false;
   const Result<RowKeyView> at = decode_row_key(row_key);
   return at.ok() && at->key.starts_with(kLibraryPrefix);
+}
+
+/// Of a row for which is_library_row() holds: whether it is that of a library.
+inline bool holds_code(std::string_view row_key) {
+  return !decode_row_key(row_key)->key.substr(kLibraryPrefix.size()).starts_with('\0');
 }
 
 }  // namespace syntropy

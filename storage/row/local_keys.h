@@ -26,7 +26,7 @@ inline constexpr char kExpiryPrefix = '\x81';
 
 /// The meta record `format` says which version can read a store. A store that is closed has the first
 /// format, or the second once it has held a value in parts. While the write-ahead log is a part of the
-/// store, it has the third.
+/// store, or once it has held FormatLevel::kTerms, it has the third.
 inline constexpr uint32_t kFirstStoreFormat = 1;
 inline constexpr uint32_t kPartsStoreFormat = 2;
 inline constexpr uint32_t kStoreFormat = 3;
@@ -51,6 +51,10 @@ inline std::string meta_key(std::string_view name) {
 
 /// The empty meta record which says that the store has held a value in parts.
 inline std::string parts_record_key() { return meta_key("parts"); }
+/// Of a replica: holds the greatest stamp that it has received.
+inline std::string received_record_key() { return meta_key("replication/received"); }
+/// Holds the highest FormatLevel that a replicated store has held.
+inline std::string format_level_record_key() { return meta_key("format-level"); }
 
 /// Appends the key of the expiry record of `row_key` to `out`.
 inline void encode_expiry_key(uint64_t expires_at_ms, std::string_view row_key, std::string* out) {

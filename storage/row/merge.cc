@@ -32,6 +32,9 @@ std::string encoded(const RowView& row) {
 // < 0, 0 or > 0 as the class of `a` is below, equal to or above that of `b`.
 int compare_classes(const Contender& a, const Contender& b) {
   if (a.counter.ok() != b.counter.ok()) return a.counter.ok() ? 1 : -1;
+  if (!a.counter.ok() && expiry_version_of(a.row) != expiry_version_of(b.row)) {
+    return expiry_version_of(a.row) < expiry_version_of(b.row) ? -1 : 1;
+  }
   if (!a.counter.ok()) return encoded(a.row).compare(encoded(b.row));
   if (a.counter->base == b.counter->base) return 0;
   return a.counter->base < b.counter->base ? -1 : 1;
@@ -70,7 +73,7 @@ void join_counters(const Contender& a, const Contender& b, std::string* out) {
   RowView joined = a.row;
   joined.expires_at_ms = newer_expiry.row.expires_at_ms;
   if (a.row.kind == RowKind::kString && b.row.kind == RowKind::kString) {
-    encode_row(joined, out);  // the same integer, so the same payload
+    encode_row(newer_expiry.row, out);  // the same integer, so the same payload
     return;
   }
   Counter counter;

@@ -6,7 +6,8 @@
 //
 //   1. The greater version wins.
 //   2. At equal versions each row has a class, and the greater class wins:
-//        bytes(b)    a row that is no counter; its class is its own encoded bytes. Ordered by them.
+//        bytes(b)    a row that is no counter; its class is its own encoded bytes. Ordered by the
+//                    version of the expiry, then by the bytes.
 //        counter(n)  a kCounter row with base n, or a kString row that writes the integer n: the
 //                    counter with base n without entries. Above all bytes classes; ordered by n.
 //      Honest writers never write two rows of the same version and different classes; the rule

@@ -54,23 +54,42 @@ Result<RowView> row_detail::bad_format(char format) {
                             "; was it written by a newer version?");
 }
 
+Result<RowView> row_detail::decode_with_expiry_version(std::string_view bytes) {
+  const auto flags = static_cast<uint8_t>(bytes[1]);
+  RowView row;
+  row.kind = static_cast<RowKind>(flags & ~(kHasExpiry | kHasExpiryVersion));
+  if (row.kind != RowKind::kString) return bad_row("unknown kind");
+  ByteReader reader(bytes.substr(2));
+  read_version(&reader, &row.version);
+  if ((flags & kHasExpiry) != 0 && reader.read_fixed64_le(&row.expires_at_ms) &&
+      row.expires_at_ms == 0) {
+    return bad_row("expiry of zero");
+  }
+  if (!read_version(&reader, &row.expiry_version)) return bad_row("too short for expiry");
+  if (!row.has_expiry_version()) return bad_row("expiry older than the value");
+  row.payload = reader.rest();
+  return row;
+}
+
 void write_row(ByteWriter* writer, const RowView& row) {
   assert(kind_entry(row.kind).is_known);
   assert(row.kind != RowKind::kTombstone || (row.payload.empty() && row.expires_at_ms == 0));
   const bool has_expiry = row.expires_at_ms != 0;
   writer->write_le<uint8_t>(kRowFormat);
   writer->write_le<uint8_t>(static_cast<uint8_t>(row.kind) |
-                            (has_expiry ? row_detail::kHasExpiry : 0));
+                            (has_expiry ? row_detail::kHasExpiry : 0) |
+                            (row.has_expiry_version() ? row_detail::kHasExpiryVersion : 0));
   write_version(writer, row.version);
   if (has_expiry) writer->write_le<uint64_t>(row.expires_at_ms);
+  if (row.has_expiry_version()) write_version(writer, row.expiry_version);
   writer->write_bytes(row.payload);
 }
 
 void encode_row(const RowView& row, std::string* out) {
-  char header[row_detail::kHeaderBytes + sizeof(uint64_t)];
+  char header[row_detail::kHeaderBytes + sizeof(uint64_t) + sizeof(Version)];
   ByteWriter writer(header);
   assert(row.kind != RowKind::kTombstone || row.payload.empty());
-  write_row(&writer, {row.kind, row.version, row.expires_at_ms, {}});
+  write_row(&writer, {row.kind, row.version, row.expires_at_ms, {}, row.expiry_version});
   out->append(header, static_cast<size_t>(writer.end() - header));
   out->append(row.payload);
 }
@@ -103,6 +122,10 @@ bool has_subkey(std::string_view row_key) {
 
 uint16_t database_of_row(std::string_view row_key) {
   return load_be<uint16_t>(has_subkey(row_key) ? behind_key(row_key).data() : row_key.data() + 2);
+}
+
+RowKind kind_of_owner(std::string_view part_key) {
+  return static_cast<RowKind>(behind_key(part_key)[sizeof(uint16_t)]);
 }
 
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out) {

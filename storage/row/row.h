@@ -5,8 +5,9 @@
 //
 //   row key   := slot:u16 db:u16 hash:u32 keylen:varint32 key               (integers big-endian)
 //              | slot:u16 FFFF hash:u32 keylen:varint32 key db:u16 subkey   (of a part)
-//   row value := format:u8 kind:u8 stamp:u64 writer:u64 expires_at_ms:u64? payload
-//                (integers little-endian; expires_at_ms is there when kind has bit 7 set)
+//   row value := format:u8 kind:u8 stamp:u64 writer:u64 expires_at_ms:u64? expiry_version? payload
+//                (integers little-endian; expires_at_ms is there when kind has bit 7 set, and
+//                expiry_version, a stamp and a writer, when a string's kind has bit 6 set)
 //
 // `hash` is the lower 32 bits of XXH3-64 of the key. It spreads the keys of a slot evenly over a
 // range that can be cut anywhere, so that a SCAN cursor needs no state on the server, and a leaf of
@@ -38,7 +39,10 @@ struct RowView {
   Version version;
   uint64_t expires_at_ms = 0;  // Unix time; 0: never
   std::string_view payload;
+  /// Of a kString: when its expiry was set. It counts only if it is above `version`.
+  Version expiry_version = {};
 
+  bool has_expiry_version() const { return kind == RowKind::kString && expiry_version > version; }
   /// Dead from that very millisecond on, as in Redis.
   bool expired(uint64_t now_ms) const { return expires_at_ms != 0 && expires_at_ms <= now_ms; }
 };
@@ -46,10 +50,13 @@ struct RowView {
 namespace row_detail {
 
 inline constexpr uint8_t kHasExpiry = 0x80;
+inline constexpr uint8_t kHasExpiryVersion = 0x40;
 inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an expiry
 
 [[gnu::cold]] Result<RowView> bad_row(const char* what);
 [[gnu::cold]] Result<RowView> bad_format(char format);
+/// decode_row() of a whole header whose bits 0 to 6 name no kind.
+Result<RowView> decode_with_expiry_version(std::string_view bytes);
 
 }  // namespace row_detail
 
@@ -62,7 +69,7 @@ inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an 
   const auto flags = static_cast<uint8_t>(bytes[1]);
   RowView row;
   row.kind = static_cast<RowKind>(flags & ~kHasExpiry);
-  if (!kind_entry(row.kind).is_known) return bad_row("unknown kind");
+  if (!kind_entry(row.kind).is_known) return row_detail::decode_with_expiry_version(bytes);
   row.version = {load_le<uint64_t>(bytes.data() + 2), load_le<uint64_t>(bytes.data() + 10)};
   row.payload = {bytes.data() + kHeaderBytes, bytes.size() - kHeaderBytes};
   if ((flags & kHasExpiry) != 0) {
@@ -80,7 +87,7 @@ inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an 
 /// How long the encoded row is.
 inline size_t encoded_bytes(const RowView& row) {
   return row_detail::kHeaderBytes + (row.expires_at_ms == 0 ? 0 : sizeof(uint64_t)) +
-         row.payload.size();
+         (row.has_expiry_version() ? sizeof(Version) : 0) + row.payload.size();
 }
 void write_row(ByteWriter* writer, const RowView& row);
 /// Appends the encoded row to `out`. decode_row gives the same row back.
@@ -115,6 +122,9 @@ void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string*
 
 /// The physical database of a row key, without a check of the rest.
 uint16_t database_of_row(std::string_view row_key);
+
+/// The kind of the head, from the row key of a part. It checks nothing.
+RowKind kind_of_owner(std::string_view part_key);
 
 /// The hash in the key of a first row.
 uint32_t row_hash(std::string_view key);

@@ -23,9 +23,10 @@ void bury(TickStore& store, RowPlace& at, const RowView& row) {
   RowView dead = row;
   std::string payload;
   const Version expiry_version{expiry_version_of(row).stamp + 1, 0};
-  // Changes made elsewhere have the version of a row that accumulates. So only its expiry changes, to
-  // one long past.
-  if (!accumulates(row.kind) || !set_row_expiry(&dead, expiry_version, 1, &payload).ok())
+  // Changes made elsewhere may keep the row's version. Then only its expiry changes, to one long past.
+  const bool keeps_version = accumulates(row.kind) ||
+                             (row.kind == RowKind::kString && store.shared().has_expiry_versions());
+  if (!keeps_version || !set_row_expiry(&dead, expiry_version, 1, &payload).ok())
     dead = {RowKind::kTombstone, {row.version.stamp + 1, 0}, 0, {}};
   store.write_row(at, dead);
 }

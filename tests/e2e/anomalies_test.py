@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Transfers, locks, registers, lists, queues, stream groups and BullMQ on nine nodes that are cut off,
-stopped, killed and replaced. Needs root.
+"""Transfers, locks, registers, lists, queues, stream groups and BullMQ on nine nodes that are cut
+off, stopped, killed and replaced. Needs root.
 
 As a test it runs a few rounds. With --table it runs many, also on Redis, and prints a table:
 
@@ -53,6 +53,9 @@ class Rounds(E2ETest):
 
     def test_strict_shards_show_no_anomaly(self):
         self.check("strict", faults.cut_primary, faults.move_slot, faults.power_of_shard)
+
+    def test_merging_shards_keep_transactions_whole(self):
+        self.check("merge", faults.cut_primary, faults.cut_primary_with_a_replica)
 
 
 def table(options):

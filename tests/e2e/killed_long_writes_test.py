@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A long write that kill -9 interrupts has happened whole or not at all, and whole if it was answered.
+"""A long write that kill -9 interrupts happens whole or not at all. If it was answered, whole.
 
 SYNTROPY_ELEMENTS sets the size of the values. SYNTROPY_SOAK=1 makes it a million.
 """
@@ -32,7 +32,7 @@ class KilledLongWrites(E2ETest):
             ("ZCARD", key), ("ZCOUNT", key, 0, ELEMENTS), ("ZRANGE", key, -1, -1))]
 
     def interrupt(self, command, look, after):
-        """Kills the server early in the command. If that has undone it, kills it after the reply."""
+        """Kills the server early in the command. If that has undone it, again after the reply."""
         before = look()
         self.assertNotEqual(before, after)
         for patience_s in (EARLY_KILL_S, PATIENCE_S):
@@ -80,7 +80,8 @@ class KilledLongWrites(E2ETest):
 
     def test_streams(self):
         def sizes():
-            return [self.client.integer("XLEN", "x"), len(self.client.call("XINFO", "GROUPS", "x")[1])]
+            return [self.client.integer("XLEN", "x"),
+                    len(self.client.call("XINFO", "GROUPS", "x")[1])]
         self.client.text("XGROUP", "CREATE", "x", "g", 0, "MKSTREAM")
         for _ in range(0, ELEMENTS, BATCH):
             self.client.pipeline([("XADD", "x", "*", "f", 1)] * BATCH)

@@ -51,6 +51,7 @@ class Failover(StrictTest):
         self.assertEqual(self.first_answer(self.replicas, "GET", "b"), ("$", b"before"))
         self.primary.start()
         wait_until(self.primary.is_linked, SETTLE_TIMEOUT_S, "the old primary follows")
+        self.cluster.wait_ok()
         for node in self.cluster.nodes:
             self.assertEqual(node.call("READONLY"), OK)
             self.assertEqual([node.text(*request) for request in (

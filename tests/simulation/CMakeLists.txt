@@ -1,7 +1,8 @@
 # Clusters of whole nodes in virtual time.
 syntropy_library(
   simulation
-  SOURCES clients.cc
+  SOURCES bank_clients.cc
+          clients.cc
           clock_trouble.cc
           expiring_keys.cc
           disk_trouble.cc
@@ -17,7 +18,6 @@ syntropy_library(
           sim_node.cc
           simulation.cc
           stream_clients.cc
-          strict_clients.cc
           troubles.cc
           virtual_work.cc
           world.cc

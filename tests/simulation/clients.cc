@@ -90,7 +90,8 @@ void Clients::begin(bool flushes) {
   client();
   client_of_expiring_keys();
   client_of_streams();
-  world_.options().strict ? client_of_banks() : client_of_majorities();
+  client_of_banks();
+  if (!world_.options().strict) client_of_majorities();
   if (world_.options().long_writes) client_of_long_writes();
   if (flushes) flush_some();
 }
@@ -101,7 +102,7 @@ const std::set<uint16_t>& Clients::slots() {
     for (const std::string& key : keys_of_clients()) slots.insert(slot_of(key));
     ExpiringKeys::add_slots(&slots);
     MajorityClients::add_slots(&slots);
-    StrictClients::add_slots(&slots);
+    BankClients::add_slots(&slots);
     return slots;
   }();
   return kSlots;
@@ -171,7 +172,8 @@ void Clients::client_of_majorities() {
 
 void Clients::client_of_banks() {
   if (!world_.troubled() || world_.over()) return;
-  world_.in(1 + world_.random().below(15), [this] { client_of_banks(); });
+  const TimeMs max_pause_ms = world_.options().strict ? 15 : 60;
+  world_.in(1 + world_.random().below(max_pause_ms), [this] { client_of_banks(); });
   banks_.request();
 }
 

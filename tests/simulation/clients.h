@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "tests/simulation/bank_clients.h"
 #include "tests/simulation/expiring_keys.h"
 #include "tests/simulation/long_writes.h"
 #include "tests/simulation/majority_clients.h"
 #include "tests/simulation/request_path.h"
 #include "tests/simulation/stream_clients.h"
-#include "tests/simulation/strict_clients.h"
 #include "tests/simulation/world.h"
 
 namespace syntropy::testing {
@@ -31,7 +31,7 @@ class Clients {
 
   ExpiringKeys& expiring_keys() { return expiring_keys_; }
   StreamClients& streams() { return streams_; }
-  StrictClients& banks() { return banks_; }
+  BankClients& banks() { return banks_; }
 
  private:
   void client();
@@ -60,7 +60,7 @@ class Clients {
   StreamClients streams_;
   LongWriteClients long_writes_;
   MajorityClients majorities_;
-  StrictClients banks_;
+  BankClients banks_;
 };
 
 }  // namespace syntropy::testing

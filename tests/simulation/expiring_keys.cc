@@ -75,7 +75,7 @@ ExpiringKeys::Row* ExpiringKeys::known_row(SimNode& node, const std::string& key
   std::string value;
   if (!node.engine().get(row_key_of(key), ReadTier::kDisk, &value).ok()) return nullptr;
   const Result<RowView> stored = decode_row(value);
-  if (!stored.ok()) return nullptr;
+  if (!stored.ok() || stored->expired(1)) return nullptr;  // its primary has buried it
   const bool flushed = node.engine().get(flush_record_key(0), ReadTier::kDisk, &value).ok();
   const Result<uint64_t> flush_stamp = decode_u64(flushed ? value : encode_u64(0));
   const Version version = stored->version;

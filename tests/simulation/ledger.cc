@@ -380,11 +380,28 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
   }
   if (known && back && !brought_back_.contains({row_key, row->version}))
     return "what was purged is back" + state_of(row_key, engine);
-  if (!known) return "a row that nobody wrote: " + writes_[numbers.front()].key;
+  if (!known) {
+    return is_shielded(*row, numbers) ? "" : "a row that nobody wrote: " + writes_[numbers.front()].key;
+  }
   if (!sums_are_right(*row, numbers)) {
     return "a counter has a sum that it never had: " + writes_[numbers.front()].key;
   }
   return increments_only ? std::string() : check_order(*row, numbers);
+}
+
+// Whether the row may be a counter that was written anew, because an older write with a greater version
+// would have erased an increment (storage/merge/late_writes.h).
+bool Ledger::is_shielded(const RowView& row, const std::vector<Number>& numbers) const {
+  const auto threatens = [&](const Write& late, const Write& increment) {
+    const bool were_apart = late.node != increment.node || late.began != increment.began;
+    return increment.kind == Write::Kind::kIncrement && were_apart &&
+           increment.version < late.version && late.version.stamp < increment.entry.stamp &&
+           increment.entry.stamp < row.version.stamp;
+  };
+  return row.kind != RowKind::kTombstone && std::ranges::any_of(numbers, [&](Number late) {
+           return std::ranges::any_of(
+               numbers, [&](Number other) { return threatens(writes_[late], writes_[other]); });
+         });
 }
 
 // Each writer's sum is what it was after one of that writer's increments.
@@ -395,7 +412,10 @@ bool Ledger::sums_are_right(const RowView& row, const std::vector<Number>& numbe
   return std::all_of(counter->entries.begin(), counter->entries.end(), [&](const auto& entry) {
     return std::any_of(numbers.begin(), numbers.end(), [&](Number number) {
       const Write& write = writes_[number];
-      return write.version == row.version && write.entry == entry;
+      // Counters that have both begun from nothing add up under the greater version.
+      const bool is_added = row.version.writer == 0 && write.version < row.version &&
+                            entry.stamp > row.version.stamp;
+      return (write.version == row.version || is_added) && write.entry == entry;
     });
   });
 }
@@ -412,6 +432,22 @@ std::string Ledger::check_order(const RowView& row, const std::vector<Number>& n
       return "a write is undone by an older one: " + describe(write) + " by " +
              describe(writes_[*shown]);
     }
+  }
+  return {};
+}
+
+std::string Ledger::find_erased_increment(
+    const std::function<Engine*(const std::string& key)>& store_of,
+    const std::set<std::string>& set_aside) const {
+  for (const Write& write : writes_) {
+    if (write.kind != Write::Kind::kIncrement || !required(write)) continue;
+    Engine& engine = *store_of(write.key);
+    const std::string value = row_of(engine, write.row_key).value_or("");
+    const Result<RowView> row = decode_row(value);
+    if (!row.ok() || row->version.stamp >= write.entry.stamp) continue;
+    if (entry_of(*row, write.entry.writer).stamp >= write.entry.stamp) continue;
+    if (set_aside.contains(std::string(whole_key(write)))) continue;
+    return "an older write has erased the " + describe(write) + state_of(write.row_key, engine);
   }
   return {};
 }

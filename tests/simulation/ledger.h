@@ -93,6 +93,10 @@ class Ledger {
 
   /// After everything: `store_of` gives the store of a key's owner. The first violation in words.
   std::string check(const std::function<Engine*(const std::string& key)>& store_of) const;
+  /// After check(): an acknowledged increment that an older write has erased, and whose key is not among
+  /// those that are set aside. The first in words.
+  std::string find_erased_increment(const std::function<Engine*(const std::string& key)>& store_of,
+                                    const std::set<std::string>& set_aside) const;
   /// Looks at the store of a node that lives since `began` for keys that were deleted there in this
   /// life, and are back as they were before. The first in words.
   std::string find_returned(size_t node, TimeMs began, Engine& engine) const;
@@ -116,6 +120,7 @@ class Ledger {
   bool superseded(const Write& write, Engine& engine) const;
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers) const;
+  bool is_shielded(const RowView& row, const std::vector<Number>& numbers) const;
   bool sums_are_right(const RowView& row, const std::vector<Number>& numbers) const;
   std::string check_order(const RowView& row, const std::vector<Number>& numbers) const;
   void note(Number number);

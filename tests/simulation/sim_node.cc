@@ -249,4 +249,13 @@ Status SimNode::write(uint64_t generation, const std::function<void(Tick&)>& wri
   return tick.commit();
 }
 
+std::vector<SetAsideEntry> SimNode::set_aside() {
+  Tick tick(keyspace());
+  tick.begin_command(0, ReadTier::kDisk);
+  const Result<std::vector<SetAsideSummary>> list = list_set_aside(tick);
+  std::vector<SetAsideEntry> entries;
+  for (const SetAsideSummary& one : *list) entries.push_back(*read_set_aside(tick, one.id));
+  return entries;
+}
+
 }  // namespace syntropy::testing

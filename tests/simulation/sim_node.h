@@ -115,6 +115,8 @@ class SimNode {
   bool is_member() const;
   /// Not cut off, as far as it knows.
   bool with_majority() const;
+  /// What the store of this running node holds of it.
+  std::vector<SetAsideEntry> set_aside();
 
  private:
   ClusterNodeOptions cluster_options();

@@ -75,16 +75,17 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
   const auto number = [](uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf(
       "%llu seeds in %.1f s: %llu writes, %llu acknowledged, %llu of them by several nodes, %llu "
-      "ordered by majorities, %llu replies linearized, %llu lost with disks, %llu refused, %llu "
+      "ordered by majorities, %llu replies linearized, %llu transfers set aside, %llu lost with "
+      "disks, %llu refused, %llu "
       "troubles, %llu comparisons, "
       "%llu deletions purged, %llu "
       "left no row, %llu flushes, %llu of %llu moves of slots ended well, at rest after %llu ms at "
       "most; trace %016llx\n",
       number(seeds), seconds, number(sum.writes), number(sum.acknowledged), number(sum.guaranteed),
-      number(sum.ordered), number(sum.linearized), number(sum.lost_with_disks), number(sum.refused),
-      number(sum.events), number(sum.compared), number(sum.purged), number(sum.absent),
-      number(sum.flushes), number(sum.moved), number(sum.moves), number(sum.rest_ms),
-      number(sum.trace_hash));
+      number(sum.ordered), number(sum.linearized), number(sum.set_aside),
+      number(sum.lost_with_disks), number(sum.refused), number(sum.events), number(sum.compared),
+      number(sum.purged), number(sum.absent), number(sum.flushes), number(sum.moved),
+      number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
 }
 
 }  // namespace
@@ -120,6 +121,7 @@ int main(int count, char** words) {
     sum.guaranteed += figures.guaranteed;
     sum.ordered += figures.ordered;
     sum.linearized += figures.linearized;
+    sum.set_aside += figures.set_aside;
     sum.refused += figures.refused;
     sum.lost_with_disks += figures.lost_with_disks;
     sum.events += figures.events;

@@ -41,6 +41,16 @@ std::string first_difference(const std::map<std::string, std::string>& a,
   return std::string(decode_row_key((is_a ? in_a : in_b)->first)->key);
 }
 
+std::set<std::string> keys_set_aside(const World& world) {
+  std::set<std::string> keys;
+  for (const auto& node : world.nodes()) {
+    for (const SetAsideEntry& entry : node->set_aside()) {
+      for (const EncodedRow& row : entry.rows) keys.emplace(decode_row_key(row.first)->key);
+    }
+  }
+  return keys;
+}
+
 SlotRange share(size_t index, size_t of) {
   return {static_cast<uint16_t>(kSlotCount * index / of),
           static_cast<uint16_t>(kSlotCount * (index + 1) / of - 1)};
@@ -94,6 +104,7 @@ void Simulation::look_at_comparisons(SimNode& node) {
 void Simulation::look_at_deletions(SimNode& node) {
   // A replica that has yet to hear all that it has handed over goes through it once more.
   if (!node.running() || node.log().position().owed) return;
+  if (world_.options().strict && world_.past().breaks_elections()) return;
   const std::string returned =
       world_.ledger().find_returned(node.index(), node.began(), node.engine());
   if (!returned.empty()) world_.fail(returned);
@@ -173,7 +184,10 @@ void Simulation::rest() {
 // Rows of slots that `primary`, which may be the node itself, doesn't own.
 bool Simulation::has_strays(SimNode& node, SimNode& primary) {
   if (!node.trees().make_ready().ok()) return true;
-  const Result<SlotRanges> occupied = node.trees().occupied_slots();
+  LogApplier applier(node.keyspace());
+  const Result<SlotRanges> occupied =
+      TreeSessions(node.keyspace(), node.trees(), applier, TreeSessions::Peers::kOtherShards)
+          .occupied_slots();
   return !occupied.ok() || !primary.membership().epochs().slots.contains(*occupied);
 }
 
@@ -305,12 +319,16 @@ void Simulation::check() {
                   *owner, key, world_.past().may_have_lost || world_.figures().flushes != 0);
     if (!wrong.empty()) world_.fail(wrong);
   }
-  if (world_.options().strict) clients_.banks().check();
+  clients_.banks().check();
   if (world_.options().long_writes && !world_.past().may_have_lost) check_long_writes();
-  const std::string violation = world_.ledger().check([this](const std::string& key) -> Engine* {
+  const auto store_of = [this](const std::string& key) -> Engine* {
     SimNode* owner = world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
     return owner == nullptr ? nullptr : &owner->engine();
-  });
+  };
+  std::string violation = world_.ledger().check(store_of);
+  if (violation.empty() && !world_.past().may_have_lost) {
+    violation = world_.ledger().find_erased_increment(store_of, keys_set_aside(world_));
+  }
   if (!violation.empty()) world_.fail(violation);
   world_.figures().purged += world_.ledger().purged();
 }

@@ -35,6 +35,7 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
     sum.compared += simulation.figures().compared;
     sum.purged += simulation.figures().purged;
     sum.absent += simulation.figures().absent;
+    sum.set_aside += simulation.figures().set_aside;
     sum.flushes += simulation.figures().flushes;
   }
   std::printf("%llu seeds: %llu writes, %llu acknowledged, %llu by several nodes, %llu troubles\n",
@@ -49,6 +50,7 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.purged, 0u);
   EXPECT_GT(sum.absent, 0u) << "healthy shards pay for deletions of what isn't there";
   EXPECT_GT(sum.flushes, 0u);
+  EXPECT_GT(sum.set_aside, 0u);
 }
 
 TEST_F(ClusterSimulation, LongWritesStayWhole) {
@@ -119,11 +121,11 @@ constexpr Mutant kMutants[] = {
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .found_by = 22},
+     .found_by = 6},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
-     .found_by = 59},
+     .found_by = 93},
     {.name = "PurgesTombstones", .breaks = "other rows", .world = WorldFault::kPurge},
 };
 

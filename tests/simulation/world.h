@@ -53,7 +53,8 @@ struct SimulationFigures {
   uint64_t acknowledged = 0;
   uint64_t guaranteed = 0;  // by several nodes
   uint64_t ordered = 0;     // writes that MajorityClients have checked
-  uint64_t linearized = 0;  // replies that StrictClients have checked
+  uint64_t linearized = 0;  // replies that BankClients have checked
+  uint64_t set_aside = 0;   // transfers of BankClients
   uint64_t refused = 0;     // nobody served the slot
   uint64_t lost_with_disks = 0;
   uint64_t purged = 0;  // deletions of which nothing is left

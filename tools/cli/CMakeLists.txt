@@ -58,6 +58,7 @@ syntropy_executable(
     import.cc
     main.cc
     salvage.cc
+    set_aside.cc
     simulate.cc
     snapshot.cc
     status.cc

@@ -71,6 +71,7 @@ int run(int argc, char** argv) {
   add_repair_command(app, &exit_code);
   add_restore_command(app, &exit_code);
   add_salvage_command(app, &exit_code);
+  add_set_aside_command(app, &exit_code);
   add_simulate_command(app, &exit_code);
   add_snapshot_command(app, &exit_code);
   add_verify_command(app, &exit_code);

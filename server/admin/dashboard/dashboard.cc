@@ -203,8 +203,9 @@ HttpResponse DashboardRoutes::get(const std::string& path, const User& user) {
   if (path == "/api/slots") return result_response(survey_.slots());
   constexpr std::string_view kNodes = "/api/nodes/";
   if (!path.starts_with(kNodes)) return error_response(404, "There is no such page.");
-  return result_response(
-      survey_.node(path.substr(kNodes.size()), missing_right(user, "slowlog|get").empty()));
+  return result_response(survey_.node(path.substr(kNodes.size()),
+                                      {missing_right(user, "slowlog|get").empty(),
+                                       missing_right(user, "cluster|listsetaside").empty()}));
 }
 
 HttpResponse DashboardRoutes::post(const HttpRequest& request) {

@@ -77,6 +77,11 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"row_cache_misses", "syntropy_row_cache_misses_total", "Rows not found in the cache."},
     {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},
     {"merkle_mended_rows", "syntropy_rows_repaired_total", "Rows that differed on a replica."},
+    {"set_aside_entries", "syntropy_set_aside_entries",
+     "Entries of writes that the shard could not merge."},
+    {"set_aside_transactions", "syntropy_set_aside_transactions",
+     "Transactions that are set aside."},
+    {"set_aside_bytes", "syntropy_set_aside_bytes", "Size of the entries that are set aside."},
     {"merkle_purged_rows", "syntropy_rows_purged_total",
      "Deleted rows that were removed for good."},
 };

@@ -121,6 +121,24 @@ void add_running_moves(const Result<RespReply>& reply, json* moves) {
   }
 }
 
+// The newest entries first.
+json set_aside_json(const Result<RespReply>& reply) {
+  constexpr size_t kMaxEntries = 20;
+  constexpr size_t kMaxKeyBytes = 128;
+  json list = json::array();
+  for (size_t i = reply.ok() ? reply->elements.size() : 0; i != 0 && list.size() < kMaxEntries;) {
+    const std::vector<std::string> words = reply->elements[--i].flattened();
+    if (words.size() < 6) continue;
+    json& entry = list.emplace_back();
+    entry["id"] = words[0];
+    entry["at_ms"] = words[1];
+    entry["transactions"] = words[2];
+    entry["rows"] = words[3];
+    entry["key"] = words[5].substr(0, kMaxKeyBytes);
+  }
+  return list;
+}
+
 json slowlog_json(const Result<RespReply>& reply) {
   json list = json::array();
   if (!reply.ok()) return list;
@@ -232,7 +250,7 @@ json Survey::survey_slots(const Members& members) {
   return result;
 }
 
-Result<json> Survey::node(const std::string& id, bool with_slowlog) {
+Result<json> Survey::node(const std::string& id, Lists lists) {
   NodeCalls calls(server_, stopping_);
   const Result<Members> members = calls.members();
   const auto member = members.ok() ? find_member(*members, id) : members.status();
@@ -245,11 +263,15 @@ Result<json> Survey::node(const std::string& id, bool with_slowlog) {
     return result;
   }
   std::vector<NodeCalls::Question> questions = {{**member, {"INFO", "all"}}};
-  if (with_slowlog) questions.push_back({**member, {"SLOWLOG", "GET", "10"}});
+  if (lists.slow_commands) questions.push_back({**member, {"SLOWLOG", "GET", "10"}});
   const auto replies = calls.ask_all(questions, kSurveyTimeout);
   result["error"] = std::string(replies[0].status().message());
   result["info"] = parse_info(reply_text(replies[0]));
-  if (with_slowlog) result["slow"] = slowlog_json(replies[1]);
+  if (lists.slow_commands) result["slow"] = slowlog_json(replies[1]);
+  if (lists.set_aside && result["info"].value("set_aside_entries", "0") != "0") {
+    result["set_aside"] =
+        set_aside_json(calls.ask_all({{**member, {"CLUSTER", "LISTSETASIDE"}}}, kSurveyTimeout)[0]);
+  }
   return result;
 }
 

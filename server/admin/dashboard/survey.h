@@ -24,8 +24,13 @@ class Survey {
   std::string problem_kinds();
   /// Keys, bytes and traffic in parts of 128 slots. Kept for 30 s.
   Result<nlohmann::json> slots() { return cached(slots_, 30'000, &Survey::survey_slots); }
-  /// INFO of one member, and its slow commands if wanted. kInvalidArgument: there is no such member.
-  Result<nlohmann::json> node(const std::string& id, bool with_slowlog);
+  /// The lists of a member that a user may see.
+  struct Lists {
+    bool slow_commands = false;
+    bool set_aside = false;
+  };
+  /// INFO of one member, and those lists. kInvalidArgument: there is no such member.
+  Result<nlohmann::json> node(const std::string& id, Lists lists);
 
  private:
   using Members = std::vector<ClusterMember>;

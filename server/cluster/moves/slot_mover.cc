@@ -211,8 +211,12 @@ void SlotMover::look_at_claims() {
     (void)session.cancel("the target is now in this node's shard");
   } else if (!membership().primary_of_shard(export_->shard)) {
     (void)session.cancel("the target isn't a primary any more");
+  } else if (session.slots().contains(own) && keyspace_.set_aside().entries != 0) {
+    (void)session.cancel(
+        "these are the shard's last slots, and it has writes that are set aside: replay or drop "
+        "them first, with 'syntropy set-aside'");
   } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
-             oldest.level < std::min(keyspace_.formats().held(), kNewestRowLevel)) {
+             oldest.level < keyspace_.formats().held_by_rows()) {
     (void)session.cancel("node " + events_.name(oldest.node) +
                          " of the target's shard can't read this shard's data: upgrade it first");
   }

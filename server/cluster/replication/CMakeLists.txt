@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_replication
   SOURCES ack_tracker.cc
+          bundle_exchange.cc
           commit_point.cc
           comparison.cc
           primary_session.cc

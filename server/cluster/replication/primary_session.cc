@@ -55,6 +55,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     sender_.purged_further = true;
   }
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
+  if (plan_.common) sender_.parted_at = stamp_of_parting(position.history, *plan_.common);
   state_ = State::kTakingOver;
   control_due_ = now;
   if (plan_.hand_over == FollowPlan::HandOver::kLog) {

@@ -69,7 +69,7 @@ bool Purger::has_dead_rows() const {
     keys += keyspace_.key_count(static_cast<uint16_t>(db));
   }
   Tick tick(keyspace_);
-  keys += read_libraries(tick).size();
+  keys += count_live_library_rows(tick);
   const Result<uint64_t> parts = count_listed_parts(keyspace_);
   return !parts.ok() || trees_.stats().rows > keys + *parts;
 }

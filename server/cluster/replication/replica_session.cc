@@ -5,6 +5,7 @@
 
 #include "server/cluster/replication/follow_plan.h"
 #include "storage/merge/log_applier.h"
+#include "storage/row/collection.h"
 
 namespace syntropy {
 namespace {
@@ -12,6 +13,27 @@ namespace {
 bool same(const ReplicaAck& a, const ReplicaAck& b) {
   return a.log_received == b.log_received && a.following == b.following && a.applied == b.applied &&
          a.acknowledged == b.acknowledged && a.promise == b.promise && a.synced == b.synced;
+}
+
+// The log has every state of a key. An expiry that was changed again must not reach the primary, which
+// would delete the key's elements by it (storage/merge/late_writes.h).
+bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
+  constexpr uint64_t kMaxBytes = uint64_t{8} << 20;  // the cluster's loop reads them
+  if (!log.covers(from) || log.offset() - from > kMaxBytes) return false;
+  std::string records;
+  for (LogReader tail(log, from); tail.offset() < log.offset();) {
+    const Result<std::string> bytes = tail.read(kMaxBytes);
+    if (!bytes.ok()) return false;
+    records += *bytes;
+  }
+  LogRecordReader reader(records);
+  LogItem item;
+  for (Result<bool> more = reader.next(&item); more.ok() && *more; more = reader.next(&item)) {
+    if (item.kind != LogItem::Kind::kRow) continue;
+    const Result<RowView> row = decode_row(item.row_value);
+    if (row.ok() && is_collection(row->kind) && key_expiry(*row) != 0) return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -129,7 +151,10 @@ void ReplicaSession::on(const HandOver& message, TimeMs) {
   state_ = State::kHandingOver;
   if (is_strict_) {
     begin_comparison(kHandOverRound, ComparisonAsker::Purpose::kDiscard, RowFlow::kDiscard, {}, 0);
-  } else if (message.common && log_.covers(*message.common)) {
+  } else if (auto bundles = rows_.bundle_questions(message.common.value_or(0), slots_)) {
+    comparison_.emplace(kHandOverRound, ComparisonAsker::Purpose::kHandOver, std::move(bundles),
+                        StoreMarks(), 0, options_.stream);
+  } else if (message.common && can_hand_over_log(log_, *message.common)) {
     hand_over_.emplace(0, options_.stream);
     own_log_ = std::make_unique<LogReader>(log_, *message.common);
   } else {
@@ -159,7 +184,10 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
   comparison_.reset();
   ask_at_ = UINT64_MAX;
   begin_ = message;
-  if (is_strict_) begin_->owed.reset();  // the primary has taken nothing
+  // A node that has discarded rows owes any row, until its copy has ended.
+  const std::optional<LogPoint> owed = log_.position().owed;
+  const bool has_discarded = message.copy && owed && owed->offset == kAnyRow;
+  if (is_strict_ || has_discarded) begin_->owed.reset();
   log_in_.emplace(message.log_offset);
   if (message.copy) {
     begin_comparison(kCopyRound, ComparisonAsker::Purpose::kCopy, flow_of_copy(message),
@@ -255,7 +283,9 @@ std::optional<StoreOp> ReplicaSession::next_op() {
     op.offset = begin_->common.value_or(0);
     op.owed = begin_->owed ? begin_->owed : log_.position().owed;
     // Should another primary take this one's place, no lineage would tell it whose the rows are.
-    if (!begin_->common && has_rows_of_shard(log_.position()))
+    const bool is_unaccounted = !begin_->common && has_rows_of_shard(log_.position());
+    // A copy drops what its primary has purged, and a strict shard may never commit that purge.
+    if (is_unaccounted || (is_strict_ && begin_->common && begin_->copy))
       op.owed = LogPoint{begin_->history.back().id, kAnyRow};
     return op;
   }

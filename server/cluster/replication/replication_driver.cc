@@ -102,6 +102,7 @@ void ReplicationDriver::leave_role() {
   syncs_.tracker.fail_all();
   leadership_ = {};
   set_commit_point({});
+  keyspace_.units().set_floor(0);
   tell_outcomes();
   upstream_.pipe.close();
   upstream_.session.reset();
@@ -111,17 +112,19 @@ void ReplicationDriver::leave_role() {
 void ReplicationDriver::change_role() {
   role_serial_ = ++serial_;
   role_retry_at_ = Transport::kNoAlarm;
-  const LineageId lineage = leads_ ? make_lineage(lineage_term_, random_) : LineageId();
+  const LineageId lineage = leads_ ? LineageId::random(random_) : LineageId();
   work_.change([this, serial = role_serial_, lineage, keep = keep_, empty = empty_first_,
-                lost_clock = lost_clock_] {
+                lost_clock = lost_clock_, term = lineage_term_] {
     // Nobody writes while rows are discarded.
     Status done;
     if (!lineage || empty)
       done = applier_.stop_writing(lineage ? LogApplier::Keep::kNothing : keep);
     if (done.ok() && empty) done = discard_rows(keyspace_);
-    const bool is_strict = term_of(lineage) != 0;
+    const bool is_strict = lineage && term != 0;
     if (is_strict && log().position().owed) done = Status::unavailable("rows are missing");
-    if (done.ok() && lineage) done = applier_.begin_lineage(lineage, lost_clock);
+    if (done.ok() && lineage) {
+      done = applier_.begin_lineage(make_lineage(lineage, term, applier_.received()), lost_clock);
+    }
     if (done.ok() && is_strict) done = keyspace_.engine().sync();
     transport_.post(
         [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });
@@ -590,6 +593,9 @@ void ReplicationDriver::advance_commit_point() {
   }
   point.majority = std::max(point.majority, before);
   if (point != acks_.tracker.commit_point()) set_commit_point(point);
+  // A primary that asks for a term, or doesn't know its members yet, may have replicas too.
+  const bool may_be_merged = lineage_term_ == 0 && point.all != CommitPoint::kWholeLog;
+  keyspace_.units().set_floor(may_be_merged ? point.all.value_or(0) : std::optional<uint64_t>());
 }
 
 void ReplicationDriver::set_commit_point(const CommitPoint& point) {

@@ -67,6 +67,7 @@ enum class RowFlow : uint8_t {
   kPull,  // takes in what the other has
   kPush,  // gives it what is here
   kBoth,
+  kList,  // only finds them
   // Of a replica in a strict shard.
   kDiscard,           // removes its own row, and takes nothing
   kPullAfterDiscard,  // kPull, but it first removes all rows if the other side lacks one of its flushes
@@ -111,6 +112,10 @@ class RowSessions {
   /// `sender` describes the other side, whose rows are taken over.
   virtual std::shared_ptr<RowAnswers> answers(const RowSender& sender) = 0;
   virtual std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) = 0;
+  /// The questions of a hand-over, if the log has transactions from `offset` on; else null.
+  virtual std::shared_ptr<RowQuestions> bundle_questions(uint64_t /*offset*/, const SlotRanges&) {
+    return nullptr;
+  }
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.
   virtual HlcStamp purged_for_sure() const = 0;

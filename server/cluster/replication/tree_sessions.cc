@@ -7,6 +7,7 @@
 
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
+#include "server/cluster/replication/bundle_exchange.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/log/log_record.h"
 #include "storage/row/counter.h"
@@ -95,6 +96,7 @@ class TreeSessions::Answers final : public RowAnswers {
   const LogPosition& position() const override { return position_; }
   const StoreMarks& marks() const override { return marks_; }
   std::string answer(std::string_view request) override {
+    if (is_bundle_request(request)) return answer_bundles(sessions_.applier_, sender_, request);
     std::string reply = responder_->answer(request);
     rows_->rest();
     return reply;
@@ -135,11 +137,12 @@ std::shared_ptr<RowAnswers> TreeSessions::answers(const RowSender& sender) {
 
 class TreeSessions::Questions final : public RowQuestions, private DifferenceListener {
  public:
-  Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots)
-      : sessions_(sessions), flow_(flow) {
+  Questions(TreeSessions& sessions, RowFlow flow, const SlotRanges& slots,
+            BundleQuestions::Listener listener = nullptr)
+      : sessions_(sessions), flow_(flow), listener_(std::move(listener)) {
     options_.slots = slots;
     options_.tagged_fetches = sessions.keyspace_.may_have_parts();
-    options_.pull = flow != RowFlow::kPush && flow != RowFlow::kDiscard;
+    options_.pull = flow != RowFlow::kPush && flow != RowFlow::kDiscard && flow != RowFlow::kList;
     options_.push = flow == RowFlow::kPush || flow == RowFlow::kBoth;
     if (flow == RowFlow::kPush) {
       options_.window_bytes = kPushBytes;
@@ -152,7 +155,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull) {
       const Status taken = take(theirs, source);
       if (!taken.ok()) return taken;
-    } else if (options_.push) {
+    } else if (options_.push || flow_ == RowFlow::kList) {
       told_ = sessions_.purged_for_sure();
     }
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
@@ -207,6 +210,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull && kind == DifferenceKind::kMissingThere && purged_ != 0) {
       lacking_.emplace_back(row_key);
     }
+    if (listener_ && kind != DifferenceKind::kMissingHere) listener_(row_key);
     if (flow_ == RowFlow::kDiscard && kind != DifferenceKind::kMissingHere) {
       discarded_.emplace_back(row_key);
     }
@@ -221,6 +225,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       case RowFlow::kPull:
       case RowFlow::kPush:
       case RowFlow::kBoth:
+      case RowFlow::kList:
         break;
       case RowFlow::kDiscard:
         return sessions_.applier_.begin_discard();
@@ -312,6 +317,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
   TreeSessions& sessions_;
   const RowFlow flow_;
+  const BundleQuestions::Listener listener_;
   ReconcileOptions options_;
   HlcStamp purged_ = 0;               // the other side's watermark, in a pull
   SlotRanges foreign_;                // of the other side, in a pull
@@ -329,6 +335,16 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
 
 std::shared_ptr<RowQuestions> TreeSessions::questions(RowFlow flow, const SlotRanges& slots) {
   return std::make_shared<Questions>(*this, flow, slots);
+}
+
+std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
+                                                             const SlotRanges& slots) {
+  if (keyspace_.units().end() <= offset) return nullptr;
+  return std::make_shared<BundleQuestions>(
+      keyspace_, applier_, offset, [this, slots](BundleQuestions::Listener listener) {
+        const RowFlow flow = listener ? RowFlow::kList : RowFlow::kPush;
+        return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
+      });
 }
 
 Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,

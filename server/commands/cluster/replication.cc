@@ -435,6 +435,10 @@ void info_replication(const Call& call, InfoSection& out) {
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
     out.field("shard_consistency", consistency_name(routing->quorum.mode));
+    const SetAsideTotals& set_aside = call.server.keyspace.set_aside();
+    out.field("set_aside_entries", set_aside.entries.load());
+    out.field("set_aside_transactions", set_aside.transactions.load());
+    out.field("set_aside_bytes", set_aside.bytes.load());
   }
   if (status.term != 0) out.field("shard_term", status.term);
   if (status.members != 0) {

@@ -196,7 +196,8 @@ void BackupSession::committing(const CommitView& commit) {
   commit.for_each_written([&](const Overlay::Entry& entry) {
     const std::string_view key = entry.current->key();
     if (!ended_.ok() || entry.unchanged()) return;
-    if (!slots_.contains(load_be<uint16_t>(key.data())) && !is_library_row(key)) return;
+    if (is_library_row(key) ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data())))
+      return;
     const std::string_view value = entry.removed() ? "" : unless_tombstone(entry.current->value());
     if (pending_bytes_ + staged_.size() + key.size() + value.size() > kMostPendingBytes)
       return end_recording("more than 256 MiB of changes were waiting for the archiver");

@@ -17,6 +17,7 @@
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/merge/set_aside.h"
 
 namespace syntropy {
 namespace {
@@ -55,7 +56,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
          .failed = node.failed,
          .is_behind = node.primary == routing.self &&
                       std::ranges::none_of(replication.replicas, has_caught_up),
-         .is_old = node.formats < kNewestRowLevel});
+         .is_old = node.formats < FormatLevel::kAllTypes});
   }
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;
@@ -66,6 +67,10 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
       facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
   }
   if (!routing.primary) {
+    const SetAsideTotals& set_aside = server.keyspace.set_aside();
+    facts->set_aside_entries = set_aside.entries;
+    facts->set_aside_transactions = set_aside.transactions;
+    facts->set_aside_percent = 100 * set_aside.bytes / kMaxSetAsideBytes;
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     if (routing.quorum.state_for(acks, /*writes=*/true) == Quorum::State::kMissing) {
       facts->missing_quorum = routing.quorum.missing;

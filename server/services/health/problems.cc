@@ -160,6 +160,17 @@ void ProblemFinder::check_replication() {
         fmt::format("{} was last proven equal {} s ago", replica.address, replica.proof_age_s),
         "Check the replica's load. It may be too slow to follow.");
   }
+  if (facts_.set_aside_entries != 0) {
+    const Severity usual =
+        facts_.set_aside_transactions == 0 ? Severity::kNotice : Severity::kWarning;
+    add_own(facts_.set_aside_percent < 50 ? usual : Severity::kCritical, "set-aside",
+            fmt::format(
+                "has set aside writes that it could not merge (entries: {}, transactions: {}, "
+                "{}% of the limit)",
+                facts_.set_aside_entries, facts_.set_aside_transactions, facts_.set_aside_percent),
+            "Review the writes that are set aside. 'syntropy set-aside' shows, replays and drops "
+            "them.");
+  }
   if (facts_.repaired_rows != 0) {
     add_own(Severity::kNotice, "rows-repaired",
             fmt::format("has repaired {} rows that differed in its shard", facts_.repaired_rows),

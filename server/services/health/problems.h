@@ -75,6 +75,9 @@ struct HealthFacts {
   bool covered = true;            // Routing::covered
   uint64_t proof_interval_s = 0;  // 0: replicas are not compared
   uint64_t repaired_rows = 0;
+  uint64_t set_aside_entries = 0;       // of a primary
+  uint64_t set_aside_transactions = 0;  // in those entries
+  uint64_t set_aside_percent = 0;       // of their limit
 
   /// Whether the node answers requests for keys.
   bool serving() const { return !loading && !cut_off && covered; }

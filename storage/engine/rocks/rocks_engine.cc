@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/format_level.h"
 #include "storage/base/thread_role.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
@@ -257,8 +258,14 @@ Status RocksEngine::write(EngineBatch& batch) {
 }
 
 Status RocksEngine::close() {
-  std::string ignored;
-  Status done = get(parts_record_key(), ReadTier::kDisk, &ignored);
+  std::string record;
+  Status done = get(format_level_record_key(), ReadTier::kDisk, &record);
+  if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
+  // The versions that read formats 1 and 2 don't look at the level.
+  uint64_t level = 0;
+  ByteReader(record).read_fixed64_le(&level);
+  if (level >= static_cast<uint64_t>(FormatLevel::kTerms)) return flush();
+  done = get(parts_record_key(), ReadTier::kDisk, &record);
   if (!done.ok() && !done.is(StatusCode::kNotFound)) return done;
   RocksBatch batch;
   batch.put(meta_key("format"), encode_format(done.ok() ? kPartsStoreFormat : kFirstStoreFormat));

@@ -183,8 +183,9 @@ class Deriver {
   void compare_elements(RowKind kind, std::string_view name, const RowView& before,
                         const RowView& after) {
     const bool goes = is_dead(after);
-    if (goes ? is_dead(before) : before.version == after.version && before.payload == after.payload)
-      return;
+    const bool is_same = before.version == after.version && before.payload == after.payload &&
+                         before.expiry_version == after.expiry_version;
+    if (goes ? is_dead(before) : is_same) return;
     const ChangeEvents& events = kind_entry(kind).events;
     std::string_view event = goes ? events.removed : events.written;
     if (events.of_element != nullptr) event = events.of_element(name, is_dead(before), goes);

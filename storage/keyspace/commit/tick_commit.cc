@@ -229,11 +229,36 @@ Status TickCommit::stage_log(ReplicationLog& log) {
     for (const RowBlock* const spooled : spool_records_)
       record.add_spool_record(spooled->key(), spooled->value());
     if (record.empty()) return {};  // local records alone
+    if (!units_.empty() && shared_.formats.allows(FormatLevel::kTerms)) {
+      unit_records_.push_back(shared_.units->make_record(log.offset(), units_));
+      record.add_unit_record(unit_records_.back().key, unit_records_.back().value);
+    }
   }
   const Status staged = log.stage(log_change_ ? &*log_change_ : nullptr, generation_, *batch_);
   log_staged_ = staged.ok();
   if (log_staged_ && !log_change_) note_slots(log.slot_offsets());
+  if (log_staged_) stage_units();
+  if (log_staged_ && log_change_) stage_received_stamp();
   return staged;
+}
+
+void TickCommit::stage_received_stamp() {
+  const HlcStamp received = shared_.versions.newest_remote();
+  if (log_change_->kind != LogChange::Kind::kMove) {
+    if (received != 0) batch_->put(received_record_key(), encode_u64(received));
+  } else if (log_change_->writer) {
+    batch_->erase(received_record_key());
+  }
+}
+
+void TickCommit::stage_units() {
+  if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
+    shared_.units->cut(log_change_->position.offset, *batch_);
+  }
+  for (const UnitTable::Record& record : unit_records_) {
+    shared_.formats.hold(shared_.engine, FormatLevel::kTerms);
+    shared_.units->store(record, shared_.clock.monotonic_us() / 1000, *batch_);
+  }
 }
 
 void TickCommit::note_slots(SlotOffsets& offsets) const {
@@ -306,6 +331,8 @@ void TickCommit::forget_writes() {
   databases_.restore({});
   expiry_.clear();
   log_change_.reset();
+  units_.clear();
+  unit_records_.clear();
   log_staged_ = false;
 }
 

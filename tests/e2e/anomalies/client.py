@@ -80,5 +80,6 @@ class Client:
             host, _, port = error.split()[2].decode().rpartition(":")
             self.address = (host, int(port))
             return
-        self.address = self.addresses[(self.addresses.index(self.address) + 1) % len(self.addresses)]
+        following = self.addresses.index(self.address) + 1
+        self.address = self.addresses[following % len(self.addresses)]
         time.sleep(PAUSE_AFTER_ERROR_S)

@@ -1,8 +1,9 @@
 """Whether the history of a register is linearizable, if no value is written twice.
 
 Gibbons and Korach, "Testing Shared Memories", SIAM Journal on Computing 26(4), 1997. The write of a
-value and its reads have a *zone*, between their earliest end and their latest start. If that end comes
-first, the register must hold the value all through the zone. Otherwise it must at some moment of it.
+value and its reads have a *zone*, between their earliest end and their latest start. If that end
+comes first, the register must hold the value all through the zone. Otherwise it must hold the value
+at some moment of the zone.
 """
 
 import collections
@@ -12,8 +13,8 @@ Operation = collections.namedtuple("Operation", "value start end")
 
 
 def is_linearizable(writes, reads):
-    """The register begins as None. A write with an unknown outcome ends at math.inf. A refused write
-    is not listed."""
+    """The register begins as None. A write with an unknown outcome ends at math.inf. A refused
+    write is not listed."""
     written = {write.value: write for write in [Operation(None, -math.inf, -math.inf), *writes]}
     zones = {value: [write.end, write.start] for value, write in written.items()}
     for read in reads:

@@ -1,8 +1,8 @@
 """What clients do in one slot, and the anomalies that their histories and the final data show.
 
 Threads call step() side by side. judge() runs when the cluster is at rest, and counts anomalies by
-name. `Workload.acknowledged` holds the ids of writes that must not vanish: each such write names its id
-in its request, and leaves it in the data.
+name. `Workload.acknowledged` holds the ids of writes that must not vanish: each such write names
+its id in its request, and leaves it in the data.
 """
 
 import collections
@@ -59,9 +59,9 @@ class Workload:
 
 
 class Bank(Workload):
-    """Transfers between accounts, which are strings, fields of a hash, or members of a sorted set."""
+    """Transfers between accounts: strings, fields of a hash, or members of a sorted set."""
 
-    ACCOUNTS = 4
+    ACCOUNTS = 24  # so that each side of a cut leaves some alone
     BALANCE = 100
 
     def __init__(self, prefix, kind, by_watch):
@@ -71,6 +71,10 @@ class Bank(Workload):
     def reading(self, account):
         return {"string": ("GET", self.key(account)), "hash": ("HGET", self.key("all"), account),
                 "zset": ("ZSCORE", self.key("all"), account)}[self.kind]
+
+    def setting(self, account, amount):
+        name = {"string": "SET", "hash": "HSET", "zset": "ZADD"}[self.kind]
+        return (name, *self.adding(account, amount)[1:])
 
     def adding(self, account, amount):
         return {"string": ("INCRBY", self.key(account), amount),
@@ -86,21 +90,23 @@ class Bank(Workload):
         source, target = random.sample(range(self.ACCOUNTS), 2)
         amount = random.randint(1, self.BALANCE)
         transfer = self.transfer_by_watch if self.by_watch else self.transfer_by_script
-        self.record(lambda name: transfer(client, self.reading(source), amount, [
-            self.adding(source, -amount), self.adding(target, amount),
-            ("SADD", self.key("done"), name)]))
+        self.record(lambda name: transfer(client, source, target, amount,
+                                          ("SADD", self.key("done"), name)))
 
-    @staticmethod
-    def transfer_by_watch(client, reading, amount, writes):
+    def transfer_by_watch(self, client, source, target, amount, note):
+        """It sets the balances that it has computed."""
+        reads = [self.reading(source), self.reading(target)]
         try:
-            balance = client.pipeline([("UNWATCH",), ("WATCH", reading[1]), reading])[-1]
+            replies = client.pipeline([("UNWATCH",), ("WATCH", reads[0][1], reads[1][1]), *reads])
         except Unknown as failure:
             raise Refused from failure
-        return int(balance or 0) >= amount and client.transaction(writes) is not None
+        has, gets = (int(reply or 0) for reply in replies[2:])
+        writes = [self.setting(source, has - amount), self.setting(target, gets + amount), note]
+        return has >= amount and client.transaction(writes) is not None
 
-    @staticmethod
-    def transfer_by_script(client, reading, amount, writes):
-        commands = [reading, *writes]
+    def transfer_by_script(self, client, source, target, amount, note):
+        commands = [self.reading(source), self.adding(source, -amount), self.adding(target, amount),
+                    note]
         words, calls = [], []
         for number, command in enumerate(commands, 1):
             arguments = "".join(f", ARGV[{len(words) + i + 1}]" for i in range(len(command) - 2))
@@ -135,7 +141,8 @@ class Lock(Workload):
     def judge(self, *_):
         wrong = sum(any(other.value == grant.value or
                         (other.end < grant.start and other.value > grant.value)
-                        for other in self.grants[:index]) for index, grant in enumerate(self.grants))
+                        for other in self.grants[:index])
+                    for index, grant in enumerate(self.grants))
         return collections.Counter({TOKEN_TWICE: wrong})
 
 
@@ -228,7 +235,8 @@ class StreamGroup(Workload):
         if random.random() < 0.5:
             self.record(lambda name: client.call("XADD", self.key(""), "*", "id", name))
             return
-        read = client.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", self.key(""), ">")
+        read = client.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 1,
+                           "STREAMS", self.key(""), ">")
         for entry, fields in read[0][1] if read else ():
             self.delivered.append(fields[1])
             client.script(self.FINISH, [self.key(""), self.key("done")], entry)
@@ -248,4 +256,5 @@ def workloads(prefix):
     banks = [Bank(prefix, kind, by_watch)
              for kind in ("string", "hash", "zset") for by_watch in (False, True)]
     registers = [Register(prefix, number) for number in range(3)]
-    return [*banks, *registers, Lock(prefix), ListAppend(prefix), Queue(prefix), StreamGroup(prefix)]
+    return [*banks, *registers, Lock(prefix), ListAppend(prefix), Queue(prefix),
+            StreamGroup(prefix)]

@@ -188,8 +188,14 @@ class PlacedCluster(Cluster):
         return time.monotonic() - begin
 
     def set_aside(self):
-        """All that the primaries have set aside, as bytes."""
-        return b""
+        """Drops all that the primaries have set aside, and returns it as bytes."""
+        entries = []
+        for node in filter(Node.is_primary, self.nodes):
+            kind, listed = node.call("CLUSTER", "LISTSETASIDE")
+            for _, fields in listed if kind == "*" else ():
+                entries.append(node.call("CLUSTER", "GETSETASIDE", fields[0][1]))
+                node.call("CLUSTER", "DROPSETASIDE", fields[0][1])
+        return repr(entries).encode()
 
     def print_logs(self):
         for node in self.nodes:

@@ -25,6 +25,8 @@ syntropy_test(
     purger_test.cc
     replication_driver_test.cc
     rolling_upgrade_test.cc
+    set_aside_test.cc
     slot_mover_test.cc
+    strict_test.cc
     given_slots_clock_test.cc
   LINK simulation)

@@ -259,7 +259,9 @@ TEST_F(ReplicationCommandTest, InfoOfAPrimary) {
   EXPECT_EQ(run("INFO replication"),
             bulk("# Replication\r\nrole:master\r\nconnected_slaves:1\r\n"
                  "slave0:ip=10.0.0.3,port=7003,state=online,offset=12,lag=1\r\n"
-                 "master_failover_state:failover-in-progress\r\nmaster_replid:" +
+                 "master_failover_state:failover-in-progress\r\nshard_consistency:merge\r\n"
+                 "set_aside_entries:0\r\nset_aside_transactions:0\r\nset_aside_bytes:0\r\n"
+                 "master_replid:" +
                  kLineageHex + "\r\nmaster_replid2:" + std::string(40, '0') +
                  "\r\nmaster_repl_offset:" + offset +
                  "\r\nsecond_repl_offset:-1\r\nrepl_backlog_active:1\r\n"

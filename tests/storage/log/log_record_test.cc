@@ -98,7 +98,7 @@ TEST(LogRecord, RefusesItemsThatAreCutShort) {
 
 TEST(LogRecord, RefusesAnItemThatItDoesNotKnow) {
   std::string record = two_items();
-  record[kLogRecordHeaderBytes + 1] = 6;
+  record[kLogRecordHeaderBytes + 1] = 7;
   LogItem item;
   EXPECT_TRUE(LogRecordReader(record).next(&item).status().is(StatusCode::kCorruption));
 }

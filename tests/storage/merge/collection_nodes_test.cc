@@ -152,6 +152,8 @@ TEST_F(CollectionNodes, ACounterThatNoLongerExpiresStays) {
 }
 
 TEST_F(CollectionNodes, AnExpiryThatWasUnheardTakesNothingThatWasWrittenSince) {
+  // Otherwise LateWrites sees to that.
+  b_.keyspace().formats().set_limit(FormatLevel::kAllTypes, "an older node");
   b_.merge(a_.run([](Tick& tick) { set(tick, "old", "1"); }));
   const uint64_t now_ms = a_.clock().wall_ms();
   const Change unheard =

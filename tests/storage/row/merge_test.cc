@@ -45,6 +45,18 @@ TEST(Merge, GreaterVersionWinsWhateverTheKind) {
   EXPECT_EQ(merged(deleted, again), again);
 }
 
+TEST(Merge, AStringsExpiryHasItsOwnVersion) {
+  const std::string persisted = encoded({RowKind::kString, {1, 2}, 0, "x", {9, 4}});
+  using namespace std::string_literals;
+  EXPECT_EQ(persisted, "\1\x41\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\x9\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0x"s);
+  EXPECT_EQ(merged(persisted, string_row({1, 2}, "x", 5000)), persisted);
+  const std::string deleted = encoded({RowKind::kTombstone, {3, 2}, 0, ""});
+  EXPECT_EQ(merged(persisted, deleted), deleted);
+  EXPECT_EQ(merged(encoded({RowKind::kString, {1, 2}, 5000, "7", {9, 4}}),
+                   counter_row({1, 2}, {7, {}, {{2, 3, 1}}})),
+            counter_row({1, 2}, {7, {9, 4}, {{2, 3, 1}}}, 5000));
+}
+
 TEST(Merge, WriterBreaksTheTieOfStamps) {
   const std::string a = string_row({5, 1}, "a");
   const std::string b = string_row({5, 2}, "b");
@@ -120,7 +132,11 @@ class RowSource {
   std::string next() {
     const Version version{5 + random_.below(2), 1 + random_.below(2)};
     const uint64_t expires_at_ms = random_.one_in(2) ? 0 : 1 + random_.below(2);
-    switch (random_.below(8)) {
+    switch (random_.below(10)) {
+      case 8:
+      case 9:
+        return encoded({RowKind::kString, version, expires_at_ms, random_.one_in(2) ? "1" : "abc",
+                        Version{5 + random_.below(3), random_.below(3)}});
       case 0:
         return encoded({RowKind::kTombstone, version, 0, ""});
       case 1:

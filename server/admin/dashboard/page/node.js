@@ -68,30 +68,59 @@ function summary(node, info) {
   );
 }
 
-function slowCommands(slow) {
-  if (!slow?.length)
-    return h('p', {class: 'quiet'}, slow ? 'None.' : 'You may not run SLOWLOG GET.');
-  const row = ({at_s, us, command, client}) =>
+function table(headings, rows) {
+  const line = (tag, attributes, cells) =>
     h(
       'tr',
       {},
-      [time(at_s * 1000), `${(us / 1000).toFixed(1)} ms`, h('code', {}, command), client].map(
-        (cell) => h('td', {}, cell),
-      ),
+      cells.map((cell) => h(tag, attributes, cell)),
     );
   return h(
     'table',
     {class: 'slow'},
+    h('thead', {}, line('th', {scope: 'col'}, headings)),
     h(
-      'thead',
+      'tbody',
       {},
-      h(
-        'tr',
-        {},
-        ['Time', 'Took', 'Command', 'Client'].map((text) => h('th', {scope: 'col'}, text)),
-      ),
+      rows.map((cells) => line('td', {}, cells)),
     ),
-    h('tbody', {}, slow.map(row)),
+  );
+}
+
+function slowCommands(slow) {
+  if (!slow?.length)
+    return h('p', {class: 'quiet'}, slow ? 'None.' : 'You may not run SLOWLOG GET.');
+  return table(
+    ['Time', 'Took', 'Command', 'Client'],
+    slow.map(({at_s, us, command, client}) => [
+      time(at_s * 1000),
+      `${(us / 1000).toFixed(1)} ms`,
+      h('code', {}, command),
+      client,
+    ]),
+  );
+}
+
+function setAside({info, set_aside: entries}) {
+  if (!Number(info.set_aside_entries)) return false;
+  const row = ({id, at_ms, transactions, rows, key}) => [
+    time(Number(at_ms)),
+    h('code', {}, id),
+    h('code', {}, key),
+    `${plural(Number(transactions), 'transaction')}, ${plural(Number(rows), 'row')}`,
+  ];
+  return h(
+    'section',
+    {},
+    h('h2', {}, `Set aside (${number(Number(info.set_aside_entries))})`),
+    h(
+      'p',
+      {class: 'quiet'},
+      'Writes of a replaced primary that could not be merged. Show, replay or drop them with ',
+      h('code', {}, 'syntropy set-aside'),
+      '.',
+    ),
+    entries && table(['Time', 'Id', 'First key', 'Holds'], entries.map(row)),
   );
 }
 
@@ -113,6 +142,7 @@ export function nodePage({cluster, node, detail, filter}) {
   return [
     head,
     summary(node, detail.info),
+    setAside(detail),
     h('section', {}, h('h2', {}, 'Slow commands'), slowCommands(detail.slow)),
     h(
       'details',

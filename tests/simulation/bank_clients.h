@@ -1,4 +1,4 @@
-// StrictClients: they check that a strict shard is linearizable.
+// BankClients: they check that transactions stay whole, and that a strict shard is linearizable.
 //
 // Each of a few slots holds a bank: two accounts, the number of its last transfer, and a lock that
 // expires. A transfer reads all of it and writes the next *state*. So the states of a bank form a tree.
@@ -9,7 +9,11 @@
 //   3. A reply shows the newest state that was shown before its request was sent, or a later one.
 //   4. A lock that a reply has shown as expired is never shown again.
 //
-// The checks end when something happens that docs/consistency.md excludes (Past::breaks_strictness).
+// Where shards merge, each transfer is a unit (storage/merge/bundle.h). Rule 1 holds there too, and
+//
+//   5. An acknowledged transfer is in the last state or set aside, and never both.
+//
+// The checks end when something happens that docs/consistency.md excludes (is_checked()).
 //
 // Thread safety: none.
 #pragma once
@@ -26,9 +30,9 @@
 
 namespace syntropy::testing {
 
-class StrictClients {
+class BankClients {
  public:
-  explicit StrictClients(World& world) : world_(world) {}
+  explicit BankClients(World& world) : world_(world) {}
 
   static void add_slots(std::set<uint16_t>* slots);
   /// One read or transfer, at any node that admits it.
@@ -45,6 +49,7 @@ class StrictClients {
     size_t parent = 0;
     int64_t balance = 0;  // of the first account; the second has the opposite
     size_t lock = 0;      // the state that has set it; 0: none has
+    bool is_acknowledged = false;
   };
   struct Bank {
     std::vector<State> states{1};
@@ -70,6 +75,8 @@ class StrictClients {
   std::optional<Seen> read(Tick& tick, size_t bank);
   size_t transfer(Tick& tick, size_t bank, size_t from);
   void show(const Expected& expected, const Seen& seen, size_t state);
+  void check_set_aside(size_t bank, size_t last);
+  bool is_checked() const;
   void fail(size_t bank, const std::string& what);
 
   World& world_;

@@ -1,28 +1,29 @@
-#include "tests/simulation/strict_clients.h"
+#include "tests/simulation/bank_clients.h"
 
 #include "storage/base/slot.h"
+#include "storage/merge/set_aside.h"
 #include "storage/row/counter.h"
 
 namespace syntropy::testing {
 
-bool StrictClients::Bank::descends(size_t state, size_t ancestor) const {
+bool BankClients::Bank::descends(size_t state, size_t ancestor) const {
   while (state > ancestor) state = states[state].parent;
   return state == ancestor;
 }
 
-std::string StrictClients::key_of(size_t bank, const char* name) {
+std::string BankClients::key_of(size_t bank, const char* name) {
   return "{bank" + std::to_string(bank) + "}" + name;
 }
 
-void StrictClients::add_slots(std::set<uint16_t>* slots) {
+void BankClients::add_slots(std::set<uint16_t>* slots) {
   for (size_t bank = 0; bank < kBanks; ++bank) slots->insert(slot_of(key_of(bank, "")));
 }
 
-StrictClients::Expected StrictClients::expect(size_t bank) const {
+BankClients::Expected BankClients::expect(size_t bank) const {
   return {bank, banks_[bank].newest_shown, banks_[bank].expired_locks};
 }
 
-void StrictClients::request() {
+void BankClients::request() {
   constexpr TimeMs kMaxDelayMs = 400;
   const Expected expected = expect(world_.random().below(kBanks));
   const bool writes = world_.random().one_in(2);
@@ -35,14 +36,14 @@ void StrictClients::request() {
   });
 }
 
-void StrictClients::read_at(SimNode& node) {
+void BankClients::read_at(SimNode& node) {
   for (size_t bank = 0; bank < kBanks; ++bank) {
     const auto request = admit_at(node, key_of(bank, ""), {WriteAcks::kOne, /*writes=*/false});
     if (request) execute(*request, expect(bank), /*writes=*/false);
   }
 }
 
-void StrictClients::execute(const Admitted& request, const Expected& expected, bool writes) {
+void BankClients::execute(const Admitted& request, const Expected& expected, bool writes) {
   std::optional<Seen> seen;
   size_t state = 0;
   const Status done = execute_admitted(request, [&](Tick& tick) {
@@ -51,13 +52,14 @@ void StrictClients::execute(const Admitted& request, const Expected& expected, b
   });
   if (!done.ok()) return;
   when_released(*request.node, writes, request.guarantee, [=, this] {
+    if (seen && writes) banks_[expected.bank].states[state].is_acknowledged = true;
     if (seen) return show(expected, *seen, state);
     fail(expected.bank, "is shown in no state that a transfer has left");
   });
 }
 
 // Nullopt: the keys are of different states.
-std::optional<StrictClients::Seen> StrictClients::read(Tick& tick, size_t bank) {
+std::optional<BankClients::Seen> BankClients::read(Tick& tick, size_t bank) {
   const auto number = [&](const char* name) -> int64_t {
     const std::optional<RowView> row = tick.get(0, key_of(bank, name));
     return row ? *counter_value(*row) : 0;
@@ -70,7 +72,7 @@ std::optional<StrictClients::Seen> StrictClients::read(Tick& tick, size_t bank) 
   return is_whole ? std::optional(Seen{id, lock != 0}) : std::nullopt;
 }
 
-size_t StrictClients::transfer(Tick& tick, size_t bank, size_t from) {
+size_t BankClients::transfer(Tick& tick, size_t bank, size_t from) {
   constexpr uint64_t kMaxLockMs = 3000;
   std::vector<State>& states = banks_[bank].states;
   const size_t id = states.size();
@@ -84,11 +86,17 @@ size_t StrictClients::transfer(Tick& tick, size_t bank, size_t from) {
     tick.put(0, key_of(bank, "lock"), RowKind::kString, std::to_string(id),
              tick.now_ms() + 1 + world_.random().below(kMaxLockMs));
   }
+  Unit unit{.requests = {{key_of(bank, ""), std::to_string(id)}}};
+  for (const char* const name : {"first", "second", "state", "lock"}) {
+    unit.note_key(key_of(bank, name), /*is_written=*/true);
+  }
+  if (tick.wants_units()) tick.add_unit(unit);
   states.push_back(state);
   return id;
 }
 
-void StrictClients::show(const Expected& expected, const Seen& seen, size_t state) {
+void BankClients::show(const Expected& expected, const Seen& seen, size_t state) {
+  if (!world_.options().strict) return;
   Bank& bank = banks_[expected.bank];
   const std::string shown = "is shown in state " + std::to_string(state);
   if (!bank.descends(seen.state, expected.state)) {
@@ -106,7 +114,7 @@ void StrictClients::show(const Expected& expected, const Seen& seen, size_t stat
   if (!world_.past().breaks_strictness()) ++world_.figures().linearized;
 }
 
-void StrictClients::check() {
+void BankClients::check() {
   for (size_t bank = 0; bank < kBanks; ++bank) {
     const SlotMap& slots = world_.nodes().front()->membership().slots();
     SimNode& owner = *world_.find(slots.owner(slot_of(key_of(bank, ""))));
@@ -115,11 +123,44 @@ void StrictClients::check() {
     const std::optional<Seen> seen = read(tick, bank);
     if (!seen) return fail(bank, "ends in no state that a transfer has left");
     show(expect(bank), *seen, seen->state);
+    check_set_aside(bank, seen->state);
   }
 }
 
-void StrictClients::fail(size_t bank, const std::string& what) {
-  if (world_.past().breaks_strictness() || world_.figures().flushes != 0) return;
+void BankClients::check_set_aside(size_t bank, size_t last) {
+  std::set<size_t> set_aside;
+  for (const auto& node : world_.nodes()) {
+    for (const SetAsideEntry& entry : node->set_aside()) {
+      for (const Unit& unit : entry.units) {
+        if (unit.requests[0][0] == key_of(bank, ""))
+          set_aside.insert(std::stoul(unit.requests[0][1]));
+      }
+    }
+  }
+  world_.figures().set_aside += set_aside.size();
+  const std::vector<State>& states = banks_[bank].states;
+  for (size_t id = 1; id < states.size(); ++id) {
+    const bool is_there = banks_[bank].descends(last, id);
+    if (is_there && set_aside.contains(id)) {
+      return fail(bank, "has transfer " + std::to_string(id) + ", which is set aside too");
+    }
+    const bool is_required =
+        states[id].is_acknowledged && (world_.options().strict || !world_.past().may_have_lost);
+    if (is_required && !is_there && !set_aside.contains(id)) {
+      return fail(bank, "has lost the acknowledged transfer " + std::to_string(id));
+    }
+  }
+}
+
+bool BankClients::is_checked() const {
+  const Past& past = world_.past();
+  if (world_.figures().flushes != 0) return false;
+  if (world_.options().strict) return !past.breaks_strictness();
+  return past.changed_disks == 0 && past.forgotten.empty();
+}
+
+void BankClients::fail(size_t bank, const std::string& what) {
+  if (!is_checked()) return;
   world_.fail("bank " + std::to_string(bank) + " " + what);
 }
 

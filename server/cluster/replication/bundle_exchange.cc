@@ -1,0 +1,153 @@
+#include "server/cluster/replication/bundle_exchange.h"
+
+#include <algorithm>
+#include <map>
+
+namespace syntropy {
+namespace {
+
+constexpr char kBundleMessage = '\x80';
+constexpr char kBundleError = '\x81';
+// A batch is one commit of the primary. It ends with the bundle that reaches this size.
+constexpr size_t kBundleBatchBytes = size_t{1} << 20;
+
+size_t bytes_of(const Bundle& bundle) {
+  constexpr size_t kUnitBytes = 256;  // an estimate
+  size_t bytes = kUnitBytes * bundle.units.size();
+  for (const auto* const rows : {&bundle.first_rows, &bundle.rows}) {
+    for (const auto& [key, row] : *rows) bytes += key.size() + row.size();
+  }
+  return bytes;
+}
+
+// Appends nothing if there is no such row.
+Status append_stored_row(Engine& engine, std::string row_key, std::vector<EncodedRow>* rows) {
+  std::string row;
+  Status read = engine.get(row_key, ReadTier::kDisk, &row);
+  if (read.ok()) rows->emplace_back(std::move(row_key), std::move(row));
+  return read.is(StatusCode::kNotFound) ? Status() : read;
+}
+
+}  // namespace
+
+Result<RowStep> BundleQuestions::begin(const StoreMarks& theirs, const LogPoint& source) {
+  Result<std::vector<UnitTable::LoggedUnit>> units = UnitTable::read(keyspace_.engine(), offset_);
+  if (!units.ok()) return units.status();
+  bundles_ = make_bundles(std::move(*units), keyspace_.replication_log()->position().history);
+  row_keys_.resize(bundles_.size());
+  std::map<LineageId, uint64_t> ends;
+  for (size_t i = 0; i < bundles_.size(); ++i) {
+    for (const auto& [key, is_written] : bundles_[i].keys()) {
+      if (is_written) bundle_of_.emplace(key, i);
+    }
+    for (const auto& [origin, unit] : bundles_[i].units) {
+      ends[origin.lineage] = std::max(ends[origin.lineage], origin.offset + 1);
+    }
+  }
+  for (const auto& [lineage, offset] : ends) {
+    if (lineage) ends_.push_back({lineage, offset});
+  }
+  questions_ = make_([this](std::string_view row_key) {
+    const Result<RowKeyView> key = decode_row_key(row_key);
+    if (!key.ok() || key->db != 0) return;
+    const auto bundle = bundle_of_.find(std::string(key->key));
+    if (bundle != bundle_of_.end()) row_keys_[bundle->second].emplace_back(row_key);
+  });
+  return after_listing(questions_->begin(theirs, source), source);
+}
+
+Result<RowStep> BundleQuestions::go_on(const std::vector<std::string>& replies,
+                                       const LogPoint& source) {
+  switch (phase_) {
+    case Phase::kList:
+      outstanding_ -= std::min(outstanding_, replies.size());
+      return after_listing(is_listed_ ? RowStep() : questions_->go_on(replies, source), source);
+    case Phase::kBundles:
+      if (replies.empty()) return RowStep();
+      if (Status applied = apply_verdicts(replies.front()); !applied.ok()) return applied;
+      return next_batch(source);
+    case Phase::kPush:
+      break;
+  }
+  return after_pushing(questions_->go_on(replies, source));
+}
+
+Result<RowStep> BundleQuestions::after_pushing(Result<RowStep> step) {
+  if (step.ok() && step->done) step->purges = std::move(purges_);
+  return step;
+}
+
+Result<RowStep> BundleQuestions::after_listing(Result<RowStep> step, const LogPoint& source) {
+  if (!step.ok()) return step;
+  purges_ += std::exchange(step->purges, {});
+  outstanding_ += step->requests.size();
+  is_listed_ = std::exchange(step->done, false) || is_listed_;
+  if (!is_listed_ || outstanding_ != 0) return step;
+  phase_ = Phase::kBundles;
+  questions_.reset();
+  return next_batch(source);
+}
+
+Result<RowStep> BundleQuestions::next_batch(const LogPoint& source) {
+  if (next_ == bundles_.size()) {
+    phase_ = Phase::kPush;
+    questions_ = make_(nullptr);
+    return after_pushing(questions_->begin({}, source));
+  }
+  sent_ = {keyspace_.coverage().flush_stamp(0), keyspace_.purged_up_to()};
+  for (size_t bytes = 0; next_ < bundles_.size() && bytes < kBundleBatchBytes; ++next_) {
+    Bundle& bundle = sent_.bundles.emplace_back(std::move(bundles_[next_]));
+    if (Status read = read_rows(&bundle, std::move(row_keys_[next_])); !read.ok()) return read;
+    bytes += bytes_of(bundle);
+  }
+  if (next_ == bundles_.size()) sent_.ends = ends_;
+  RowStep step;
+  step.requests.push_back(kBundleMessage + encode_bundles(sent_));
+  return step;
+}
+
+Status BundleQuestions::read_rows(Bundle* bundle, std::vector<std::string> row_keys) {
+  // A comparison that begins anew tells its rows again. In a slot, first rows come before parts.
+  std::ranges::sort(row_keys);
+  row_keys.erase(std::unique(row_keys.begin(), row_keys.end()), row_keys.end());
+  for (std::string& row_key : row_keys) {
+    Status read = append_stored_row(keyspace_.engine(), std::move(row_key), &bundle->rows);
+    if (!read.ok()) return read;
+  }
+  for (const auto& [key, is_written] : bundle->keys()) {
+    std::string row_key;
+    encode_row_key(0, key, {}, &row_key);
+    Status read = append_stored_row(keyspace_.engine(), std::move(row_key), &bundle->first_rows);
+    if (!read.ok()) return read;
+  }
+  return {};
+}
+
+Status BundleQuestions::apply_verdicts(std::string_view reply) {
+  if (reply.starts_with(kBundleError)) return Status::unavailable(std::string(reply.substr(1)));
+  if (!reply.starts_with(kBundleMessage) || reply.size() != 1 + sent_.bundles.size()) {
+    return Status::corruption("the primary has not understood the transactions of this node");
+  }
+  std::vector<std::string> row_keys;
+  for (size_t i = 0; i < sent_.bundles.size(); ++i) {
+    if (reply[1 + i] != static_cast<char>(BundleOutcome::kSetAside)) continue;
+    for (EncodedRow& row : sent_.bundles[i].rows) row_keys.push_back(std::move(row.first));
+  }
+  if (row_keys.empty()) return {};
+  Status begun = applier_.begin_discard();
+  return begun.ok() ? applier_.discard(row_keys) : begun;
+}
+
+bool is_bundle_request(std::string_view request) { return request.starts_with(kBundleMessage); }
+
+std::string answer_bundles(LogApplier& applier, const RowSender& sender, std::string_view request) {
+  const Result<BundleBatch> batch = decode_bundles(request.substr(1));
+  const Result<std::vector<BundleOutcome>> outcomes =
+      batch.ok() ? applier.take_bundles(*batch, sender) : batch.status();
+  if (!outcomes.ok()) return kBundleError + std::string(outcomes.status().message());
+  std::string reply(1, kBundleMessage);
+  for (const BundleOutcome outcome : *outcomes) reply.push_back(static_cast<char>(outcome));
+  return reply;
+}
+
+}  // namespace syntropy

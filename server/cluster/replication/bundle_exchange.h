@@ -1,0 +1,80 @@
+// The hand-over of a node whose log ends in transactions (storage/merge/bundle.h). It is one comparison
+// (comparison.h) in three phases:
+//
+//   1. list     find the rows that differ, and move none
+//   2. bundles  send the bundles; discard the rows of those that the primary sets aside
+//   3. push     hand over all other rows, as without transactions
+//
+// The messages of phase 2 stand beside those of merkle/reconcile_message.h:
+//
+//   request := 80 batch
+//   reply   := 80 verdict:u8*          one for each bundle; 1: it is set aside
+//            | 81 message:rest         an error
+//
+// Thread safety: one thread at a time, which may wait for the disk.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "server/cluster/replication/row_sessions.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/merge/bundle.h"
+#include "storage/merge/log_applier.h"
+
+namespace syntropy {
+
+class BundleQuestions final : public RowQuestions {
+ public:
+  /// Is told each row key that differs, and has a row here.
+  using Listener = std::function<void(std::string_view row_key)>;
+  /// Makes the questions of phase 1 or, without a listener, those of phase 3.
+  using MakeQuestions = std::function<std::shared_ptr<RowQuestions>(Listener)>;
+
+  /// The units of the log from `offset` on are handed over. The references outlive this.
+  BundleQuestions(Keyspace& keyspace, LogApplier& applier, uint64_t offset, MakeQuestions make)
+      : keyspace_(keyspace), applier_(applier), offset_(offset), make_(std::move(make)) {}
+
+  Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override;
+  Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint& source) override;
+  Status note_log(std::string_view) override { return {}; }  // no log comes during a hand-over
+
+ private:
+  /// Each ends when its last reply has come.
+  enum class Phase : uint8_t { kList, kBundles, kPush };
+
+  Result<RowStep> after_listing(Result<RowStep> step, const LogPoint& source);
+  Result<RowStep> after_pushing(Result<RowStep> step);
+  Result<RowStep> next_batch(const LogPoint& source);
+  Status read_rows(Bundle* bundle, std::vector<std::string> row_keys);
+  Status apply_verdicts(std::string_view reply);
+
+  Keyspace& keyspace_;
+  LogApplier& applier_;
+  const uint64_t offset_;
+  const MakeQuestions make_;
+
+  Phase phase_ = Phase::kList;
+  std::shared_ptr<RowQuestions> questions_;  // of phase 1 or 3
+  size_t outstanding_ = 0;                   // requests of phase 1 without a reply
+  bool is_listed_ = false;
+  /// RowStep::purges of phase 1. After a discard, the node can't tell what it has purged.
+  std::string purges_;
+  std::vector<Bundle> bundles_;
+  std::vector<LogPoint> ends_;
+  std::unordered_map<std::string, size_t> bundle_of_;  // by written key
+  std::vector<std::vector<std::string>> row_keys_;     // that differ, by bundle
+  size_t next_ = 0;                                    // the first bundle that isn't sent
+  BundleBatch sent_;
+};
+
+bool is_bundle_request(std::string_view request);
+/// The primary's reply to such a request.
+std::string answer_bundles(LogApplier& applier, const RowSender& sender, std::string_view request);
+
+}  // namespace syntropy

@@ -1,0 +1,111 @@
+#include "storage/log/unit_table.h"
+
+#include <memory>
+
+#include "storage/row/local_keys.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint64_t kUnitOverheadBytes = 64;  // of a record, in the store and in memory
+constexpr size_t kMaxUnitErasures = 256;     // in one commit
+
+std::string unit_record_key(uint64_t offset) {
+  std::string key = meta_key("unit/");
+  put_fixed64_be(&key, offset);
+  return key;
+}
+
+uint64_t offset_of_unit_record(std::string_view key) {
+  return load_be<uint64_t>(key.data() + key.size() - sizeof(uint64_t));
+}
+
+// Calls `visit(key, value)` for each record from `offset` on, until one of its errors.
+template <class Visit>
+Status for_each_unit_record(Engine& engine, uint64_t offset, const Visit& visit) {
+  const std::string begin = unit_record_key(offset);
+  const std::unique_ptr<EngineIterator> at =
+      engine.iterate(begin, unit_record_key(UINT64_MAX), nullptr);
+  for (at->seek(begin); at->valid(); at->next()) {
+    Status visited = UnitTable::check(at->key(), at->value());
+    if (visited.ok()) visited = visit(at->key(), at->value());
+    if (!visited.ok()) return visited;
+  }
+  return at->status();
+}
+
+}  // namespace
+
+Status UnitTable::load(Engine& engine, uint64_t now_ms) {
+  return for_each_unit_record(engine, 0, [&](std::string_view key, std::string_view value) {
+    add({offset_of_unit_record(key), value.size() + kUnitOverheadBytes, now_ms});
+    return Status();
+  });
+}
+
+UnitTable::Record UnitTable::make_record(uint64_t offset, std::string_view units) const {
+  Record record{unit_record_key(offset), {}};
+  const uint64_t floor = floor_.load(std::memory_order_relaxed);
+  put_varint64(&record.value, floor == kOff ? 0 : floor);
+  record.value.append(units);
+  return record;
+}
+
+Status UnitTable::check(std::string_view key, std::string_view value) {
+  uint64_t floor = 0;
+  const bool is_sound = key.size() > sizeof(uint64_t) &&
+                        key == unit_record_key(offset_of_unit_record(key)) &&
+                        ByteReader(value).read_varint64(&floor);
+  return is_sound ? Status() : Status::corruption("a record of transactions is ill-formed");
+}
+
+void UnitTable::add(const Stored& stored) {
+  stored_.push_back(stored);
+  bytes_ += stored.bytes;
+  end_ = stored.offset + 1;
+}
+
+void UnitTable::store(const Record& record, uint64_t now_ms, EngineBatch& batch) {
+  const uint64_t offset = offset_of_unit_record(record.key);
+  cut(offset, batch);  // a commit that has failed may have left an entry
+  uint64_t floor = 0;
+  ByteReader(record.value).read_varint64(&floor);
+  for (size_t erased = 0; !stored_.empty() && erased < kMaxUnitErasures; ++erased) {
+    const Stored& oldest = stored_.front();
+    const bool is_needed = oldest.offset >= floor || now_ms < oldest.at_ms + kMinAgeMs;
+    if (is_needed && bytes_ <= kMaxBytes) break;
+    batch.erase(unit_record_key(oldest.offset));
+    bytes_ -= oldest.bytes;
+    stored_.pop_front();
+  }
+  batch.put(record.key, record.value);
+  add({offset, record.value.size() + kUnitOverheadBytes, now_ms});
+}
+
+void UnitTable::cut(uint64_t offset, EngineBatch& batch) {
+  for (; !stored_.empty() && stored_.back().offset >= offset; stored_.pop_back()) {
+    batch.erase(unit_record_key(stored_.back().offset));
+    bytes_ -= stored_.back().bytes;
+  }
+  end_ = stored_.empty() ? 0 : stored_.back().offset + 1;
+}
+
+Result<std::vector<UnitTable::LoggedUnit>> UnitTable::read(Engine& engine, uint64_t offset) {
+  std::vector<LoggedUnit> units;
+  const Status read =
+      for_each_unit_record(engine, offset, [&](std::string_view key, std::string_view value) {
+        ByteReader reader(value);
+        uint64_t floor = 0;
+        for (reader.read_varint64(&floor); !reader.at_end();) {
+          units.push_back({offset_of_unit_record(key), {}});
+          if (!decode_unit(&reader, &units.back().unit)) {
+            return Status::corruption("a logged transaction is ill-formed");
+          }
+        }
+        return Status();
+      });
+  if (!read.ok()) return read;
+  return units;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,242 @@
+#include "storage/merge/bundle.h"
+
+#include <algorithm>
+#include <numeric>
+#include <unordered_map>
+#include <utility>
+
+#include "storage/keyspace/checked_row.h"
+#include "storage/row/merge.h"
+
+namespace syntropy {
+namespace {
+
+// Union-find over the numbers of the units.
+class UnitGroups {
+ public:
+  explicit UnitGroups(size_t count) : parents_(count) {
+    std::iota(parents_.begin(), parents_.end(), size_t{0});
+  }
+  size_t first_of(size_t unit) {
+    while (parents_[unit] != unit) unit = parents_[unit] = parents_[parents_[unit]];
+    return unit;
+  }
+  void join(size_t a, size_t b) {
+    a = first_of(a);
+    b = first_of(b);
+    parents_[std::max(a, b)] = std::min(a, b);
+  }
+
+ private:
+  std::vector<size_t> parents_;
+};
+
+LineageId lineage_at(const History& history, uint64_t offset) {
+  LineageId found;
+  for (const Lineage& lineage : history) {
+    if (lineage.start <= offset) found = lineage.id;
+  }
+  return found;
+}
+
+void put_log_point(const LogPoint& point, std::string* out) {
+  out->append(point.lineage.bytes());
+  put_varint64(out, point.offset);
+}
+
+bool read_log_point(ByteReader* reader, LogPoint* point) {
+  std::string_view lineage;
+  if (!reader->read_bytes(LineageId::kBytes, &lineage)) return false;
+  point->lineage = *LineageId::from_bytes(lineage);
+  return reader->read_varint64(&point->offset);
+}
+
+bool read_bundle(ByteReader* reader, Bundle* bundle) {
+  uint64_t count = 0;
+  for (reader->read_varint64(&count); count != 0; --count) {
+    Bundle::Member& member = bundle->units.emplace_back();
+    if (!read_log_point(reader, &member.origin) || !decode_unit(reader, &member.unit)) return false;
+  }
+  return decode_rows(reader, &bundle->first_rows) && decode_rows(reader, &bundle->rows);
+}
+
+// Whether the checked row `a` holds anything that `b` lacks. Empty: there is no such row.
+bool has_more(std::string_view a, std::string_view b) {
+  if (a.empty() || b.empty()) return !a.empty();
+  std::string merged;
+  merge(*decode_row(a), *decode_row(b), &merged);
+  return merged != b;
+}
+
+// One bundle at the primary.
+class BundleMerge {
+ public:
+  BundleMerge(Tick& tick, const Bundle& bundle) : tick_(tick), bundle_(bundle) {}
+
+  /// Finds out which units are new here. False: all are in this node's log.
+  Result<bool> sort_units(const LogPosition& own) {
+    bool is_beyond_log = false;
+    for (const auto& [origin, unit] : bundle_.units) {
+      if (own.contains({origin.lineage, origin.offset + 1})) continue;
+      is_beyond_log = true;
+      const Result<uint64_t> resolved = read_resolved_offset(tick_, origin.lineage);
+      if (!resolved.ok()) return resolved.status();
+      if (origin.offset >= *resolved) entry_.units.push_back(unit);
+    }
+    return is_beyond_log;
+  }
+
+  Result<bool> has_changed_key(HlcStamp purged) {
+    const std::map<std::string_view, std::string_view> theirs(bundle_.first_rows.begin(),
+                                                              bundle_.first_rows.end());
+    for (const auto& [key, is_written] : bundle_.keys()) {
+      std::string row_key;
+      encode_row_key(0, key, {}, &row_key);
+      const Result<std::string> own = stored(row_key);
+      if (!own.ok()) return own.status();
+      if (own->empty() || *newest_stamp_of(*decode_row(*own)) <= purged) continue;
+      const auto their = theirs.find(row_key);
+      if (has_more(*own, their == theirs.end() ? "" : their->second)) return true;
+    }
+    return false;
+  }
+
+  Result<BundleOutcome> merge(const std::function<Status(const EncodedRow&)>& merge_row) {
+    for (const EncodedRow& row : bundle_.rows) {
+      if (Status merged = merge_row(row); !merged.ok()) return merged;
+    }
+    // This node may be replaced too, and hand them over in its turn.
+    for (const Unit& unit : entry_.units) tick_.add_unit(unit);
+    return BundleOutcome::kMerged;
+  }
+
+  // A row also holds plain writes, so it is kept even if it would have lost.
+  Result<BundleOutcome> set_aside(HlcStamp parted_at) {
+    for (const EncodedRow& row : bundle_.rows) {
+      const Result<std::string> own = stored(row.first);
+      if (!own.ok()) return own.status();
+      const bool is_new =
+          !entry_.units.empty() && *newest_stamp_of(*decode_row(row.second)) > parted_at;
+      if (is_new || has_more(row.second, *own)) entry_.rows.push_back(row);
+    }
+    if (entry_.units.empty() && entry_.rows.empty()) return BundleOutcome::kMerged;
+    if (Status written = write_set_aside(tick_, entry_); !written.ok()) return written;
+    return BundleOutcome::kSetAside;
+  }
+
+ private:
+  // Checked. Empty: there is none, or a flush has killed it.
+  Result<std::string> stored(std::string_view row_key) {
+    TickStore& store = tick_.store_to_write();
+    const Result<RowPlace*> at = store.locate_given(row_key);
+    if (!at.ok()) return at.status();
+    if (!(*at)->row) return std::string();
+    const Result<RowView> row = decode_row((*at)->row->value());
+    const Status sound = row.ok() ? check_row(*decode_row_key(row_key), *row) : row.status();
+    if (!sound.ok()) return sound;
+    if (row->version.stamp <= store.databases().flush_stamp(0)) return std::string();
+    return std::string((*at)->row->value());
+  }
+
+  Tick& tick_;
+  const Bundle& bundle_;
+  SetAsideEntry entry_;
+};
+
+}  // namespace
+
+std::map<std::string, bool, std::less<>> Bundle::keys() const {
+  Unit all;
+  for (const Member& member : units) {
+    for (const auto& [key, is_written] : member.unit.keys) all.note_key(key, is_written);
+  }
+  return std::move(all.keys);
+}
+
+std::vector<Bundle> make_bundles(std::vector<UnitTable::LoggedUnit> units, const History& history) {
+  std::unordered_map<std::string_view, size_t> writers;  // the first one of each key
+  for (size_t i = 0; i < units.size(); ++i) {
+    for (const auto& [key, is_written] : units[i].unit.keys) {
+      if (is_written) writers.emplace(key, i);
+    }
+  }
+  UnitGroups groups(units.size());
+  for (size_t i = 0; i < units.size(); ++i) {
+    for (const auto& [key, is_written] : units[i].unit.keys) {
+      if (const auto writer = writers.find(key); writer != writers.end()) {
+        groups.join(i, writer->second);
+      }
+    }
+  }
+  std::vector<Bundle> bundles;
+  std::unordered_map<size_t, size_t> bundle_of;
+  for (size_t i = 0; i < units.size(); ++i) {
+    const auto [entry, is_new] = bundle_of.emplace(groups.first_of(i), bundles.size());
+    if (is_new) bundles.emplace_back();
+    const LogPoint origin{lineage_at(history, units[i].offset), units[i].offset};
+    bundles[entry->second].units.push_back({origin, std::move(units[i].unit)});
+  }
+  return bundles;
+}
+
+std::string encode_bundles(const BundleBatch& batch) {
+  std::string out;
+  put_fixed64_le(&out, batch.flushed);
+  put_fixed64_le(&out, batch.purged);
+  put_varint64(&out, batch.ends.size());
+  for (const LogPoint& end : batch.ends) put_log_point(end, &out);
+  put_varint64(&out, batch.bundles.size());
+  for (const Bundle& bundle : batch.bundles) {
+    put_varint64(&out, bundle.units.size());
+    for (const auto& [origin, unit] : bundle.units) {
+      put_log_point(origin, &out);
+      encode_unit(unit, &out);
+    }
+    encode_rows(bundle.first_rows, &out);
+    encode_rows(bundle.rows, &out);
+  }
+  return out;
+}
+
+Result<BundleBatch> decode_bundles(std::string_view bytes) {
+  ByteReader reader(bytes);
+  BundleBatch batch;
+  uint64_t count = 0;
+  bool is_sound = reader.read_fixed64_le(&batch.flushed) && reader.read_fixed64_le(&batch.purged) &&
+                  reader.read_varint64(&count);
+  for (; is_sound && count != 0; --count) {
+    is_sound = read_log_point(&reader, &batch.ends.emplace_back());
+  }
+  is_sound = is_sound && reader.read_varint64(&count);
+  for (; is_sound && count != 0; --count) {
+    is_sound = read_bundle(&reader, &batch.bundles.emplace_back());
+  }
+  if (is_sound && reader.at_end()) return batch;
+  return Status::corruption("transactions that were handed over are ill-formed");
+}
+
+Result<std::vector<BundleOutcome>> merge_bundles(
+    Tick& tick, const BundleBatch& batch, const LogPosition& own, HlcStamp parted_at,
+    const std::function<Status(const EncodedRow&)>& merge_row) {
+  const bool was_flushed = tick.store().databases().flush_stamp(0) > batch.flushed;
+  std::vector<BundleOutcome> outcomes;
+  for (const Bundle& bundle : batch.bundles) {
+    BundleMerge merging(tick, bundle);
+    Result<bool> conflicts = merging.sort_units(own);
+    if (conflicts.ok() && *conflicts && !was_flushed)
+      conflicts = merging.has_changed_key(batch.purged);
+    if (!conflicts.ok()) return conflicts.status();
+    const Result<BundleOutcome> outcome =
+        *conflicts ? merging.set_aside(parted_at) : merging.merge(merge_row);
+    if (!outcome.ok()) return outcome.status();
+    outcomes.push_back(*outcome);
+  }
+  for (const LogPoint& end : batch.ends) {
+    if (own.contains(end)) continue;
+    const Status raised = raise_resolved_offset(tick, end.lineage, end.offset);
+    if (!raised.ok()) return raised;
+  }
+  return outcomes;
+}
+
+}  // namespace syntropy

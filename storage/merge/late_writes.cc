@@ -1,0 +1,300 @@
+#include "storage/merge/late_writes.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/collection_writer.h"
+#include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/tick_scan.h"
+#include "storage/merge/copy_version.h"
+#include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
+#include "storage/row/counter.h"
+#include "storage/row/joinable.h"
+#include "storage/row/long_string.h"
+
+namespace syntropy {
+namespace {
+
+// All rows here are checked.
+
+// The last write to the value. Of a long string or a joinable row, it may be that of the expiry.
+Version last_write(const RowView& row) {
+  switch (layout_of(row.kind)) {
+    case Layout::kCounter: {
+      Version last = row.version;
+      const Result<Counter> counter = parse_counter(row);
+      for (const CounterEntry& entry : counter->entries)
+        last = std::max(last, Version{entry.stamp, entry.writer});
+      return last;
+    }
+    case Layout::kJoinable:
+      return parse_joinable(row)->changed;
+    case Layout::kLongString:
+      return parse_long_string(row)->changed;
+    case Layout::kPiece:
+      return parse_piece(row)->changed;
+    case Layout::kPlain:
+    case Layout::kCollection:
+      break;
+  }
+  return row.version;
+}
+
+Version key_expiry_version(const RowView& row) {
+  if (is_collection(row.kind)) return parse_collection(row)->head.expiry_version;
+  const bool is_long = layout_of(row.kind) == Layout::kLongString;
+  return is_long ? parse_long_string(row)->expiry_version : expiry_version_of(row);
+}
+
+// Whether a write at `late` would replace the row, although the value has grown since.
+bool would_erase_growth(Version late, const RowView& row) {
+  const Version last = last_write(row);
+  return row.version < late && late.stamp < last.stamp && last != key_expiry_version(row);
+}
+
+bool would_erase_growth(const RowView& late, const RowView& own) {
+  return own.version < late.version && would_erase_growth(last_write(late), own);
+}
+
+// Rule 1. After a purge, a value begins with a version of writer 0 (TickStore::origin_version()). After
+// an expiry it does too, but at a whole millisecond.
+bool may_add_up(const RowView& own, const RowView& late) {
+  const HlcStamp origin = late.version.stamp;
+  if (!accumulates(own.kind) || own.kind != late.kind || own.version >= late.version) return false;
+  if (late.version.writer != 0 || hlc_counter(origin) == 0) return false;
+  if (own.kind == RowKind::kCounter && parse_counter(own)->base != 0) return false;
+  const Version expiry = expiry_version_of(own);
+  return last_write(own).stamp > origin && (expiry == own.version || expiry > late.version);
+}
+
+// Rule 3: the deletion that the expiry of `expired` stands for, if it would take later writes of
+// `other` with it. Both are rows of one value. No client has set an expiry of writer 0.
+std::optional<Version> deletion_by_expiry(const RowView& expired, const RowView& other,
+                                          uint64_t now_ms) {
+  const uint64_t at_ms = key_expiry(expired);
+  const Version set_at = key_expiry_version(expired);
+  if (at_ms == 0 || at_ms > now_ms || set_at.writer == 0 || set_at <= key_expiry_version(other))
+    return std::nullopt;
+  if (is_collection(other.kind) &&
+      (set_at <= cleared_of(other) || parse_collection(other)->head.has_seen(set_at))) {
+    return std::nullopt;
+  }
+  const Version deletion{std::max(hlc_stamp(at_ms, 0), *newest_stamp_of(expired) + 1), 0};
+  return deletion < last_write(other) ? std::optional(deletion) : std::nullopt;
+}
+
+}  // namespace
+
+Status LateWrites::before_row(std::string_view row_key, std::string_view row_value) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  const Result<RowView> late = decode_row(row_value);
+  if (!key.ok() || !late.ok() || key->db >= store_.shared().databases.count ||
+      late->version.stamp <= store_.databases().flush_stamp(key->db) ||
+      !check_row(*key, *late).ok()) {
+    return {};
+  }
+  if (!key->subkey.empty()) return before_element(owner_of(*key), name_of(*key), *late);
+  const std::optional<RowView> own = stored(key->db, row_key);
+  if (!own) return store_.rows().outcome();
+  if (own->kind != late->kind || !is_collection(own->kind))
+    return before_value(*key, row_key, *own, *late);
+  return has_all_rules_ ? before_collection({key->db, key->key, own->kind}, *own, *late) : Status();
+}
+
+Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
+                                const RowView& late) {
+  const bool is_alive = !own.expired(now_ms_) && store_.live(own, key.db, row_key);
+  if (is_alive && may_add_up(own, late))
+    return RowMerger(tick_).merge_row(row_key, with_version(own, late.version)).status();
+  if (!has_all_rules_) return {};
+  const bool is_one_value = own.version == late.version;
+  if (is_alive && (is_one_value ? deletion_by_expiry(late, own, now_ms_).has_value()
+                                : would_erase_growth(late, own))) {
+    note_loser(row_key, late);
+    return RowPurger(tick_).restamp_row(row_key, *newest_stamp_of(late)).status();
+  }
+  if (is_one_value) return {};
+  note_conflict(row_key, own, late);
+  if (is_collection(own.kind)) return renew_counters({key.db, key.key, own.kind}, late.version);
+  return own.version < late.version ? pass_expiry(row_key, own, late)
+                                    : pass_expiry(row_key, late, own);
+}
+
+Status LateWrites::before_collection(const PartOwner& owner, const RowView& own,
+                                     const RowView& late) {
+  std::optional<Version> deletion = deletion_by_expiry(late, own, now_ms_);
+  if (!deletion) deletion = deletion_by_expiry(own, late, now_ms_);
+  Status done = renew_counters(owner, std::max(cleared_of(late), deletion.value_or(Version{})));
+  if (done.ok() && deletion)
+    done = merge(owner.head_key(), {RowKind::kTombstone, *deletion, 0, {}});
+  const CollectionHead head = parse_collection(own)->head;
+  ElementReader reader(parse_collection(late)->elements);
+  for (ElementView element; done.ok() && reader.next(&element);) {
+    const RowView row = element.row();
+    const bool has_expired = deletion && last_write(row) < *deletion;
+    if (!has_expired && !head.has_seen(last_write(row)))
+      done = before_element(owner, element.name, row);
+  }
+  return done;
+}
+
+// Streams have rules of their own (stream_merge.h).
+Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
+                                  const RowView& late) {
+  const std::optional<RowView> first = stored(owner.db, owner.head_key());
+  if (!has_all_rules_ || !first) return store_.rows().outcome();
+  const std::string row_key = owner.part_key(name);
+  if (const Version floor = part_floor(*first, owner.kind); late.version <= floor) {
+    const bool is_alive = late.kind != RowKind::kTombstone && !late.expired(now_ms_);
+    if (is_alive && is_apart(last_write(late), floor)) note_loser(row_key, late);
+    return {};
+  }
+  const std::optional<RowView> own = stored_element(owner, name);
+  if (!own || owner.kind == RowKind::kStream) return store_.rows().outcome();
+  if (own->kind == RowKind::kCounter && !own->expired(now_ms_)) {
+    if (may_add_up(*own, late) && is_spread(*first))
+      return RowMerger(tick_).merge_row(row_key, with_version(*own, late.version)).status();
+    if (would_erase_growth(late, *own)) {
+      note_loser(row_key, late);
+      return renew_counter(owner, name, *own);
+    }
+  }
+  if (own->version != late.version || late.kind == RowKind::kPiece)
+    note_conflict(row_key, *own, late);
+  return {};
+}
+
+// Rule 2 for a hash whose fields up to `deletion` are about to go.
+Status LateWrites::renew_counters(const PartOwner& owner, Version deletion) {
+  if (owner.kind != RowKind::kHash) return {};
+  const std::optional<RowView> hash = stored(owner.db, owner.head_key());
+  if (!hash || deletion <= cleared_of(*hash) || deletion >= hash->version || hash->expired(now_ms_))
+    return store_.rows().outcome();
+  Status done;
+  const auto renew_if_grown = [&](std::string_view name, const std::optional<RowView>& field) {
+    if (done.ok() && field && !field->expired(now_ms_) && would_erase_growth(deletion, *field))
+      done = renew_counter(owner, name, *field);
+  };
+  ElementReader reader(parse_collection(*hash)->elements);
+  for (ElementView field; reader.next(&field);) renew_if_grown(field.name, field.row());
+  for (uint64_t at = 0; is_spread(*hash) && at < PartDirectory::kEnd && store_.rows().ok();) {
+    for (const std::string& name : Parts(store_, owner).names_from(&at))
+      renew_if_grown(name, stored_element(owner, name));
+  }
+  return done.ok() ? store_.rows().outcome() : done;
+}
+
+Status LateWrites::renew_counter(const PartOwner& owner, std::string_view name,
+                                 const RowView& counter) {
+  const std::string sum = std::to_string(*counter_value_saturated(counter));
+  ElementChange put{name, ElementChange::What::kPut, sum, counter.expires_at_ms};
+  RowPlace& at = store_.rows().locate(owner.db, owner.head_key());
+  if (at.known) CollectionWriter(store_, at, owner.key, owner.kind).change({&put, 1});
+  return store_.rows().outcome();
+}
+
+// Rule 4. A version of writer 0 doesn't tell when the value or the expiry was written.
+Status LateWrites::pass_expiry(std::string_view row_key, const RowView& from, RowView to) {
+  if (to.kind == RowKind::kTombstone || may_have_parts(to.kind) || is_collection(from.kind))
+    return {};
+  const Version set_at = key_expiry_version(from);
+  if (set_at <= expiry_version_of(to) || set_at.writer == 0 || to.version.writer == 0) return {};
+  std::string payload;
+  const Status set = set_row_expiry(&to, set_at, from.expires_at_ms, &payload);
+  return set.ok() ? merge(row_key, to) : set;
+}
+
+// Whether a client has made the write, and the writer of `other` hasn't seen it.
+bool LateWrites::is_apart(Version write, Version other) const {
+  return parted_at_ != 0 && write.stamp > parted_at_ && write.writer != 0 &&
+         write.writer != other.writer;
+}
+
+// Rule 5. A later expiry passes to the winner.
+void LateWrites::note_conflict(std::string_view row_key, const RowView& a, const RowView& b) {
+  const bool a_wins = std::pair(a.version, last_write(a)) > std::pair(b.version, last_write(b));
+  const RowView& winner = a_wins ? a : b;
+  const RowView& loser = a_wins ? b : a;
+  const bool clears_winner = loser.kind == RowKind::kTombstone && is_collection(winner.kind);
+  if (clears_winner || loser.expired(now_ms_)) return;
+  const Version won = last_write(winner);
+  const bool loses_value =
+      (is_apart(last_write(loser), won) || would_erase_growth(winner, loser)) &&
+      (a.kind != b.kind || a.payload != b.payload);
+  const Version expiry = key_expiry_version(loser);
+  const bool loses_expiry = is_apart(expiry, won) && expiry < winner.version &&
+                            (a.kind != b.kind || key_expiry(a) != key_expiry(b));
+  if (loses_value || loses_expiry) note_loser(row_key, loser);
+}
+
+void LateWrites::note_loser(std::string_view row_key, const RowView& row) {
+  encode_row(row, &losers_.rows.emplace_back(row_key, std::string()).second);
+}
+
+Status LateWrites::set_aside_losers() {
+  return losers_.rows.empty() ? Status() : write_set_aside(tick_, std::exchange(losers_, {}));
+}
+
+Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {
+  SharedState& shared = store_.shared();
+  if (!has_all_rules_ || physical_db >= shared.databases.count ||
+      stamp >= shared.versions.highest() || stamp <= store_.databases().flush_stamp(physical_db)) {
+    return {};
+  }
+  std::vector<std::pair<std::string, RowKind>> keys;
+  std::string lower;
+  encode_row_position(0, physical_db, 0, &lower);
+  TickScan rows(shared.engine, store_.rows().overlay(), physical_db, lower);
+  for (; rows.valid(); rows.next()) {
+    const Result<RowView> row = decode_row(rows.value());
+    const Result<HlcStamp> newest = row.ok() ? newest_stamp_of(*row) : row.status();
+    if (!newest.ok()) return newest.status();
+    if (*newest <= stamp || !rows.key().subkey.empty()) continue;
+    if (row->kind == RowKind::kHash || would_erase_growth(all_up_to(stamp), *row))
+      keys.emplace_back(rows.key().key, row->kind);
+  }
+  Status done = rows.status();
+  for (const auto& [key, kind] : keys) {
+    if (!done.ok()) break;
+    const PartOwner owner{physical_db, key, kind};
+    done = kind == RowKind::kHash ? renew_counters(owner, all_up_to(stamp))
+                                  : RowPurger(tick_).restamp_row(owner.head_key(), stamp).status();
+  }
+  return done;
+}
+
+// Valid until the tick ends. Unset: there is no row, or it is flushed or ill-formed.
+std::optional<RowView> LateWrites::stored(uint16_t physical_db, std::string_view row_key) {
+  const RowPlace at = store_.rows().find(physical_db, std::string(row_key));
+  if (!at.row) return std::nullopt;
+  const Result<RowView> row = decode_row(at.row->value());
+  if (!row.ok() || row->version.stamp <= store_.databases().flush_stamp(physical_db) ||
+      !check_payload(*at.row.get(), *row).ok()) {
+    return std::nullopt;
+  }
+  store_.rows().pin(at.row);
+  return *row;
+}
+
+std::optional<RowView> LateWrites::stored_element(const PartOwner& owner, std::string_view name) {
+  const std::optional<RowView> first = stored(owner.db, owner.head_key());
+  if (!first || first->kind != owner.kind) return std::nullopt;
+  if (!has_parts(*first)) {
+    const auto element = ElementReader(parse_collection(*first)->elements).find(name);
+    return element ? std::optional(*decode_row(*element)) : std::nullopt;
+  }
+  const std::optional<RowView> part = stored(owner.db, owner.part_key(name));
+  return part && part->version > part_floor(*first, owner.kind) ? part : std::nullopt;
+}
+
+Status LateWrites::merge(std::string_view row_key, const RowView& row) {
+  std::string encoded;
+  encode_row(row, &encoded);
+  return RowMerger(tick_).merge_row(row_key, encoded).status();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,69 @@
+// LateWrites: what a primary does before it merges rows that another node has written apart from it.
+//
+// The merge goes by versions alone (storage/row/merge.h). But increments, changes of a long string and
+// expiries keep their row's version, so an older write would erase them. The primary prevents that
+// with writes of its own. Its replicas get those through the log, and need no rule.
+//
+//   1. Two counters or HyperLogLogs that have both begun from nothing add up.
+//   2. A value that has grown here after a late SET, DEL or flush is written anew, and stays whole.
+//      So is such a counter in a hash.
+//   3. An expiry that has passed acts as a deletion at its time. Later writes stay.
+//   4. An expiry that was set after the other side's SET applies to the value of that SET.
+//   5. A write that loses against one which hasn't seen it is set aside (set_aside.h). That includes
+//      a deletion, which may have moved the value elsewhere.
+//
+// Rules 2 to 5 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
+// write_set_aside().
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "storage/base/status.h"
+#include "storage/keyspace/tick.h"
+#include "storage/merge/set_aside.h"
+#include "storage/row/part.h"
+
+namespace syntropy {
+
+class LateWrites {
+ public:
+  /// The tick is the writer's, has begun to write, and outlives this. `parted_at` as in RowSender.
+  /// Without it, rule 5 covers only conflicts with a value that has grown.
+  LateWrites(Tick& tick, HlcStamp parted_at) : tick_(tick), parted_at_(parted_at) {}
+
+  /// Passes over an ill-formed row, which the merge reports.
+  Status before_row(std::string_view row_key, std::string_view row_value);
+  /// Reads all first rows of the database, unless the flush is known or nothing here is newer.
+  Status before_flush(uint16_t physical_db, HlcStamp stamp);
+  /// Writes one entry for all rows that have lost.
+  Status set_aside_losers();
+
+ private:
+  Status before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
+                      const RowView& late);
+  Status before_collection(const PartOwner& owner, const RowView& own, const RowView& late);
+  Status before_element(const PartOwner& owner, std::string_view name, const RowView& late);
+  Status renew_counters(const PartOwner& owner, Version deletion);
+  Status renew_counter(const PartOwner& owner, std::string_view name, const RowView& counter);
+  Status pass_expiry(std::string_view row_key, const RowView& from, RowView to);
+  bool is_apart(Version write, Version other) const;
+  void note_conflict(std::string_view row_key, const RowView& a, const RowView& b);
+  void note_loser(std::string_view row_key, const RowView& row);
+
+  std::optional<RowView> stored(uint16_t physical_db, std::string_view row_key);
+  std::optional<RowView> stored_element(const PartOwner& owner, std::string_view name);
+  Status merge(std::string_view row_key, const RowView& row);
+
+  Tick& tick_;
+  const HlcStamp parted_at_;
+  TickStore& store_ = tick_.store_to_write();
+  const uint64_t now_ms_ = store_.shared().clock.wall_ms();
+  const bool has_all_rules_ = store_.shared().formats.allows(FormatLevel::kTerms);
+  SetAsideEntry losers_;
+};
+
+}  // namespace syntropy

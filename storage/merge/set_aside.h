@@ -1,0 +1,77 @@
+// What a primary has set aside: writes of a replaced primary that it could not merge without tearing a
+// transaction or erasing later writes. They wait for an operator (docs/consistency.md).
+//
+// An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
+//
+//   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows
+//   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows
+//   rows  := m:varint (row_key:text row:text)*m
+//   unit, text := as in storage/row/unit.h
+//
+// A second kind of row says up to where a lineage's units have been dealt with. Several nodes may hand
+// over the same units, and each is listed once.
+//
+//   name := 00 "lineage/" id:20      its value is an offset:u64 (little-endian)
+//
+// All functions read the disk. Those that write need the lock, and a shard that allows
+// FormatLevel::kTerms.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "storage/base/lineage_id.h"
+#include "storage/base/status.h"
+#include "storage/keyspace/tick.h"
+#include "storage/row/unit.h"
+
+namespace syntropy {
+
+/// At this size of all entries, a node that would add to them can't follow until some are dropped.
+inline constexpr uint64_t kMaxSetAsideBytes = uint64_t{256} << 20;
+
+/// A row key and its row, both encoded.
+using EncodedRow = std::pair<std::string, std::string>;
+
+struct SetAsideEntry {
+  uint64_t time_ms = 0;               // Unix time at which it was set aside
+  std::vector<Unit> units = {};       // in their order; empty: plain writes
+  std::vector<EncodedRow> rows = {};  // that hold what the data lack
+};
+
+struct SetAsideSummary {
+  std::string id;
+  uint64_t time_ms = 0;
+  uint64_t units = 0;
+  uint64_t rows = 0;
+  uint64_t bytes = 0;
+  std::string first_key;
+};
+
+/// The oldest first. Errors are the tick's, or kCorruption.
+Result<std::vector<SetAsideSummary>> list_set_aside(Tick& tick);
+/// Updates SharedState::set_aside, in a tick of its own. Errors as list_set_aside().
+Status count_set_aside(Keyspace& keyspace);
+/// kNotFound if there is no such entry.
+Result<SetAsideEntry> read_set_aside(Tick& tick, std::string_view id);
+/// False if there is no such entry.
+Result<bool> drop_set_aside(Tick& tick, std::string_view id);
+/// Gives the entry the present time. Nothing happens if the same entry is there already.
+/// kUnavailable: the last count has reached kMaxSetAsideBytes.
+Status write_set_aside(Tick& tick, const SetAsideEntry& entry);
+
+/// The units of the lineage below this offset are merged or set aside. 0: none are.
+Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage);
+Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offset);
+
+/// Rows as in an entry. False if the bytes are none, or a row is ill-formed.
+void encode_rows(const std::vector<EncodedRow>& rows, std::string* out);
+bool decode_rows(ByteReader* reader, std::vector<EncodedRow>* rows);
+
+}  // namespace syntropy

@@ -1,0 +1,61 @@
+#include "storage/row/unit.h"
+
+namespace syntropy {
+
+void Unit::note_key(std::string_view key, bool is_written) {
+  const auto known = keys.find(key);
+  if (known == keys.end()) {
+    keys.emplace(key, is_written);
+  } else if (is_written) {
+    known->second = true;
+  }
+}
+
+void put_text(std::string* out, std::string_view text) {
+  put_varint64(out, text.size());
+  out->append(text);
+}
+
+bool read_text(ByteReader* reader, std::string* text) {
+  uint64_t size = 0;
+  std::string_view bytes;
+  if (!reader->read_varint64(&size) || !reader->read_bytes(size, &bytes)) return false;
+  text->assign(bytes);
+  return true;
+}
+
+void encode_unit(const Unit& unit, std::string* out) {
+  put_varint64(out, unit.time_ms);
+  put_varint64(out, unit.keys.size());
+  for (const auto& [key, is_written] : unit.keys) {
+    out->push_back(is_written ? 1 : 0);
+    put_text(out, key);
+  }
+  put_varint64(out, unit.requests.size());
+  for (const std::vector<std::string>& request : unit.requests) {
+    put_varint64(out, request.size());
+    for (const std::string& word : request) put_text(out, word);
+  }
+  put_text(out, unit.reply);
+}
+
+bool decode_unit(ByteReader* reader, Unit* unit) {
+  *unit = {};
+  uint64_t count = 0;
+  if (!reader->read_varint64(&unit->time_ms) || !reader->read_varint64(&count)) return false;
+  for (std::string key; count != 0; --count) {
+    uint8_t is_written = 0;
+    if (!reader->read_u8(&is_written) || is_written > 1 || !read_text(reader, &key)) return false;
+    unit->note_key(key, is_written != 0);
+  }
+  if (!reader->read_varint64(&count)) return false;
+  for (uint64_t words = 0; count != 0; --count) {
+    if (!reader->read_varint64(&words) || words == 0) return false;
+    for (auto& request = unit->requests.emplace_back(); words != 0; --words) {
+      if (!read_text(reader, &request.emplace_back())) return false;
+    }
+  }
+  return read_text(reader, &unit->reply);
+}
+
+}  // namespace syntropy

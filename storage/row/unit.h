@@ -1,0 +1,48 @@
+// Unit: a request whose writes must stay together: a transaction, a script, or a command that writes
+// and names several keys. A primary logs its units, so that whoever hands them over after a failover
+// knows which rows belong together (storage/merge/bundle.h).
+//
+//   units := unit*
+//   unit  := time_ms:varint n:varint (written:u8 key:text)*n m:varint request*m reply:text
+//   request := n:varint text*n
+//   text  := bytes:varint bytes
+//   Check: the unit at time 1 that wrote the key "k", without requests or reply, is 01 01 01 01 6B 00 00.
+//
+// Thread safety: values and pure functions.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/coding.h"
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+struct Unit {
+  /// More of a reply is not kept.
+  static constexpr size_t kMaxReplyBytes = 1024;
+
+  uint64_t time_ms = 0;  // Unix time
+  /// The keys that it has watched, read or written. True: it may have written the key.
+  std::map<std::string, bool, std::less<>> keys = {};
+  /// As the client has sent them, without MULTI, EXEC, logins and commands of administration.
+  /// Empty: a batch of the embedded node.
+  std::vector<std::vector<std::string>> requests = {};
+  std::string reply = {};  // RESP
+
+  void note_key(std::string_view key, bool is_written);
+  bool operator==(const Unit&) const = default;
+};
+
+void put_text(std::string* out, std::string_view text);
+bool read_text(ByteReader* reader, std::string* text);
+
+void encode_unit(const Unit& unit, std::string* out);
+/// False if the next bytes are not what encode_unit() writes.
+bool decode_unit(ByteReader* reader, Unit* unit);
+
+}  // namespace syntropy

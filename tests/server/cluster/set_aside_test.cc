@@ -1,0 +1,151 @@
+// The transactions of a replaced primary are merged whole, or set aside whole.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "tests/server/cluster/cluster_scene.h"
+
+namespace syntropy {
+namespace {
+
+using testing::SimNode;
+
+// Node 3 replicates node 0, which owns the slot of the tag "b".
+class SetAsideTest : public testing::ClusterScene {
+ protected:
+  static constexpr TimeMs kLongMs = 30'000;
+  using Keys = std::vector<std::string>;
+
+  void SetUp() override {
+    settings_.sync = SyncPolicy::kEverySecond;
+    form(3, 4);
+  }
+
+  static void transact(SimNode& at, const Keys& written, const Keys& read = {}) {
+    const Status done = at.write(at.generation(), [&](Tick& tick) {
+      Unit unit;
+      for (const std::string& key : read) unit.note_key(key, /*is_written=*/false);
+      for (const std::string& key : written) {
+        tick.put(0, key, RowKind::kString, at.name(), 0);
+        unit.note_key(key, /*is_written=*/true);
+      }
+      if (tick.wants_units()) tick.add_unit(unit);
+    });
+    ASSERT_TRUE(done.ok());
+  }
+  void fail_over() {
+    node(0).kill();
+    ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kLongMs));
+    heal(0);
+  }
+  void make_conflict() {
+    cut_off(0);
+    transact(node(0), {"{b}a", "{b}b"});
+    fail_over();
+    transact(node(3), {"{b}a", "{b}c"});
+  }
+  bool has_rejoined() { return node(0).membership().primary() && at_rest(); }
+  void rejoin() {
+    node(0).start();
+    ASSERT_TRUE(run_until([&] { return has_rejoined(); }, kLongMs));
+  }
+};
+
+TEST_F(SetAsideTest, TransactionWithoutAConflictAppearsAtOnce) {
+  Keys keys;
+  for (int i = 0; i < 3000; ++i) keys.push_back("{b}" + std::to_string(i));
+  cut_off(0);
+  transact(node(0), keys);
+  fail_over();
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(3).keyspace().key_count(0) != 0; }, kLongMs));
+  EXPECT_EQ(node(3).keyspace().key_count(0), keys.size());
+  EXPECT_TRUE(node(3).set_aside().empty());
+}
+
+TEST_F(SetAsideTest, WhatHasReadAConflictingWriteIsSetAsideWithIt) {
+  cut_off(0);
+  transact(node(0), {"{b}a", "{b}b"}, {"{b}shared"});
+  transact(node(0), {"{b}c"}, {"{b}b"});
+  transact(node(0), {"{b}d"}, {"{b}shared"});
+  fail_over();
+  ASSERT_TRUE(put(node(3), "{b}a").ok());
+  rejoin();
+  for (const size_t index : {0u, 3u}) {
+    EXPECT_FALSE(has_row(node(index), "{b}b") || has_row(node(index), "{b}c"));
+    EXPECT_TRUE(has_row(node(index), "{b}a") && has_row(node(index), "{b}d"));
+    ASSERT_EQ(node(index).set_aside().size(), 1u);
+    EXPECT_EQ(node(index).set_aside()[0].units.size(), 2u);
+  }
+}
+
+TEST_F(SetAsideTest, TombstoneThatOnlyTheOldPrimaryHasPurgedIsNoConflict) {
+  ASSERT_TRUE(put(node(0), "{b}a").ok() && erase(node(0), "{b}a").ok());
+  ASSERT_TRUE(run_until([&] { return !has_row(node(0), "{b}a"); }, kLongMs));
+  cut_off(0);
+  transact(node(0), {"{b}b"}, {"{b}a"});
+  fail_over();
+  ASSERT_TRUE(has_row(node(3), "{b}a"));
+  rejoin();
+  EXPECT_TRUE(has_row(node(3), "{b}b"));
+}
+
+TEST_F(SetAsideTest, NodeThatDiscardsRowsStillTellsWhatItHasPurged) {
+  ASSERT_TRUE(put(node(0), "{b}deleted").ok());
+  run(2000);
+  auto older = node(0).copy_disk();
+  ASSERT_TRUE(erase(node(0), "{b}deleted").ok());
+  transact(node(0), {"{b}a", "{b}b"});
+  ASSERT_TRUE(run_until([&] { return !has_row(node(3), "{b}deleted"); }, kLongMs));
+  cut_off(3);
+  node(0).kill();
+  node(0).replace_disk(std::move(older));
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0) && node(0).cluster().settled(); }, kLongMs));
+  ASSERT_TRUE(put(node(0), "{b}a").ok());
+  heal(3);
+  ASSERT_TRUE(run_until([&] { return !has_row(node(3), "{b}b") && at_rest(); }, kLongMs));
+  EXPECT_FALSE(has_row(node(0), "{b}deleted"));
+}
+
+TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
+  make_conflict();
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return !has_row(node(0), "{b}b"); }, kLongMs));
+  cut_off(3);
+  node(3).lose_power();
+  node(3).start();
+  EXPECT_EQ(node(3).set_aside().size(), 1u);
+}
+
+TEST_F(SetAsideTest, AtTheLimitTheNodeKeepsItsRowsAndWaits) {
+  make_conflict();
+  node(3).keyspace().shared().set_aside.bytes = kMaxSetAsideBytes;
+  node(0).start();
+  EXPECT_FALSE(run_until([&] { return has_rejoined(); }, 5000));
+  EXPECT_TRUE(has_row(node(0), "{b}b"));
+  EXPECT_FALSE(has_row(node(3), "{b}b"));
+  ASSERT_TRUE(count_set_aside(node(3).keyspace()).ok());
+  EXPECT_TRUE(run_until([&] { return has_rejoined(); }, kLongMs));
+}
+
+TEST_F(SetAsideTest, ShardKeepsItsLastSlotsUntilItsEntriesAreDropped) {
+  make_conflict();
+  rejoin();
+  const auto moves_all = [&] {
+    node(3).cluster().mover().start(node(3).membership().epochs().slots, node(1).id());
+    return run_until([&] { return node(1).serves(0); }, 5000);
+  };
+  ASSERT_FALSE(moves_all());
+  const auto drop = [](Tick& tick) { (void)drop_set_aside(tick, list_set_aside(tick)->at(0).id); };
+  ASSERT_TRUE(node(3).write(node(3).generation(), drop).ok());
+  run(1000);
+  ASSERT_TRUE(moves_all());
+  run(10'000);
+  EXPECT_EQ(node(1).cluster().replication().mended_rows, 0u);
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,81 @@
+// What a strict shard promises, one fault at a time.
+#include <gtest/gtest.h>
+
+#include "tests/server/cluster/quorum_scene.h"
+
+namespace syntropy {
+namespace {
+
+// Node 0 is the primary of the first shard. Of three shards, its replicas are nodes 3 and 6.
+class StrictTest : public testing::QuorumScene {
+ protected:
+  void form_shards(size_t count) {
+    settings_.strict = true;
+    settings_.sync = SyncPolicy::kEverySecond;
+    form(count, 3 * count);
+    ASSERT_EQ(await_leader(), &node(0));
+    run(2000);
+  }
+
+  testing::SimNode* await_leader() {
+    const auto leads = [this](const auto& one) { return admits(*one); };
+    if (!run_until([&] { return std::ranges::any_of(nodes_, leads); }, kFailoverMs)) return nullptr;
+    return std::ranges::find_if(nodes_, leads)->get();
+  }
+};
+
+TEST_F(StrictTest, WriteIsSyncedByAMajorityWhateverTheClientAsksFor) {
+  form_shards(1);
+  cut(0, 2);
+  ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kOne), Reply::kAbsent);
+  EXPECT_TRUE(has_durable(node(0), key_) && has_durable(node(1), key_));
+}
+
+TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
+  form_shards(3);
+  cut(0, 6);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).stop();
+  ASSERT_TRUE(node(6).membership().fail_over(FailoverMode::kForce, node(6).now()).ok());
+  node(6).cluster().obey_membership();
+  ASSERT_EQ(await_leader(), &node(3));
+  EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
+}
+
+TEST_F(StrictTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
+  form_shards(3);
+  cut_off(0);
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kForce, node(3).now()).ok());
+  node(3).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return admits(node(3)); }, kFailoverMs));
+  EXPECT_EQ(get(node(0), key_), Reply::kNotAdmitted);
+}
+
+TEST_F(StrictTest, PrimaryThatHasStoodStillReadsNothing) {
+  form_shards(1);
+  node(0).stop();
+  ASSERT_NE(await_leader(), nullptr);
+  bool has_asked = false;
+  watch_.goes_on = [&](testing::SimNode& resumed) {
+    has_asked = true;
+    EXPECT_FALSE(testing::admit_at(resumed, key_, {WriteAcks::kOne, /*writes=*/false}));
+  };
+  node(0).resume();
+  run(10);
+  EXPECT_TRUE(has_asked);
+}
+
+TEST_F(StrictTest, WriteThatWasNotCommittedNeverAppears) {
+  form_shards(1);
+  cut_off(0);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kFailed);
+  node(0).kill();
+  ASSERT_NE(await_leader(), nullptr);
+  heal(0);
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(0).membership().primary() && at_rest(); }, kFailoverMs));
+  for (const auto& one : nodes_) EXPECT_FALSE(has_row(*one, key_)) << one->name();
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,144 @@
+#include "storage/merge/late_writes.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <string>
+
+#include "storage/merge/row_purger.h"
+#include "storage/row/counter.h"
+#include "storage/types/collection_reader.h"
+#include "tests/storage/merge/merging_node.h"
+
+namespace syntropy {
+namespace {
+
+// The parameter says whether hashes are in parts.
+class LateWritesTest : public ::testing::TestWithParam<bool> {
+ protected:
+  using Body = std::function<void(Tick&)>;
+
+  // The three run a second after each other. Then the old primary hands its rows over.
+  void write_apart(const Body& common, const Body& at_old, const Body& at_new) {
+    new_.merge(old_.run(common));
+    parted_at_ = old_.keyspace().shared().versions.highest();
+    old_.clock().advance_ms(1000);
+    const testing::Change late = old_.run(at_old);
+    new_.clock().advance_ms(2000);
+    new_.run(at_new);
+    LogRecordBuilder record;
+    for (const auto& [db, stamp] : late.flushes) record.add_flush(db, stamp);
+    for (const auto& [key, value] : late.rows) record.add_row(key, value);
+    ASSERT_TRUE(
+        LogApplier(new_.keyspace()).take_over(*record.take(), {.parted_at = parted_at_}).ok());
+    new_.check_derived();
+    old_.merge({new_.rows(), new_.flushes()});
+    EXPECT_EQ(old_.standing_rows(), new_.standing_rows());
+  }
+
+  // Adds to the counter "n", and to a field of the hash "h".
+  static Body add(int64_t delta, std::string_view field = "n") {
+    return [=](Tick& tick) {
+      ASSERT_TRUE(tick.increment(0, "n", delta).ok());
+      const std::string fill(GetParam() ? 20'000 : 1, 'x');
+      ElementChange changes[] = {{field, ElementChange::What::kCount, {}, 0, delta},
+                                 {"fill", ElementChange::What::kPut, fill}};
+      tick.change_elements(0, "h", RowKind::kHash, changes);
+    };
+  }
+  static Body expire(uint64_t in_ms) {
+    return [=](Tick& tick) {
+      for (const char* key : {"n", "h"})
+        tick.set_expiry(0, key, in_ms == 0 ? 0 : tick.now_ms() + in_ms);
+    };
+  }
+  static Body set(std::string_view value) {
+    return [=](Tick& tick) { tick.put(0, "n", RowKind::kString, value, 0); };
+  }
+
+  // The counter and the fields "n" and "m". "-": absent. "~": its key expires.
+  std::string state() {
+    std::string text;
+    new_.run([&](Tick& tick) {
+      const auto show = [&](const char* key, const std::optional<RowView>& row) {
+        text += row ? std::to_string(*counter_value(*row)) : "-";
+        text += row && tick.get(0, key)->expires_at_ms != 0 ? "~ " : " ";
+      };
+      show("n", tick.get(0, "n"));
+      for (const char* field : {"n", "m"})
+        show("h", CollectionReader(tick, 0, "h", RowKind::kHash).find(field));
+      if (!list_set_aside(tick)->empty()) text += "set aside";
+    });
+    return text;
+  }
+
+  testing::MergingNode old_{100};
+  testing::MergingNode new_{200};
+  HlcStamp parted_at_ = 0;
+};
+
+TEST_P(LateWritesTest, CountersThatBeganAfterDifferentPurgesAddUp) {
+  write_apart([](Tick& tick) { tick.put(0, "other", RowKind::kString, "", 0); },
+              [this](Tick& tick) {
+                RowPurger(tick).raise_purge_watermark(parted_at_);
+                add(7)(tick);
+              },
+              add(1000));
+  EXPECT_EQ(state(), "1007 1007 - ");
+}
+
+TEST_P(LateWritesTest, OlderDeletionErasesNoIncrements) {
+  write_apart(
+      add(5), [](Tick& tick) { tick.erase(0, "n") && tick.erase(0, "h"); }, add(300));
+  EXPECT_EQ(state(), "305 305 - set aside");
+}
+
+TEST_P(LateWritesTest, OlderFlushErasesNoIncrements) {
+  write_apart(
+      add(5, "m"), [](Tick& tick) { tick.flush_db(0); }, add(300));
+  EXPECT_EQ(state(), "305 300 - ");
+}
+
+TEST_P(LateWritesTest, ExpiryThatHasPassedTakesNoLaterWrite) {
+  write_apart(add(5), expire(500), add(1, "m"));
+  EXPECT_EQ(state(), "6 - 1 set aside");
+}
+
+TEST_P(LateWritesTest, WriteUndoesNoExpiry) {
+  write_apart(add(5), expire(5000), [this](Tick& tick) {
+    new_.keyspace().expect_unheard();
+    add(1, "m")(tick);
+  });
+  EXPECT_EQ(state(), "6~ 5~ 1~ ");
+}
+
+TEST_P(LateWritesTest, ExpiryUndoesNoDeletion) {
+  write_apart(
+      set("1"), [](Tick& tick) { tick.erase(0, "n"); }, expire(5000));
+  EXPECT_EQ(state(), "- - - ");
+}
+
+TEST_P(LateWritesTest, ExpiryAppliesToTheValueThatWasSetBefore) {
+  write_apart(set("1"), set("2"), expire(5000));
+  EXPECT_EQ(state(), "2~ - - ");
+}
+
+TEST_P(LateWritesTest, WriteThatLosesIsSetAside) {
+  write_apart(set("1"), set("2"), set("3"));
+  EXPECT_EQ(state(), "3 - - set aside");
+}
+
+// Otherwise the increment would count as the later one.
+TEST_P(LateWritesTest, DeletionIsStampedAboveAnIncrementFromAClockFarAhead) {
+  old_.clock().advance_ms(3'600'000);
+  new_.merge(old_.run(add(1)));
+  const std::string key = testing::row_key(0, "n");
+  const HlcStamp increment = *newest_stamp_of(*decode_row(new_.rows()[key]));
+  new_.run([](Tick& tick) { tick.erase(0, "n"); });
+  EXPECT_GT(decode_row(new_.rows()[key])->version.stamp, increment);
+}
+
+INSTANTIATE_TEST_SUITE_P(SmallAndLarge, LateWritesTest, ::testing::Bool());
+
+}  // namespace
+}  // namespace syntropy
