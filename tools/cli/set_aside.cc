@@ -240,6 +240,9 @@ class SetAside {
 using SetAsideAction = Result<bool> (SetAside::*)(const std::string& id);
 
 int run_set_aside(const SetAsideOptions& options, SetAsideAction action) {
+  if (action != &SetAside::list && options.ids.empty() && !options.all) {
+    return report_failure(Status::invalid_argument("name the ids of entries, or give --all"));
+  }
   SetAside set_aside(options.address);
   if (const Status opened = set_aside.open(); !opened.ok()) return report_failure(opened);
   std::vector<std::string> ids = options.ids;
@@ -269,9 +272,8 @@ void add_set_aside_command(CLI::App& app, int* exit_code) {
     CLI::App* const sub = command->add_subcommand(name, what);
     add_address_options(*sub, &options->address);
     if (action != &SetAside::list) {
-      CLI::App* const which = sub->add_option_group("Entries")->require_option(1);
-      which->add_option("id", options->ids, "Entries, as 'list' names them");
-      which->add_flag("--all", options->all, "All entries of all shards");
+      sub->add_flag("--all", options->all, "All entries of all shards")
+          ->excludes(sub->add_option("id", options->ids, "Entries, as 'list' names them"));
     }
     sub->callback([options, action, exit_code] { *exit_code = run_set_aside(*options, action); });
   };
