@@ -84,6 +84,18 @@ std::vector<std::string> set_aside_row_keys(Keyspace& keyspace) {
   return row_keys;
 }
 
+// A node that owes rows leaves its history behind when it is promoted. It must still know which units it
+// has had, or it would set them aside as well.
+Status note_units_as_merged(Tick& tick, const LogPosition& former) {
+  uint64_t end = former.offset;
+  for (auto at = former.history.rbegin(); at != former.history.rend(); ++at) {
+    if (at->start >= end) continue;
+    if (Status raised = raise_resolved_offset(tick, at->id, end); !raised.ok()) return raised;
+    end = at->start;
+  }
+  return {};
+}
+
 Status store_spool_record(Tick& tick, const LogItem& item) {
   const std::optional<SpoolKey> key = decode_spool_key(item.row_key);
   if (!key || key->prefix != kSpoolPrefix)
@@ -176,11 +188,15 @@ HlcStamp LogApplier::received() const {
 Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
-  return move(lost_clock, [&] {
+  const LogPosition before = log().position();
+  const bool has_units = keyspace_.units().end() != 0 && keyspace_.formats().allows(FormatLevel::kTerms);
+  Status begun = move(lost_clock, [&] {
     LogPosition position = log().position();
     position.begin_lineage(id);
     return position;
   });
+  if (!begun.ok() || !before.owed || !has_units) return begun;
+  return commit(std::nullopt, [&](Tick& tick) { return note_units_as_merged(tick, before); });
 }
 
 Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender& sender) {

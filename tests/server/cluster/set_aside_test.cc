@@ -110,6 +110,18 @@ TEST_F(SetAsideTest, NodeThatDiscardsRowsStillTellsWhatItHasPurged) {
   EXPECT_FALSE(has_row(node(0), "{b}deleted"));
 }
 
+TEST_F(SetAsideTest, PrimaryWithoutItsHistorySetsNothingAsideThatItHas) {
+  transact(node(0), {"{b}a", "{b}b"});
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}b"); }, kLongMs));
+  node(0).kill();
+  ASSERT_TRUE(LogApplier(node(3).keyspace()).begin_discard().ok());
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kTakeover, node(3).now()).ok());
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kLongMs));
+  ASSERT_TRUE(put(node(3), "{b}a").ok());
+  rejoin();
+  EXPECT_TRUE(node(3).set_aside().empty());
+}
+
 TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
   make_conflict();
   node(0).start();
