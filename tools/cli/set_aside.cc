@@ -267,6 +267,15 @@ void add_set_aside_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
       app.add_subcommand("set-aside", "List, replay or drop writes that a failover has left over");
   command->require_subcommand(1);
+  command->footer(
+      "A replaced primary may have acknowledged transactions that its successor lacks. If their\n"
+      "keys have changed since, they are set aside whole instead of being merged.\n\n"
+      "'replay' checks no WATCH, needs the scripts to be loaded, and doesn't repeat plain writes.\n"
+      "Each call runs the transactions once more. Drop an entry when you are done with it.\n\n"
+      "Exit code: 0 done, 1 there are entries (list) or a reply differs (replay), 2 failed.\n\n"
+      "Examples:\n"
+      "  syntropy set-aside list -h db1\n"
+      "  syntropy set-aside show -h db1 3f6c1a07d2b94e58");
   const auto add = [&](const char* name, const char* what, SetAsideAction action) {
     const auto options = std::make_shared<SetAsideOptions>();
     CLI::App* const sub = command->add_subcommand(name, what);
@@ -281,15 +290,6 @@ void add_set_aside_command(CLI::App& app, int* exit_code) {
   add("show", "Print the requests, replies and rows of entries", &SetAside::show);
   add("replay", "Run the transactions of entries again, and print both replies", &SetAside::replay);
   add("drop", "Remove entries for good", &SetAside::drop);
-  command->footer(
-      "A replaced primary may have acknowledged transactions that its successor lacks. If their\n"
-      "keys have changed since, they are set aside whole instead of being merged.\n\n"
-      "'replay' checks no WATCH, needs the scripts to be loaded, and doesn't repeat plain writes.\n"
-      "Each call runs the transactions once more. Drop an entry when you are done with it.\n\n"
-      "Exit code: 0 done, 1 there are entries (list) or a reply differs (replay), 2 failed.\n\n"
-      "Examples:\n"
-      "  syntropy set-aside list -h db1\n"
-      "  syntropy set-aside show -h db1 3f6c1a07d2b94e58");
 }
 
 }  // namespace syntropy
