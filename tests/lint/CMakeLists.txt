@@ -7,7 +7,8 @@ set_tests_properties(lint.tree lint.rules PROPERTIES TIMEOUT 60 LABELS lint)
 # What clang-format, flake8, mypy and clang-tidy say of code that is newer than the release.
 add_test(NAME lint.new_code_rules
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/new_code_test.py)
-set_tests_properties(lint.new_code_rules PROPERTIES TIMEOUT 120 LABELS lint)
+# Its clang-tidy, too, gets only the time that the other tests leave.
+set_tests_properties(lint.new_code_rules PROPERTIES TIMEOUT 600 LABELS lint)
 foreach(check format python types tidy)
   add_test(NAME lint.${check} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/new_code.py
                                       ${check} ${PROJECT_BINARY_DIR})
