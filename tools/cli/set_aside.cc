@@ -64,7 +64,8 @@ class SetAside {
       return !member.is_primary() || (member.failed && member.slots.empty());
     });
     // For a moment, a replaced primary looks like one without slots. It has its shard's entries too.
-    std::ranges::stable_partition(primaries_, [](const auto& one) { return !one.slots.empty(); });
+    std::stable_partition(primaries_.begin(), primaries_.end(),
+                          [](const auto& one) { return !one.slots.empty(); });
     return {};
   }
 
