@@ -55,7 +55,11 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     sender_.purged_further = true;
   }
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
-  if (plan_.common) sender_.parted_at = stamp_of_parting(position.history, *plan_.common);
+  if (plan_.common) {
+    // Either side may be the one that began a lineage there.
+    sender_.parted_at = std::max(stamp_of_parting(position.history, *plan_.common),
+                                 stamp_of_parting(message.position.history, *plan_.common));
+  }
   state_ = State::kTakingOver;
   control_due_ = now;
   if (plan_.hand_over == FollowPlan::HandOver::kLog) {
