@@ -689,7 +689,7 @@ bool Membership::pump_shard(TimeMs now) {
   if (role_.primary && slots().owns_slots(role_.primary)) return false;
   NodeId owner = owner_in_shard();
   // Or its primary went to another shard.
-  if (!owner && role_.primary) owner = primary_of(role_.primary);
+  if (!owner && role_.primary) owner = end_of_chain(role_.primary);
   if (!owner || owner == self_ || owner == role_.primary) return false;
   become_replica(owner, now);
   return true;

@@ -303,6 +303,7 @@ class Membership final : private Roster, private ElectionView {
   bool hollow(const MemberRecord& record) const;
   bool covered() const;
   NodeId owner_in_shard() const;
+  NodeId end_of_chain(NodeId node) const;
   void recall();
   void look_for_past(const Entry& entry, TimeMs now);
   void lose_data(TimeMs now);

@@ -432,6 +432,17 @@ NodeId Membership::primary_of(const NodeId& node) const {
   return found == nullptr ? NodeId() : told<RoleFact>(**found, EntryKey::kRole).primary;
 }
 
+// The primary that `node` follows, directly or through replicas. No node: the roles form a circle,
+// because this view has the new role of one node and the old role of another.
+NodeId Membership::end_of_chain(NodeId node) const {
+  for (size_t steps = 0; steps < members().size(); ++steps) {
+    const NodeId next = primary_of(node);
+    if (!next) return node;
+    node = next;
+  }
+  return {};
+}
+
 // A primary that tells that its copy isn't complete has lost its data.
 bool Membership::hollow(const MemberRecord& record) const {
   if (!slots().owns_slots(record.id)) return false;

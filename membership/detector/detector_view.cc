@@ -288,12 +288,16 @@ TimeMs FailureDetector::leases_until(TimeMs since) const {
   std::vector<TimeMs> ends;
   std::vector<TimeMs> voter_ends;
   bool doubted = false;
+  size_t unsure_voters = 0;  // that are FAIL, or withhold their lease
+  TimeMs withheld_end = kNever;
   for (const Watch& watch : watches_) {
+    if (watch.votes && (watch.failed || watch.beat.lease_withheld())) ++unsure_voters;
     if (watch.failed) continue;
     const TimeMs from = watch.beat.lease_from();
     const TimeMs end = from == 0 ? 0 : from + length;
     ends.push_back(std::max(end, watch.grace_until));
     doubted = doubted || watch.beat.lease_withheld();
+    if (watch.votes && watch.beat.lease_withheld()) withheld_end = std::min(withheld_end, ends.back());
     // Who is new as an observer may vote by what others say, as those do who are none.
     if (watch.votes) voter_ends.push_back(from >= since ? end : 0);
   }
@@ -307,8 +311,8 @@ TimeMs FailureDetector::leases_until(TimeMs since) const {
   std::nth_element(ends.begin(), ends.begin() + static_cast<ptrdiff_t>(enough - 1), ends.end());
   const TimeMs until = ends[enough - 1];
   // Who withholds it may know that this node was replaced, and those who vote now may have had no part
-  // in that.
-  if (doubted) return until;
+  // in that. The other votes for the successor may have come from nodes that are FAIL by now.
+  if (doubted) return unsure_voters >= majority ? std::min(until, withheld_end) : until;
   const size_t spare = others - majority;  // voters beyond which each lease forbids a decision
   if (voter_ends.size() <= spare) return until;
   const auto at = voter_ends.begin() + static_cast<ptrdiff_t>(spare);
