@@ -141,7 +141,7 @@ void CommandRunner::reject(Client& client, const Request& request, const Admissi
 void CommandRunner::call(Client& client, const Command& command, ReplyWriter& reply,
                          Turn& turn) const {
   (void)turn.tick.take_changes();  // of a first try that was rolled back
-  if (turn.unit != nullptr) turn.unit->note_command(command.spec, command.args);
+  if (turn.unit != nullptr) turn.unit->note_command(client.db, command.spec, command.args);
   Call call{command.args, command.spec, client, turn.tick, reply, server_, turn.now_ms};
   call_handler(call);
 }

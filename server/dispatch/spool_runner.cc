@@ -93,7 +93,7 @@ SpoolRunner::Try SpoolRunner::commit(SpoolWriter& spool, Client& client, const R
     return Try::kStale;
   } else {
     UnitScope unit(client, request, turn);
-    unit.note_command(*request.spec, request.args);
+    unit.note_command(client.db, *request.spec, request.args);
     unit.finish(*reply);
   }
   return Try::kAnswered;

@@ -20,8 +20,7 @@ namespace syntropy {
 class UnitScope {
  public:
   UnitScope(const Client& client, const Request& request, Turn& turn) : turn_(turn) {
-    const bool is_unit = request.is_exec() || request.runs_scripts || request.keys.several();
-    if (is_unit && request.may_write && turn.tick.wants_units()) begin(client, request);
+    if (request.may_write && turn.tick.wants_units() && is_unit(request)) begin(client, request);
   }
   ~UnitScope() {
     if (unit_) turn_.unit = nullptr;
@@ -29,11 +28,14 @@ class UnitScope {
   UnitScope(const UnitScope&) = delete;
   UnitScope& operator=(const UnitScope&) = delete;
 
-  void note_command(const CommandSpec& spec, std::span<const std::string_view> args);
+  /// `db` is selected when the command runs.
+  void note_command(uint16_t db, const CommandSpec& spec, std::span<const std::string_view> args);
   /// The request has run, and is not rolled back.
   void finish(std::string_view reply);
 
  private:
+  static bool is_unit(const Request& request);
+  void note_key(uint16_t db, std::string_view key, bool is_written);
   void begin(const Client& client, const Request& request);
 
   Turn& turn_;

@@ -94,7 +94,8 @@ struct Node::State {
       Status written = refused.ok() ? write(tick) : refused;
       if (written.ok() && std::size(keys) > 1 && tick.wants_units()) {
         Unit unit{tick.now_ms()};
-        for (const std::string_view key : keys) unit.note_key(key, /*is_written=*/true);
+        for (const std::string_view key : keys)
+          unit.note_key({tick.physical_database(0), std::string(key)}, /*is_written=*/true);
         tick.add_unit(unit);
       }
       return written;

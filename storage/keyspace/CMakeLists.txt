@@ -5,6 +5,7 @@ syntropy_library(
           collection_writer.cc
           commit/commit_listener.cc
           commit/commit_view.cc
+          commit/database_order.cc
           commit/derived_events.cc
           dead_space.cc
           field_expiry.cc

@@ -134,6 +134,8 @@ class Tick {
     last_touched_ = 0;
   }
 
+  /// Whose rows those of a client's database are.
+  uint16_t physical_database(uint16_t db) const { return databases_.physical(db); }
   /// The client's number of a physical database. nullopt: clients don't see that database.
   std::optional<uint16_t> logical_database(uint16_t physical_db) const {
     return databases_.logical(physical_db);

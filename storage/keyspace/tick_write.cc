@@ -5,6 +5,7 @@
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/collection_writer.h"
+#include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/string_pieces.h"
 #include "storage/keyspace/spool/spool_writer.h"
@@ -210,6 +211,7 @@ void Tick::flush_db(uint16_t db) {
 void Tick::swap_dbs(uint16_t a, uint16_t b) {
   assert(lock_ == Lock::kExclusive);
   databases_.swap(a, b);
+  if (shared_.has_copies()) write_database_order(store_);
   ++key_changes_;
   rows_.forget_located();
   rows_.note_uncommitted();

@@ -17,8 +17,7 @@
 // Roles. A *writer* appends what its ticks change; a follower appends records as they come from its
 // primary, byte for byte, so that its log is the primary's and whoever is promoted can continue the
 // others. Ticks that change rows while this node isn't the writer are refused at their commit: the
-// change of roles is a commit itself, and nothing that was under way can slip in behind it. So is
-// SWAPDB, at any time, because it has no version to merge by; cluster mode has only database 0.
+// change of roles is a commit itself, and nothing that was under way can slip in behind it.
 //
 // A start as a writer, and a promotion, begin a new lineage, always: a node can't know what it lost
 // that others have, and must never write other bytes at offsets that it gave out before.

@@ -20,12 +20,13 @@ uint64_t offset_of_unit_record(std::string_view key) {
   return load_be<uint64_t>(key.data() + key.size() - sizeof(uint64_t));
 }
 
-// Calls `visit(key, value)` for each record from `offset` on, until one of its errors.
-template <class Visit>
-Status for_each_unit_record(Engine& engine, uint64_t offset, const Visit& visit) {
+}  // namespace
+
+Status UnitTable::walk(Engine& engine, const EngineSnapshot* snapshot, uint64_t offset,
+                       const Visitor& visit) {
   const std::string begin = unit_record_key(offset);
   const std::unique_ptr<EngineIterator> at =
-      engine.iterate(begin, unit_record_key(UINT64_MAX), nullptr);
+      engine.iterate(begin, unit_record_key(UINT64_MAX), snapshot);
   for (at->seek(begin); at->valid(); at->next()) {
     Status visited = UnitTable::check(at->key(), at->value());
     if (visited.ok()) visited = visit(at->key(), at->value());
@@ -34,10 +35,8 @@ Status for_each_unit_record(Engine& engine, uint64_t offset, const Visit& visit)
   return at->status();
 }
 
-}  // namespace
-
 Status UnitTable::load(Engine& engine, uint64_t now_ms) {
-  return for_each_unit_record(engine, 0, [&](std::string_view key, std::string_view value) {
+  return walk(engine, nullptr, 0, [&](std::string_view key, std::string_view value) {
     add({offset_of_unit_record(key), value.size() + kUnitOverheadBytes, now_ms});
     return Status();
   });
@@ -90,18 +89,25 @@ void UnitTable::cut(uint64_t offset, EngineBatch& batch) {
   end_ = stored_.empty() ? 0 : stored_.back().offset + 1;
 }
 
+Result<std::vector<Unit>> UnitTable::decode(std::string_view value) {
+  std::vector<Unit> units;
+  ByteReader reader(value);
+  uint64_t floor = 0;
+  for (reader.read_varint64(&floor); !reader.at_end();) {
+    if (!decode_unit(&reader, &units.emplace_back())) {
+      return Status::corruption("a logged transaction is ill-formed");
+    }
+  }
+  return units;
+}
+
 Result<std::vector<UnitTable::LoggedUnit>> UnitTable::read(Engine& engine, uint64_t offset) {
   std::vector<LoggedUnit> units;
   const Status read =
-      for_each_unit_record(engine, offset, [&](std::string_view key, std::string_view value) {
-        ByteReader reader(value);
-        uint64_t floor = 0;
-        for (reader.read_varint64(&floor); !reader.at_end();) {
-          units.push_back({offset_of_unit_record(key), {}});
-          if (!decode_unit(&reader, &units.back().unit)) {
-            return Status::corruption("a logged transaction is ill-formed");
-          }
-        }
+      walk(engine, nullptr, offset, [&](std::string_view key, std::string_view value) {
+        Result<std::vector<Unit>> decoded = decode(value);
+        if (!decoded.ok()) return decoded.status();
+        for (Unit& unit : *decoded) units.push_back({offset_of_unit_record(key), std::move(unit)});
         return Status();
       });
   if (!read.ok()) return read;

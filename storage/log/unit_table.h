@@ -1,7 +1,7 @@
 // UnitTable: the units (storage/row/unit.h) at the end of a node's replication log.
 //
 // The units of one commit are one local record. It is a part of that commit, and an item of its log
-// record, so the replicas store it too.
+// record, so the replicas store it too. A replica that copies has the records of the log that it skips.
 //
 //   key   := 80 "unit/" offset:u64       where the log record begins (big-endian)
 //   value := floor:varint units          all members of the shard had the log up to `floor`
@@ -16,6 +16,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -60,6 +61,12 @@ class UnitTable {
 
   /// Those from `offset` on, in their order. Errors are the engine's, or kCorruption.
   static Result<std::vector<LoggedUnit>> read(Engine& engine, uint64_t offset);
+  using Visitor = std::function<Status(std::string_view key, std::string_view value)>;
+  /// Shows the records from `offset` on, until an error of `visit`. `snapshot` may be null.
+  static Status walk(Engine& engine, const EngineSnapshot* snapshot, uint64_t offset,
+                     const Visitor& visit);
+  /// The units of a record's value, or kCorruption.
+  static Result<std::vector<Unit>> decode(std::string_view value);
   /// The offset of the last record plus 1. 0: there is none.
   uint64_t end() const { return end_.load(); }
 

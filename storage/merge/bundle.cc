@@ -86,12 +86,13 @@ class BundleMerge {
     return is_beyond_log;
   }
 
-  Result<bool> has_changed_key(HlcStamp purged) {
+  Result<bool> has_changed_key(const std::vector<HlcStamp>& flushed, HlcStamp purged) {
     const std::map<std::string_view, std::string_view> theirs(bundle_.first_rows.begin(),
                                                               bundle_.first_rows.end());
     for (const auto& [key, is_written] : bundle_.keys()) {
-      std::string row_key;
-      encode_row_key(0, key, {}, &row_key);
+      const HlcStamp their_flush = key.db < flushed.size() ? flushed[key.db] : 0;
+      if (tick_.store().databases().flush_stamp(key.db) > their_flush) return true;
+      const std::string row_key = key.row_key();
       const Result<std::string> own = stored(row_key);
       if (!own.ok()) return own.status();
       if (own->empty() || *newest_stamp_of(*decode_row(*own)) <= purged) continue;
@@ -134,7 +135,8 @@ class BundleMerge {
     const Result<RowView> row = decode_row((*at)->row->value());
     const Status sound = row.ok() ? check_row(*decode_row_key(row_key), *row) : row.status();
     if (!sound.ok()) return sound;
-    if (row->version.stamp <= store.databases().flush_stamp(0)) return std::string();
+    if (row->version.stamp <= store.databases().flush_stamp(decode_row_key(row_key)->db))
+      return std::string();
     return std::string((*at)->row->value());
   }
 
@@ -145,7 +147,7 @@ class BundleMerge {
 
 }  // namespace
 
-std::map<std::string, bool, std::less<>> Bundle::keys() const {
+std::map<UnitKey, bool> Bundle::keys() const {
   Unit all;
   for (const Member& member : units) {
     for (const auto& [key, is_written] : member.unit.keys) all.note_key(key, is_written);
@@ -154,7 +156,7 @@ std::map<std::string, bool, std::less<>> Bundle::keys() const {
 }
 
 std::vector<Bundle> make_bundles(std::vector<UnitTable::LoggedUnit> units, const History& history) {
-  std::unordered_map<std::string_view, size_t> writers;  // the first one of each key
+  std::map<UnitKey, size_t> writers;  // the first one of each key
   for (size_t i = 0; i < units.size(); ++i) {
     for (const auto& [key, is_written] : units[i].unit.keys) {
       if (is_written) writers.emplace(key, i);
@@ -181,7 +183,8 @@ std::vector<Bundle> make_bundles(std::vector<UnitTable::LoggedUnit> units, const
 
 std::string encode_bundles(const BundleBatch& batch) {
   std::string out;
-  put_fixed64_le(&out, batch.flushed);
+  put_varint64(&out, batch.flushed.size());
+  for (const HlcStamp stamp : batch.flushed) put_fixed64_le(&out, stamp);
   put_fixed64_le(&out, batch.purged);
   put_varint64(&out, batch.ends.size());
   for (const LogPoint& end : batch.ends) put_log_point(end, &out);
@@ -202,8 +205,11 @@ Result<BundleBatch> decode_bundles(std::string_view bytes) {
   ByteReader reader(bytes);
   BundleBatch batch;
   uint64_t count = 0;
-  bool is_sound = reader.read_fixed64_le(&batch.flushed) && reader.read_fixed64_le(&batch.purged) &&
-                  reader.read_varint64(&count);
+  bool is_sound = reader.read_varint64(&count);
+  for (; is_sound && count != 0; --count) {
+    is_sound = reader.read_fixed64_le(&batch.flushed.emplace_back());
+  }
+  is_sound = is_sound && reader.read_fixed64_le(&batch.purged) && reader.read_varint64(&count);
   for (; is_sound && count != 0; --count) {
     is_sound = read_log_point(&reader, &batch.ends.emplace_back());
   }
@@ -218,13 +224,12 @@ Result<BundleBatch> decode_bundles(std::string_view bytes) {
 Result<std::vector<BundleOutcome>> merge_bundles(
     Tick& tick, const BundleBatch& batch, const LogPosition& own, HlcStamp parted_at,
     const std::function<Status(const EncodedRow&)>& merge_row) {
-  const bool was_flushed = tick.store().databases().flush_stamp(0) > batch.flushed;
   std::vector<BundleOutcome> outcomes;
   for (const Bundle& bundle : batch.bundles) {
     BundleMerge merging(tick, bundle);
     Result<bool> conflicts = merging.sort_units(own);
-    if (conflicts.ok() && *conflicts && !was_flushed)
-      conflicts = merging.has_changed_key(batch.purged);
+    if (conflicts.ok() && *conflicts)
+      conflicts = merging.has_changed_key(batch.flushed, batch.purged);
     if (!conflicts.ok()) return conflicts.status();
     const Result<BundleOutcome> outcome =
         *conflicts ? merging.set_aside(parted_at) : merging.merge(merge_row);

@@ -10,11 +10,9 @@
 //   4. If no key has changed, the rows are merged in one commit, as if the units had run now. Otherwise
 //      none is merged: the bundle is set aside (set_aside.h), and the node discards those rows.
 //
-//   batch  := flushed:u64 purged:u64 n:varint point*n m:varint bundle*m      (little-endian)
+//   batch  := k:varint flushed:u64*k purged:u64 n:varint point*n m:varint bundle*m      (little-endian)
 //   bundle := n:varint (point unit)*n first_rows:rows rows            rows: as in set_aside.h
 //   point  := lineage:20 offset:varint
-//
-// A cluster has one database, so all keys are of database 0.
 //
 // Thread safety: values; merge_bundles() as the tick.
 #pragma once
@@ -43,12 +41,12 @@ struct Bundle {
   std::vector<EncodedRow> rows = {};
 
   /// Those of all units, as Unit::keys.
-  std::map<std::string, bool, std::less<>> keys() const;
+  std::map<UnitKey, bool> keys() const;
 };
 
 struct BundleBatch {
-  HlcStamp flushed = 0;  // the sender's last flush
-  HlcStamp purged = 0;   // its purge watermark: it has had every row up to it
+  std::vector<HlcStamp> flushed = {};  // the sender's last flush, by physical database
+  HlcStamp purged = 0;                 // its purge watermark: it has had every row up to it
   /// With this batch, the sender has sent all its units up to these points.
   std::vector<LogPoint> ends = {};
   std::vector<Bundle> bundles = {};

@@ -132,6 +132,26 @@ Status apply_item(Tick& tick, const LogItem& item) {
   return {};
 }
 
+// Of the primary that this node copies from.
+Status merge_in(Tick& tick, std::string_view records) {
+  return for_each_row(tick, records, [&](const LogItem& item) {
+    if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
+    return purges(item) ? Status() : apply_item(tick, item);
+  });
+}
+
+// A head says which parts are dead, and an older head would not bring those back to life.
+Status discard_in(Tick& tick, std::span<const std::string> row_keys) {
+  for (const std::string& row_key : row_keys) {
+    RowPurger purger(tick);
+    const Result<bool> removed =
+        has_subkey(row_key) ? purger.purge_row(row_key, kLastStamp, RowPurger::LiveRow::kRemove)
+                            : purger.remove_value(row_key, kLastStamp);
+    if (!removed.ok()) return removed.status();
+  }
+  return {};
+}
+
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
@@ -188,7 +208,8 @@ HlcStamp LogApplier::received() const {
 Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
-  const LogPosition before = log().position();
+  LogPosition before = log().position();
+  before.offset = std::max(before.offset, keyspace_.units().end());  // with those that it has copied
   const bool has_units = keyspace_.units().end() != 0 && keyspace_.formats().allows(FormatLevel::kTerms);
   Status begun = move(lost_clock, [&] {
     LogPosition position = log().position();
@@ -375,7 +396,8 @@ Status LogApplier::stop_writing(Keep keep) {
 }
 
 Status LogApplier::follow(const History& history, uint64_t offset,
-                          const std::optional<LogPoint>& owed) {
+                          const std::optional<LogPoint>& owed,
+                          std::span<const std::string> discards, std::string_view records) {
   // Only the writer of the lineage in which a spool came here is sure to end it.
   const LogPosition own = log().position();
   const bool goes_on = offset == own.offset && !history.empty() && !own.history.empty() &&
@@ -386,7 +408,13 @@ Status LogApplier::follow(const History& history, uint64_t offset,
   }
   if (const Status removed = goes_on ? Status() : unlogged_spools().remove_garbage(); !removed.ok())
     return removed;
-  return move(std::nullopt, [&] { return LogPosition{history, offset, owed}; });
+  LogChange change;
+  change.kind = LogChange::Kind::kMove;
+  change.position = {history, offset, owed};
+  return commit(std::move(change), [&](Tick& tick) {
+    const Status discarded = discard_in(tick, discards);
+    return discarded.ok() ? merge_in(tick, records) : discarded;
+  });
 }
 
 Status LogApplier::append(uint64_t offset, std::string_view records) {
@@ -408,11 +436,7 @@ Status LogApplier::merge(std::string_view records, const LogPoint& source) {
   LogChange change;
   change.kind = LogChange::Kind::kMerge;
   change.owed = source;
-  return commit(std::move(change), [&](Tick& tick) {
-    return for_each_row(tick, records, [&](const LogItem& item) {
-      return purges(item) ? Status() : apply_item(tick, item);
-    });
-  });
+  return commit(std::move(change), [&](Tick& tick) { return merge_in(tick, records); });
 }
 
 Status LogApplier::purge_as_told(std::string_view records) {
@@ -459,20 +483,10 @@ Status LogApplier::begin_discard() {
   return owed.ok() ? unlogged_spools().drop_all() : owed;
 }
 
-// A head says which parts are dead, and an older head would not bring those back to life.
 Status LogApplier::discard(std::span<const std::string> row_keys) {
   LogChange change;
   change.kind = LogChange::Kind::kNone;
-  return commit(std::move(change), [&](Tick& tick) {
-    for (const std::string& row_key : row_keys) {
-      RowPurger purger(tick);
-      const Result<bool> removed =
-          has_subkey(row_key) ? purger.purge_row(row_key, kLastStamp, RowPurger::LiveRow::kRemove)
-                              : purger.remove_value(row_key, kLastStamp);
-      if (!removed.ok()) return removed.status();
-    }
-    return Status();
-  });
+  return commit(std::move(change), [&](Tick& tick) { return discard_in(tick, row_keys); });
 }
 
 Status LogApplier::raise_watermark(HlcStamp watermark) {

@@ -128,7 +128,9 @@ class LogApplier {
   /// From here on this node follows a primary with this history from `offset` on, up to where its
   /// own log is the same. `owed`: what it then has beyond that, as LogPosition says. kUnavailable: it
   /// has applied spools that this primary may lack, and has to hand over their rows first.
-  Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed);
+  /// The same commit removes the rows of `discards`, as discard() does, and then merges `records`.
+  Status follow(const History& history, uint64_t offset, const std::optional<LogPoint>& owed,
+                std::span<const std::string> discards = {}, std::string_view records = {});
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
   /// kCorruption when they are no records; nothing has changed then.

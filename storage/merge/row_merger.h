@@ -1,8 +1,7 @@
 // RowMerger: what a tick does with the rows and flushes of other nodes. RowPurger removes rows.
 //
 // Nodes that merge the same rows and flush stamps hold the same ones, in whatever order and however
-// often they come. SWAPDB has no version and is not merged: a node with a replication log refuses to
-// commit it (storage/log/replication_log.h).
+// often they come. SWAPDB is a row too (storage/keyspace/commit/database_order.h).
 //
 // Thread safety: as the tick.
 #pragma once

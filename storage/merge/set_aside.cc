@@ -63,7 +63,7 @@ Result<SetAsideEntry> decode_entry(std::string_view bytes) {
 std::string first_key_of(const SetAsideEntry& entry) {
   if (!entry.rows.empty()) return std::string(decode_row_key(entry.rows.front().first)->key);
   const bool has_key = !entry.units.empty() && !entry.units.front().keys.empty();
-  return has_key ? entry.units.front().keys.begin()->first : std::string();
+  return has_key ? entry.units.front().keys.begin()->first.key : std::string();
 }
 
 std::string id_of(std::string_view contents) {

@@ -1,14 +1,13 @@
 #include "storage/row/unit.h"
 
+#include "storage/row/row.h"
+
 namespace syntropy {
 
-void Unit::note_key(std::string_view key, bool is_written) {
-  const auto known = keys.find(key);
-  if (known == keys.end()) {
-    keys.emplace(key, is_written);
-  } else if (is_written) {
-    known->second = true;
-  }
+std::string UnitKey::row_key() const {
+  std::string encoded;
+  encode_row_key(db, key, {}, &encoded);
+  return encoded;
 }
 
 void put_text(std::string* out, std::string_view text) {
@@ -26,10 +25,12 @@ bool read_text(ByteReader* reader, std::string* text) {
 
 void encode_unit(const Unit& unit, std::string* out) {
   put_varint64(out, unit.time_ms);
+  put_fixed16_le(out, unit.db);
   put_varint64(out, unit.keys.size());
   for (const auto& [key, is_written] : unit.keys) {
     out->push_back(is_written ? 1 : 0);
-    put_text(out, key);
+    put_fixed16_le(out, key.db);
+    put_text(out, key.key);
   }
   put_varint64(out, unit.requests.size());
   for (const std::vector<std::string>& request : unit.requests) {
@@ -42,10 +43,14 @@ void encode_unit(const Unit& unit, std::string* out) {
 bool decode_unit(ByteReader* reader, Unit* unit) {
   *unit = {};
   uint64_t count = 0;
-  if (!reader->read_varint64(&unit->time_ms) || !reader->read_varint64(&count)) return false;
-  for (std::string key; count != 0; --count) {
+  if (!reader->read_varint64(&unit->time_ms) || !reader->read_fixed16_le(&unit->db) ||
+      !reader->read_varint64(&count))
+    return false;
+  for (UnitKey key; count != 0; --count) {
     uint8_t is_written = 0;
-    if (!reader->read_u8(&is_written) || is_written > 1 || !read_text(reader, &key)) return false;
+    if (!reader->read_u8(&is_written) || is_written > 1 || !reader->read_fixed16_le(&key.db) ||
+        key.db >= kPartsArea || !read_text(reader, &key.key))
+      return false;
     unit->note_key(key, is_written != 0);
   }
   if (!reader->read_varint64(&count)) return false;

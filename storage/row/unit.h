@@ -3,10 +3,11 @@
 // knows which rows belong together (storage/merge/bundle.h).
 //
 //   units := unit*
-//   unit  := time_ms:varint n:varint (written:u8 key:text)*n m:varint request*m reply:text
+//   unit  := time_ms:varint db:u16 n:varint (written:u8 db:u16 key:text)*n m:varint request*m reply:text
 //   request := n:varint text*n
 //   text  := bytes:varint bytes
-//   Check: the unit at time 1 that wrote the key "k", without requests or reply, is 01 01 01 01 6B 00 00.
+//   Check: the unit at time 1 that wrote the key "k", without requests or reply, is
+//   01 0000 01 01 0000 01 6B 00 00.
 //
 // Thread safety: values and pure functions.
 #pragma once
@@ -15,6 +16,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/base/coding.h"
@@ -22,19 +24,32 @@
 
 namespace syntropy {
 
+struct UnitKey {
+  uint16_t db = 0;  // physical
+  std::string key;
+
+  /// Of the key's first row.
+  std::string row_key() const;
+  bool operator==(const UnitKey&) const = default;
+  bool operator<(const UnitKey& other) const {
+    return db != other.db ? db < other.db : key < other.key;
+  }
+};
+
 struct Unit {
   /// More of a reply is not kept.
   static constexpr size_t kMaxReplyBytes = 1024;
 
   uint64_t time_ms = 0;  // Unix time
+  uint16_t db = 0;       // that its client had selected
   /// The keys that it has watched, read or written. True: it may have written the key.
-  std::map<std::string, bool, std::less<>> keys = {};
+  std::map<UnitKey, bool> keys = {};
   /// As the client has sent them, without MULTI, EXEC, logins and commands of administration.
   /// Empty: a batch of the embedded node.
   std::vector<std::vector<std::string>> requests = {};
   std::string reply = {};  // RESP
 
-  void note_key(std::string_view key, bool is_written);
+  void note_key(UnitKey key, bool is_written) { keys[std::move(key)] |= is_written; }
   bool operator==(const Unit&) const = default;
 };
 

@@ -51,12 +51,17 @@ Status discard_rows(Keyspace& keyspace) {
   if (done.ok()) done = erase_range(shared, count_records_begin(), end_of(count_records_begin()));
   if (done.ok()) done = erase_range(shared, flush_records_begin(), end_of(flush_records_begin()));
   if (done.ok()) done = erase_range(shared, purged_record_key(), purged_record_key() + '\0');
+  // The order of the databases goes with its row (commit/database_order.h).
+  const bool resets_order = shared.has_copies();
+  if (done.ok() && resets_order)
+    done = erase_range(shared, databases_record_key(), databases_record_key() + '\0');
   if (!done.ok()) return done;
   const std::lock_guard lock(shared.lock);
   for (uint32_t db = 0; db < shared.databases.count; ++db) {
     shared.databases.at[db].keys = 0;
     shared.databases.at[db].expiring = 0;
     shared.databases.at[db].flush_stamp = 0;
+    if (resets_order) shared.databases.physical[db] = static_cast<uint16_t>(db);
   }
   shared.databases.purged_up_to = 0;
   shared.databases.library_epoch += 2;

@@ -88,7 +88,7 @@ size_t BankClients::transfer(Tick& tick, size_t bank, size_t from) {
   }
   Unit unit{.requests = {{key_of(bank, ""), std::to_string(id)}}};
   for (const char* const name : {"first", "second", "state", "lock"}) {
-    unit.note_key(key_of(bank, name), /*is_written=*/true);
+    unit.note_key({0, key_of(bank, name)}, /*is_written=*/true);
   }
   if (tick.wants_units()) tick.add_unit(unit);
   states.push_back(state);

@@ -8,6 +8,7 @@
 
 #include "storage/base/slot.h"
 #include "storage/row/collection.h"
+#include "storage/row/counter.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 
@@ -105,7 +106,10 @@ std::string World::describe(SimNode& node, bool all) {
             (group.leadership().has_commits ? ", leads" : "") + ", serves '" +
             group.slots().served.text() + "' gives '" + group.slots().leaving.text() + "'";
   }
-  if (!options_.trace_key.empty()) text += ", has " + describe_row(node);
+  if (!options_.trace_key.empty()) {
+    text += ", sets aside " + std::to_string(node.keyspace().set_aside().entries) + ", has " +
+            describe_row(node);
+  }
   if (!all) return text;
   const auto told = membership.member(node.id());
   return text + ", knows " + std::to_string(membership.members().size()) + ", told '" +
@@ -127,6 +131,7 @@ std::string World::describe_row(SimNode& node) const {
   if (!row.ok()) return "rot";
   std::string text = (row->kind == RowKind::kTombstone ? "a tombstone of " : "a row of ") +
                      std::to_string(row->version.stamp);
+  if (const auto number = counter_value(*row); number.ok()) text += " =" + std::to_string(*number);
   if (!is_collection(row->kind)) return text;
   ElementReader reader(parse_collection(*row)->elements);
   for (ElementView element; reader.next(&element);) {

@@ -25,8 +25,16 @@ struct SetAsideOptions {
 };
 
 // The places in a transaction of CLUSTER GETSETASIDE, and in a row.
-enum UnitField : uint8_t { kUnitTime, kUnitKeys, kUnitRequests, kUnitReply, kUnitFields };
-enum RowField : uint8_t { kRowKey, kRowType, kRowElement, kRowValue, kRowExpiry, kRowFields };
+enum UnitField : uint8_t { kUnitTime, kUnitKeys, kUnitRequests, kUnitReply, kUnitDb, kUnitFields };
+enum RowField : uint8_t {
+  kRowKey,
+  kRowType,
+  kRowElement,
+  kRowValue,
+  kRowExpiry,
+  kRowDb,
+  kRowFields
+};
 
 std::string quoted_words(const std::vector<std::string>& words) {
   std::string text;
@@ -110,10 +118,11 @@ class SetAside {
     for (const RespReply& row : entry->elements[1].elements) {
       const std::vector<RespReply>& fields = row.elements;
       fmt::print(
-          "  {} {}{} = {}{}\n", fields[kRowType].text, reply_words(fields[kRowKey]),
+          "  {} {}{} = {}{}{}\n", fields[kRowType].text, reply_words(fields[kRowKey]),
           fields[kRowElement].is_nil() ? "" : " " + reply_words(fields[kRowElement]),
           fields[kRowValue].is_nil() ? "(deleted)" : reply_words(fields[kRowValue]),
-          fields[kRowExpiry].integer == 0 ? "" : ", expires at " + time_of(fields[kRowExpiry]));
+          fields[kRowExpiry].integer == 0 ? "" : ", expires at " + time_of(fields[kRowExpiry]),
+          in_database(fields[kRowDb]));
     }
     return true;
   }
@@ -161,12 +170,16 @@ class SetAside {
   static Status unknown(const std::string& id) {
     return Status::not_found("no entry has the id " + quoted_words({id}) + ": see 'list'");
   }
+  static std::string in_database(const RespReply& db) {
+    return db.integer == 0 ? "" : fmt::format(", in database {}", db.integer);
+  }
   static std::string time_of(const RespReply& unix_ms) {
     return time_text(static_cast<uint64_t>(unix_ms.integer) / 1000);
   }
 
   static void print_unit(const RespReply& unit) {
-    fmt::print("At {}:\n", time_of(unit.elements[kUnitTime]));
+    fmt::print("At {}{}:\n", time_of(unit.elements[kUnitTime]),
+               in_database(unit.elements[kUnitDb]));
     for (const RespReply& request : unit.elements[kUnitRequests].elements) {
       fmt::print("  {}\n", reply_words(request));
     }
@@ -224,6 +237,9 @@ class SetAside {
     Result<NodeConnection> node = NodeConnection::open(address);
     if (!node.ok()) return node.status();
     std::vector<RespCommand> commands{{"MULTI"}};
+    const Result<RespReply> selected =
+        node->call({"SELECT", std::to_string(unit.elements[kUnitDb].integer)});
+    if (!selected.ok() || selected->is_error()) return selected;
     for (const RespReply& request : unit.elements[kUnitRequests].elements) {
       commands.push_back(request.flattened());
     }

@@ -9,6 +9,7 @@ syntropy_library(
           replica_session.cc
           stream.cc
           tree_sessions.cc
+          unit_copy.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
        syntropy::lzf)
 syntropy_lump(syntropy_replication 8)

@@ -49,8 +49,8 @@ Result<RowStep> BundleQuestions::begin(const StoreMarks& theirs, const LogPoint&
   }
   questions_ = make_([this](std::string_view row_key) {
     const Result<RowKeyView> key = decode_row_key(row_key);
-    if (!key.ok() || key->db != 0) return;
-    const auto bundle = bundle_of_.find(std::string(key->key));
+    if (!key.ok()) return;
+    const auto bundle = bundle_of_.find({key->db, std::string(key->key)});
     if (bundle != bundle_of_.end()) row_keys_[bundle->second].emplace_back(row_key);
   });
   return after_listing(questions_->begin(theirs, source), source);
@@ -73,13 +73,12 @@ Result<RowStep> BundleQuestions::go_on(const std::vector<std::string>& replies,
 }
 
 Result<RowStep> BundleQuestions::after_pushing(Result<RowStep> step) {
-  if (step.ok() && step->done) step->purges = std::move(purges_);
+  if (step.ok() && step->done) step->discards = std::move(discards_);
   return step;
 }
 
 Result<RowStep> BundleQuestions::after_listing(Result<RowStep> step, const LogPoint& source) {
   if (!step.ok()) return step;
-  purges_ += std::exchange(step->purges, {});
   outstanding_ += step->requests.size();
   is_listed_ = std::exchange(step->done, false) || is_listed_;
   if (!is_listed_ || outstanding_ != 0) return step;
@@ -94,7 +93,7 @@ Result<RowStep> BundleQuestions::next_batch(const LogPoint& source) {
     questions_ = make_(nullptr);
     return after_pushing(questions_->begin({}, source));
   }
-  sent_ = {keyspace_.coverage().flush_stamp(0), keyspace_.purged_up_to()};
+  sent_ = {keyspace_.coverage().flush_stamps, keyspace_.purged_up_to()};
   for (size_t bytes = 0; next_ < bundles_.size() && bytes < kBundleBatchBytes; ++next_) {
     Bundle& bundle = sent_.bundles.emplace_back(std::move(bundles_[next_]));
     if (Status read = read_rows(&bundle, std::move(row_keys_[next_])); !read.ok()) return read;
@@ -115,9 +114,7 @@ Status BundleQuestions::read_rows(Bundle* bundle, std::vector<std::string> row_k
     if (!read.ok()) return read;
   }
   for (const auto& [key, is_written] : bundle->keys()) {
-    std::string row_key;
-    encode_row_key(0, key, {}, &row_key);
-    Status read = append_stored_row(keyspace_.engine(), std::move(row_key), &bundle->first_rows);
+    Status read = append_stored_row(keyspace_.engine(), key.row_key(), &bundle->first_rows);
     if (!read.ok()) return read;
   }
   return {};
@@ -128,25 +125,26 @@ Status BundleQuestions::apply_verdicts(std::string_view reply) {
   if (!reply.starts_with(kBundleMessage) || reply.size() != 1 + sent_.bundles.size()) {
     return Status::corruption("the primary has not understood the transactions of this node");
   }
-  std::vector<std::string> row_keys;
   for (size_t i = 0; i < sent_.bundles.size(); ++i) {
     if (reply[1 + i] != static_cast<char>(BundleOutcome::kSetAside)) continue;
-    for (EncodedRow& row : sent_.bundles[i].rows) row_keys.push_back(std::move(row.first));
+    for (EncodedRow& row : sent_.bundles[i].rows) discards_.push_back(std::move(row.first));
   }
-  if (row_keys.empty()) return {};
-  Status begun = applier_.begin_discard();
-  return begun.ok() ? applier_.discard(row_keys) : begun;
+  return {};
 }
 
 bool is_bundle_request(std::string_view request) { return request.starts_with(kBundleMessage); }
 
-std::string answer_bundles(LogApplier& applier, const RowSender& sender, std::string_view request) {
+std::string BundleAnswers::answer(std::string_view request) {
   const Result<BundleBatch> batch = decode_bundles(request.substr(1));
   const Result<std::vector<BundleOutcome>> outcomes =
-      batch.ok() ? applier.take_bundles(*batch, sender) : batch.status();
+      batch.ok() ? applier_.take_bundles(*batch, sender_) : batch.status();
   if (!outcomes.ok()) return kBundleError + std::string(outcomes.status().message());
   std::string reply(1, kBundleMessage);
-  for (const BundleOutcome outcome : *outcomes) reply.push_back(static_cast<char>(outcome));
+  for (size_t i = 0; i < outcomes->size(); ++i) {
+    reply.push_back(static_cast<char>((*outcomes)[i]));
+    if ((*outcomes)[i] != BundleOutcome::kSetAside) continue;
+    for (const EncodedRow& row : batch->bundles[i].rows) set_aside_.insert(row.first);
+  }
   return reply;
 }
 

@@ -2,8 +2,10 @@
 // (comparison.h) in three phases:
 //
 //   1. list     find the rows that differ, and move none
-//   2. bundles  send the bundles; discard the rows of those that the primary sets aside
-//   3. push     hand over all other rows, as without transactions
+//   2. bundles  send the bundles, which the primary merges or sets aside
+//   3. push     hand over all rows, as without transactions; the primary skips those set aside
+//
+// The node discards the rows that were set aside when its copy begins (unit_copy.h).
 //
 // The messages of phase 2 stand beside those of merkle/reconcile_message.h:
 //
@@ -15,10 +17,11 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -36,9 +39,9 @@ class BundleQuestions final : public RowQuestions {
   /// Makes the questions of phase 1 or, without a listener, those of phase 3.
   using MakeQuestions = std::function<std::shared_ptr<RowQuestions>(Listener)>;
 
-  /// The units of the log from `offset` on are handed over. The references outlive this.
-  BundleQuestions(Keyspace& keyspace, LogApplier& applier, uint64_t offset, MakeQuestions make)
-      : keyspace_(keyspace), applier_(applier), offset_(offset), make_(std::move(make)) {}
+  /// The units of the log from `offset` on are handed over. The keyspace outlives this.
+  BundleQuestions(Keyspace& keyspace, uint64_t offset, MakeQuestions make)
+      : keyspace_(keyspace), offset_(offset), make_(std::move(make)) {}
 
   Result<RowStep> begin(const StoreMarks& theirs, const LogPoint& source) override;
   Result<RowStep> go_on(const std::vector<std::string>& replies, const LogPoint& source) override;
@@ -55,7 +58,6 @@ class BundleQuestions final : public RowQuestions {
   Status apply_verdicts(std::string_view reply);
 
   Keyspace& keyspace_;
-  LogApplier& applier_;
   const uint64_t offset_;
   const MakeQuestions make_;
 
@@ -63,18 +65,31 @@ class BundleQuestions final : public RowQuestions {
   std::shared_ptr<RowQuestions> questions_;  // of phase 1 or 3
   size_t outstanding_ = 0;                   // requests of phase 1 without a reply
   bool is_listed_ = false;
-  /// RowStep::purges of phase 1. After a discard, the node can't tell what it has purged.
-  std::string purges_;
+  std::vector<std::string> discards_;  // RowStep::discards
   std::vector<Bundle> bundles_;
   std::vector<LogPoint> ends_;
-  std::unordered_map<std::string, size_t> bundle_of_;  // by written key
-  std::vector<std::vector<std::string>> row_keys_;     // that differ, by bundle
-  size_t next_ = 0;                                    // the first bundle that isn't sent
+  std::map<UnitKey, size_t> bundle_of_;             // by written key
+  std::vector<std::vector<std::string>> row_keys_;  // that differ, by bundle
+  size_t next_ = 0;                                 // the first bundle that isn't sent
   BundleBatch sent_;
 };
 
 bool is_bundle_request(std::string_view request);
-/// The primary's reply to such a request.
-std::string answer_bundles(LogApplier& applier, const RowSender& sender, std::string_view request);
+
+/// The primary's side of phase 2.
+class BundleAnswers {
+ public:
+  /// The applier outlives this.
+  BundleAnswers(LogApplier& applier, const RowSender& sender)
+      : applier_(applier), sender_(sender) {}
+
+  std::string answer(std::string_view request);
+  bool is_set_aside(std::string_view row_key) const { return set_aside_.contains(row_key); }
+
+ private:
+  LogApplier& applier_;
+  const RowSender sender_;
+  std::set<std::string, std::less<>> set_aside_;  // row keys
+};
 
 }  // namespace syntropy

@@ -45,7 +45,7 @@ StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
   }
   switch (op.kind) {
     case StoreOp::Kind::kFollow:
-      return {applier.follow(op.history, op.offset, op.owed), {}};
+      return {applier.follow(op.history, op.offset, op.owed, op.discards, op.records), {}};
     case StoreOp::Kind::kAppend:
       return {applier.append(op.offset, op.records), {}};
     case StoreOp::Kind::kMerge:
@@ -80,6 +80,9 @@ void ReplicaSession::forget_session() {
   hand_over_.reset();
   begin_.reset();
   follow_asked_ = false;
+  unit_step_ = UnitStep::kOver;
+  units_.clear();
+  discards_.clear();
   log_in_.reset();
   comparison_.reset();
   purges_.clear();
@@ -189,12 +192,18 @@ void ReplicaSession::on(const Begin& message, TimeMs now) {
   const bool has_discarded = message.copy && owed && owed->offset == kAnyRow;
   if (is_strict_ || has_discarded) begin_->owed.reset();
   log_in_.emplace(message.log_offset);
-  if (message.copy) {
-    begin_comparison(kCopyRound, ComparisonAsker::Purpose::kCopy, flow_of_copy(message),
-                     message.marks, 0);
-  }
+  if (message.copy) begin_copy(message);
   state_ = message.copy ? State::kCopying : State::kFollowing;
   backoff_ms_ = options_.backoff_min_ms;
+}
+
+void ReplicaSession::begin_copy(const Begin& begin) {
+  std::shared_ptr<RowQuestions> questions =
+      is_strict_ ? nullptr : rows_.unit_questions(begin.common.value_or(0), slots_, discards_);
+  unit_step_ = questions ? UnitStep::kToAsk : UnitStep::kOver;
+  if (!questions) questions = rows_.questions(flow_of_copy(begin), slots_);
+  comparison_.emplace(kCopyRound, ComparisonAsker::Purpose::kCopy, std::move(questions),
+                      begin.marks, 0, options_.stream);
 }
 
 RowFlow ReplicaSession::flow_of_copy(const Begin& begin) const {
@@ -251,6 +260,10 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
   if (*kind == StoreOp::Kind::kCompare && comparison_) {
     pulled_rows_ = result.step.pulled;
     comparison_->worked(result.step);
+    if (state_ == State::kHandingOver) discards_ = result.step.discards;
+    units_ = result.step.units;
+    if (unit_step_ != UnitStep::kOver)
+      unit_step_ = static_cast<UnitStep>(static_cast<int>(unit_step_) + 1);
   }
   if (*kind == StoreOp::Kind::kArrive) {
     begin_->copy = false;
@@ -272,24 +285,34 @@ void ReplicaSession::synced(const Ready::Sync& sync, bool is_done) {
   }
 }
 
-std::optional<StoreOp> ReplicaSession::next_op() {
-  if (!begin_) return next_comparison_op();
+StoreOp ReplicaSession::follow_op() {
   StoreOp op;
+  op.kind = StoreOp::Kind::kFollow;
   op.session = session_;
-  if (!std::exchange(follow_asked_, true)) {
-    op.kind = StoreOp::Kind::kFollow;
-    // A log that the primary's has nothing in common with is no history to go on from.
-    if (begin_->common) op.history = begin_->history;
-    op.offset = begin_->common.value_or(0);
-    op.owed = begin_->owed ? begin_->owed : log_.position().owed;
-    // Should another primary take this one's place, no lineage would tell it whose the rows are.
-    const bool is_unaccounted = !begin_->common && has_rows_of_shard(log_.position());
-    // A copy drops what its primary has purged, and a strict shard may never commit that purge.
-    if (is_unaccounted || (is_strict_ && begin_->common && begin_->copy))
-      op.owed = LogPoint{begin_->history.back().id, kAnyRow};
-    return op;
-  }
+  // A log that the primary's has nothing in common with is no history to go on from.
+  if (begin_->common) op.history = begin_->history;
+  op.offset = begin_->common.value_or(0);
+  op.records = std::exchange(units_, {});
+  op.discards = std::exchange(discards_, {});
+  op.owed = begin_->owed ? begin_->owed : log_.position().owed;
+  const LineageId& lineage = begin_->history.back().id;
+  if (!op.records.empty() && (!op.owed || op.owed->offset != kAnyRow))
+    op.owed = LogPoint{lineage, begin_->log_offset};
+  // Should another primary take this one's place, no lineage would tell it whose the rows are.
+  const bool is_unaccounted = !begin_->common && has_rows_of_shard(log_.position());
+  // A copy drops what its primary has purged, and a strict shard may never commit that purge.
+  if (is_unaccounted || (is_strict_ && begin_->common && begin_->copy) || !op.discards.empty())
+    op.owed = LogPoint{lineage, kAnyRow};
+  return op;
+}
+
+std::optional<StoreOp> ReplicaSession::next_op() {
+  if (!begin_ || unit_step_ < UnitStep::kAnswered) return next_comparison_op();
+  if (!std::exchange(follow_asked_, true)) return follow_op();
+  if (unit_step_ == UnitStep::kAnswered) return next_comparison_op();
   if (state_ == State::kCopying && comparison_->done()) {
+    StoreOp op;
+    op.session = session_;
     // What has come of the log and is not merged yet is appended then.
     op.kind = StoreOp::Kind::kArrive;
     op.history = begin_->history;

@@ -41,7 +41,8 @@ struct StoreOp {
   History history;               // kFollow, kArrive
   uint64_t offset = 0;           // kFollow, kAppend, kArrive
   std::optional<LogPoint> owed;  // kFollow
-  std::string records;           // kAppend, kMerge; of kArrive: what was purged meanwhile
+  std::string records;           // kFollow, kAppend, kMerge; of kArrive: what was purged meanwhile
+  std::vector<std::string> discards;  // kFollow: row keys
   LogPoint source;               // kMerge
   std::optional<ComparisonAsker::Work> comparison;  // kCompare
   std::shared_ptr<RowQuestions> under_way;  // kAppend, kMerge: is told the records; may be null
@@ -146,6 +147,8 @@ class ReplicaSession {
   void begin_comparison(uint64_t round, ComparisonAsker::Purpose purpose, RowFlow flow,
                         StoreMarks theirs, uint64_t offset);
   RowFlow flow_of_copy(const Begin& begin) const;
+  void begin_copy(const Begin& begin);
+  StoreOp follow_op();
   std::optional<StoreOp> next_op();
   std::optional<StoreOp> next_log_op();
   std::optional<StoreOp> next_comparison_op();
@@ -180,6 +183,11 @@ class ReplicaSession {
   // Following.
   std::optional<Begin> begin_;
   bool follow_asked_ = false;
+  /// Of a copy that begins with units (unit_copy.h). Each step of the comparison moves it on.
+  enum class UnitStep : uint8_t { kToAsk, kAsked, kAnswered, kOver };
+  UnitStep unit_step_ = UnitStep::kOver;
+  std::string units_;                  // RowStep::units, until kFollow
+  std::vector<std::string> discards_;  // RowStep::discards, until kFollow
   std::optional<RecordReceiver> log_in_;
   std::optional<ComparisonAsker> comparison_;
   uint64_t pulled_rows_ = 0;

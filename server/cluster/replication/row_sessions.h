@@ -80,6 +80,10 @@ struct RowStep {
   std::string flushes;
   /// For RowAnswers::purge(), in a push; or nothing.
   std::string purges;
+  /// In the last step of a hand-over: the keys of the rows that the primary has set aside.
+  std::vector<std::string> discards;
+  /// In the second step of unit_questions(): a log record for LogApplier::follow(), or nothing.
+  std::string units;
   bool done = false;
   /// Rows that have come are not stored yet, so that the requests can leave first. The next step must
   /// follow at once, without replies.
@@ -114,6 +118,12 @@ class RowSessions {
   virtual std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) = 0;
   /// The questions of a hand-over, if the log has transactions from `offset` on; else null.
   virtual std::shared_ptr<RowQuestions> bundle_questions(uint64_t /*offset*/, const SlotRanges&) {
+    return nullptr;
+  }
+  /// The questions of a copy that begins with the transactions from `offset` on (unit_copy.h). Null if
+  /// the primary may not know them.
+  virtual std::shared_ptr<RowQuestions> unit_questions(uint64_t /*offset*/, const SlotRanges&,
+                                                       const std::vector<std::string>& /*discards*/) {
     return nullptr;
   }
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it

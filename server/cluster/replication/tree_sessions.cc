@@ -8,6 +8,7 @@
 #include "merkle/reconciler.h"
 #include "merkle/responder.h"
 #include "server/cluster/replication/bundle_exchange.h"
+#include "server/cluster/replication/unit_copy.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/log/log_record.h"
 #include "storage/row/counter.h"
@@ -96,7 +97,9 @@ class TreeSessions::Answers final : public RowAnswers {
   const LogPosition& position() const override { return position_; }
   const StoreMarks& marks() const override { return marks_; }
   std::string answer(std::string_view request) override {
-    if (is_bundle_request(request)) return answer_bundles(sessions_.applier_, sender_, request);
+    if (is_bundle_request(request)) return bundles_.answer(request);
+    if (is_unit_request(request))
+      return answer_units(sessions_.keyspace_.engine(), *rows_->frozen().rows.snapshot, request);
     std::string reply = responder_->answer(request);
     rows_->rest();
     return reply;
@@ -114,7 +117,9 @@ class TreeSessions::Answers final : public RowAnswers {
       rows = rows.subspan(kRowsPerCommit);
     }
     LogRecordBuilder builder;
-    add_rows(rows, &builder);
+    for (const ReconcileRow& row : rows) {
+      if (!bundles_.is_set_aside(row.key)) builder.add_row(row.key, row.value);
+    }
     if (builder.empty()) return {};
     Result<std::string> record = builder.take();
     if (!record.ok()) return record.status();
@@ -123,6 +128,7 @@ class TreeSessions::Answers final : public RowAnswers {
 
   TreeSessions& sessions_;
   const RowSender sender_;
+  BundleAnswers bundles_{sessions_.applier_, sender_};
   LogPosition position_;
   StoreMarks marks_;
   std::optional<FrozenTreeRows> rows_;
@@ -155,7 +161,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (options_.pull) {
       const Status taken = take(theirs, source);
       if (!taken.ok()) return taken;
-    } else if (options_.push || flow_ == RowFlow::kList) {
+    } else if (options_.push) {
       told_ = sessions_.purged_for_sure();
     }
     Result<RowTrees::Frozen> frozen = sessions_.freeze(options_.slots, {});
@@ -341,10 +347,16 @@ std::shared_ptr<RowQuestions> TreeSessions::bundle_questions(uint64_t offset,
                                                              const SlotRanges& slots) {
   if (keyspace_.units().end() <= offset) return nullptr;
   return std::make_shared<BundleQuestions>(
-      keyspace_, applier_, offset, [this, slots](BundleQuestions::Listener listener) {
+      keyspace_, offset, [this, slots](BundleQuestions::Listener listener) {
         const RowFlow flow = listener ? RowFlow::kList : RowFlow::kPush;
         return std::make_shared<Questions>(*this, flow, slots, std::move(listener));
       });
+}
+
+std::shared_ptr<RowQuestions> TreeSessions::unit_questions(
+    uint64_t offset, const SlotRanges& slots, const std::vector<std::string>& discards) {
+  if (discards.empty() && !keyspace_.formats().allows(FormatLevel::kTerms)) return nullptr;
+  return std::make_shared<UnitCopyQuestions>(offset, discards, questions(RowFlow::kPull, slots));
 }
 
 Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,

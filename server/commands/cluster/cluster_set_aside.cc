@@ -19,6 +19,7 @@ namespace {
 
 // A key, or one element of it.
 struct ShownRow {
+  uint16_t db;  // physical
   std::string_view key;
   RowKind kind;                             // of the key
   std::optional<std::string_view> element;  // unset: the key itself
@@ -31,14 +32,14 @@ std::vector<ShownRow> shown_rows(const std::vector<EncodedRow>& rows) {
     const RowKeyView key = *decode_row_key(row_key);
     const RowView row = *decode_row(value);
     if (!key.subkey.empty()) {
-      shown.push_back({key.key, owner_of(key).kind, name_of(key), row});
+      shown.push_back({key.db, key.key, owner_of(key).kind, name_of(key), row});
       continue;
     }
-    shown.push_back({key.key, row.kind, std::nullopt, row});
+    shown.push_back({key.db, key.key, row.kind, std::nullopt, row});
     if (!is_collection(row.kind)) continue;
     ElementReader reader(parse_collection(row)->elements);
     for (ElementView element; reader.next(&element);) {
-      shown.push_back({key.key, row.kind, element.name, element.row()});
+      shown.push_back({key.db, key.key, row.kind, element.name, element.row()});
     }
   }
   return shown;
@@ -64,8 +65,8 @@ std::string shown_value(const ShownRow& shown) {
   return std::string(format_double(decode_score(shown.row.payload), &text));
 }
 
-void reply_shown_row(ReplyWriter& reply, const ShownRow& shown) {
-  reply.array(5);
+void reply_shown_row(ReplyWriter& reply, const Tick& tick, const ShownRow& shown) {
+  reply.array(6);
   reply.bulk(shown.key);
   reply.bulk(type_name(shown.kind));
   if (shown.row.kind == RowKind::kPiece) {
@@ -75,19 +76,21 @@ void reply_shown_row(ReplyWriter& reply, const ShownRow& shown) {
   }
   shown.row.kind == RowKind::kTombstone ? reply.null() : reply.bulk(shown_value(shown));
   reply.integer(static_cast<int64_t>(key_expiry(shown.row)));
+  reply.integer(tick.logical_database(shown.db).value_or(shown.db));
 }
 
 void reply_unit(ReplyWriter& reply, const Unit& unit) {
-  reply.array(4);
+  reply.array(5);
   reply.integer(static_cast<int64_t>(unit.time_ms));
   reply.array(unit.keys.size());
-  for (const auto& [key, is_written] : unit.keys) reply.bulk(key);
+  for (const auto& [key, is_written] : unit.keys) reply.bulk(key.key);
   reply.array(unit.requests.size());
   for (const std::vector<std::string>& request : unit.requests) {
     reply.array(request.size());
     for (const std::string& word : request) reply.bulk(word);
   }
   reply.bulk(unit.reply);
+  reply.integer(unit.db);
 }
 
 }  // namespace
@@ -115,7 +118,7 @@ void cluster_getsetaside_command(Call& call) {
   for (const Unit& unit : entry->units) reply_unit(call.reply, unit);
   const std::vector<ShownRow> rows = shown_rows(entry->rows);
   call.reply.array(rows.size());
-  for (const ShownRow& row : rows) reply_shown_row(call.reply, row);
+  for (const ShownRow& row : rows) reply_shown_row(call.reply, call.tick, row);
 }
 
 void cluster_dropsetaside_command(Call& call) {

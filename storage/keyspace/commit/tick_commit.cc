@@ -7,6 +7,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/stop_point.h"
+#include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/field_expiry.h"
 #include "storage/keyspace/spool/spool_table.h"
@@ -66,9 +67,10 @@ Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   index_field_expiry(store_);
   counts_.measure();
-  fill_batch(*batch_);
   ReplicationLog* const log = shared_.log.load();
-  Status written = log != nullptr ? stage_log(*log) : Status();
+  Status written = log != nullptr ? apply_database_order(store_) : Status();
+  fill_batch(*batch_);
+  if (written.ok() && log != nullptr) written = stage_log(*log);
   if (written.ok()) written = write_and_notify();
   const bool logged = log_staged_;
   forget_writes();
@@ -206,9 +208,6 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
 }
 
 Status TickCommit::stage_log(ReplicationLog& log) {
-  if (!databases_.changes().physical.empty()) {
-    return Status::unavailable("databases of a replicated store can't be exchanged");
-  }
   if (!log_change_) {
     LogRecordBuilder& record = log.builder();
     record.clear();
@@ -253,7 +252,9 @@ void TickCommit::stage_received_stamp() {
 
 void TickCommit::stage_units() {
   if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
-    shared_.units->cut(log_change_->position.offset, *batch_);
+    // A replica that stays where it is keeps the units that it has copied.
+    const bool stays = !log_change_->writer && log_change_->position == shared_.log.load()->position();
+    if (!stays) shared_.units->cut(log_change_->position.offset, *batch_);
   }
   for (const UnitTable::Record& record : unit_records_) {
     shared_.formats.hold(shared_.engine, FormatLevel::kTerms);
@@ -262,10 +263,7 @@ void TickCommit::stage_units() {
 }
 
 void TickCommit::note_slots(SlotOffsets& offsets) const {
-  const auto is_set = [](HlcStamp stamp) { return stamp != 0; };
-  if (!spool_records_.empty() || std::ranges::any_of(databases_.changes().flush_stamp, is_set)) {
-    return offsets.note_all();
-  }
+  if (!spool_records_.empty() || databases_.rearranged()) return offsets.note_all();
   // A row's key begins with its slot.
   for (const auto& [position, entry] : sorted_) {
     if (entry->removed() || !entry->unchanged())

@@ -26,10 +26,10 @@ class SetAsideTest : public testing::ClusterScene {
   static void transact(SimNode& at, const Keys& written, const Keys& read = {}) {
     const Status done = at.write(at.generation(), [&](Tick& tick) {
       Unit unit;
-      for (const std::string& key : read) unit.note_key(key, /*is_written=*/false);
+      for (const std::string& key : read) unit.note_key({0, key}, /*is_written=*/false);
       for (const std::string& key : written) {
         tick.put(0, key, RowKind::kString, at.name(), 0);
-        unit.note_key(key, /*is_written=*/true);
+        unit.note_key({0, key}, /*is_written=*/true);
       }
       if (tick.wants_units()) tick.add_unit(unit);
     });
@@ -120,6 +120,32 @@ TEST_F(SetAsideTest, PrimaryWithoutItsHistorySetsNothingAsideThatItHas) {
   ASSERT_TRUE(put(node(3), "{b}a").ok());
   rejoin();
   EXPECT_TRUE(node(3).set_aside().empty());
+}
+
+TEST_F(SetAsideTest, ReplicaThatHasCopiedATransactionHandsItOverWhole) {
+  node(3).kill();
+  for (const std::string& key : keys_in({{0, 5000}}, 3000)) ASSERT_TRUE(put(node(0), key).ok());
+  run(2000);
+  auto older = node(0).copy_disk();
+  transact(node(0), {"{b}a", "{b}b"});
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}b"); }, kLongMs));
+  node(3).kill();
+  node(0).kill();
+  node(0).replace_disk(std::move(older));
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0) && node(0).cluster().settled(); }, kLongMs));
+  ASSERT_TRUE(put(node(0), "{b}a").ok());
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return !has_row(node(3), "{b}b") && at_rest(); }, kLongMs));
+  EXPECT_EQ(node(0).set_aside().at(0).units.size(), 1u);
+}
+
+TEST_F(SetAsideTest, ReturningNodeGoesFromOneWholeStateToTheOther) {
+  make_conflict();
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return !has_row(node(0), "{b}b"); }, kLongMs));
+  EXPECT_TRUE(has_row(node(0), "{b}a") && has_row(node(0), "{b}c"));
 }
 
 TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
