@@ -283,6 +283,7 @@ class Membership final : private Roster, private ElectionView {
   // ElectionView
   NodeId primary_of(const NodeId& node) const override;
   bool failed(const NodeId& node) const override;
+  bool is_member(const NodeId& node) const override { return members().find(node) != nullptr; }
   bool doubted() const override { return doubted_; }
   bool shard_elects() const override { return group_.can_elect_alone(); }
   bool shard_confirms() const override { return group_.is_strict(); }

@@ -57,6 +57,7 @@ class ElectionView {
   virtual NodeId primary_of(const NodeId& node) const = 0;
   /// FAIL, or no member any more.
   virtual bool failed(const NodeId& node) const = 0;
+  virtual bool is_member(const NodeId&) const { return true; }
   /// Others have withheld their leases from this node for a node timeout, though it is with the
   /// majority: they may have replaced it.
   virtual bool doubted() const = 0;

@@ -89,7 +89,9 @@ Redirect redirect(const Routing& routing, const RequestKeys& keys, const Request
   }
   if (terms.stays && moves_here(routing, keys)) return {};
   const bool mine = owner->id == routing.self;
-  const bool waits = routing.given.contains(slot) || (terms.writes && routing.held.contains(slot));
+  // In a strict shard a read writes too, if it finds an expired key.
+  const bool is_held = (terms.writes || routing.quorum.is_strict()) && routing.held.contains(slot);
+  const bool waits = routing.given.contains(slot) || is_held;
   if (mine && waits) return {Kind::kSlotInTransit};
   if (const Routing::Moving* to = find(routing.migrating, slot); mine && to != nullptr) {
     if (keys.missing() == 0) return {};
