@@ -45,5 +45,10 @@ syntropy_library(
           shard/shard_slots.cc
           shard/shard_state.cc
           shard/slot_custodian.cc
+          shard_progress.cc
+          formation/declaration.cc
+          formation/formation.cc
+          formation/placement.cc
+          formation/shard_upkeep.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

@@ -12,6 +12,8 @@ namespace {
 constexpr TimeMs kMaxWaitTimeouts = 10;
 // How far the published bound is above the store's clock.
 constexpr uint64_t kClockAheadMs = 10'000;
+// More than an idle shard's clock moves from one comparison of its rows to the next.
+constexpr uint64_t kJumpMs = 120'000;
 
 }  // namespace
 
@@ -53,13 +55,16 @@ bool LostData::raise_clock(HlcStamp stamp) {
   return true;
 }
 
-std::optional<ClockFact> LostData::next_clock_bound(const MemberRecord& own, HlcStamp stamp) const {
+ClockFact LostData::next_clock_bound(const ClockFact& last, HlcStamp stamp) const {
   const auto bound_after = [&](uint64_t ms) {
     return std::max(std::min(hlc_stamp(hlc_ms(stamp) + ms, 0), kLastStamp), clock_);
   };
-  const auto published = decode_fact<ClockFact>(own.value(EntryKey::kClock));
-  if (published.ok() && published->bound >= bound_after(kClockAheadMs / 2)) return std::nullopt;
+  if (last.bound >= bound_after(kClockAheadMs / 2)) return last;
   return ClockFact{bound_after(kClockAheadMs)};
+}
+
+bool has_jumped(const ClockFact& before, const ClockFact& after) {
+  return hlc_ms(after.bound) > hlc_ms(before.bound) + kJumpMs;
 }
 
 HlcStamp clock_bound_of_shard(const MemberList& members, const NodeId& self, const NodeId& shard) {
@@ -73,13 +78,16 @@ HlcStamp clock_bound_of_shard(const MemberList& members, const NodeId& self, con
   return bound;
 }
 
-HlcStamp highest_published_clock(const MemberList& members, HlcStamp limit) {
-  HlcStamp highest = 0;
+HlcStamp highest_published_clock(const MemberList& members, std::vector<ClockFact> bounds,
+                                 HlcStamp limit) {
   for (const MemberRecordPtr& member : members) {
-    const auto fact = decode_fact<ClockFact>(member->value(EntryKey::kClock));
-    if (!fact.ok() || hlc_ms(fact->bound) < kClockAheadMs) continue;
+    bounds.push_back(fact_or_default<ClockFact>(member->value(EntryKey::kClock)));
+  }
+  HlcStamp highest = 0;
+  for (const ClockFact& fact : bounds) {
+    if (hlc_ms(fact.bound) < kClockAheadMs) continue;
     // The bound has no counter, so the clock was anywhere in that millisecond.
-    const HlcStamp reached = hlc_stamp(hlc_ms(fact->bound) - kClockAheadMs, UINT16_MAX);
+    const HlcStamp reached = hlc_stamp(hlc_ms(fact.bound) - kClockAheadMs, UINT16_MAX);
     if (reached <= limit) highest = std::max(highest, reached);
   }
   return highest;

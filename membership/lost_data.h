@@ -54,8 +54,8 @@ class LostData {
   HlcStamp clock() const { return clock_; }
   /// Returns whether clock() has risen.
   bool raise_clock(HlcStamp stamp);
-  /// The bound to publish when the store's clock is at `stamp`. Nothing: the one in `own` will do.
-  std::optional<ClockFact> next_clock_bound(const MemberRecord& own, HlcStamp stamp) const;
+  /// The bound to publish when the store's clock is at `stamp`. It is `last` while that will do.
+  ClockFact next_clock_bound(const ClockFact& last, HlcStamp stamp) const;
 
  private:
   const uint64_t store_;
@@ -66,11 +66,15 @@ class LostData {
   TimeMs abstain_until_ = 0;
 };
 
+/// Whether the clock has moved further between these two bounds than steady writes move it.
+bool has_jumped(const ClockFact& before, const ClockFact& after);
+
 /// The highest bound for stamps that `self` or a member of `shard` has published. 0: none has.
 HlcStamp clock_bound_of_shard(const MemberList& members, const NodeId& self, const NodeId& shard);
 
 /// The highest stamp, up to `limit`, that the clock of any member had reached when the member
-/// published its bound. 0: there is none.
-HlcStamp highest_published_clock(const MemberList& members, HlcStamp limit);
+/// published its bound. 0: there is none. `bounds` are further ones.
+HlcStamp highest_published_clock(const MemberList& members, std::vector<ClockFact> bounds,
+                                 HlcStamp limit);
 
 }  // namespace syntropy

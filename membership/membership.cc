@@ -72,8 +72,10 @@ void MembershipReady::clear() {
 Membership::Membership(const MembershipOptions& options, const MembershipState& state,
                        Random& random, TimeMs now)
     : Membership(options, state, stored_members(state), stored_map(state), random, now) {
+  forgotten_.start(now, node_timeout_ms());
   const Joining::Disk disk = what_disk_knows(state);
   joining_.listen(disk);
+  for (const ReplicaView& replica : replicas_of(self_)) progress_.add_peer(replica.id);
   gossip_.listen(now);
   // A salvaged store may be from before this node met the others. A replica compares its rows with
   // those of its primary anyway.
@@ -84,11 +86,12 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
 }
 
 Membership::Membership(const MembershipOptions& options, const MembershipState& state,
-                       const MemberList& view, SlotMap map, Random& random, TimeMs now)
+                       const MemberList& view, SlotMap map, Random& random, TimeMs now, std::shared_ptr<RosterCache> cache)
     : options_(options),
       self_(state.id),
       random_(random),
       gossip_(options.gossip, state.id, random, now),
+      roster_cache_(std::move(cache)),
       detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
       election_(ownership_, *this, random, election_options(options)),
@@ -103,7 +106,6 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   roster_ = gossip_.members();
   detector_.start(now);
   recall();
-  forgotten_.start(now, node_timeout_ms());
 }
 
 Membership::~Membership() = default;
@@ -124,6 +126,9 @@ void Membership::recall() {
     incarnation_ = told->incarnation;
   }
   addresses_.recall(own);
+  if (seed_ == 0) seed_ = fact_or_default<PlaceFact>(own.value(EntryKey::kPlace)).seed;
+  gossiped_ = fact_or_default<ReplicationFact>(own.value(EntryKey::kReplication));
+  clock_bound_ = fact_or_default<ClockFact>(own.value(EntryKey::kClock));
   // Beside those that it was told to forget before it heard what the others remember.
   for (const NodeStamp& stamp : forgotten_by(own)) forgotten_.add_own(stamp);
   joined_ = std::max(joined_, join_stamp(own));
@@ -138,6 +143,7 @@ void Membership::introduce(TimeMs now) {
   ++incarnation_;
   tell(EntryKey::kStore, encode(StoreFact{lost_data_.published_store()}), now);
   tell(EntryKey::kAddress, encode(addresses_.own()), now);
+  tell_place(now);
   tell_incarnation(now);
   tell_role(now);
   tell(EntryKey::kSoftware, encode(SoftwareFact{options_.software}), now);
@@ -160,19 +166,6 @@ void Membership::tell_slots(TimeMs now) { tell(EntryKey::kSlots, encode(ownershi
 
 void Membership::tell_incarnation(TimeMs now) {
   tell(EntryKey::kIncarnation, encode(IncarnationFact{incarnation_}), now);
-}
-
-void Membership::tell_replication(TimeMs now) {
-  // What a primary has is the shard's data, though its log may yet have to begin.
-  const bool complete = (!role_.primary || replication_.complete) && !lost_data_.active();
-  tell(EntryKey::kReplication,
-       encode(ReplicationFact{replication_.lineage, replication_.offset, complete}), now);
-}
-
-void Membership::tell_clock(TimeMs now) {
-  if (joining_.listening() || replication_.clock == 0) return;
-  const auto bound = lost_data_.next_clock_bound(*gossip_.own(), replication_.clock);
-  if (bound) tell(EntryKey::kClock, encode(*bound), now);
 }
 
 void Membership::become_primary(TimeMs now) {
@@ -240,6 +233,8 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     }
   } else if (const auto* detector = std::get_if<DetectorMessage>(&message)) {
     detector_.step(from, *detector, now);
+  } else if (const auto* note = std::get_if<ProgressNote>(&message)) {
+    on_note(from, *note, now);
   } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {
     const bool was_strict = group_.is_strict();
     if (!joining_.listening()) group_.step(from, *shard, now);
@@ -349,6 +344,7 @@ void Membership::set_options(const MembershipOptions& options, TimeMs now) {
   ownership_.allow_replica_migration(options.allow_replica_migration);
   role_.no_failover = options.election.replica_no_failover;
   tell_role(now);
+  tell_place(now);
   election_due_ = group_due_ = true;
   pump(now);
 }
@@ -367,20 +363,21 @@ void Membership::look_for_past(const Entry& entry, TimeMs now) {
     if (role_.primary) become_primary(now);  // older news of its past had it follow who replaced it
     lose_data(now);
   }
-  if (entry.key == EntryKey::kReplication && !role_.primary) {
+  if (entry.key == EntryKey::kReplication) {
     const auto told = decode_fact<ReplicationFact>(*entry.value);
-    const bool more =
-        told.ok() && told->lineage == replication_.lineage && told->offset > replication_.offset;
-    if (more) lose_data(now);
-    // The disk may be from before that lineage began.
-    if (told.ok() && told->lineage != replication_.lineage) {
-      raise_lost_clock(clock_bound_of_shard(members(), self_, role_.shard), now);
-    }
+    if (told.ok()) compare_with_past(*told, now);
   }
   if (entry.key == EntryKey::kClock) {
     const auto told = decode_fact<ClockFact>(*entry.value);
     if (told.ok()) raise_lost_clock(told->bound, now);
   }
+}
+
+void Membership::compare_with_past(const ReplicationFact& told, TimeMs now) {
+  if (role_.primary) return;
+  if (told.lineage == replication_.lineage && told.offset > replication_.offset) lose_data(now);
+  // The disk may be from before that lineage began.
+  if (told.lineage != replication_.lineage) raise_lost_clock(clock_bound_in_shard(), now);
 }
 
 void Membership::lose_data(TimeMs now) {
@@ -414,7 +411,7 @@ void Membership::raise_lost_clock(HlcStamp stamp, TimeMs now) {
 void Membership::end_loss(TimeMs now) {
   if (!lost_data_.active()) return;
   const bool store_changed = lost_data_.end();
-  raise_lost_clock(clock_bound_of_shard(members(), self_, role_.shard), now);
+  raise_lost_clock(clock_bound_in_shard(), now);
   if (!store_changed) return;
   tell(EntryKey::kStore, encode(StoreFact{lost_data_.store()}), now);
   ready_.store = true;
@@ -503,8 +500,10 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
                                EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock};
   const bool of_primary = id == role_.primary;  // it may say that it has lost its data
   if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
+  if (change.before == nullptr || change.after == nullptr) roster_cache_.reset();
   if (change.after == nullptr) {
     roster_.erase(id);
+    progress_.remove_peer(id);
     addresses_.forget(id);
     detector_.member_removed(id, now);
     ownership_.remove(id);
@@ -514,8 +513,8 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
     return;
   }
   roster_.put(change.after);
-  constexpr KeySet kPlace = {EntryKey::kAddress, EntryKey::kIncarnation};
-  if (change.keys.intersects(kPlace)) addresses_.forget(id);
+  constexpr KeySet kMoved = {EntryKey::kAddress, EntryKey::kIncarnation};
+  if (change.keys.intersects(kMoved)) addresses_.forget(id);
   if (change.before == nullptr) {
     if (forgotten_.stamp_of(id) == 0) {
       detector_.member_added(id, now);
@@ -526,7 +525,11 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   }
   if (change.keys.contains(EntryKey::kIncarnation)) detector_.incarnation_changed(id, now);
   if (id == self_) return on_own_change(change, now);
-  if (change.keys.contains(EntryKey::kRole)) shards_changed_ = true;
+  if (change.keys.contains(EntryKey::kRole)) {
+    shards_changed_ = true;
+    if (shard_of(id) != role_.shard) progress_.remove_peer(id);
+    if (primary_of(id) == self_) progress_.add_peer(id);
+  }
   if (change.keys.contains(EntryKey::kSuspects)) on_suspects(*change.after, now);
   if (change.keys.contains(EntryKey::kSlots)) {
     const auto fact = decode_fact<SlotsFact>(change.after->value(EntryKey::kSlots));
@@ -534,8 +537,8 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   }
   if (change.keys.contains(EntryKey::kForgotten)) on_forgotten(*change.after, now);
   constexpr KeySet kStored = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kSlots,
-                              EntryKey::kForgotten, EntryKey::kJoined};
-  constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication};
+                              EntryKey::kForgotten, EntryKey::kJoined, EntryKey::kPlace};
+  constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication, EntryKey::kPlace};
   if (change.keys.intersects(kStored)) ready_.store = true;
   if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
   constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};
@@ -735,6 +738,7 @@ void Membership::update_group() {
   if (options_.wants_strict || group_.state().config.mode != Consistency::kMerge) {
     if (election_.is_pausing()) wishes.stance = ShardWishes::Stance::kHandsOver;
     if (lost_data_.active()) wishes.stance = ShardWishes::Stance::kStepsAside;
+    wishes.serves_until_strict = options_.serves_until_strict;
     wishes.claimed = custodian_.claimed();
     wishes.has_open_slots = !epochs().migrating.empty() || !epochs().importing.empty();
   }

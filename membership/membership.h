@@ -14,11 +14,12 @@
 //                                   |  ShardGroup       the shard's members and term
 //                                   |  SlotCustodian    the slots of a strict shard
 //
-// Four smaller parts keep the rest of its state:
+// Five smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
 //   LostData          what it does if its disk is empty or older than what it had told
 //   ForgottenMembers  which nodes CLUSTER FORGET has removed
 //   MemberAddresses   its own address, and the members that aren't at theirs
+//   ShardProgress     the offsets and clocks within its shard
 //
 // Invariants
 //   1. Nothing that a restart must remember is told before it is stored.
@@ -57,6 +58,8 @@ struct MembershipOptions {
   TimeMs linger_ms = 2000;            // a slot that was given up, until its next owner is heard of
   bool allow_replica_migration = true;  // cluster-allow-replica-migration
   bool wants_strict = false;            // cluster-consistency
+  bool serves_until_strict = false;  // ShardWishes
+  PlaceFact place;  // but for its seed
   std::string software;                 // version of the program; at most 64 bytes
 };
 
@@ -67,7 +70,7 @@ struct MemberView {
   RoleFact role;
   SlotsFact claim;
   ReplicationFact replication;
-  LoadFact load;
+  PlaceFact place;
   SoftwareFact software;
   Liveness liveness = Liveness::kAlive;
   bool contact = false;    // introduced, and has told nothing yet (Redis: handshake)
@@ -151,9 +154,12 @@ class Membership final : private Roster, private ElectionView {
   Membership(const MembershipOptions& options, const MembershipState& state, Random& random,
              TimeMs now);
   /// For simulations: in the midst of its life, knowing `view` (this node's record is in it) and
-  /// `map` (of all their claims), which many nodes share until they change.
+  /// `map` (of all their claims), which many nodes share until they change, as they do `cache`. No member has been forgotten.
   Membership(const MembershipOptions& options, const MembershipState& state, const MemberList& view,
-             SlotMap map, Random& random, TimeMs now);
+             SlotMap map, Random& random, TimeMs now, std::shared_ptr<RosterCache> cache = nullptr);
+  /// For simulations: parts of the view that equal those of the argument use its memory from now on. Returns whether the maps are equal.
+  bool share_memory(const SlotMap& map) { return ownership_.share_memory(map); }
+  void share_memory(const MemberList& view);
   ~Membership() override;
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
@@ -184,7 +190,8 @@ class Membership final : private Roster, private ElectionView {
   void set_address(const AddressFact& address, TimeMs now);
   /// The host alone.
   void set_host(const std::string& host, TimeMs now);
-  void set_load(const LoadFact& load, TimeMs now);
+  /// PlaceFact::seed.
+  void set_seed(uint64_t seed, TimeMs now);
   /// This node's own copy; whether a primary's is complete is known here.
   void set_replication(const OwnReplication& replication, TimeMs now);
   /// The node takes part in its shard's group from the first call on. Returns false if nothing has
@@ -222,6 +229,8 @@ class Membership final : private Roster, private ElectionView {
   /// Become a replica of `primary`; this node must own no slots.
   Status replicate(const NodeId& primary, TimeMs now);
   Status fail_over(FailoverMode mode, TimeMs now);
+  /// Gives up the manual failover of this replica, if one is under way.
+  void cancel_failover(TimeMs now);
   /// Election::writes_paused.
   void writes_paused(const LineageId& lineage, uint64_t offset, TimeMs now);
   /// CLUSTER RESET: the state for a new Membership that takes this one's place. Without members
@@ -245,6 +254,11 @@ class Membership final : private Roster, private ElectionView {
   const NodeId& primary() const { return role_.primary; }
   const NodeId& shard() const { return role_.shard; }
   const ShardGroup& group() const { return group_; }
+  const ShardProgress& progress() const { return progress_; }
+  /// The defaults if the node is unknown.
+  PlaceFact place_of(const NodeId& node) const;
+  /// Whether this node still listens after its start (joining.h).
+  bool is_listening() const { return joining_.listening(); }
   /// SlotCustodian::is_settled().
   bool has_settled_slots() const { return custodian_.is_settled(); }
   /// No node: it is unknown, or hasn't told its role.
@@ -278,6 +292,8 @@ class Membership final : private Roster, private ElectionView {
   size_t members_below(const NodeId& id) const override { return roster_.rank(id); }
   uint64_t incarnation(size_t rank) const override;
   bool votes(size_t rank) const override;
+  VoterSet voters() const override;
+  std::shared_ptr<RosterCache> cache() const override;
   bool lease_withheld(const NodeId& id) const override;
 
   // ElectionView
@@ -291,6 +307,7 @@ class Membership final : private Roster, private ElectionView {
   std::vector<ReplicaView> replicas_of(const NodeId& primary) const override;
   OwnReplication own_replication() const override { return replication_; }
   LineageId lineage_of(const NodeId& primary) const override;
+  Preference preference_of(const NodeId& replica) const override;
 
   TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
@@ -299,6 +316,12 @@ class Membership final : private Roster, private ElectionView {
   void tell_incarnation(TimeMs now);
   void tell_replication(TimeMs now);
   void tell_clock(TimeMs now);
+  void tell_place(TimeMs now);
+  void tell_progress(TimeMs now);
+  ReplicationFact own_replication_fact() const;
+  void on_note(const NodeId& from, const ProgressNote& note, TimeMs now);
+  void compare_with_past(const ReplicationFact& told, TimeMs now);
+  HlcStamp clock_bound_in_shard() const;
   void become_primary(TimeMs now);
   void become_replica(const NodeId& primary, TimeMs now);
   bool hollow(const MemberRecord& record) const;
@@ -345,6 +368,7 @@ class Membership final : private Roster, private ElectionView {
   Random& random_;
   Gossip gossip_;
   MemberList roster_;  // follows gossip_.members() member by member, for the detector
+  mutable std::shared_ptr<RosterCache> roster_cache_;  // null: a member came or went
   FailureDetector detector_;
   Ownership ownership_;
   Election election_;
@@ -354,11 +378,15 @@ class Membership final : private Roster, private ElectionView {
   LostData lost_data_;
   ForgottenMembers forgotten_;
   MemberAddresses addresses_;
+  ShardProgress progress_;
 
   RoleFact role_;
   bool role_changed_ = false;  // in this life
   uint64_t incarnation_ = 0;
   OwnReplication replication_;
+  ReplicationFact gossiped_;  // what gossip was given last
+  ClockFact clock_bound_;     // for this node's stamps; gossip may have an older one
+  uint64_t seed_ = 0;         // PlaceFact::seed
   uint64_t joined_ = 0;  // Unix ms of the last introduction
   uint64_t wall_ms_ = 0;
   EntryVersion version_bound_ = 0;

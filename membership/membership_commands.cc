@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "membership/base/announced_formats.h"
 #include "membership/membership.h"
 
 namespace syntropy {
@@ -16,8 +17,7 @@ Status unknown_node(const NodeId& node) { return Status::not_found("unknown node
 
 template <class Fact>
 Fact told(const MemberRecord& record, EntryKey key) {
-  Result<Fact> fact = decode_fact<Fact>(record.value(key));
-  return fact.ok() ? *std::move(fact) : Fact();
+  return fact_or_default<Fact>(record.value(key));
 }
 
 }  // namespace
@@ -125,9 +125,66 @@ void Membership::set_host(const std::string& host, TimeMs now) {
   set_address(address, now);
 }
 
-void Membership::set_load(const LoadFact& load, TimeMs now) {
-  tell(EntryKey::kLoad, encode(load), now);
+void Membership::set_seed(uint64_t seed, TimeMs now) {
+  seed_ = seed;
+  tell_place(now);
   pump(now);
+}
+
+void Membership::tell_place(TimeMs now) { tell(EntryKey::kPlace, encode(place_of(self_)), now); }
+
+ReplicationFact Membership::own_replication_fact() const {
+  // What a primary has is the shard's data, though its log may yet have to begin.
+  const bool complete = (!role_.primary || replication_.complete) && !lost_data_.active();
+  return {replication_.lineage, replication_.offset, complete};
+}
+
+void Membership::tell_replication(TimeMs now) {
+  gossiped_ = own_replication_fact();
+  tell(EntryKey::kReplication, encode(gossiped_), now);
+}
+
+void Membership::tell_clock(TimeMs now) {
+  if (joining_.listening() || replication_.clock == 0) return;
+  clock_bound_ = lost_data_.next_clock_bound(clock_bound_, replication_.clock);
+  tell(EntryKey::kClock, encode(clock_bound_), now);
+}
+
+void Membership::tell_progress(TimeMs now) {
+  std::optional<NodeProgress> own;
+  if (!joining_.listening()) {
+    const ClockFact before = clock_bound_;
+    if (replication_.clock != 0) clock_bound_ = lost_data_.next_clock_bound(before, replication_.clock);
+    own = {own_replication_fact(), clock_bound_};
+    const bool is_news = own->replication.lineage != gossiped_.lineage ||
+                         own->replication.complete != gossiped_.complete ||
+                         has_jumped(before, clock_bound_);
+    // An older version in the shard reads no notes.
+    const bool has_older = has_log_ ? !group_.known().reads_terms : formats_read_by(*gossip_.own()) < FormatLevel::kTerms;
+    if (progress_.take_gossip_turn(members().size(), random_, now) || is_news || has_older) {
+      tell_replication(now);
+      tell_clock(now);
+    }
+  }
+  if (role_.primary) progress_.add_peer(role_.primary);
+  for (const auto& [to, note] : progress_.take_notes(own, now)) {
+    const MemberRecordPtr* const peer = members().find(to);
+    if (peer != nullptr && formats_read_by(**peer) >= FormatLevel::kTerms) ready_.sends.push_back({to, note});
+  }
+}
+
+void Membership::on_note(const NodeId& from, const ProgressNote& note, TimeMs now) {
+  if (shard_of(from) != role_.shard) return;
+  if (const auto answer = progress_.receive(from, note)) ready_.sends.push_back({from, *answer});
+  if (!note.yours) return;
+  compare_with_past(note.yours->replication, now);
+  if (note.yours->clock.bound > clock_bound_.bound) raise_lost_clock(note.yours->clock.bound, now);
+}
+
+HlcStamp Membership::clock_bound_in_shard() const {
+  HlcStamp bound = clock_bound_of_shard(members(), self_, role_.shard);
+  for (const ClockFact& clock : progress_.clocks()) bound = std::max(bound, clock.bound);
+  return bound;
 }
 
 void Membership::set_replication(const OwnReplication& replication, TimeMs now) {
@@ -136,8 +193,7 @@ void Membership::set_replication(const OwnReplication& replication, TimeMs now) 
   if (group_.set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
     group_due_ = election_due_ = true;
   }
-  tell_replication(now);
-  tell_clock(now);
+  tell_progress(now);
   pump(now);
 }
 
@@ -309,6 +365,7 @@ Status Membership::replicate(const NodeId& primary, TimeMs now) {
 }
 
 Status Membership::fail_over(FailoverMode mode, TimeMs now) {
+  if (options_.place.is_witness) return Status::invalid_argument("a witness has no data to serve");
   const Status started = election_.start_manual(mode, now);
   // Nobody may be left who would answer a node that has only begun to listen.
   if (started.ok() && mode == FailoverMode::kTakeover) {
@@ -318,6 +375,11 @@ Status Membership::fail_over(FailoverMode mode, TimeMs now) {
   election_due_ = true;
   pump(now);
   return started;
+}
+
+void Membership::cancel_failover(TimeMs now) {
+  election_.cancel_manual(now);
+  pump(now);
 }
 
 void Membership::writes_paused(const LineageId& lineage, uint64_t offset, TimeMs now) {
@@ -378,8 +440,8 @@ std::optional<MemberView> Membership::member(const NodeId& id) const {
   view.address = own ? addresses_.own() : told<AddressFact>(record, EntryKey::kAddress);
   view.role = own ? role_ : told<RoleFact>(record, EntryKey::kRole);
   view.claim = told<SlotsFact>(record, EntryKey::kSlots);
-  view.replication = told<ReplicationFact>(record, EntryKey::kReplication);
-  view.load = told<LoadFact>(record, EntryKey::kLoad);
+  view.replication = own ? own_replication_fact() : progress_.newest(id, told<ReplicationFact>(record, EntryKey::kReplication));
+  view.place = place_of(id);
   view.software = told<SoftwareFact>(record, EntryKey::kSoftware);
   view.liveness = liveness(id);
   view.contact = !own && record.entries.empty();
@@ -417,6 +479,25 @@ uint64_t Membership::incarnation(size_t rank) const {
 }
 
 bool Membership::votes(size_t rank) const { return slots().owns_slots(roster_.at(rank)->id); }
+
+VoterSet Membership::voters() const {
+  RosterCache& cached = *cache();
+  if (!cached.voters || cached.electorate != slots().owners_hash()) {
+    cached.electorate = slots().owners_hash();
+    cached.voters = Roster::voters();
+  }
+  return *cached.voters;
+}
+
+std::shared_ptr<RosterCache> Membership::cache() const {
+  if (roster_cache_ == nullptr) roster_cache_ = std::make_shared<RosterCache>();
+  return roster_cache_;
+}
+
+void Membership::share_memory(const MemberList& view) {
+  gossip_.share_memory(view);
+  roster_.share_memory(gossip_.members());
+}
 
 bool Membership::lease_withheld(const NodeId& id) const {
   if (slots().is_superseded(id) || election_.is_open(id)) return true;
@@ -463,11 +544,31 @@ std::vector<ReplicaView> Membership::replicas_of(const NodeId& primary) const {
     if (member->id == self_) continue;
     const RoleFact role = told<RoleFact>(*member, EntryKey::kRole);
     if (role.primary != primary) continue;
-    const auto replication = told<ReplicationFact>(*member, EntryKey::kReplication);
+    const auto replication = progress_.newest(member->id, told<ReplicationFact>(*member, EntryKey::kReplication));
     replicas.push_back({member->id, replication.lineage, replication.offset, replication.complete,
                         role.no_failover, detector_.is_failed(member->id)});
   }
   return replicas;
+}
+
+PlaceFact Membership::place_of(const NodeId& node) const {
+  if (node == self_) {
+    PlaceFact place = options_.place;
+    place.seed = seed_;
+    return place;
+  }
+  const MemberRecordPtr* found = members().find(node);
+  return found == nullptr ? PlaceFact() : told<PlaceFact>(**found, EntryKey::kPlace);
+}
+
+Preference Membership::preference_of(const NodeId& replica) const {
+  const PlaceFact place = place_of(replica);
+  Preference preference{place.priority};
+  if (place.zone.empty()) return preference;
+  for (const NodeId& owner : slots().owners()) {
+    if (owner != role_.primary && place_of(owner).zone == place.zone) ++preference.primaries_in_zone;
+  }
+  return preference;
 }
 
 NodeId Membership::shard_of(const NodeId& node) const {

@@ -13,6 +13,13 @@ size_t wire_size(const Meet& message) {
   return size;
 }
 
+size_t wire_size(const ProgressNote& message) {
+  const auto size_of = [](const std::optional<NodeProgress>& one) -> size_t {
+    return one ? 6 + encode(one->replication).size() + encode(one->clock).size() : 0;
+  };
+  return size_of(message.own) + size_of(message.yours);
+}
+
 size_t wire_size(const Message& message) {
   return std::visit([](const auto& m) { return wire_size(m); }, message);
 }

@@ -13,6 +13,7 @@
 #include "membership/election/election_message.h"
 #include "membership/gossip/gossip_message.h"
 #include "membership/shard/shard_message.h"
+#include "membership/shard_progress.h"
 
 namespace syntropy {
 
@@ -25,7 +26,7 @@ struct Meet {
   bool reply_wanted = false;
 };
 
-using Message = std::variant<GossipMessage, DetectorMessage, ElectionMessage, ShardMessage, Meet>;
+using Message = std::variant<GossipMessage, DetectorMessage, ElectionMessage, ShardMessage, Meet, ProgressNote>;
 
 /// What a frame adds to a message on the wire, as far as the scale study counts it (rpc/frame.h).
 inline constexpr size_t kFrameOverhead = 16;
@@ -33,6 +34,7 @@ inline constexpr size_t kFrameOverhead = 16;
 /// Meet { MemberDelta self = 1; string your_host = 2; uint64 forgotten = 3; uint64 token = 4;
 ///        bool reply_wanted = 5; }
 size_t wire_size(const Meet& message);
+size_t wire_size(const ProgressNote& message);
 /// Of the encoded message, without the frame.
 size_t wire_size(const Message& message);
 

@@ -17,6 +17,8 @@ target_include_directories(syntropy_rpc_schema SYSTEM PUBLIC ${syntropy_generate
 # Also for those who speak TLS and have no bus.
 syntropy_library(syntropy_tls SOURCES tls_context.cc LINK syntropy_storage_base OpenSSL::SSL)
 
+syntropy_library(syntropy_resolver SOURCES resolver.cc LINK syntropy_storage_base Threads::Threads)
+
 syntropy_library(
   syntropy_rpc
   SOURCES asio_sockets.cc
@@ -37,6 +39,7 @@ syntropy_library(
        syntropy_storage_base
        syntropy::xxhash
        Boost::headers
+       syntropy_resolver
        syntropy_tls
        OpenSSL::Crypto
        Threads::Threads)

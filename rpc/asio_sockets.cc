@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <boost/asio/ip/v6_only.hpp>
+#include <boost/asio/connect.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <utility>
 
 #include "rpc/crypto.h"
+#include "rpc/endpoints.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -57,6 +59,7 @@ struct AsioSockets::Connection {
   asio::steady_timer linger;
   bool reading = false;  // a read is under way
   bool paused = false;
+  bool is_plain_retry = false;  // the peer has not answered in TLS
   bool closed = false;  // the bus doesn't know it any more
 };
 
@@ -142,7 +145,7 @@ void AsioSockets::admit(Tcp::socket socket) {
   connection->local_host = address_of(local).host;
   connection->id = bus_->accepted(connection->remote, connection->local_host);
   connections_.emplace(connection->id, connection);
-  if (tls_) return start_tls(connection, false);
+  if (tls_) return allows_plain_ ? await_first_byte(connection) : start_tls(connection, false);
   read(connection);
 }
 
@@ -168,18 +171,36 @@ void AsioSockets::dial(ConnectionId id, const PeerAddress& address) {
   const auto connection = std::make_shared<Connection>(id, Tcp::socket(context_));
   connection->remote = address;
   connections_.emplace(id, connection);
-  error_code error;
-  const asio::ip::address host = asio::ip::make_address(address.host, error);
-  if (error || address.port == 0) {
-    asio::post(context_, [this, connection] {
-      dial_failed(connection, Unreachable::kNoAnswer,
-                  "not an address of a bus: " + to_text(connection->remote));
+  resolver_.resolve(address.host, [this, id](const ResolvedHost& hosts) {
+    asio::post(context_, [this, id, hosts] {
+      const auto found = connections_.find(id);
+      if (found != connections_.end()) connect(ConnectionPtr(found->second), hosts);
     });
-    return;
-  }
-  connection->socket.async_connect(
-      Tcp::endpoint(host, address.port),
-      [this, connection](const error_code& failed) { on_dialed(connection, failed); });
+  });
+}
+
+void AsioSockets::connect(const ConnectionPtr& connection, const ResolvedHost& hosts) {
+  if (connection->closed) return;
+  if (!hosts.ok()) return dial_failed(connection, Unreachable::kNoAnswer, std::string(hosts.status().message()));
+  if (connection->remote.port == 0) return dial_failed(connection, Unreachable::kNoAnswer, "not an address of a bus");
+  asio::async_connect(connection->socket, endpoints_of(*hosts, connection->remote.port),
+                      [this, connection](const error_code& failed, const Tcp::endpoint& reached) {
+                        if (!failed) connection->remote = address_of(reached);
+                        on_dialed(connection, failed);
+                      });
+}
+
+// A TLS handshake begins with a byte that no frame of the bus's own handshake begins with.
+void AsioSockets::await_first_byte(const ConnectionPtr& connection) {
+  constexpr char kTlsHandshake = 0x16;
+  connection->buffer.resize(1);
+  connection->socket.async_receive(asio::buffer(connection->buffer), Tcp::socket::message_peek,
+                                   [this, connection](const error_code& error, size_t) {
+                                     if (connection->closed) return;
+                                     if (error) return lose(connection, error);
+                                     if (connection->buffer[0] != kTlsHandshake) return read(connection);
+                                     start_tls(connection, false);
+                                   });
 }
 
 void AsioSockets::on_dialed(const ConnectionPtr& connection, const error_code& error) {
@@ -193,7 +214,7 @@ void AsioSockets::on_dialed(const ConnectionPtr& connection, const error_code& e
   }
   connection->local_host = address_of(local).host;
   set_options(connection->socket);
-  if (tls_) return start_tls(connection, true);
+  if (tls_ && !connection->is_plain_retry) return start_tls(connection, true);
   announce(connection);
 }
 
@@ -212,6 +233,13 @@ void AsioSockets::start_tls(const ConnectionPtr& connection, bool dialed) {
     if (!error) {
       if (dialed) return announce(connection);
       return read(connection);
+    }
+    if (dialed && allows_plain_) {
+      connection->is_plain_retry = true;
+      return asio::post(context_, [this, connection] {
+        connection->tls.reset();
+        connect(connection, std::vector{connection->remote.host});
+      });
     }
     const std::string why = "TLS: " + error.message();
     if (dialed) return dial_failed(connection, Unreachable::kNotAdmitted, why);

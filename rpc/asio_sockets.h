@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "rpc/bus.h"
+#include "rpc/resolver.h"
 #include "rpc/wire.h"
 
 namespace syntropy {
@@ -47,6 +48,8 @@ class AsioSockets final : public Wire {
 
   /// For new connections.
   void set_tls(std::unique_ptr<boost::asio::ssl::context> tls) { tls_ = std::move(tls); }
+  /// TlsFiles::is_optional.
+  void allow_plain(bool allows) { allows_plain_ = allows; }
 
  private:
   struct Connection;
@@ -55,6 +58,8 @@ class AsioSockets final : public Wire {
 
   void accept(const std::shared_ptr<Door>& door);
   void admit(Tcp::socket socket);
+  void connect(const ConnectionPtr& connection, const ResolvedHost& hosts);
+  void await_first_byte(const ConnectionPtr& connection);
   void on_dialed(const ConnectionPtr& connection, const boost::system::error_code& error);
   void dial_failed(const ConnectionPtr& connection, Unreachable kind, std::string why);
   void start_tls(const ConnectionPtr& connection, bool dialed);
@@ -77,6 +82,8 @@ class AsioSockets final : public Wire {
   boost::asio::steady_timer alarm_;
   uint64_t alarm_number_ = 0;
   std::vector<char> buffer_;  // all plain connections read into it
+  bool allows_plain_ = false;
+  Resolver resolver_;
 };
 
 }  // namespace syntropy

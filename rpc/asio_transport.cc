@@ -55,6 +55,7 @@ Result<std::unique_ptr<AsioTransport>> AsioTransport::make(const BusOptions& opt
   Result<AsioTls> context = make_tls(tls);
   if (!context.ok()) return context.status();
   auto loop = std::make_unique<Loop>(std::move(*context), options.limits.unacknowledged_ms);
+  loop->sockets.allow_plain(tls.is_optional);
   return std::unique_ptr<AsioTransport>(new AsioTransport(options, std::move(loop)));
 }
 
@@ -66,6 +67,7 @@ AsioTransport::~AsioTransport() { stop(); }
 Status AsioTransport::reload_tls(const TlsFiles& tls) {
   const auto context = std::make_shared<Result<AsioTls>>(make_tls(tls));
   if (!context->ok()) return context->status();
+  post([this, allows = tls.is_optional] { loop_->sockets.allow_plain(allows); });
   if (**context) post([this, context] { loop_->sockets.set_tls(std::move(**context)); });
   return Status();
 }

@@ -22,6 +22,7 @@ struct TlsFiles {
   std::string authority;    // who issues the certificates of all nodes: cluster-tls-ca-cert-file
   std::string key_password = {};
   TlsSettings algorithms = {};  // only its protocols and ciphers count
+  bool is_optional = false;  // peers without TLS are let in, and dialed without it
   bool any() const { return !certificate.empty() || !key.empty() || !authority.empty(); }
 };
 

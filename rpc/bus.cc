@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kBatchBytes = 64 * 1024;  // of messages, given to the wire at a time
 
+constexpr uint64_t kMaxAnyNodePauseMs = 500;  // a seed that starts is found soon
 constexpr int kInstanceDrawnBits = 22;  // below the time of the start
 
 uint64_t drawn(Wire& wire) {
@@ -45,7 +46,8 @@ class Bus::Scope {
 Bus::Bus(const BusOptions& options, Wire& wire)
     : wire_(wire),
       limits_(options.limits),
-      back_off_(options.limits.back_off_first_ms, options.limits.back_off_most_ms, random_) {
+      back_off_(options.limits.back_off_first_ms, options.limits.back_off_most_ms, random_),
+      any_node_back_off_(options.limits.back_off_first_ms, std::min(options.limits.back_off_most_ms, kMaxAnyNodePauseMs), random_) {
   config_.self = options.self;
   config_.key = options.key;
   config_.instance = options.instance;
@@ -75,7 +77,7 @@ void Bus::send(const Peer& to, uint8_t type, std::string payload) {
   if (payload.size() > limits_.message_bytes) return BusCounters::add(counters_.dropped_large);
   Link* link = choose(to);
   if (link == nullptr) {
-    if (to.address.host.empty() || wire_.now() < back_off_.next_dial(to.address)) {
+    if (to.address.host.empty() || wire_.now() < back_off_of(to).next_dial(to.address)) {
       return BusCounters::add(counters_.dropped_unreachable);
     }
     link = &add(true, kMessages, to);
@@ -130,6 +132,7 @@ void Bus::close_all() {
 void Bus::set_self(const NodeId& id) {
   close_all();
   back_off_.clear();
+  any_node_back_off_.clear();
   config_.self = id;
 }
 
@@ -138,7 +141,7 @@ StreamId Bus::open_stream(const Peer& to, uint8_t purpose) {
   const Scope scope(*this);
   Link& link = add(true, purpose, to);
   link.state = Link::State::kPaused;
-  link.deadline = std::max(wire_.now(), back_off_.next_dial(to.address));
+  link.deadline = std::max(wire_.now(), back_off_of(to).next_dial(to.address));
   lower_deadline(link.deadline);
   return link.id;
 }
@@ -247,7 +250,7 @@ void Bus::become_ready(Link& link) {
   link.parser.set_check(std::move(result.receive));
   link.parser.set_max_payload(link.is_stream() ? limits_.stream_frame_bytes
                                                : limits_.message_bytes);
-  if (link.outbound) back_off_.succeeded(link.target.address);
+  if (link.outbound) back_off_of(link.target).succeeded(link.target.address);
   show(link);
   if (link.is_stream()) {
     wire_.set_patient(link.id);

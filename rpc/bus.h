@@ -86,6 +86,7 @@ class Bus : public Transport {
   Link* find_stream(StreamId id);
   Link* choose(const Peer& to);
   Link& add(bool outbound, uint8_t purpose, const Peer& target);
+  BackOff& back_off_of(const Peer& peer) { return peer.id ? back_off_ : any_node_back_off_; }
   void begin_dial(Link& link);
   void pump(Link& link);
   void handshake_frame(Link& link, const FrameView& frame);
@@ -116,6 +117,7 @@ class Bus : public Transport {
   const TransportLimits limits_;
   SeededRandom random_{0};  // of the back-off's jitter; seeded by serve()
   BackOff back_off_;
+  BackOff any_node_back_off_;  // of dials without an id, which succeed where another node has moved in
   TransportHandler* handler_ = nullptr;
 
   std::map<ConnectionId, std::unique_ptr<Link>> links_;

@@ -90,7 +90,7 @@ void Bus::tell_closed(const Link& link, Link::State was, const Status& why, Unre
   }
   if (!ready && !link.outbound) return handler_->on_stranger(link.remote.address, why);
   if (!ready) {
-    back_off_.failed(link.target.address, wire_.now());
+    back_off_of(link.target).failed(link.target.address, wire_.now());
     handler_->on_unreachable(link.target, kind, why);
   }
   if (link.is_stream()) {

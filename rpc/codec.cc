@@ -63,6 +63,7 @@ constexpr TypeRow kTypes[] = {
     {MessageType::kMfCancel, "MfCancel", decode<MfCancel, ElectionMessage>},
     {MessageType::kShardCall, "ShardCall", decode<ShardCall, ShardMessage>},
     {MessageType::kShardAnswer, "ShardAnswer", decode<ShardAnswer, ShardMessage>},
+    {MessageType::kProgressNote, "ProgressNote", decode<ProgressNote, ProgressNote>},
 };
 
 const TypeRow* find_type(uint8_t type) {
@@ -94,11 +95,13 @@ MessageType type_of(const MfPaused&) { return MessageType::kMfPaused; }
 MessageType type_of(const MfCancel&) { return MessageType::kMfCancel; }
 MessageType type_of(const ShardCall&) { return MessageType::kShardCall; }
 MessageType type_of(const ShardAnswer&) { return MessageType::kShardAnswer; }
+MessageType type_of(const ProgressNote&) { return MessageType::kProgressNote; }
 
 // Calls `visit` with the struct inside of the variants.
 template <class Visit>
 auto visit_struct(const Message& message, Visit visit) {
   return std::visit(Overloaded{[&](const Meet& meet) { return visit(meet); },
+                               [&](const ProgressNote& note) { return visit(note); },
                                [&](const auto& family) { return std::visit(visit, family); }},
                     message);
 }

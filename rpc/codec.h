@@ -40,6 +40,7 @@ enum class MessageType : uint8_t {
   kMfCancel = 39,
   kShardCall = 40,
   kShardAnswer = 41,
+  kProgressNote = 42,
 };
 
 MessageType message_type(const Message& message);

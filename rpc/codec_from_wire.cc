@@ -251,6 +251,17 @@ bool from_wire(wire::ShardAnswer& from, ShardAnswer* to) {
          take_mark(from, &to->log) && to->promised <= kMaxTerm && to->epoch <= kMaxEpoch;
 }
 
+bool from_wire(wire::ProgressNote& from, ProgressNote* to) {
+  const auto read = [](const wire::NodeProgress& one, std::optional<NodeProgress>* progress) {
+    const auto replication = decode_fact<ReplicationFact>(one.replication());
+    const auto clock = decode_fact<ClockFact>(one.clock());
+    if (replication.ok() && clock.ok()) *progress = {*replication, *clock};
+    return progress->has_value();
+  };
+  return (!from.has_own() || read(from.own(), &to->own)) &&
+         (!from.has_yours() || read(from.yours(), &to->yours));
+}
+
 bool from_wire(wire::Meet& from, Meet* to) {
   to->your_host = from.your_host();
   to->forgotten = from.forgotten();

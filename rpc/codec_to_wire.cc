@@ -223,6 +223,17 @@ wire::ShardAnswer to_wire(const ShardAnswer& m) {
   return out;
 }
 
+wire::ProgressNote to_wire(const ProgressNote& m) {
+  const auto fill = [](const NodeProgress& from, wire::NodeProgress* to) {
+    to->set_replication(encode(from.replication));
+    to->set_clock(encode(from.clock));
+  };
+  wire::ProgressNote out;
+  if (m.own) fill(*m.own, out.mutable_own());
+  if (m.yours) fill(*m.yours, out.mutable_yours());
+  return out;
+}
+
 wire::Meet to_wire(const Meet& m) {
   wire::Meet out;
   if (!m.self.entries.empty()) put(m.self, out.mutable_self());

@@ -32,6 +32,7 @@ wire::MfAttempt to_wire(const MfCancel& message);
 wire::ShardCall to_wire(const ShardCall& message);
 wire::ShardAnswer to_wire(const ShardAnswer& message);
 wire::Meet to_wire(const Meet& message);
+wire::ProgressNote to_wire(const ProgressNote& message);
 
 // False: the message breaks a rule of its form, and `to` is in pieces. What is large in `from` is
 // moved out of it.
@@ -58,5 +59,6 @@ bool from_wire(wire::MfAttempt& from, MfCancel* to);
 bool from_wire(wire::ShardCall& from, ShardCall* to);
 bool from_wire(wire::ShardAnswer& from, ShardAnswer* to);
 bool from_wire(wire::Meet& from, Meet* to);
+bool from_wire(wire::ProgressNote& from, ProgressNote* to);
 
 }  // namespace syntropy

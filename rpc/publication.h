@@ -16,6 +16,11 @@ namespace syntropy {
 inline constexpr uint8_t kPublicationType = 48;
 /// The same for messages about users, whose form is in server/services/access/access_control.h.
 inline constexpr uint8_t kUsersType = 49;
+/// Of membership/formation/declaration.h, and of witness.h and succession.h in server/cluster.
+inline constexpr uint8_t kDeclarationType = 50;
+inline constexpr uint8_t kWitnessMarkType = 51;
+inline constexpr uint8_t kWitnessAckType = 52;
+inline constexpr uint8_t kSuccessionType = 53;
 
 struct Publication {
   std::string channel;

@@ -37,7 +37,7 @@
 namespace syntropy {
 
 struct PeerAddress {
-  std::string host;   // an IPv4 or IPv6 literal; names aren't looked up
+  std::string host;   // an IP address; to dial, also a name
   uint16_t port = 0;  // of the bus
   auto operator<=>(const PeerAddress&) const = default;
 };

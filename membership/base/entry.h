@@ -36,7 +36,7 @@ enum class EntryKey : uint8_t {
   kRole = 2,         // primary or replica of whom; shard id
   kSlots = 3,        // slots claimed, with the epoch
   kReplication = 4,  // lineage and offset
-  kLoad = 5,
+  kLoad = 5,  // only older versions publish it
   kSoftware = 6,     // version of the program
   kIncarnation = 7,  // counts refutations (membership/detector/failure_ballot.h)
   kStore = 8,        // which data directory; another one means an empty disk
@@ -44,6 +44,7 @@ enum class EntryKey : uint8_t {
   kForgotten = 10,   // whom this node was told to forget, and when
   kJoined = 11,      // stamp of when it last joined: undoes a kForgotten with a lower one
   kClock = 12,       // what the stamps of its rows don't exceed
+  kPlace = 13,  // zone, priority, seed and further ports
 };
 
 struct Entry {

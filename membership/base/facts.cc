@@ -113,6 +113,37 @@ Result<AddressFact> decode_fact(std::string_view bytes) {
   return fact;
 }
 
+std::string encode(const PlaceFact& fact) {
+  assert(valid_host(fact.zone));
+  std::string out(1, fact.is_witness ? 1 : 0);
+  put_fixed32_le(&out, fact.priority);
+  put_text(&out, fact.zone);
+  put_fixed64_le(&out, fact.seed);
+  for (const PlaceFact::Ports& ports : {fact.announced, fact.listening}) {
+    put_fixed16_le(&out, ports.plain);
+    put_fixed16_le(&out, ports.tls);
+  }
+  return out;
+}
+
+template <>
+Result<PlaceFact> decode_fact(std::string_view bytes) {
+  PlaceFact fact;
+  ByteReader reader(bytes);
+  uint8_t flags = 0;
+  reader.read_u8(&flags);
+  reader.read_fixed32_le(&fact.priority);
+  read_text(&reader, &fact.zone);
+  reader.read_fixed64_le(&fact.seed);
+  for (PlaceFact::Ports* ports : {&fact.announced, &fact.listening}) {
+    reader.read_fixed16_le(&ports->plain);
+    reader.read_fixed16_le(&ports->tls);
+  }
+  if (!reader.at_end() || flags > 1 || !valid_host(fact.zone)) return ill_formed("place");
+  fact.is_witness = flags != 0;
+  return fact;
+}
+
 std::string encode(const RoleFact& fact) {
   std::string out;
   out.push_back(

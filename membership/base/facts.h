@@ -15,6 +15,7 @@
 //   incarnation  := incarnation:varint joined:varint
 //   store        := u64
 //   clock        := u64                               <= kLastStamp; last_stamp.h
+//   place        := flags:u8 priority:u32 zone:text(255) seed:u64 port:u16*4    flags: 1 witness
 //   suspects     := count:varint (id incarnation:varint)*     count <= 256, ascending by id
 //   forgotten    := count:varint (id stamp:varint)*           count <= 256, ascending by id
 //   Integers little-endian. Check: incarnation 1, joined 300 is 01 AC 02.
@@ -113,6 +114,24 @@ struct ClockFact {
   bool operator==(const ClockFact&) const = default;
 };
 
+/// EntryKey::kPlace. An older version publishes none, and has the defaults.
+struct PlaceFact {
+  /// For clients. 0: the node has no such port.
+  struct Ports {
+    uint16_t plain = 0;
+    uint16_t tls = 0;
+    bool operator==(const Ports&) const = default;
+  };
+
+  std::string zone = {};    // availability-zone, of the characters of a host; empty: none
+  uint32_t priority = 100;  // replica-priority: the lower one is promoted first
+  bool is_witness = false;  // it votes, and keeps no rows
+  uint64_t seed = 0;        // a hash of the seed that leads to this node; 0: none does
+  Ports announced = {};
+  Ports listening = {};
+  bool operator==(const PlaceFact&) const = default;
+};
+
 /// A node and a number that goes with it: an incarnation or a stamp.
 struct NodeStamp {
   NodeId node;
@@ -143,6 +162,7 @@ std::string encode(const SoftwareFact& fact);
 std::string encode(const IncarnationFact& fact);
 std::string encode(const StoreFact& fact);
 std::string encode(const ClockFact& fact);
+std::string encode(const PlaceFact& fact);
 std::string encode(const SuspectsFact& fact);
 std::string encode(const ForgottenFact& fact);
 
@@ -169,9 +189,19 @@ Result<StoreFact> decode_fact(std::string_view bytes);
 template <>
 Result<ClockFact> decode_fact(std::string_view bytes);
 template <>
+Result<PlaceFact> decode_fact(std::string_view bytes);
+template <>
 Result<SuspectsFact> decode_fact(std::string_view bytes);
 template <>
 Result<ForgottenFact> decode_fact(std::string_view bytes);
+
+/// The fact, or its defaults if the bytes are none.
+template <class Fact>
+Fact fact_or_default(std::string_view bytes) {
+  if (bytes.empty()) return {};
+  Result<Fact> fact = decode_fact<Fact>(bytes);
+  return fact.ok() ? *std::move(fact) : Fact();
+}
 
 /// Whether a host or hostname consists of what AddressFact allows and isn't too long; empty is.
 bool valid_host(std::string_view host);

@@ -115,6 +115,19 @@ bool MemberList::put(MemberRecordPtr record) {
   return true;
 }
 
+void MemberList::share_memory(const MemberList& other) {
+  if (top_->starts != other.top_->starts) return;
+  if (hash() == other.hash()) {
+    top_ = other.top_;
+    return;
+  }
+  for (size_t i = 0; i < kBuckets; ++i) {
+    std::shared_ptr<Bucket>& own = top_->buckets[i];
+    const std::shared_ptr<Bucket>& theirs = other.top_->buckets[i];
+    if (own != theirs && own != nullptr && theirs != nullptr && own->sum == theirs->sum) own = theirs;
+  }
+}
+
 bool MemberList::erase(const NodeId& id) {
   if (find(id) == nullptr) return false;
   const size_t index = bucket_of(digest_id(id));

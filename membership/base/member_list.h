@@ -70,6 +70,8 @@ class MemberList {
   bool put(MemberRecordPtr record);
   /// False when there is no such member.
   bool erase(const NodeId& id);
+  /// Buckets with the same members and versions as those of `other` use its memory from now on.
+  void share_memory(const MemberList& other);
 
   class Iterator;
   Iterator begin() const;

@@ -326,6 +326,11 @@ TimeMs FailureDetector::certain_until() const {
 
 TimeMs FailureDetector::serve_until() const { return !started_ || held_ ? 0 : certain_until(); }
 
+bool FailureDetector::is_only_voter() const {
+  const std::optional<size_t> rank = roster_.rank_of(self_);
+  return box_.voter_count() == 1 && rank.has_value() && roster_.votes(*rank);
+}
+
 void FailureDetector::notice_lapse(TimeMs now) {
   if (now >= certain_until_) certain_until_ = certain_until();
   if (now >= certain_until_) {
@@ -334,6 +339,9 @@ void FailureDetector::notice_lapse(TimeMs now) {
     held_ = true;
     lapsed_at_ = now;
     hold_until_ = now + std::clamp(config_.node_timeout / 2, kMinHoldMs, kMaxHoldMs);
+  } else if (held_ && is_only_voter()) {
+    held_ = false;  // no other node has a vote that could be on its way
+    hold_until_ = kNever;
   } else if (now >= hold_until_) {
     // A lease that was long on its way may be older than its giver's vote for a successor.
     held_ = leases_until(lapsed_at_) <= now;

@@ -52,10 +52,12 @@ BallotBox::BallotBox(const Config& config, const NodeId& self, const Roster& ros
       events_(events) {}
 
 void BallotBox::start() {
-  roster_hash_ = 0;
-  for (size_t rank = 0; rank < roster_.size(); ++rank) {
+  const std::shared_ptr<RosterCache> cache = roster_.cache();
+  roster_hash_ = cache->hash.value_or(0);
+  for (size_t rank = 0; !cache->hash && rank < roster_.size(); ++rank) {
     roster_hash_ += member_mark(roster_.id(rank));
   }
+  cache->hash = roster_hash_;
 }
 
 BallotBox::Case* BallotBox::open(const NodeId& subject, uint64_t incarnation) {
@@ -345,13 +347,7 @@ void BallotBox::electorate_changed(std::span<const NodeId> members) {
 }
 
 const VoterSet& BallotBox::voters() const {
-  if (!voters_.has_value()) {
-    VoterSet::Words words((roster_.size() + 63) / 64);
-    for (size_t rank = 0; rank < roster_.size(); ++rank) {
-      if (roster_.votes(rank)) words[rank / 64] |= uint64_t{1} << rank % 64;
-    }
-    voters_.emplace(std::move(words));
-  }
+  if (!voters_.has_value()) voters_ = roster_.voters();
   return *voters_;
 }
 

@@ -199,6 +199,7 @@ class FailureDetector final : private Witness {
   TimeMs leases_until(TimeMs since = 0) const;
   TimeMs certain_until() const;
   void notice_lapse(TimeMs now);
+  bool is_only_voter() const;
 
   DetectorConfig config_;
   NodeId self_;

@@ -24,37 +24,38 @@ ObserverRing::ObserverRing(uint64_t seed, uint32_t observers)
 
 uint64_t ObserverRing::position(const NodeId& id) const { return mix(digest_id(id) ^ seed_); }
 
-bool ObserverRing::within(const std::vector<Near>& side, uint64_t distance) const {
-  return side.size() < each_side_ || distance < side.back().distance;
-}
-
-void ObserverRing::keep_nearest(std::vector<Near>& side, uint64_t distance,
-                                const NodeId& id) const {
-  if (side.size() == each_side_) side.pop_back();
-  const auto at = std::upper_bound(side.begin(), side.end(), distance,
-                                   [](uint64_t d, const Near& near) { return d < near.distance; });
-  side.insert(at, Near{distance, id});
+std::shared_ptr<const RosterCache> ObserverRing::sorted(const Roster& roster) const {
+  std::shared_ptr<RosterCache> cache = roster.cache();
+  if (!cache->ring.empty() && cache->ring_seed == seed_) return cache;
+  cache->ring_seed = seed_;
+  cache->ring.resize(roster.size());
+  for (uint32_t rank = 0; rank < roster.size(); ++rank) {
+    cache->ring[rank] = {position(roster.id(rank)), rank};
+  }
+  std::sort(cache->ring.begin(), cache->ring.end(),
+            [](const Place& a, const Place& b) { return a.position < b.position; });
+  return cache;
 }
 
 ObserverRing::Arcs ObserverRing::arcs(const Roster& roster, const std::set<NodeId>& failed,
                                       const NodeId& node) const {
-  Arcs arcs;
-  arcs.ahead.reserve(each_side_);
-  arcs.behind.reserve(each_side_);
+  const std::shared_ptr<const RosterCache> cache = sorted(roster);
+  const std::vector<Place>& ring = cache->ring;
+  assert(ring.size() == roster.size());
   const uint64_t origin = position(node);
-  const size_t size = roster.size();
-  for (size_t rank = 0; rank < size; ++rank) {
-    const NodeId& id = roster.id(rank);
-    const uint64_t ahead = position(id) - origin;
-    const uint64_t behind = origin - position(id);
-    const bool is_ahead = within(arcs.ahead, ahead);
-    const bool is_behind = within(arcs.behind, behind);
-    if ((!is_ahead && !is_behind) || id == node) continue;
-    if (!failed.empty() && failed.contains(id)) continue;
-    if (is_ahead) keep_nearest(arcs.ahead, ahead, id);
-    if (is_behind) keep_nearest(arcs.behind, behind, id);
-  }
-  return arcs;
+  const auto first = static_cast<size_t>(
+      std::ranges::lower_bound(ring, origin, {}, &Place::position) - ring.begin());
+  const auto nearest = [&](bool ahead) {
+    std::vector<Near> side;
+    for (size_t i = 0; i < ring.size() && side.size() < each_side_; ++i) {
+      const Place& place = ring[(first + (ahead ? i : ring.size() - 1 - i)) % ring.size()];
+      const NodeId& id = roster.id(place.rank);
+      if (id == node || failed.contains(id)) continue;
+      side.push_back({ahead ? place.position - origin : origin - place.position, id});
+    }
+    return side;
+  };
+  return {nearest(true), nearest(false)};
 }
 
 std::vector<NodeId> ObserverRing::observers(const Roster& roster, const std::set<NodeId>& failed,
@@ -111,16 +112,9 @@ bool ObserverRing::within(const Reach& reach, const NodeId& node, const NodeId& 
 
 std::vector<ObserverRing::Place> ObserverRing::order(const Roster& roster,
                                                      const std::set<NodeId>& failed) const {
-  std::vector<Place> places;
-  places.reserve(roster.size());
-  for (size_t rank = 0; rank < roster.size(); ++rank) {
-    const NodeId& id = roster.id(rank);
-    if (failed.empty() || !failed.contains(id)) {
-      places.push_back({position(id), static_cast<uint32_t>(rank)});
-    }
-  }
-  std::sort(places.begin(), places.end(),
-            [](const Place& a, const Place& b) { return a.position < b.position; });
+  std::vector<Place> places = sorted(roster)->ring;
+  if (failed.empty()) return places;
+  std::erase_if(places, [&](const Place& place) { return failed.contains(roster.id(place.rank)); });
   return places;
 }
 

@@ -7,9 +7,7 @@
 // members, FAIL decisions and seed see the same ring, and a change moves the observers of its few
 // neighbours only.
 //
-// Nothing is stored per member: a question is one pass over the roster (tens of microseconds for
-// ten thousand members). Neighbours are asked for when the list changes near them, observers when
-// somebody begins to suspect one.
+// The sorted ring is kept in the roster's cache, so a question is a binary search.
 //
 // Thread safety: const after construction; the roster as its own.
 #pragma once
@@ -54,10 +52,7 @@ class ObserverRing {
                                     const NodeId& node, Reach& reach) const;
   bool within(const Reach& reach, const NodeId& node, const NodeId& other) const;
 
-  struct Place {
-    uint64_t position;
-    uint32_t rank;
-  };
+  using Place = RingPlace;
   /// All members that aren't FAIL, in the order of the ring.
   std::vector<Place> order(const Roster& roster, const std::set<NodeId>& failed) const;
   uint32_t observers_each() const { return 2 * each_side_; }
@@ -73,8 +68,7 @@ class ObserverRing {
     std::vector<Near> behind;
   };
 
-  void keep_nearest(std::vector<Near>& side, uint64_t distance, const NodeId& id) const;
-  bool within(const std::vector<Near>& side, uint64_t distance) const;
+  std::shared_ptr<const RosterCache> sorted(const Roster& roster) const;
   Arcs arcs(const Roster& roster, const std::set<NodeId>& failed, const NodeId& node) const;
 
   uint64_t seed_;

@@ -1,5 +1,7 @@
 #include "membership/detector/roster.h"
 
+#include <utility>
+
 namespace syntropy {
 
 size_t Roster::members_below(const NodeId& id) const {
@@ -14,6 +16,14 @@ size_t Roster::members_below(const NodeId& id) const {
     }
   }
   return low;
+}
+
+VoterSet Roster::voters() const {
+  VoterSet::Words words((size() + 63) / 64);
+  for (size_t rank = 0; rank < size(); ++rank) {
+    if (votes(rank)) words[rank / 64] |= uint64_t{1} << rank % 64;
+  }
+  return VoterSet(std::move(words));
 }
 
 std::optional<size_t> Roster::rank_of(const NodeId& id) const {

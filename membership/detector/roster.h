@@ -9,11 +9,29 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <vector>
 
 #include "membership/base/node_id.h"
+#include "membership/detector/voter_set.h"
 
 namespace syntropy {
+
+/// A member's place on the observer ring (observers.h).
+struct RingPlace {
+  uint64_t position;
+  uint32_t rank;
+};
+
+/// Answers that take a pass over all members. They hold until a member comes or goes, so rosters with the same members can share them.
+struct RosterCache {
+  std::optional<uint64_t> hash;  // of all ids
+  uint64_t ring_seed = 0;
+  std::vector<RingPlace> ring;  // ascending by position; empty: not computed
+  uint64_t electorate = 0;      // the SlotMap::owners_hash() of `voters`
+  std::optional<VoterSet> voters;
+};
 
 class Roster {
  public:
@@ -32,6 +50,10 @@ class Roster {
 
   /// How many members have a lower id. By bisection, where nothing faster is known.
   virtual size_t members_below(const NodeId& id) const;
+  /// All members for which votes() is true.
+  virtual VoterSet voters() const;
+  /// Never null. By default nothing is kept between calls.
+  virtual std::shared_ptr<RosterCache> cache() const { return std::make_shared<RosterCache>(); }
   /// Nullopt: no member has this id.
   std::optional<size_t> rank_of(const NodeId& id) const;
 };

@@ -48,18 +48,21 @@ const Candidate::Told* Candidate::told_by(const NodeId& id) const {
 uint32_t Candidate::better_siblings() const {
   const LineageId lineage = view_.lineage_of(primary_);
   const OwnReplication own = view_.own_replication();
-  const auto standing = [&](bool complete, const LineageId& of, uint64_t offset) {
-    return std::tuple(complete, of == lineage, offset);
+  const auto standing = [&](const NodeId& id, bool complete, const LineageId& of, uint64_t offset) {
+    const auto [priority, primaries] = view_.preference_of(id);
+    // The members of a strict shard elect no replica that is behind, whatever its priority.
+    return std::tuple(complete, of == lineage, view_.shard_confirms() ? 0 : -priority, offset,
+                      -priority, -primaries);
   };
-  const auto mine = standing(own.complete, own.lineage, own.offset);
+  const auto mine = standing(ownership_.self(), own.complete, own.lineage, own.offset);
   uint32_t better = 0;
   for (const ReplicaView& replica : view_.replicas_of(primary_)) {
     if (replica.failed || replica.no_failover) continue;
     const Told* told = told_by(replica.id);
     if (told != nullptr && !told->eligible) continue;
     const auto theirs = told != nullptr
-                            ? standing(told->complete, told->lineage, told->offset)
-                            : standing(replica.complete, replica.lineage, replica.offset);
+                            ? standing(replica.id, told->complete, told->lineage, told->offset)
+                            : standing(replica.id, replica.complete, replica.lineage, replica.offset);
     if (theirs > mine || (theirs == mine && replica.id < ownership_.self())) ++better;
   }
   return better;

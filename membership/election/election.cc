@@ -82,6 +82,11 @@ Status Election::start_manual(FailoverMode mode, TimeMs now) {
   return {};
 }
 
+void Election::cancel_manual(TimeMs now) {
+  if (handshake_.in_progress()) handshake_.give_up();
+  candidate_.end_manual(now);
+}
+
 void Election::writes_paused(const LineageId& lineage, uint64_t offset) {
   handshake_.writes_paused(lineage, offset);
 }

@@ -66,6 +66,7 @@ class Election {
   /// no slots in this view; kUnavailable: it is FAIL, and the mode is kDefault. One that is under
   /// way is replaced. TAKEOVER has won when this returns: see take_ready().
   Status start_manual(FailoverMode mode, TimeMs now);
+  void cancel_manual(TimeMs now);
   /// The epoch for which this replica asks the members of its shard. 0: it doesn't ask them.
   uint64_t asked_epoch() const { return candidate_.asked_epoch(); }
   /// The members of the shard have answered the request for asked_epoch().

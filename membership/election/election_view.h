@@ -48,6 +48,12 @@ struct OwnReplication {
   bool owes = false;         // its rows aren't those of its log (LogPosition::owed)
 };
 
+/// Of two replicas, the one with the lower numbers stands first.
+struct Preference {
+  int64_t priority = 0;  // PlaceFact::priority
+  int64_t primaries_in_zone = 0;
+};
+
 /// What an election asks of the rest of the node. Answers may change at any time; the owner calls
 /// tick() afterwards.
 class ElectionView {
@@ -70,6 +76,8 @@ class ElectionView {
   /// The replicas of `primary`, without this node, ascending by id.
   virtual std::vector<ReplicaView> replicas_of(const NodeId& primary) const = 0;
   virtual OwnReplication own_replication() const = 0;
+  /// Of this node too.
+  virtual Preference preference_of(const NodeId& /*replica*/) const { return {}; }
   /// The lineage that `primary` tells; no id when it hasn't.
   virtual LineageId lineage_of(const NodeId& primary) const = 0;
 };

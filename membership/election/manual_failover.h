@@ -35,6 +35,8 @@ class ManualHandshake {
   bool may_ask() const { return in_progress() && may_ask_; }
   /// Won, or replaced: forget it, tell nobody.
   void finish() { attempt_ = 0; }
+  /// Tells the primary to go on. One must be in progress.
+  void give_up();
 
   // The primary's side.
 
@@ -48,7 +50,6 @@ class ManualHandshake {
   TimeMs next_deadline() const;
 
  private:
-  void give_up();
   void check_offset();
   void resume();
 

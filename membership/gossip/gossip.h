@@ -120,6 +120,7 @@ class Gossip {
   /// Begins with the members of `view` instead of none (GossipState::start_with); no changes are
   /// reported. Lists are shared until they change.
   void start_with(const MemberList& view);
+  void share_memory(const MemberList& view) { state_.share_memory(view); }
 
   /// GossipState::listen and speak. One that listens doesn't call set_own, and is told by whoever
   /// answers to its Syn what that one knows of it. It asks at once, and more often than others.

@@ -58,7 +58,7 @@ class KeySet {
 
 /// What the world may make us hold. A delta beyond them is refused as a whole.
 struct GossipLimits {
-  size_t max_members = 20000;
+  size_t max_members = 200'000;
   size_t max_entry_bytes = 16 << 10;   // of one value
   size_t max_record_bytes = 64 << 10;  // of all values of a member
   size_t max_entries = 48;             // of a member
@@ -107,6 +107,7 @@ class GossipState {
   /// Replaces all members. If `view` has our own record, that becomes the own one; if not, ours is
   /// added to it. Meant for the start: from disk, or with a view that simulated nodes share.
   void start_with(const MemberList& view);
+  void share_memory(const MemberList& view) { members_.share_memory(view); }
 
   /// Until speak() our own record is one that others may know better than our disk: it is taken
   /// from them as any other. No own entry is written meanwhile.

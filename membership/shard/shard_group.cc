@@ -600,7 +600,7 @@ void ShardGroup::add_mode(Leadership* leadership) const {
   leadership->mode = config.mode;
   if (known_.primary) return;
   if (config.mode == Consistency::kMerge) {
-    if (!wishes_.wants_strict) return;
+    if (!wishes_.wants_strict || wishes_.serves_until_strict) return;
     leadership->mode = Consistency::kSwitching;
     if (known_.nodes.size() < kMinStrictMembers) {
       leadership->obstacle = "the shard has " + std::to_string(known_.nodes.size()) + " of the " +

@@ -89,6 +89,8 @@ struct ShardWishes {
   /// What this node claims. A shard that becomes strict begins with these slots.
   ShardSlots claimed = {};
   bool has_open_slots = false;  // by CLUSTER SETSLOT
+  /// The primary brings data, so it merges while its first replicas copy. Otherwise requests wait.
+  bool serves_until_strict = false;
 
   bool operator==(const ShardWishes&) const = default;
 };

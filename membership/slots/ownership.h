@@ -90,6 +90,7 @@ class Ownership {
 
   const NodeId& self() const { return self_; }
   const SlotMap& map() const { return map_; }
+  bool share_memory(const SlotMap& other) { return map_.share_memory(other); }
   const OwnershipState& state() const { return state_; }
   SlotsFact claim() const { return {state_.config_epoch, state_.slots}; }
   uint64_t current_epoch() const { return state_.current_epoch; }

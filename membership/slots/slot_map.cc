@@ -366,6 +366,12 @@ void SlotMap::drop_hints_of(const std::vector<SlotMove>& moves) {
   });
 }
 
+bool SlotMap::share_memory(const SlotMap& other) {
+  if (owners_hash() != other.owners_hash() || !same_claims(other)) return false;
+  table_ = other.table_;
+  return true;
+}
+
 bool SlotMap::same_claims(const SlotMap& other) const {
   if (table_ == other.table_) return true;
   return std::equal(table_->claims.begin(), table_->claims.end(), other.table_->claims.begin(),

@@ -114,6 +114,8 @@ class SlotMap {
 
   /// Equal claims (so equal owners). Cheap for copies of one map.
   bool same_claims(const SlotMap& other) const;
+  /// The same, and equal maps use one allocation from now on.
+  bool share_memory(const SlotMap& other);
 
  private:
   struct Table {

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <cassert>
+#include <set>
 
+#include "membership/formation/placement.h"
 #include "rpc/crypto.h"
 #include "server/services/health/cluster_problems.h"
 
@@ -102,6 +104,22 @@ Status add_secret_steps(NodeCaller& nodes, const ClusterMembers& members, Operat
   return {};
 }
 
+// Failovers and moves may have changed who owns what since.
+bool is_formed(const ClusterMembers& members, const PlannedCluster& plan) {
+  uint32_t covered = 0;
+  size_t primaries = 0;
+  for (const ClusterMember& member : members) {
+    covered += member.slots.count();
+    if (member.primary.empty()) ++primaries;
+  }
+  return covered == kSlotCount && primaries == plan.primaries.size();
+}
+
+Status not_as_planned(const ClusterMember& node) {
+  return Status::invalid_argument(node.address() +
+                                  " is part of a cluster already, with another layout");
+}
+
 // A new node may have the address of a lost one, so the id decides.
 bool still_answers(NodeCaller& nodes, const ClusterMember& node) {
   const Result<std::string> id = nodes.ask_text(node, {"CLUSTER", "MYID"});
@@ -152,28 +170,75 @@ Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& m
   return node;
 }
 
+Result<std::map<std::string, ClusterMember>> find_founders(
+    NodeCaller& nodes, const std::map<std::string, ClusterMember>& addresses) {
+  std::map<std::string, ClusterMember> founders = addresses;
+  std::map<std::string, std::string> known_by;  // an address for each id
+  std::set<std::string> ids;
+  for (auto& [address, node] : founders) {
+    const Result<ClusterMembers> known = nodes.members_at(node);
+    const auto self = known.ok() ? find_myself(*known) : known.status();
+    if (!self.ok()) return self.status();
+    if (known->size() == 1 && (*self)->slots.empty()) {
+      if (const auto empty = find_empty_node(nodes, {}, node.host, node.port); !empty.ok())
+        return empty.status();
+    }
+    node.id = (*self)->id;
+    node.bus_port = (*self)->bus_port;
+    node.primary = (*self)->primary;
+    node.slots = (*self)->slots;
+    if (!ids.insert(node.id).second) return Status::invalid_argument(address + " is named twice");
+    for (const ClusterMember& member : *known) {
+      if (!member.handshake) known_by[member.id] = address;
+    }
+  }
+  for (const auto& [id, address] : known_by) {
+    if (!ids.contains(id))
+      return Status::invalid_argument(address + " is part of a cluster already");
+  }
+  return founders;
+}
+
+std::string zone_of(NodeCaller& nodes, const ClusterMember& node) {
+  return parse_info(reply_text(nodes.ask(node, {"INFO", "server"})))["availability_zone"];
+}
+
 Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
-                                        const std::map<std::string, ClusterMember>& empty_nodes) {
+                                        const std::map<std::string, ClusterMember>& founders) {
+  const auto first_knows = nodes.members_at(founders.at(plan.primaries.front().address));
+  if (!first_knows.ok()) return first_knows.status();
+  if (first_knows->size() == founders.size() && is_formed(*first_knows, plan))
+    return OperationSteps();
   OperationSteps steps;
   OperationSteps replications;
   OperationSteps copies;
   ClusterMembers members;
   uint64_t epoch = 0;
   for (const PlannedCluster::Primary& planned : plan.primaries) {
-    const ClusterMember& primary = empty_nodes.at(planned.address);
+    const ClusterMember& primary = founders.at(planned.address);
     members.push_back(primary);
-    steps.push_back(
-        {StepKind::kTell, primary, with_slots({"CLUSTER", "ADDSLOTSRANGE"}, planned.slots)});
-    steps.push_back(
-        {StepKind::kTell, primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(++epoch)}});
+    if (!primary.is_primary() || (!primary.slots.empty() && primary.slots != planned.slots))
+      return not_as_planned(primary);
+    ++epoch;
+    if (primary.slots.empty()) {
+      steps.push_back(
+          {StepKind::kTell, primary, with_slots({"CLUSTER", "ADDSLOTSRANGE"}, planned.slots)});
+    }
+    if (primary.slots.empty() && first_knows->size() == 1) {
+      steps.push_back(
+          {StepKind::kTell, primary, {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(epoch)}});
+    }
     for (const std::string& address : planned.replicas) {
-      const ClusterMember& replica = empty_nodes.at(address);
+      const ClusterMember& replica = founders.at(address);
+      if (!replica.slots.empty()) return not_as_planned(replica);
       members.push_back(replica);
       replications.push_back(replicate_step(replica, primary));
       copies.push_back({.kind = StepKind::kAwaitCopy, .node = replica, .peer = primary});
     }
   }
-  if (const Status asked = add_secret_steps(nodes, members, &steps); !asked.ok()) return asked;
+  if (first_knows->size() == 1) {
+    if (const Status asked = add_secret_steps(nodes, members, &steps); !asked.ok()) return asked;
+  }
   for (size_t i = 1; i < members.size(); ++i) steps.push_back(meet_step(members[0], members[i]));
   await_members(members, nullptr, &steps);
   steps.insert(steps.end(), replications.begin(), replications.end());
@@ -182,6 +247,24 @@ Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster&
         {.kind = StepKind::kAwaitServing, .node = member, .awaited = "the cluster serves"});
   steps.insert(steps.end(), copies.begin(), copies.end());
   return steps;
+}
+
+Result<const ClusterMember*> neediest_primary(NodeCaller& nodes, const ClusterMembers& members,
+                                              const ClusterMember& added) {
+  std::vector<const ClusterMember*> primaries;
+  std::vector<PlacedNode> placed;
+  for (const ClusterMember& primary : members) {
+    if (primary.slots.empty() || primary.failed) continue;
+    for (const ClusterMember& node : members) {
+      if (node.failed || (&node != &primary && node.primary != primary.id)) continue;
+      placed.push_back({zone_of(nodes, node), node.host, primaries.size(), &node == &primary});
+    }
+    primaries.push_back(&primary);
+  }
+  if (primaries.empty()) return Status::invalid_argument("no primary with slots is up");
+  placed.push_back({zone_of(nodes, added), added.host});
+  place_nodes(primaries.size(), placed.size(), &placed);
+  return primaries[placed.back().shard.value_or(0)];
 }
 
 Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& members,
@@ -296,7 +379,9 @@ Result<OperationSteps> remove_operation(const ClusterMembers& members,
         "whole shard is lost, use 'syntropy cluster add --in-place-of'");
   }
   const ClusterMember* const other = other_primary(members, leaving);
-  if (other == nullptr) return Status::invalid_argument("no other primary would be left");
+  if (other == nullptr)
+    return Status::invalid_argument(
+        "no other primary would be left. If it has a replica, promote that first");
   Result<OperationSteps> steps = move_operation(members, plan_removal(members, leaving));
   if (!steps.ok()) return steps;
   // This also opens the dashboard's connection while the node still counts as a member.

@@ -57,9 +57,20 @@ Result<const ClusterMember*> live_primary(const ClusterMembers& members, std::st
 Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& members,
                                       const std::string& host, uint16_t port);
 
-/// Makes a cluster. `empty_nodes` has the result of find_empty_node() for each address in `plan`.
+/// The nodes for a new cluster, by the keys of `addresses`. They must be empty, or as an earlier attempt has left them: then they know no node but each other.
+Result<std::map<std::string, ClusterMember>> find_founders(
+    NodeCaller& nodes, const std::map<std::string, ClusterMember>& addresses);
+
+/// The node's `availability-zone`; empty if it has none, or can't be asked.
+std::string zone_of(NodeCaller& nodes, const ClusterMember& node);
+
+/// Makes a cluster, or completes it. `founders` is the result of find_founders(). No steps: the cluster exists already.
 Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
-                                        const std::map<std::string, ClusterMember>& empty_nodes);
+                                        const std::map<std::string, ClusterMember>& founders);
+
+/// The primary that needs `added` most as a replica (membership/formation/placement.h).
+Result<const ClusterMember*> neediest_primary(NodeCaller& nodes, const ClusterMembers& members,
+                                              const ClusterMember& added);
 
 /// Adds an empty node as a replica of `primary`. If that is null, as a primary without slots.
 Result<OperationSteps> add_operation(NodeCaller& nodes, const ClusterMembers& members,

@@ -22,6 +22,11 @@ syntropy_library(
           moves/slot_mover.cc
           state_store.cc
           write_fence.cc
+          broadcasts.cc
+          replication/witness.cc
+          sets/relay_links.cc
+          sets/seeding.cc
+          sets/succession.cc
   LINK syntropy_membership
        syntropy_moves
        syntropy_routing

@@ -26,17 +26,21 @@
 #include <utility>
 #include <vector>
 
+#include "membership/formation/formation.h"
 #include "membership/membership.h"
 #include "rpc/node_login.h"
 #include "rpc/transport.h"
 #include "server/cluster/moves/slot_moves.h"
 #include "server/cluster/replication/replication_status.h"
 #include "server/cluster/routing.h"
+#include "server/cluster/sets/succession.h"
 #include "server/config/write_acks.h"
 #include "storage/base/status.h"
 #include "storage/log/slot_offsets.h"
 
 namespace syntropy {
+
+class RelayLinks;
 
 class Cluster {
  public:
@@ -94,6 +98,10 @@ class Cluster {
   virtual std::vector<LinkInfo> links() const = 0;
   /// Any thread.
   virtual TransportStats traffic() const = 0;
+  /// Any thread. What is wrong with the seeds.
+  virtual std::vector<FormationProblem> seed_problems() const { return {}; }
+  /// Any thread. Null: this node passes no clients on.
+  virtual RelayLinks* relay_links() { return nullptr; }
 
   // --- on the loop -------------------------------------------------------------------------------
 
@@ -108,6 +116,9 @@ class Cluster {
     return Status();
   }
   virtual TimeMs now() const = 0;
+  /// Succession::begin() and abort(). ReplicationStatus::failing_over says when it has ended.
+  virtual Status hand_over(const HandOverRequest&) { return Status::unavailable("no replica can take over"); }
+  virtual bool abort_hand_over() { return false; }
   /// CLUSTER RESET. kUnavailable for a primary that holds keys.
   virtual Status reset(bool hard) = 0;
   /// CLUSTER SAVECONFIG.

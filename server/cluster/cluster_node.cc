@@ -8,6 +8,7 @@
 #include "membership/base/announced_formats.h"
 #include "membership/lost_data.h"
 #include "rpc/codec.h"
+#include "server/cluster/holds_keys.h"
 #include "server/cluster/make_routing.h"
 #include "server/cluster/membership_log.h"
 #include "server/cluster/node_name.h"
@@ -16,7 +17,6 @@
 namespace syntropy {
 namespace {
 
-constexpr TimeMs kLoadPeriodMs = 5000;
 constexpr TimeMs kStoreRetryMs = 200;
 constexpr TimeMs kStrangerLogMs = 1000;
 constexpr TimeMs kSecureMs = 500;  // for replicas to have what came with a move
@@ -92,7 +92,9 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
            .commit = [this](auto done) { await_commit(std::move(done)); },
            .pumped = [this] { obey_membership(); }}),
       joining_(joining_after_load(stored, *membership_)),
-      shard_(membership_->shard()) {}
+      shard_(membership_->shard()) {
+  seeding_.begin(*membership_, options.formation);
+}
 
 ClusterNode::~ClusterNode() = default;
 
@@ -106,6 +108,8 @@ Status ClusterNode::start() {
   auto nobody = std::make_shared<Routing>();
   nobody->self = membership_->self();
   nobody->primary = membership_->primary();
+  nobody->is_set = options_.formation.shape.is_set();
+  nobody->has_copy = false;
   nobody->owner.fill(Routing::kNobody);
   gate().publish(std::move(nobody));
   lead_due_ = !membership_->primary();
@@ -132,6 +136,7 @@ void ClusterNode::set_options(const ClusterNodeOptions& options) {
     options_ = options;
     replication_.set_options(options.replication);
     mover_.set_options(options.mover);
+    seeding_.formation().set_options(options.formation);
     membership_->set_options(announcing(options), now());
     membership_->set_address(options.address, now());
     routing_due_ = true;
@@ -146,17 +151,28 @@ void ClusterNode::post(std::function<void()> job) { transport_.post(std::move(jo
 Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_view payload) {
   if (membership_->yields_to_twin())
     return Status::unavailable("another process has this node's id");
-  if (type == kPublicationType) return on_publication(from.id, payload);
-  if (type == kUsersType) return on_users(from.id, payload);
+  if (type == kPublicationType || type == kUsersType)
+    return options_.listeners.receive(*membership_, transport_, from.id, type, payload);
+  refresh(now());
+  const Status taken = take_message(from, type, payload);
+  obey_membership();
+  return taken;
+}
+
+Status ClusterNode::take_message(const Remote& from, uint8_t type, std::string_view payload) {
+  if (type == kDeclarationType) return unstored_ ? Status() : seeding_.on_message(from, payload);
+  if (type == kSuccessionType) return succession_.on_message(*membership_, from.id, payload);
+  if (type == kWitnessMarkType || type == kWitnessAckType)
+    return replication_.on_witness_message(from.id, type, payload);
   Result<Message> message = decode_message(type, payload);
   if (!message.ok()) return message.status();
-  refresh(now());
+  if (std::holds_alternative<Meet>(*message) && !seeding_.formation().may_meet(from.id)) return {};
   membership_->step(from.id, *message, from.address.host, now());
-  obey_membership();
   return Status();
 }
 
 void ClusterNode::on_unreachable(const Peer& peer, Unreachable kind, const Status& why) {
+  if (seeding_.on_unreachable(peer, kind, why)) return obey_membership();
   if (!peer.id) {
     if (const auto line = meet_log_.note(peer.address, why, now())) spdlog::warn("{}", *line);
     return;
@@ -208,8 +224,8 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
   bool taken = !membership_->yields_to_twin();
   std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id);
   if (taken && refusal.empty()) {
-    taken =
-        replication_.on_open(stream, remote, purpose) || mover_.on_open(stream, remote, purpose);
+    taken = relay_.on_open(stream, remote, purpose) ||
+            replication_.on_open(stream, remote, purpose) || mover_.on_open(stream, remote, purpose);
   } else if (taken) {
     taken = replication_.refuse(stream, remote, purpose, std::move(refusal));
   }
@@ -219,6 +235,7 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
 }
 
 Status ClusterNode::on_stream_frame(StreamId stream, uint8_t type, std::string_view payload) {
+  if (relay_.has(stream)) return relay_.on_frame(stream, type, payload);
   const Status taken = mover_.has(stream) ? mover_.on_frame(stream, type, payload)
                                           : replication_.on_frame(stream, type, payload);
   report_progress();
@@ -226,6 +243,7 @@ Status ClusterNode::on_stream_frame(StreamId stream, uint8_t type, std::string_v
 }
 
 void ClusterNode::on_stream_writable(StreamId stream) {
+  if (relay_.has(stream)) return relay_.on_writable(stream);
   if (mover_.has(stream)) {
     mover_.on_writable();
   } else {
@@ -236,6 +254,10 @@ void ClusterNode::on_stream_writable(StreamId stream) {
 
 void ClusterNode::on_stream_closed(StreamId stream, const Status& why) {
   spdlog::debug("a stream was closed: {}", why.message());
+  if (relay_.has(stream)) {
+    relay_.on_closed(stream);
+    return obey_membership();
+  }
   if (mover_.has(stream)) {
     mover_.on_closed(stream);
   } else {
@@ -255,10 +277,7 @@ void ClusterNode::report_progress() {
 void ClusterNode::on_alarm(TimeMs now) {
   membership_->set_wall_ms(clock_.wall_ms());
   refresh(now);
-  if (options_.load && now >= load_due_) {
-    load_due_ = now + kLoadPeriodMs;
-    membership_->set_load(options_.load(), now);
-  }
+  seeding_.tick(now);
   duplicates_.tick(now);
   set_aside_.look();
   if (now >= pause_log_at_) stop_log();
@@ -277,7 +296,7 @@ void ClusterNode::rearm() {
   TimeMs at = std::min(membership_->next_deadline(), replication_.next_deadline());
   at = std::min({at, pause_log_at_, fence_.next_deadline(), mover_.next_deadline(),
                  duplicates_.next_deadline(), quorum_.next_deadline()});
-  if (options_.load) at = std::min(at, load_due_);
+  at = std::min(at, seeding_.formation().next_deadline());
   if (unstored_) at = std::min(at, store_retry_at_);
   transport_.set_alarm(at);
 }
@@ -294,6 +313,8 @@ void ClusterNode::refresh(TimeMs now) {
   OwnReplication own = replication_.own(now);
   own.complete = own.complete && joining_ == StateStore::Keep::kLog;
   membership_->set_replication(own, now);
+  const bool has_copy = own.complete && !own.owes && !options_.membership.place.is_witness;
+  if (std::exchange(has_copy_, has_copy) != has_copy) routing_due_ = true;
 }
 
 // --- what membership wants done ------------------------------------------------------------------
@@ -313,6 +334,8 @@ void ClusterNode::obey_membership() {
   if (!membership_->primary()) lead_if_due(at);
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
+  if (relay_.review(*membership_)) routing_due_ = true;
+  succession_.review(*membership_, replication_.progress(), keyspace_.engine().health());
   gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));
   publish();
   publish_lease(at);
@@ -409,15 +432,6 @@ void ClusterNode::send(const MembershipReady& ready) {
   }
 }
 
-Peer ClusterNode::locate(const NodeId& node) const {
-  Peer peer{node, {}};
-  const MemberRecordPtr* member = membership_->members().find(node);
-  if (member == nullptr) return peer;
-  const auto address = decode_fact<AddressFact>((*member)->value(EntryKey::kAddress));
-  if (address.ok()) peer.address = {address->host, address->bus_port};
-  return peer;
-}
-
 Status ClusterNode::store() { return states_.save(membership_->state(), joining_); }
 
 // --- roles ---------------------------------------------------------------------------------------
@@ -455,9 +469,9 @@ void ClusterNode::change_role(const NodeId& primary) {
     // clock starts ahead of the date after a restart, and slots bring that lead with them.
     constexpr uint64_t kMaxLeadMs = 30'000;  // more comes only from a wrong date
     const HlcStamp limit = hlc_stamp(std::min(clock_.wall_ms() + kMaxLeadMs, kHlcMaxMs), 0);
-    replication_.lead(
-        std::max(membership_->lost_clock(), highest_published_clock(membership_->members(), limit)),
-        /*emptied=*/false, *term);
+    const HlcStamp published =
+        highest_published_clock(membership_->members(), membership_->progress().clocks(), limit);
+    replication_.lead(std::max(membership_->lost_clock(), published), /*emptied=*/false, *term);
   } else {
     replication_.stop();  // until the members have elected it
   }
@@ -497,9 +511,15 @@ void ClusterNode::publish() {
   routing_due_ = false;
   replication_.set_foreign(SlotRanges::all().difference(membership_->epochs().slots));
   const bool fences = fence_.next_routing(gate().routing(), membership_->epochs().given);
-  const std::shared_ptr<Routing> routing = make_routing(
-      *membership_, options_.membership.require_full_coverage, fence_.held(), fence_.generation(),
-      quorum_.quorum(node_names(*membership_, quorum_.missing())));
+  ShardPlaces places = shard_places(*membership_);
+  replication_.set_places(places.witnesses, std::move(places.in_other_zones));
+  const RoutingOptions shown{options_.membership.require_full_coverage, options_.prefers_hostnames,
+                             options_.formation.shape.is_set()};
+  const std::shared_ptr<Routing> routing =
+      make_routing(*membership_, shown, fence_.held(), fence_.generation(),
+                   quorum_.quorum(node_names(*membership_, quorum_.missing())));
+  routing->has_copy = has_copy_;
+  routing->relay_link = relay_.upstream();
   routing->serial = gate().routing()->serial + 1;
   gate().publish(routing);
   if (fences) {
@@ -542,7 +562,7 @@ std::optional<std::vector<NodeId>> ClusterNode::others_of_shard() const {
   own.shard = membership_->shard();
   std::vector<NodeId> others;
   for (const MemberRecordPtr& member : membership_->members()) {
-    if (member->id == membership_->self()) continue;
+    if (member->id == membership_->self() || membership_->place_of(member->id).is_witness) continue;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!role.ok()) return std::nullopt;
     const bool stays = membership_->group().is_strict() && role->shard == own.shard;
@@ -627,12 +647,12 @@ ReplicationStatus ClusterNode::replication() const {
       replica.port = node.port;
     }
   }
-  status.failing_over = paused_.load();
+  status.failing_over = paused_.load() || succession_.is_under_way();
   return status;
 }
 
 Status ClusterNode::reset(bool hard) {
-  if (!membership_->primary() && keyspace_.key_count(0) > 0) {
+  if (!membership_->primary() && holds_keys(keyspace_)) {
     return Status::unavailable("a primary that holds keys can't be reset");
   }
   const bool was_replica = static_cast<bool>(membership_->primary());
@@ -645,6 +665,7 @@ Status ClusterNode::reset(bool hard) {
       std::make_unique<Membership>(announcing(options_), fresh.membership, random_, now());
   membership_->set_wall_ms(clock_.wall_ms());
   membership_->set_address(options_.address, now());
+  seeding_.begin(*membership_, options_.formation);
   if (yielded && !hard) membership_->yield_to_twin();
   shard_ = membership_->shard();
   routing_due_ = true;
@@ -739,46 +760,15 @@ bool ClusterNode::publish(std::string channel, std::string message, bool to_shar
   std::string payload = encode_publication({std::move(channel), std::move(message), to_shard});
   if (payload.size() > transport_.message_limit()) return false;
   post([this, payload = std::move(payload), to_shard] {
-    if (membership_->yields_to_twin()) return;
-    for (const MemberRecordPtr& member : membership_->members()) {
-      if (member->id == membership_->self()) continue;
-      if (to_shard) {
-        const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-        if (!role.ok() || role->shard != membership_->shard()) continue;
-      }
-      transport_.send(locate(member->id), kPublicationType, payload);
-    }
+    send_publication(*membership_, transport_, payload, to_shard);
   });
   return true;
 }
 
-Status ClusterNode::on_publication(const NodeId& from, std::string_view payload) {
-  const Result<Publication> publication = decode_publication(payload);
-  if (!publication.ok()) return publication.status();
-  if (options_.published && membership_->members().find(from) != nullptr) {
-    options_.published(*publication);
-  }
-  return Status();
-}
-
 void ClusterNode::tell_users(std::string message, std::optional<uint64_t> turn) {
   post([this, message = std::move(message), turn] {
-    if (membership_->yields_to_twin()) return;
-    std::vector<NodeId> others;
-    for (const MemberRecordPtr& member : membership_->members()) {
-      if (member->id != membership_->self()) others.push_back(member->id);
-    }
-    if (turn && !others.empty()) others = {others[*turn % others.size()]};
-    for (const NodeId& other : others) transport_.send(locate(other), kUsersType, message);
+    send_users(*membership_, transport_, message, turn);
   });
-}
-
-Status ClusterNode::on_users(const NodeId& from, std::string_view payload) {
-  if (!options_.hear_users || membership_->members().find(from) == nullptr) return Status();
-  Result<std::vector<std::string>> answers = options_.hear_users(payload);
-  if (!answers.ok()) return answers.status();
-  for (std::string& answer : *answers) transport_.send(locate(from), kUsersType, std::move(answer));
-  return Status();
 }
 
 }  // namespace syntropy

@@ -12,6 +12,7 @@
 //                                        +--> WriteFence: no write by an outdated Routing
 //                                        +--> DuplicateNodeCheck: one process per node
 //                                        +--> SlotMover: slots that come and go
+//                                        +--> Seeding, Succession, RelayLinks (sets/)
 //
 // Invariants
 //   1. Nothing leaves before what membership had to remember is durable. While that can't be
@@ -34,6 +35,7 @@
 #include "rpc/meet_log.h"
 #include "rpc/publication.h"
 #include "rpc/transport.h"
+#include "server/cluster/broadcasts.h"
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/cluster.h"
 #include "server/cluster/duplicate_node_check.h"
@@ -43,6 +45,8 @@
 #include "server/cluster/replication/replication_driver.h"
 #include "server/cluster/replication/set_aside_watch.h"
 #include "server/cluster/replication/store_work.h"
+#include "server/cluster/sets/relay_links.h"
+#include "server/cluster/sets/seeding.h"
 #include "server/cluster/state_store.h"
 #include "server/cluster/write_fence.h"
 #include "storage/base/clock.h"
@@ -65,14 +69,12 @@ struct ClusterNodeOptions {
   /// Makes the writes of clients wait for so long, and ends that (manual failover).
   std::function<void(TimeMs)> pause_clients;
   std::function<void()> resume_clients;
-  /// Something was published at another node (Pub/Sub).
-  std::function<void(const Publication&)> published;
-  /// Another node has sent a message about users. Returns the answers.
-  std::function<Result<std::vector<std::string>>(std::string_view)> hear_users;
+  BroadcastListeners listeners;
   /// Called after clients have been told of another Routing.
   std::function<void(const Membership&, const Routing&)> rerouted;
-  /// Asked once in a while.
-  std::function<LoadFact()> load;
+  FormationOptions formation;
+  bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
+  RelayLinks::Events relay;        // only at the start
 };
 
 class ClusterNode final : public Cluster, private TransportHandler {
@@ -118,6 +120,12 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void tell_users(std::string message, std::optional<uint64_t> turn = {});
   std::vector<LinkInfo> links() const override { return transport_.links(); }
   TransportStats traffic() const override { return transport_.stats(); }
+  std::vector<FormationProblem> seed_problems() const override { return seeding_.problems(); }
+  RelayLinks* relay_links() override { return &relay_; }
+  Status hand_over(const HandOverRequest& request) override {
+    return succession_.begin(*membership_, replication_.progress(), request);
+  }
+  bool abort_hand_over() override { return succession_.abort(*membership_); }
   Membership& membership() override { return *membership_; }
   SlotMover& mover() override { return mover_; }
   void obey_membership() override;
@@ -132,8 +140,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
  private:
   // TransportHandler
   Status on_message(const Remote& from, uint8_t type, std::string_view payload) override;
-  Status on_users(const NodeId& from, std::string_view payload);
-  Status on_publication(const NodeId& from, std::string_view payload);
+  Status take_message(const Remote& from, uint8_t type, std::string_view payload);
   void on_unreachable(const Peer& peer, Unreachable kind, const Status& why) override;
   void on_twin(const PeerAddress& address, bool later) override;
   void on_stranger(const PeerAddress& address, const Status& why) override;
@@ -146,7 +153,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void on_alarm(TimeMs now) override;
 
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
-  Peer locate(const NodeId& node) const;
+  Peer locate(const NodeId& node) const { return locate_member(*membership_, node); }
   void refresh(TimeMs at);
   void report_progress();
   void obey(const MembershipReady& ready, TimeMs at);
@@ -186,6 +193,9 @@ class ClusterNode final : public Cluster, private TransportHandler {
   SlotMover mover_;
   WriteFence fence_;
   QuorumWatch quorum_;
+  Seeding seeding_{transport_, keyspace_, random_};
+  Succession succession_{transport_};
+  RelayLinks relay_{transport_, options_.relay};
   SetAsideWatch set_aside_{keyspace_, work_};
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 
@@ -205,7 +215,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   HealthLog health_log_;
   ClockWatch clock_watch_;
   TimeMs pause_log_at_ = Transport::kNoAlarm;
-  TimeMs load_due_ = 0;
+  bool has_copy_ = false;  // Routing::has_copy
   std::optional<TimeMs> stranger_logged_at_;
   MeetLog meet_log_;
 };

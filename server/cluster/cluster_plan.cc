@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "membership/formation/placement.h"
 #include "server/cluster/moves/slot_choice.h"
 #include "storage/base/text.h"
 
@@ -361,28 +362,24 @@ Result<std::vector<PlannedMove>> plan_removal(const std::vector<ClusterMember>& 
   return moves;
 }
 
-Result<PlannedCluster> plan_cluster(const std::vector<std::string>& addresses, size_t replicas) {
+Result<PlannedCluster> plan_cluster(const std::vector<std::string>& addresses, size_t replicas,
+                                    const std::map<std::string, std::string>& zones) {
   const size_t count = addresses.size() / (replicas + 1);
   if (count == 0) {
     return Status::invalid_argument("a cluster with " + std::to_string(replicas) +
                                     " replicas for each primary needs " +
                                     std::to_string(replicas + 1) + " nodes at least");
   }
-  PlannedCluster plan;
-  for (size_t i = 0; i < count; ++i) {
-    const auto first = static_cast<uint16_t>(i * kSlotCount / count);
-    const auto last = static_cast<uint16_t>((i + 1) * kSlotCount / count - 1);
-    plan.primaries.push_back({addresses[i], {{first, last}}, {}});
+  std::vector<PlacedNode> nodes;
+  for (const std::string& address : addresses) {
+    nodes.push_back({zones.contains(address) ? zones.at(address) : "", std::string(host_of(address))});
   }
-  for (size_t i = count; i < addresses.size(); ++i) {
-    // To the one with the fewest, on another host if possible.
-    const auto burden = [&](const PlannedCluster::Primary& primary) {
-      return std::pair(primary.replicas.size(), host_of(primary.address) == host_of(addresses[i]));
-    };
-    const auto least =
-        std::min_element(plan.primaries.begin(), plan.primaries.end(),
-                         [&](const auto& a, const auto& b) { return burden(a) < burden(b); });
-    least->replicas.push_back(addresses[i]);
+  place_nodes(count, SIZE_MAX, &nodes);
+  PlannedCluster plan{std::vector<PlannedCluster::Primary>(count)};
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    PlannedCluster::Primary& primary = plan.primaries[*nodes[i].shard];
+    primary.slots = {even_share(*nodes[i].shard, count)};
+    (nodes[i].is_primary ? primary.address : primary.replicas.emplace_back()) = addresses[i];
   }
   return plan;
 }

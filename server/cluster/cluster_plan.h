@@ -94,7 +94,9 @@ struct PlannedCluster {
   std::vector<Primary> primaries;
 };
 
-/// Of nodes at these addresses, in this order. kInvalidArgument: too few.
-Result<PlannedCluster> plan_cluster(const std::vector<std::string>& addresses, size_t replicas);
+/// Of nodes at these addresses (membership/formation/placement.h). `zones` is by address.
+/// kInvalidArgument: too few.
+Result<PlannedCluster> plan_cluster(const std::vector<std::string>& addresses, size_t replicas,
+                                    const std::map<std::string, std::string>& zones = {});
 
 }  // namespace syntropy

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "membership/base/announced_formats.h"
+#include "server/cluster/broadcasts.h"
 
 namespace syntropy {
 namespace {
@@ -37,9 +38,37 @@ void fill_owner(Routing& routing, SlotRange range, uint16_t index) {
   std::fill_n(at, left, index);
 }
 
+void add_zones(const Membership& membership, Quorum* quorum) {
+  const std::vector<NodeId>& missing = membership.group().leadership().missing;
+  const auto follows = [&](const NodeId& node) { return std::ranges::count(missing, node) == 0; };
+  if (membership.primary() || std::ranges::any_of(shard_places(membership).in_other_zones, follows)) {
+    quorum->zones = quorum->majority;
+  } else {
+    quorum->zones = quorum->all == Quorum::State::kAwaited ? quorum->all : Quorum::State::kMissing;
+  }
+}
+
 }  // namespace
 
-std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_coverage,
+ShardPlaces shard_places(const Membership& membership) {
+  const std::string zone = membership.place_of(membership.self()).zone;
+  ShardPlaces places;
+  for (const KnownShard::Node& node : membership.group().known().nodes) {
+    if (node.id == membership.self()) continue;
+    const PlaceFact place = membership.place_of(node.id);
+    const bool is_apart = zone.empty() || place.zone.empty()
+                              ? locate_member(membership, node.id).address.host != membership.address().host
+                              : place.zone != zone;
+    if (place.is_witness) {
+      places.witnesses.push_back(node.id);
+    } else if (is_apart) {
+      places.in_other_zones.push_back(node.id);
+    }
+  }
+  return places;
+}
+
+std::shared_ptr<Routing> make_routing(const Membership& membership, const RoutingOptions& options,
                                       const SlotRanges& held, uint64_t generation, Quorum quorum) {
   auto routing = std::make_shared<Routing>();
   routing->self = membership.self();
@@ -53,7 +82,10 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_co
     if (address.ok()) {
       node.host = address->host;
       node.port = address->port;
+      if (options.prefers_hostnames) node.hostname = address->hostname;
     }
+    node.place = membership.place_of(member->id);
+    node.is_complete = fact_or_default<ReplicationFact>(member->value(EntryKey::kReplication)).complete;
     node.failed = membership.liveness(member->id) == Liveness::kFailed;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (role.ok()) node.primary = role->primary;
@@ -69,12 +101,14 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_co
     fill_owner(*routing, run.range, index);
     if (index != Routing::kNobody && !routing->nodes[index].failed) served += run.range.count();
   }
-  routing->covered = !full_coverage || served == kSlotCount;
+  routing->covered = !options.full_coverage || served == kSlotCount;
   routing->migrating = moving(*routing, membership.epochs().migrating);
   routing->importing = moving(*routing, membership.epochs().importing);
   routing->given = membership.epochs().given;
   routing->held = held;
   routing->quorum = std::move(quorum);
+  add_zones(membership, &routing->quorum);
+  routing->is_set = options.is_set;
   return routing;
 }
 

@@ -10,8 +10,21 @@
 
 namespace syntropy {
 
+struct RoutingOptions {
+  bool full_coverage = true;       // cluster-require-full-coverage
+  bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
+  bool is_set = false;
+};
+
 /// `full_coverage`: cluster-require-full-coverage. `held`, `generation`, `quorum`: Routing's.
-std::shared_ptr<Routing> make_routing(const Membership& membership, bool full_coverage,
+std::shared_ptr<Routing> make_routing(const Membership& membership, const RoutingOptions& options,
                                       const SlotRanges& held, uint64_t generation, Quorum quorum);
+
+/// The other nodes of this node's shard, by their places. Without zones, each host is one.
+struct ShardPlaces {
+  std::vector<NodeId> witnesses;
+  std::vector<NodeId> in_other_zones;  // with data
+};
+ShardPlaces shard_places(const Membership& membership);
 
 }  // namespace syntropy

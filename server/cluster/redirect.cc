@@ -7,12 +7,6 @@ namespace {
 
 using Kind = Redirect::Kind;
 
-std::string go_to(std::string_view how, uint16_t slot, const Routing::Node& node) {
-  std::string error(how);
-  error.append(" ").append(std::to_string(slot)).append(" ").append(node.host).append(":");
-  return error + std::to_string(node.port);
-}
-
 /// Null: the slot isn't on its way.
 const Routing::Moving* find(const std::vector<Routing::Moving>& moving, uint16_t slot) {
   const auto at = std::find_if(moving.begin(), moving.end(),
@@ -26,6 +20,14 @@ Redirect redirect_keyless(const Routing& routing, const RequestTerms& terms) {
   if (routing.primary) return {Kind::kReadOnlyReplica};
   if (!routing.held.empty()) return {Kind::kSlotInTransit};  // FLUSHALL is about those as well
   return {terms.may_serve ? Kind::kNone : Kind::kClusterDown};
+}
+
+Redirect redirect_in_set(const Routing& routing, const RequestTerms& terms) {
+  const Routing::Node* const owner = routing.owner_of(0);
+  if (routing.leads_set()) return {terms.may_serve ? Kind::kNone : Kind::kNoPrimary};
+  if (routing.primary && terms.readonly && !terms.writes && routing.has_copy) return {};
+  if (owner == nullptr || owner->id == routing.self) return {Kind::kNoPrimary};
+  return {Kind::kPrimary, 0, owner};
 }
 
 }  // namespace
@@ -45,14 +47,18 @@ bool Redirect::is_temporary() const {
          kind == Kind::kSlotUnserved || kind == Kind::kClusterDown || kind == Kind::kDownForWrites;
 }
 
-std::string Redirect::text() const {
+std::string Redirect::text(std::optional<bool> uses_tls) const {
   switch (kind) {
     case Kind::kNone:
       break;
     case Kind::kMoved:
-      return go_to("MOVED", slot, *to);
+      return "MOVED " + std::to_string(slot) + " " + to->endpoint(uses_tls);
     case Kind::kAsk:
-      return go_to("ASK", slot, *to);
+      return "ASK " + std::to_string(slot) + " " + to->endpoint(uses_tls);
+    case Kind::kPrimary:
+      return "REDIRECT " + to->endpoint(uses_tls);
+    case Kind::kNoPrimary:
+      return "MASTERDOWN The replica set has no primary that this member can reach, so nothing was executed";
     case Kind::kCrossSlot:
       return "CROSSSLOT Keys in request don't hash to the same slot";
     case Kind::kReadOnlyReplica:
@@ -78,6 +84,7 @@ bool moves_here(const Routing& routing, const RequestKeys& keys) {
 }
 
 Redirect redirect(const Routing& routing, const RequestKeys& keys, const RequestTerms& terms) {
+  if (routing.is_set) return redirect_in_set(routing, terms);
   if (keys.empty()) return redirect_keyless(routing, terms);
   const uint16_t slot = keys.slot();
   const Routing::Node* const owner = routing.owner_of(slot);

@@ -78,17 +78,19 @@ struct Redirect {
     kSlotUnserved,
     kClusterDown,
     kDownForWrites,
+    kPrimary,  // of a replica set
+    kNoPrimary,
   };
 
   Kind kind = Kind::kNone;
   uint16_t slot = 0;                  // with kMoved and kAsk
-  const Routing::Node* to = nullptr;  // with kMoved and kAsk; points into the Routing
+  const Routing::Node* to = nullptr;  // with kMoved, kAsk and kPrimary; points into the Routing
 
   explicit operator bool() const { return kind != Kind::kNone; }
   /// Whether the same request may succeed at this node in a moment.
   bool is_temporary() const;
-  /// The error reply without its '-'. Empty for kNone.
-  std::string text() const;
+  /// The error reply without its '-'. Empty for kNone. `uses_tls` as in port_for().
+  std::string text(std::optional<bool> uses_tls = {}) const;
 };
 
 /// The keys must be looked up, and note_lookup() called for each, before redirect() is asked.

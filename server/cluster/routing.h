@@ -12,10 +12,12 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "membership/base/facts.h"
 #include "membership/base/node_id.h"
 #include "server/cluster/replication/commit_point.h"
 #include "storage/base/format_level.h"
@@ -39,6 +41,7 @@ struct Quorum {
   std::string missing = {};      // the names of the members that don't follow
   Consistency mode = Consistency::kMerge;  // Leadership::mode
   std::string obstacle = {};               // Leadership::obstacle
+  State zones = State::kMet;  // `majority`, and a node in another zone follows
 
   bool is_strict() const { return mode == Consistency::kStrict; }
   /// The level that a client gets which asks for `acks`.
@@ -51,9 +54,17 @@ struct Quorum {
     acks = level_for(acks);
     if (acks == WriteAcks::kOne) return State::kMet;
     if (!writes) return reads;
+    if (acks == WriteAcks::kZones) return zones;
     return acks == WriteAcks::kAll ? all : majority;
   }
 };
+
+/// The announced port of the client's own kind, or else `usual`. Unset: the client has not come by TCP.
+inline uint16_t port_for(const PlaceFact& place, uint16_t usual, std::optional<bool> uses_tls) {
+  if (!uses_tls) return usual;
+  const uint16_t port = *uses_tls ? place.announced.tls : place.announced.plain;
+  return port != 0 ? port : usual;
+}
 
 struct Routing {
   /// How clients reach a node.
@@ -64,6 +75,14 @@ struct Routing {
     bool failed = false;
     NodeId primary = {};                       // that it replicates; no node: it is a primary
     FormatLevel formats = kNewestFormatLevel;  // that it reads
+    std::string hostname = {};  // set only if clients are to be told it in place of `host`
+    PlaceFact place = {};
+    bool is_complete = true;  // ReplicationFact::complete
+
+    /// "host:port" for a client. `uses_tls` as in port_for().
+    std::string endpoint(std::optional<bool> uses_tls) const {
+      return (hostname.empty() ? host : hostname) + ":" + std::to_string(port_for(place, port, uses_tls));
+    }
   };
 
   static constexpr uint16_t kNobody = UINT16_MAX;
@@ -88,6 +107,12 @@ struct Routing {
   uint64_t generation = 0;
   uint64_t serial = 0;  // grows with each Routing
   Quorum quorum;        // on a replica, only its mode has a meaning
+  bool is_set = false;      // a replica set: one shard, and no rules about slots
+  bool has_copy = true;     // this node has all rows of its shard, though perhaps not the newest
+  uint64_t relay_link = 0;  // RelayLinks::upstream()
+
+  /// Whether this node is the primary of its replica set, as far as it knows.
+  bool leads_set() const { return !primary && owner_of(0) != nullptr && owner_of(0)->id == self; }
 
   /// The owner of `slot` in this view; null when it has none.
   const Node* owner_of(uint16_t slot) const {
@@ -148,12 +173,14 @@ class ClusterGate {
   /// Whether the log is known to be committed up to `offset`, and still commits under `term`. `acks` is
   /// not kOne.
   bool has_committed(WriteAcks acks, Term term, uint64_t offset) const {
+    if (acks == WriteAcks::kZones) return offset < zones_end_.load() && term == term_;
     return offset < (acks == WriteAcks::kAll ? all_end_ : majority_end_).load() && term == term_;
   }
   void set_commit_point(const CommitPoint& point) {
     term_ = point.term;  // first: no offset of a later term counts for an earlier one
     majority_end_ = point.majority ? *point.majority + 1 : 0;
     all_end_ = point.all ? *point.all + 1 : 0;
+    zones_end_ = point.zones ? *point.zones + 1 : 0;
   }
 
  private:
@@ -161,6 +188,7 @@ class ClusterGate {
   std::atomic<Term> term_{0};
   std::atomic<uint64_t> majority_end_{0};  // one more than the commit point; 0: there is none
   std::atomic<uint64_t> all_end_{0};
+  std::atomic<uint64_t> zones_end_{0};
   mutable std::mutex mutex_;  // guards routing_
   std::shared_ptr<const Routing> routing_;
   std::atomic<uint64_t> serve_until_ms_{0};

@@ -62,6 +62,7 @@ syntropy_library(
     scripting/script_rules.cc
     scripting/script_run.cc
     scripting/scripts.cc
+    cluster/failover.cc
     cluster/sentinel.cc
     server/server.cc
     sets/set_algebra.cc
@@ -97,4 +98,5 @@ syntropy_library(
 syntropy_lump(
   syntropy_commands 12
   strings/bits.cc connection/client.cc cluster/cluster.cc server/command.cc server/digest.cc scripting/function.cc hashes/hash_expiry.cc strings/lcs.cc connection/pubsub.cc
-  cluster/reconcile.cc cluster/sentinel.cc sets/set_algebra.cc sets/sets.cc)
+  cluster/reconcile.cc cluster/failover.cc
+ cluster/sentinel.cc sets/set_algebra.cc sets/sets.cc)

@@ -18,8 +18,9 @@ syntropy_library(syntropy_config
     paths.cc
     rewrite.cc
     secrets.cc
+    seeds.cc
     text_file.cc
     values.cc
-  LINK syntropy_membership syntropy_protocol fmt::fmt)
+  LINK syntropy_resolver syntropy_membership syntropy_protocol fmt::fmt)
 syntropy_lump(syntropy_config 12 help.cc load.cc option_table.cc option_table_cluster.cc
               option_table_redis.cc values.cc)

@@ -232,6 +232,7 @@ struct MonitorConfig {
   std::vector<double> latency_tracking_percentiles = {50, 99, 99.9};  // 0..100 each
   int dashboard_port = 0;                                             // 0 = off
   std::string dashboard_bind = "127.0.0.1";
+  int probe_port = 0;  // 0 = none
   bool dashboard_read_only = false;
   bool operator==(const MonitorConfig&) const = default;
 };
@@ -289,7 +290,22 @@ struct ClusterConfig {
   WriteAcks write_acks = WriteAcks::kOne;
   std::uint64_t write_acks_timeout_ms = 1000;
   bool strict = false;  // cluster-consistency
+  bool tls_optional = false;
+  bool prefers_hostnames = false;  // cluster-preferred-endpoint-type
+  int databases = 1;               // that clients of a cluster may select
+  std::int64_t migration_barrier = 1;
+  std::int64_t replica_priority = 100;
+  std::string zone;  // availability-zone
 
+  std::string replica_set;  // its name; empty = none
+  bool is_witness = false;
+  std::string seeds;  // as server/config/seeds.h reads them
+  int shards = 0;     // 0 = the cluster is made by hand
+  int replicas = 2;   // of each primary
+
+  bool is_set() const { return !replica_set.empty(); }
+  /// Whether the node has a bus, and a log for other nodes.
+  bool has_peers() const { return enabled || is_set(); }
   bool operator==(const ClusterConfig&) const = default;
 };
 inline constexpr int kClusterPortDistance = 10000;

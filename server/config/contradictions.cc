@@ -27,16 +27,35 @@ void add_of_cluster(const Config& config, std::vector<std::string>* found) {
   }
 }
 
+void add_of_formation(const Config& config, std::vector<std::string>* found) {
+  const ClusterConfig& cluster = config.cluster;
+  const auto refuse_if = [found](bool is_wrong, const char* why) {
+    if (is_wrong) found->emplace_back(why);
+  };
+  refuse_if(cluster.is_set() && (cluster.enabled || cluster.shards != 0),
+            "a replica set is no cluster: leave out 'cluster-enabled' and 'cluster-shards'");
+  refuse_if(
+      (cluster.is_set() || cluster.shards != 0) && cluster.seeds.empty(),
+      "'replica-set' and 'cluster-shards' need 'seeds', such as a.example,b.example,c.example");
+  refuse_if(!cluster.seeds.empty() && !cluster.has_peers(),
+            "'seeds' needs 'replica-set NAME' or 'cluster-enabled yes'");
+  refuse_if(cluster.is_witness && !cluster.is_set(), "'replica-set-witness' needs 'replica-set'");
+  refuse_if(cluster.databases > config.general.databases,
+            "'cluster-databases' is above 'databases': raise that too");
+}
+
 }  // namespace
 
 std::vector<std::string> contradictions(const Config& config) {
   std::vector<std::string> found;
-  if (config.cluster.enabled) add_of_cluster(config, &found);
+  if (config.cluster.has_peers()) add_of_cluster(config, &found);
+  add_of_formation(config, &found);
   if (!config.security.users.empty() && !config.security.acl_file.empty()) {
     found.emplace_back(
         "users are defined by 'user' lines and by 'aclfile': keep only one of the two");
   }
-  if (config.tls.port == 0 && (config.tls.only || (config.tls.cluster && config.cluster.enabled))) {
+  if (config.tls.port == 0 &&
+      (config.tls.only || (config.tls.cluster && config.cluster.has_peers()))) {
     found.emplace_back("'tls-only' and 'tls-cluster' need a 'tls-port'");
   }
   return found;

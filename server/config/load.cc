@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <set>
 #include <system_error>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "server/config/contradictions.h"
 #include "server/config/options.h"
 #include "server/config/paths.h"
+#include "server/config/seeds.h"
 #include "server/config/text_file.h"
 #include "server/config/values.h"
 #include "server/protocol/resp/quoting.h"
@@ -92,6 +94,11 @@ class Reader {
     return Status::invalid_argument(fmt::format("{}", fmt::join(lines, "\n")));
   }
 
+  /// After the last line or flag.
+  void finish() {
+    apply_declared_defaults(config_, [this](std::string_view name) { return named_.contains(name); });
+  }
+
   /// The options of Redis without effect here that were named, each once.
   std::vector<std::string> take_without_effect() { return std::move(without_effect_); }
 
@@ -122,6 +129,7 @@ class Reader {
     if (!status.ok()) {
       return Status::invalid_argument(fmt::format("{}: {}", where, status.message()));
     }
+    named_.insert(option->name);
     if (option->group == OptionGroup::kWithoutEffect &&
         std::find(without_effect_.begin(), without_effect_.end(), option->name) ==
             without_effect_.end()) {
@@ -233,6 +241,7 @@ class Reader {
   std::vector<Status> errors_;
   bool gave_up_ = false;
   std::vector<std::string> without_effect_;
+  std::set<std::string, std::less<>> named_;
 };
 
 Result<std::string> read_all(std::istream& input) {
@@ -281,6 +290,7 @@ Result<Config> load_config_text(std::string_view text, const std::string& path) 
   Config config;
   Reader reader(config);
   reader.read_text(text, path, path);
+  reader.finish();
   const Status read = reader.result();
   if (!read.ok()) return read;
   make_paths_absolute(config);
@@ -307,6 +317,7 @@ Result<Invocation> load_config(const std::vector<std::string>& arguments, std::i
     }
   }
   for (const Flag& flag : line->flags) reader.read_flag(flag);
+  reader.finish();
   for (const std::string& contradiction : contradictions(invocation.config)) {
     reader.refuse(Status::invalid_argument(contradiction));
   }

@@ -354,6 +354,9 @@ void add_files(TableBuilder& table) {
 
 void add_monitoring(TableBuilder& table) {
   table.begin(OptionGroup::kMonitoring);
+  table.add("probe-port", kAtStart,
+            "TCP port of /livez and /readyz, in plain HTTP on the addresses of bind; 0 is off.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.probe_port), "port", 0, 65535));
   table.add("dashboard-port", kAtStart,
             "TCP port of the dashboard, /metrics and /healthz; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.dashboard_port), "port", 0, 65535));

@@ -7,6 +7,7 @@
 #include "server/config/config.h"
 #include "server/config/option_builders.h"
 #include "server/config/options.h"
+#include "server/config/seeds.h"
 
 namespace syntropy {
 namespace {
@@ -95,9 +96,61 @@ void add_replication(TableBuilder& table) {
   lag.alias = "min-slaves-max-lag";
 }
 
+Status check_declared_name(const std::string& name) {
+  if (valid_host(name)) return {};
+  return Status::invalid_argument("argument must have at most 255 letters, digits, '-', '_' or '.'");
+}
+
+Option seeds_option() {
+  Option option =
+      string_option(SYNTROPY_FIELD(std::string, cluster.seeds), "<host[:port]>,...",
+                    [](const std::string& text) { return parse_seeds(text, Config()).status(); });
+  option.many_arguments = true;  // people write a space behind a comma
+  option.set = [set = option.set](Config& config, const Option::Arguments& words) {
+    std::string text;
+    for (const std::string& word : words) text += (text.empty() ? "" : " ") + word;
+    return set(config, {text});
+  };
+  return option;
+}
+
+void add_formation(TableBuilder& table) {
+  table.add("replica-set", kAtStart,
+            "Run as a member of the replica set with this name. Clients see one standalone server. "
+            "It changes these defaults: strict consistency, a node timeout of 2 s, a write-acks "
+            "timeout of 10 s, and the name for Sentinel clients.",
+            string_option(SYNTROPY_FIELD(std::string, cluster.replica_set), "<name>",
+                          check_declared_name));
+  table.add("replica-set-witness", kAtStart, "This member votes, and keeps no data.",
+            bool_option(SYNTROPY_FIELD(bool, cluster.is_witness)));
+  table.add("seeds", kChangeable,
+            "The nodes by which a replica set or a cluster forms and heals, the same on all nodes. "
+            "The port is the client port. With a secret, the default of bind is all addresses.",
+            seeds_option());
+  table.add("cluster-shards", kAtStart,
+            "With seeds, a new cluster forms by itself with so many primaries; 0 leaves that to you.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.shards), "shards", 0, 16384));
+  table.add("cluster-replicas", kAtStart, "Replicas of each primary, with cluster-shards.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replicas), "replicas", 0, 15));
+  table.add("cluster-databases", kAtStart, "Number of databases in a cluster, at most 'databases'.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.databases), "count", 1, 32766));
+  table.add("availability-zone", kChangeable,
+            "The zone of this node. Shards are spread over zones; without zones, over hosts.",
+            string_option(SYNTROPY_FIELD(std::string, cluster.zone), "<name>", check_declared_name));
+  table.add("replica-priority", kChangeable,
+            "A replica with a lower number is promoted first; with 0, only by an operator.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replica_priority), "priority", 0,
+                           kMaxInt))
+      .alias = "slave-priority";
+  table.add("cluster-migration-barrier", kChangeable,
+            "A replica moves to a primary without replicas only if its own primary keeps so many.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.migration_barrier), "replicas", 0,
+                           kMaxInt));
+}
+
 void add_bus(TableBuilder& table) {
   table.begin(OptionGroup::kCluster);
-  table.add("cluster-enabled", kAtStart, "Run as a cluster node. Only database 0 is available.",
+  table.add("cluster-enabled", kAtStart, "Run as a cluster node.",
             bool_option(SYNTROPY_FIELD(bool, cluster.enabled)));
   table.add("cluster-port", kAtStart,
             "Port on which the nodes talk to each other; 0 is the client port plus 10000.",
@@ -118,6 +171,9 @@ void add_bus(TableBuilder& table) {
             string_option(SYNTROPY_FIELD(std::string, cluster.tls.key_file), "<path>"));
   table.add("cluster-tls-ca-cert-file", kAtStart, "CA certificates that verify the other nodes.",
             string_option(SYNTROPY_FIELD(std::string, cluster.tls.ca_cert_file), "<path>"));
+  table.add("cluster-tls-optional", kChangeable,
+            "Also talk to nodes without TLS, while TLS is turned on node by node.",
+            bool_option(SYNTROPY_FIELD(bool, cluster.tls_optional)));
   table.add("cluster-routing", kChangeable,
             "How to handle requests for another node's slots: redirect answers MOVED, proxy "
             "forwards them. Applies to new connections; CLIENT ROUTING changes one connection.",
@@ -140,6 +196,9 @@ void add_bus(TableBuilder& table) {
             "Name of this node that CLUSTER SLOTS and SHARDS show beside its address.",
             string_option(SYNTROPY_FIELD(std::string, cluster.announce_hostname), "<name>",
                           check_announced_hostname));
+  table.add("cluster-preferred-endpoint-type", kChangeable,
+            "Whether redirects name a node by its address, or by its cluster-announce-hostname.",
+            enum_option(SYNTROPY_FIELD(int, cluster.prefers_hostnames), {{"ip", 0}, {"hostname", 1}}));
   table.add("cluster-announce-port", kChangeable,
             "Client port announced to others; 0 is the actual port.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.announce_port), "port", 0, 65535));
@@ -189,7 +248,8 @@ void add_failover(TableBuilder& table) {
                                   bool_option(SYNTROPY_FIELD(bool, cluster.replica_no_failover)));
   no_failover.alias = "cluster-slave-no-failover";
   table.add("cluster-allow-replica-migration", kChangeable,
-            "A primary that loses its last slot becomes a replica of the new owner.",
+            "A primary that loses its last slot becomes a replica of the new owner. A spare "
+            "replica moves to a primary that has none.",
             bool_option(SYNTROPY_FIELD(bool, cluster.allow_replica_migration)));
   table.add("cluster-consistency", kChangeable,
             "After a failover, merge what only the old primary has. Or be strict: every reply is "
@@ -197,10 +257,12 @@ void add_failover(TableBuilder& table) {
             enum_option(SYNTROPY_FIELD(int, cluster.strict), {{"merge", 0}, {"strict", 1}}));
   table.add("cluster-write-acks", kChangeable,
             "How many nodes of a shard must hold a write before the reply: this one, a majority, "
-            "or all. CLIENT WRITE-ACKS overrides it for a connection.",
+            "a majority with a second zone, or all. CLIENT WRITE-ACKS "
+            "overrides it for a connection.",
             enum_option(SYNTROPY_FIELD(int, cluster.write_acks),
                         {{"1", static_cast<int>(WriteAcks::kOne)},
                          {"majority", static_cast<int>(WriteAcks::kMajority)},
+                         {"zones", static_cast<int>(WriteAcks::kZones)},
                          {"all", static_cast<int>(WriteAcks::kAll)}}));
   table.add("cluster-write-acks-timeout", kChangeable,
             "If too few nodes acknowledge a write within this time, the reply is an error.",
@@ -213,6 +275,7 @@ void add_failover(TableBuilder& table) {
 void add_cluster_options(TableBuilder& table) {
   add_replication(table);
   add_bus(table);
+  add_formation(table);
   add_failover(table);
 }
 

@@ -71,11 +71,6 @@ void add_fixed(TableBuilder& table) {
       "replica-read-only", kChangeable, "Replicas are always read-only.",
       fixed_option("yes", "yes", "argument must be 'yes': replicas are always read-only", as_bool));
   read_only.alias = "slave-read-only";
-  table.add("cluster-preferred-endpoint-type", kChangeable, "Redirects always use addresses.",
-            fixed_option("ip", "ip",
-                         "argument must be ip: clients are told addresses; cluster-announce-ip may "
-                         "hold a name",
-                         as_name));
   table.add("bind-source-addr", kChangeable, "The system chooses the source address.",
             fixed_option("", "\"\"",
                          "argument must be \"\": the system chooses the address that this node "
@@ -156,13 +151,11 @@ constexpr WithoutEffect kWithoutEffect[] = {
     {"repl-disable-tcp-nodelay", "", as_bool, "no"},
     {"repl-backlog-ttl", "", as_integer, "3600"},
     {"replica-serve-stale-data", "slave-serve-stale-data", as_bool, "yes"},
-    {"replica-priority", "slave-priority", as_integer, "100"},
     {"replica-announce-ip", "slave-announce-ip", as_text, ""},
     {"replica-announce-port", "slave-announce-port", as_integer, "0"},
     {"replica-announced", "", as_bool, "yes"},
     {"replica-ignore-disk-write-errors", "", as_bool, "no"},
     {"propagation-error-behavior", "", as_name, "ignore", "ignore panic panic-on-replicas"},
-    {"cluster-migration-barrier", "", as_integer, "1"},
     {"cluster-link-sendbuf-limit", "", as_bytes, "0"},
     {"cluster-announce-human-nodename", "", as_text, ""},
     // Its process.

@@ -11,6 +11,7 @@ namespace syntropy {
 enum class WriteAcks : uint8_t {
   kOne,       // this node's own, as appendfsync says
   kMajority,  // of the shard: this node and its replicas
+  kZones,  // a majority, and a copy in a second zone
   kAll,
 };
 
@@ -21,6 +22,8 @@ constexpr std::string_view write_acks_name(WriteAcks acks) {
       return "1";
     case WriteAcks::kMajority:
       return "majority";
+    case WriteAcks::kZones:
+      return "zones";
     case WriteAcks::kAll:
       break;
   }

@@ -13,6 +13,8 @@ syntropy_library(
           series_runner.cc
           spool_runner.cc
           unit_scope.cc
+          relay.cc
+          relay_message.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
 # The first five files are the way of every request. In one lump, their calls are inlined.

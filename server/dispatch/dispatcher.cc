@@ -39,7 +39,13 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
   pipeline.begin(fresh);
   while (session.wait() == Wait::kNone && !client.close_after_reply && !turn.spent() &&
          session.output().size() <= max_output && !session.forwarder().is_complete()) {
-    const ParseResult parsed = pipeline.next();
+    // A login at the primary decides how long the next request may be.
+    const bool awaits_login = !client.authenticated && session.relay().is_busy();
+    const ParseResult parsed = awaits_login ? ParseResult::kError : pipeline.next();
+    if (parsed == ParseResult::kError && session.relay().is_busy()) {
+      session.park(Wait::kRelay);
+      break;
+    }
     if (parsed == ParseResult::kError) {
       const std::string error = "ERR " + pipeline.parser().message();
       server_.stats.record_error(turn.stats, error);
@@ -63,10 +69,13 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
 
 Session::Wait Dispatcher::execute(Session& session, Turn& turn) {
   Client& client = session.client();
+  --turn.commands_left;
+  if (server_.is_set) {
+    if (const std::optional<Wait> wait = relay(session, turn)) return *wait;
+  }
   if (client.reply_mode == Client::ReplyMode::kSkipNext) {
     client.reply_mode = Client::ReplyMode::kSkipThis;
   }
-  --turn.commands_left;
   turn.tick.release_savepoints();
   Request request = resolve(server_, client, session.pipeline().args(), turn);
   if (request.spec == nullptr && answer_non_command(session)) return Wait::kNone;
@@ -79,6 +88,35 @@ Session::Wait Dispatcher::execute(Session& session, Turn& turn) {
                                   !client.transaction.is_queueing();
   }
   return wait;
+}
+
+std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
+  const Routing& routing = *turn.routing(*server_.cluster);
+  if ((session.relay().link() == 0 && routing.leads_set()) || session.is_link())
+    return std::nullopt;
+  Client& client = session.client();
+  const Pipeline& pipeline = session.pipeline();
+  switch (session.relay().route(client, pipeline.args(), pipeline.bytes(), routing)) {
+    case Relay::Route::kHere:
+      return std::nullopt;
+    case Relay::Route::kTaken:
+      return Wait::kNone;
+    case Relay::Route::kAfterReplies:
+      return Wait::kRelay;
+    case Relay::Route::kNoPrimary:
+      session.tries().is_blocking = true;  // it must not run after its client has given up
+      if (!session.tries().has_waited_for_owner(turn.config.cluster.write_acks_timeout_ms,
+                                                turn.now_ms))
+        return await_owner(session.tries(), turn.now_ms);
+      ReplyWriter(&session.output(), client.protocol)
+          .error(Redirect{Redirect::Kind::kNoPrimary}.text());
+      break;
+    case Relay::Route::kStranded:
+      break;
+  }
+  // The request may be a MULTI or a SELECT, without which those behind it must not run.
+  client.close_after_reply = true;
+  return Wait::kNone;
 }
 
 // True if the request is HTTP or a link's checkpoint, and has been dealt with.
@@ -113,7 +151,8 @@ Session::Wait Dispatcher::admit_and_run(Session& session, Request& request, Turn
   }
   Session::Tries& tries = session.tries();
   request.waited_for_room = tries.waited_for_room;
-  request.waited_for_slot = tries.has_waited_for_owner(kSlotWaitMs, turn.now_ms);
+  request.waited_for_slot = tries.has_waited_for_owner(
+      server_.is_set ? turn.config.cluster.write_acks_timeout_ms : kSlotWaitMs, turn.now_ms);
   std::string error;
   const Admission admission =
       admit_now(server_, client, request, session.read_tier(), turn, &error);

@@ -47,6 +47,8 @@ class Dispatcher {
 
   // Those that return a Wait return kNone if the request is answered.
   Wait execute(Session& session, Turn& turn);
+  /// Nullopt: the request runs here.
+  std::optional<Wait> relay(Session& session, Turn& turn);
   bool answer_non_command(Session& session) const;
   Wait admit_and_run(Session& session, Request& request, Turn& turn);
   /// Nullopt: the request stays here.

@@ -36,14 +36,17 @@ ProxyPlan plan_request(const ServerContext& server, const Client& client, const 
   if (request.is_exec()) return plan_exec(server, client, routing);
   plan = plan_proxy(routing, *request.spec, request.args, even_here);
   plan.waits = (request.flags & kBlocking) != 0;
+  if (client.shared.readonly && (request.flags & kReadOnly) != 0 && request.spec->keys.step != 0)
+    prefer_own_zone(routing, &plan);
   return plan;
 }
 
-// The other node applies the client's rights and write-acks.
+// The other node applies the client's database, rights and write-acks.
 void add_client_terms(const ServerContext& server, const Client& client, const Request& request,
                       ProxyPlan* plan) {
   const bool may_run_scripts = (request.flags & (kExec | kRunsScript)) != 0;
   const User* const user = may_run_scripts ? restricted_user(server, client) : nullptr;
+  plan->session.db = client.db;
   for (ProxyPart& part : plan->parts) {
     if (user != nullptr) part = with_script_user(part, *user);
     if (client.write_acks) part = with_write_acks(part, *client.write_acks);

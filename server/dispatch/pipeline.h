@@ -31,6 +31,8 @@ class Pipeline {
   /// With kCommand, args() is the request at hand. With kError, parser().message() says why.
   ParseResult next();
   std::span<const std::string_view> args() const { return args_; }
+  /// The request at hand as it came.
+  std::string_view bytes() const { return rest_.substr(0, rest_.size() - following_.size()); }
   /// The request at hand is done, with those that have joined it.
   void consume() { rest_ = following_; }
   /// Keeps what is not consumed, unless `discard`.

@@ -26,7 +26,8 @@ Session::Session(std::shared_ptr<Client> client, const RequestLimits& limits)
 }
 
 void Session::warm(std::string_view fresh, Tick& tick) {
-  if (wait_ == Wait::kNone && client_->authenticated) pipeline_.warm(fresh, client_->db, tick);
+  if (wait_ == Wait::kNone && client_->authenticated && relay_.link() == 0)
+    pipeline_.warm(fresh, client_->db, tick);
 }
 
 ReadTier Session::read_tier() const {

@@ -16,6 +16,7 @@
 
 #include "server/dispatch/forwarder.h"
 #include "server/dispatch/pipeline.h"
+#include "server/dispatch/relay.h"
 #include "server/services/clients/client.h"
 
 namespace syntropy {
@@ -34,6 +35,7 @@ class Session {
     kRoom,     // a round of eviction (server/services/upkeep/evictor.h)
     kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
     kForward,  // other nodes execute the forwarder's batch
+    kRelay,    // the primary of a replica set answers the requests before it
     // The request has left the pipeline, and ends elsewhere.
     kWorker,    // a worker executes worker_args()
     kReplicas,  // client().replica_wait says for how many
@@ -59,6 +61,7 @@ class Session {
   const std::shared_ptr<Client>& shared_client() const { return client_; }
   Pipeline& pipeline() { return pipeline_; }
   Forwarder& forwarder() { return forwarder_; }
+  Relay& relay() { return relay_; }
   Tries& tries() { return tries_; }
   /// Replies for the socket. The I/O thread removes what the kernel took.
   std::string& output() { return output_; }
@@ -117,6 +120,7 @@ class Session {
   std::shared_ptr<Client> client_;
   Pipeline pipeline_;
   Forwarder forwarder_;
+  Relay relay_;
   std::string output_;
   bool is_link_ = false;
   Wait wait_ = Wait::kNone;

@@ -1,5 +1,6 @@
 #include "server/dispatch/unit_scope.h"
 
+#include "server/commands/common/arguments.h"
 #include "server/dispatch/resolve.h"
 #include "server/execution/key_positions.h"
 #include "storage/base/text.h"

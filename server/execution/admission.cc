@@ -37,7 +37,9 @@ bool runs_beside_script(const Request& request) {
 }
 
 Admission route(const Request& request, const Client& client, const NodeState& node) {
-  if (request.keys.empty() && !request.may_write) return {Action::kRun};
+  const bool is_set = node.routing != nullptr && node.routing->is_set;
+  if (request.keys.empty() && !request.may_write && !(is_set && client.takes_redirects))
+    return {Action::kRun};
   Redirect to{Redirect::Kind::kClusterDown};
   if (node.routing != nullptr) {
     // The keys of a shard channel are no rows, and any node of the shard serves them.
@@ -56,12 +58,15 @@ Admission route(const Request& request, const Client& client, const NodeState& n
                    .reads_when_down = node.reads_when_down});
   }
   if (!to) return {Action::kRun};
-  if (to.kind == Redirect::Kind::kSlotInTransit && !request.waited_for_slot) {
+  // In a replica set, the request then goes to the new primary (server/dispatch/relay.h).
+  const bool awaits_primary =
+      is_set && (to.kind == Redirect::Kind::kNoPrimary || !client.takes_redirects);
+  if ((to.kind == Redirect::Kind::kSlotInTransit || awaits_primary) && !request.waited_for_slot) {
     return {Action::kWaitForSlot, RefusalCode::kNone, to};
   }
   // A client that knows no cluster would not try again.
   const bool forwards = client.proxied && to.is_temporary();
-  return {forwards ? Action::kForward : Action::kRedirect, RefusalCode::kNone, to};
+  return {forwards ? Action::kForward : Action::kRedirect, RefusalCode::kNone, to, client.uses_tls};
 }
 
 RefusalCode check_node(const Request& request, const Client& client, const NodeState& node) {

@@ -123,7 +123,8 @@ struct Admission {
 
   Action action = Action::kRun;
   RefusalCode refusal = RefusalCode::kNone;
-  Redirect redirect = {};  // with kWaitForSlot, kForward and kRedirect
+  Redirect redirect = {};             // with kWaitForSlot, kForward and kRedirect
+  std::optional<bool> uses_tls = {};  // of the client, with kRedirect
 };
 
 Admission admit(const Request& request, const Client& client, const NodeState& node);

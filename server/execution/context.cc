@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/cluster/cluster.h"
+#include "server/config/config_store.h"
 #include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/follower.h"
@@ -12,6 +13,7 @@
 #include "server/services/upkeep/store_rewriter.h"
 #include "storage/base/clock.h"
 #include "storage/engine/engine.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/upkeep/eviction.h"
 
 namespace syntropy {
@@ -84,6 +86,10 @@ bool PauseState::holds(uint64_t now_ms, bool is_write) const {
   if (is_write && failover_until_ms_.load(std::memory_order_acquire) > now_ms) return true;
   if (until_ms_.load(std::memory_order_acquire) <= now_ms) return false;
   return is_write || all_.load(std::memory_order_acquire);
+}
+
+uint32_t ServerContext::databases() const {
+  return has_slots() ? static_cast<uint32_t>(config.current()->cluster.databases) : keyspace.databases();
 }
 
 }  // namespace syntropy

@@ -138,8 +138,9 @@ struct ServerContext {
   std::function<Status()> reload_certificates = {};
   /// In a cluster: CLUSTER SECRET. Sets the secret if one is given, and returns it.
   std::function<Result<std::string>(std::optional<std::string_view>)> cluster_secret = {};
-  /// Null unless the node is part of a cluster (cluster-enabled).
+  /// Null unless the node is part of a cluster or of a replica set.
   Cluster* cluster = nullptr;
+  bool is_set = false;  // `cluster` is a replica set
   /// Null unless in a cluster: what clients that know none have for others goes by it.
   ProxyPool* proxy = nullptr;
   /// Null in a cluster.
@@ -158,6 +159,15 @@ struct ServerContext {
   std::shared_ptr<HealthBoard> health = make_health_board();
   /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
   ContextAtomic<bool> expires_actively = true;
+  /// The node is about to stop, and takes no new work.
+  ContextAtomic<bool> is_draining = false;
+  /// Unix time at which the first of its certificates expires. 0: it has none.
+  ContextAtomic<int64_t> certificates_expire_s = 0;
+
+  /// Whether clients see a cluster, with its rules about slots.
+  bool has_slots() const { return cluster != nullptr && !is_set; }
+  /// How many databases clients may select.
+  uint32_t databases() const;
 };
 
 /// An Evictor::Admission. It refuses on a replica, while writes are paused, and after a disk error.

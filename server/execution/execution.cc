@@ -24,7 +24,11 @@ namespace syntropy {
 namespace {
 
 std::string no_quorum_error(const Quorum& quorum) {
-  const std::string missing = "(missing: " + quorum.missing + ")";
+  const std::string missing =
+      "(missing: " +
+      (quorum.missing.empty() && quorum.majority == Quorum::State::kMet ? "a node in another zone"
+                                                                        : quorum.missing) +
+      ")";
   if (quorum.mode != Consistency::kSwitching) {
     return "NOREPLICAS too few nodes of the shard follow this primary, so nothing was executed " +
            missing;
@@ -122,7 +126,7 @@ std::string admission_error(const Admission& admission, const Request& request,
     case RefusalCode::kStoreFull:
       return std::string(kStoreIsFull);
   }
-  return admission.redirect.text();
+  return admission.redirect.text(admission.uses_tls);
 }
 
 std::string tick_error(const Status& why) {

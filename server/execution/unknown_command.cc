@@ -33,7 +33,6 @@ constexpr std::array kLacks = {
     Lack{"'syntropy compare' instead", " debug|digest "},
     Lack{"no generator of keys; use redis-benchmark or a script", " debug|populate "},
     Lack{"no modules", " module|load module|loadex module|unload "},
-    Lack{"CLUSTER FAILOVER instead", " failover "},
 };
 
 // What an error quotes ends at a NUL, as in Redis.

@@ -78,6 +78,11 @@ Status RedisFollower::resume() {
     return Status();
   }
   if (!read.ok()) return read;
+  if (server_.is_set) {
+    // Another member may have taken writes since, which a new copy would replace.
+    spdlog::warn("this member no longer follows the redis-server at {}", record);
+    return forget();
+  }
   const size_t blank = std::min(record.rfind(' '), record.size());
   uint16_t port = 0;
   if (!parse_number(record.substr(std::min(blank + 1, record.size())), &port)) {

@@ -8,6 +8,7 @@ syntropy_library(
     parked_clients.cc
     listener.cc
     reply_sender.cc
-  LINK syntropy_dispatch syntropy_system Boost::headers Threads::Threads
+    relay_port.cc
+  LINK syntropy_dispatch syntropy_cluster syntropy_system Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_network 6)

@@ -39,6 +39,25 @@ void IoPool::serve_own_proxy(Descriptor socket) {
   clients_.remove(client->id);
 }
 
+RelayLinks::Events IoPool::relay_events() {
+  const auto received = [this](StreamId link, bool is_inbound, std::string batch) {
+    uint16_t lane = 0;
+    ByteReader(batch).read_fixed16_le(&lane);
+    IoThread*& thread = hosts_[link][lane];
+    if (thread == nullptr) thread = is_inbound ? &next() : threads_[lane % size()].get();
+    thread->post([thread, link, is_inbound, batch = std::move(batch)] {
+      thread->relay().on_batch(link, is_inbound, batch);
+    });
+  };
+  const auto closed = [this](StreamId link) {
+    hosts_.erase(link);
+    for (const auto& thread : threads_) {
+      thread->post([&relay = thread->relay(), link] { relay.on_link_closed(link); });
+    }
+  };
+  return {received, closed};
+}
+
 std::optional<IoPool::Sample> IoPool::sample() const {
   Sample now{std::chrono::steady_clock::now(), 0, 0};
   for (const auto& thread : threads_) now.io_threads += thread->cpu_seconds();

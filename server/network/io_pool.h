@@ -10,10 +10,12 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "server/cluster/sets/relay_links.h"
 #include "server/network/io_balance.h"
 #include "server/network/io_thread.h"
 
@@ -39,6 +41,8 @@ class IoPool {
   /// Takes over a socket that doesn't block, on which this node's proxy sends the node its own part of
   /// a request. That client has all rights, and is not among the registered clients.
   void serve_own_proxy(Descriptor socket);
+  /// They take the batches of a replica set to the threads.
+  RelayLinks::Events relay_events();
 
  private:
   struct Sample {
@@ -57,6 +61,7 @@ class IoPool {
   std::atomic<size_t> active_;
   std::atomic<size_t> turn_{0};
   std::optional<Sample> last_;
+  std::map<StreamId, std::map<uint16_t, IoThread*>> hosts_;  // by link and lane; of the cluster's loop
 };
 
 }  // namespace syntropy

@@ -54,11 +54,22 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
               {.released = [this](const ConnectionPtr& c) { after_tick(c); },
                .served = [this](const Waiter& waiter,
                                 std::string reply) { parked_.deliver(waiter, std::move(reply)); },
-               .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
+               .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); },
+               .relay = [this](const ConnectionPtr& c) { relay_.on_flush(c); }}),
       parked_({server, workers, loop_, dispatcher_, sender_, stats_},
               {.ready = [this](const ConnectionPtr& c) { make_ready(c); },
                .unblocked = [this](const ConnectionPtr& c) { relist(c); },
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
+      relay_(static_cast<uint16_t>(index), server, sender_,
+             {.adopt =
+                  [this](std::shared_ptr<Client> guest) {
+                    ConnectionPtr connection = make_connection({}, std::move(guest));
+                    relist(connection);
+                    return connection;
+                  },
+              .changed = [this](const ConnectionPtr& c) { on_relay(c); },
+              .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
+      is_first_(index == 0),
       buffer_(kLargeRead) {
   if (index == 0) server.watch->waiters().set_wake([this] { loop_.post([] {}); });
   refresh_config();
@@ -82,6 +93,7 @@ void IoThread::begin_stop(std::chrono::steady_clock::time_point deadline) {
     if (stopping_) return;
     stopping_ = true;
     stop_deadline_ = deadline;
+    relay_.begin_stop();
     stop_waits();
     const auto connections = connections_;
     for (const auto& [id, connection] : connections) {
@@ -114,6 +126,7 @@ void IoThread::serve() {
     }
     if (!ready_.empty() || (!stopping_ && server_.watch->waiters().has_ready())) run_tick();
     parked_.send_forwards();
+    relay_.send();
   }
   durability_.idle();
 }
@@ -203,13 +216,15 @@ void IoThread::execute(const ConnectionPtr& connection, const Arrival& arrival, 
   if (!arrival.open) {
     // A client that has only ended its own half of the connection still gets its replies.
     client.close_after_reply = true;
-    if (connection->unsent() == 0) close(connection, kClientClosed);
+    if (connection->unsent() == 0 && !connection->session.relay().is_busy())
+      close(connection, kClientClosed);
     return;
   }
   client.shared.last_active_ms.store(server_.clock.monotonic_us() / 1000,
                                      std::memory_order_relaxed);
   if (connection->is_backed_up()) return connection->session.pipeline().append(arrival.fresh);
   dispatcher_.run(connection->session, arrival.fresh, turn);
+  if (server_.is_set) relay_.pass_requests(connection);
   // A push later in this tick must not serve a client that has left.
   if (connection->ended && parked_.withdraw(*connection)) {
     client.close_after_reply = true;
@@ -289,6 +304,7 @@ void IoThread::on_socket(Connection& connection, EventLoop::SocketEvent event) {
     connection.ended = connection.ended || event.ended;
     connection.urgent = connection.urgent || event.urgent;
     read_ahead(alive);
+    if (event.ended && !connection.closed) relay_.pass_requests(alive);
     close_if_left(alive);
     // While it waits a moment, what the client sends stays in the kernel.
     if (!connection.held && !connection.stalled &&
@@ -303,6 +319,17 @@ void IoThread::on_socket(Connection& connection, EventLoop::SocketEvent event) {
   }
 }
 
+// A connection that is held, or has its turn next, comes to after_tick() anyway.
+void IoThread::on_relay(const ConnectionPtr& connection) {
+  if (close_if_left(connection) || connection->held || connection->queued) return;
+  Session& session = connection->session;
+  if (session.wait() == Session::Wait::kRelay && !session.relay().is_busy()) session.resume();
+  if (connection->guest || session.client().close_after_reply) sender_.flush(connection);
+  connection->stalled = connection->stalled && connection->is_backed_up();
+  const bool has_input = session.has_more() || (connection->readable && session.wait() == Session::Wait::kNone);
+  if (has_input && !connection->stalled) make_ready(connection);
+}
+
 void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   if (connection->closed) return;
   connection->closed = true;
@@ -313,7 +340,8 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   server_.pubsub.forget(client);
   server_.watch->tracking().stop(client);
   parked_.forget(*connection);
-  if (server_.proxy != nullptr) server_.proxy->leave(client.id);
+  relay_.forget(*connection);
+  if (server_.has_slots() && server_.proxy != nullptr) server_.proxy->leave(client.id);
   server_.logins->leave(client.network, &client.login_ticket);
   server_.clients.remove(client.id);
   forget(connection);
@@ -326,7 +354,8 @@ void IoThread::close(const ConnectionPtr& connection, std::string_view why) {
   }
 }
 
-void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
+ConnectionPtr IoThread::make_connection(Descriptor socket, std::shared_ptr<Client> client,
+                                        const TlsContext& tls) {
   const RequestLimits limits{
       static_cast<int64_t>(server_.config.current()->clients.proto_max_bulk_len)};
   auto connection = std::make_shared<Connection>(std::move(socket), client, limits);
@@ -353,6 +382,11 @@ void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const Tl
         alive, [alive, reply = std::move(reply)](IoThread& home) { home.parked_.unblock(alive, reply); });
   };
   server_.clients.add(client);
+  return connection;
+}
+
+void IoThread::adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls) {
+  const ConnectionPtr connection = make_connection(std::move(socket), std::move(client), tls);
   loop_.post([this, connection] { adopt(connection); });
 }
 
@@ -382,7 +416,7 @@ void IoThread::on_home(const ConnectionPtr& connection, std::function<void(IoThr
 // Only when this thread has more than its share, and the connection nothing to do.
 void IoThread::hand_on(const ConnectionPtr& connection) {
   const size_t surplus = surplus_.load(std::memory_order_relaxed);
-  if (surplus == 0 || stopping_ || connection->writing) return;
+  if (surplus == 0 || stopping_ || connection->writing || connection->is_relayed()) return;
   // A push that is on its way here would be passed by a later one.
   if (connection->session.client().shared.replica) return;
   IoThread& target = pool_.next();
@@ -406,7 +440,8 @@ double IoThread::cpu_seconds() {
 // Between two ticks. Once the stream has ended, the kernel holds all of it, and the client can read.
 void IoThread::read_ahead(const ConnectionPtr& connection) {
   if (connection->held || connection->closed) return;
-  if (!connection->stalled && !may_wait_for_ever(*connection)) return;
+  const bool stalls_guest = connection->writing && connection->session.wait() == Session::Wait::kRelay;
+  if (!connection->stalled && !stalls_guest && !may_wait_for_ever(*connection)) return;
   for (size_t reads = 0; connection->readable && !connection->ended; ++reads) {
     if (reads == kMaxReadsAhead) {
       return on_home(connection, [connection](IoThread& home) {
@@ -465,13 +500,21 @@ void IoThread::start_timer() {
 void IoThread::on_timer() {
   refresh_config();
   parked_.on_timer();
+  if (server_.is_set && is_first_) relay_.share_scripts();
+  const auto routing = server_.is_set ? server_.cluster->gate().routing() : nullptr;
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
   const auto connections = connections_;
   for (const auto& [id, connection] : connections) {
     sender_.check_limits(connection, now_ms);
+    Session& session = connection->session;
+    if (session.wait() == Session::Wait::kRelay) read_ahead(connection);
     if (connection->closed) continue;
-    const std::string_view why = reason_to_close(*connection, login_ms, now_ms);
+    std::string_view why = reason_to_close(*connection, login_ms, now_ms);
+    if (routing && session.wait() == Session::Wait::kNone && !connection->held &&
+        session.relay().is_stranded(session.client(), *routing)) {
+      why = "this node is no longer the primary";
+    }
     if (!why.empty()) {
       close(connection, why);
     } else if (parked_.blocked().contains(id) && connection->unsent() == 0 && !stopping_) {
@@ -508,7 +551,8 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const auto timeout_ms = static_cast<uint64_t>(config_->clients.timeout_s) * 1000;
   if (timeout_ms != 0 && idle_ms > timeout_ms && wait == Session::Wait::kNone &&
       !shared.monitor.load(std::memory_order_relaxed) && !shared.replica &&
-      !connection.session.is_link()) {
+      !connection.session.is_link() && !connection.guest &&
+      !connection.session.relay().is_busy() && connection.session.relay().hold() == Hold::kNone) {
     return "idle for longer than 'timeout'";
   }
   return {};

@@ -29,6 +29,7 @@
 #include "server/dispatch/dispatcher.h"
 #include "server/network/connection.h"
 #include "server/network/parked_clients.h"
+#include "server/network/relay_port.h"
 #include "server/network/reply_sender.h"
 #include "server/network/turn_order.h"
 #include "server/network/workers.h"
@@ -57,6 +58,8 @@ class IoThread {
   void adopt(Descriptor socket, std::shared_ptr<Client> client, const TlsContext& tls = {});
   /// Runs `call` on the thread.
   void post(std::function<void()> call) { loop_.post(std::move(call)); }
+  /// Only on the thread.
+  RelayPort& relay() { return relay_; }
 
   size_t connections() const { return connection_count_.load(std::memory_order_relaxed); }
   /// Hands the next `count` connections that have nothing to do to other threads of the pool.
@@ -81,6 +84,9 @@ class IoThread {
   bool check_input(const ConnectionPtr& connection);
 
   void adopt(const ConnectionPtr& connection);
+  ConnectionPtr make_connection(Descriptor socket, std::shared_ptr<Client> client,
+                                const TlsContext& tls = {});
+  void on_relay(const ConnectionPtr& connection);
   void forget(const ConnectionPtr& connection);
   void hand_on(const ConnectionPtr& connection);
   void on_home(const ConnectionPtr& connection, std::function<void(IoThread&)> act);
@@ -114,6 +120,8 @@ class IoThread {
   EventLoop loop_;
   ReplySender sender_;
   ParkedClients parked_;
+  RelayPort relay_;
+  const bool is_first_;  // of the pool
   // By client id. The timer takes out those that wait for elements, so they cost it nothing.
   std::unordered_map<uint64_t, ConnectionPtr> connections_;
   std::atomic<size_t> connection_count_{0};

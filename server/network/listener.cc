@@ -29,7 +29,6 @@ using boost::system::error_code;
 
 // The process is out of memory: a pause, so that the loop doesn't spin.
 constexpr auto kAcceptPause = std::chrono::milliseconds(100);
-constexpr std::string_view kTooManyClients = "-ERR max number of clients reached\r\n";
 
 constexpr std::string_view kProtectedMode =
     "-DENIED Syntropy runs in protected mode: no password is set, so only clients on this machine "
@@ -228,7 +227,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
     }
     auto client = std::make_shared<Client>();
     const bool proxies = server_.config.current()->cluster.routing == ClusterRouting::kProxy;
-    client->proxied = server_.cluster != nullptr && (door->port.proxied || proxies);
+    client->proxied = server_.has_slots() && (door->port.proxied || proxies);
     error_code ignored;
     bool loopback = true;
     if constexpr (std::is_same_v<Protocol, tcp>) {
@@ -237,6 +236,7 @@ void Listener::accept(const std::shared_ptr<Door<Protocol>>& door) {
       client->local_address = describe(socket.local_endpoint(ignored));
       loopback = is_loopback(peer.address());
       client->network = network_of(peer.address());
+      client->uses_tls = door->port.tls;
       set_tcp_options(socket.native_handle(), server_.config.current()->network.tcp_keepalive_s);
     } else {
       client->address = unix_socket_ + ":0";

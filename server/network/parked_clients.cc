@@ -103,6 +103,9 @@ void ParkedClients::park(const ConnectionPtr& connection) {
     case Session::Wait::kPause:
       paused_.emplace(connection->session.client().id, connection);
       return watch_pauses();
+    case Session::Wait::kRelay:
+      if (!connection->session.relay().is_busy()) resume(connection);
+      break;
     case Session::Wait::kForward:
     case Session::Wait::kNone:
       break;
@@ -427,12 +430,13 @@ void ParkedClients::review(const ConnectionPtr& connection) {
   const bool stepped_down = has_stepped_down(parts_.server, now.get(), *client.waiter);
   const Redirect to = redirect_waiter(parts_.server, now.get(), *client.waiter);
   if ((!stepped_down && !to) || !withdraw(*connection)) return;
-  if (client.proxied) {
+  if (client.proxied || parts_.server.is_set) {
     connection->session.pipeline().repeat(client.waiter->args);
     return unblock(connection, {});
   }
   client.close_after_reply |= stepped_down;
-  unblock(connection, client.waiter->refusal(stepped_down ? std::string(kSteppedDown) : to.text()));
+  unblock(connection, client.waiter->refusal(stepped_down ? std::string(kSteppedDown)
+                                                          : to.text(client.uses_tls)));
 }
 
 }  // namespace syntropy

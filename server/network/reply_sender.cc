@@ -77,7 +77,8 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
   for (const ConnectionPtr& connection : replies.connections) {
     connection->held = true;
     // A TLS session belongs to one thread.
-    connection->sendable = for_sync_alone && !connection->writing && !connection->stream.is_tls();
+    connection->sendable = for_sync_alone && !connection->writing && !connection->stream.is_tls() &&
+                           !connection->guest;
   }
   const size_t clients = for_sync_alone ? replies.connections.size() : 1;
   await_gate(gate, gate_waits(server_, durability_, clients),
@@ -88,7 +89,7 @@ void ReplySender::hold(Held replies, const ReplyGate& gate) {
 }
 
 void ReplySender::hold_for_copies(Held& tick, const Commit& commit, Turn& turn) {
-  for (const WriteAcks acks : {WriteAcks::kMajority, WriteAcks::kAll}) {
+  for (const WriteAcks acks : {WriteAcks::kMajority, WriteAcks::kZones, WriteAcks::kAll}) {
     Held apart = split(tick, acks);
     if (apart.connections.empty() && apart.served.empty()) continue;
     Copies copies{acks, turn.known_routing->quorum.term, turn.read_offset};
@@ -165,13 +166,14 @@ void ReplySender::release(Held& held, const ReplyGate& gate) {
 
 void ReplySender::flush(const ConnectionPtr& connection) {
   if (connection->held || connection->closed) return;
-  while (connection->unsent() > 0) {
+  while (connection->unsent() > 0 && !connection->guest) {
     const Result<size_t> taken = send_some(*connection);
     if (!taken.ok()) return events_.close(connection, taken.status().message());
     if (*taken == 0) break;
     stats_.add(kOutputBytes, *taken);
     stats_.add(kWrites);
   }
+  if (connection->is_relayed()) events_.relay(connection);
   std::string& output = connection->session.output();
   if (connection->unsent() == 0) {
     output.clear();
@@ -186,7 +188,8 @@ void ReplySender::flush(const ConnectionPtr& connection) {
   }
   check_limits(connection, server_.clock.monotonic_us() / 1000);
   const Session::Wait wait = connection->session.wait();
-  const bool answered = wait != Session::Wait::kForward && wait != Session::Wait::kElements;
+  const bool answered = wait != Session::Wait::kForward && wait != Session::Wait::kElements &&
+                        !connection->session.relay().is_busy();
   if (answered && connection->unsent() == 0 && connection->session.client().close_after_reply) {
     events_.close(connection, "done");
   }

@@ -40,6 +40,8 @@ class ReplySender {
     std::function<void(const Waiter&, std::string reply)> served = {};
     /// The connection is at its end, or has to be ended.
     std::function<void(const ConnectionPtr&, std::string_view why)> close;
+    /// RelayPort::on_flush().
+    std::function<void(const ConnectionPtr&)> relay = {};
   };
 
   /// `loop` is the I/O thread's. All references must outlive what was held.

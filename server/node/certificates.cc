@@ -1,6 +1,29 @@
 #include "server/node/certificates.h"
 
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <sys/stat.h>
+
+#include <ctime>
+#include <memory>
+#include <vector>
+
 namespace syntropy {
+namespace {
+
+std::vector<TlsFiles> files_in_use(const Config& config) {
+  std::vector<TlsFiles> files;
+  const TlsConfig& tls = config.tls;
+  if (config.cluster.has_peers()) files.push_back(bus_certificates(config));
+  if (tls.port == 0 && !tls.between_nodes() && !tls.to_upstream()) return files;
+  for (const TlsIdentity& identity : {tls.server.identity, tls.client}) {
+    files.push_back({identity.cert_file, identity.key_file, tls.server.ca_cert_file});
+  }
+  return files;
+}
+
+}  // namespace
 
 Result<TlsContexts::Set> load_certificates(const TlsConfig& tls) {
   TlsContexts::Set set;
@@ -37,7 +60,39 @@ TlsFiles bus_certificates(const Config& config) {
              identity.key_password};
   }
   files.algorithms = config.tls.server;
+  files.is_optional = config.cluster.tls_optional;
   return files;
+}
+
+std::string certificate_files_state(const Config& config) {
+  std::string state;
+  for (const TlsFiles& files : files_in_use(config)) {
+    for (const std::string& path : {files.certificate, files.key, files.authority}) {
+      struct stat file {};
+      if (::stat(path.c_str(), &file) != 0) continue;
+      state += fmt::format("{} {} {}.{};", file.st_ino, file.st_size, file.st_ctim.tv_sec,
+                           file.st_ctim.tv_nsec);
+    }
+  }
+  return state;
+}
+
+int64_t first_expiry_s(const Config& config) {
+  int64_t first_s = 0;
+  for (const TlsFiles& files : files_in_use(config)) {
+    if (files.certificate.empty()) continue;
+    const std::unique_ptr<BIO, decltype(&::BIO_free)> file(
+        ::BIO_new_file(files.certificate.c_str(), "r"), &::BIO_free);
+    while (X509* const read =
+               file ? ::PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr) {
+      const std::unique_ptr<X509, decltype(&::X509_free)> certificate(read, &::X509_free);
+      std::tm end{};
+      if (::ASN1_TIME_to_tm(::X509_get0_notAfter(read), &end) != 1) continue;
+      if (const int64_t end_s = ::timegm(&end); first_s == 0 || end_s < first_s) first_s = end_s;
+    }
+    ::ERR_clear_error();  // the end of the file counts as one
+  }
+  return first_s;
 }
 
 }  // namespace syntropy

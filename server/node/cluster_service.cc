@@ -7,14 +7,17 @@
 #include <string>
 #include <utility>
 
+#include "server/cluster/holds_keys.h"
 #include "server/config/bind_host.h"
 #include "server/config/rewrite.h"
 #include "server/config/secrets.h"
+#include "server/config/seeds.h"
 #include "server/node/certificates.h"
 #include "server/services/access/selector.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/tick.h"
 
 namespace syntropy {
 namespace {
@@ -24,13 +27,81 @@ constexpr TimeMs kReplicaAckMs = 1000;     // as in Redis: min-replicas-max-lag 
 constexpr TimeMs kStreamRetryMs = 10'000;  // streams of the bus lose nothing
 constexpr TimeMs kReconnectMostMs = 1000;
 
+PlaceFact place_of(const Config& config) {
+  const auto port = [](int announced, int own) {
+    return static_cast<uint16_t>(announced != 0 && own != 0 ? announced : own);
+  };
+  const int plain = config.tls.only ? 0 : config.network.port;
+  return {.zone = config.cluster.zone,
+          .priority = static_cast<uint32_t>(config.cluster.replica_priority),
+          .is_witness = config.cluster.is_witness,
+          .announced = {port(config.cluster.announce_port, plain),
+                        port(config.tls.announce_port, config.tls.port)},
+          .listening = {port(0, plain), port(0, config.tls.port)}};
+}
+
+FormationOptions formation_options(const Config& config) {
+  const ClusterConfig& cluster = config.cluster;
+  FormationOptions options;
+  if (auto seeds = parse_seeds(cluster.seeds, config); seeds.ok()) options.seeds = *seeds;
+  options.node_timeout_ms = cluster.node_timeout_ms;
+  if (cluster.is_set()) {
+    const auto replicas = static_cast<uint32_t>(std::max<size_t>(options.seeds.size(), 1) - 1);
+    options.shape = {cluster.replica_set, 1, replicas,
+                     static_cast<uint32_t>(config.general.databases)};
+    return options;
+  }
+  options.shape = {{}, static_cast<uint32_t>(cluster.shards),
+                   static_cast<uint32_t>(cluster.replicas),
+                   static_cast<uint32_t>(cluster.databases)};
+  // Replicas that the declared size or a majority needs are not spare.
+  const int64_t needed = std::max(cluster.shards != 0 ? cluster.replicas : 0,
+                                  cluster.write_acks != WriteAcks::kOne ? 2 : 0);
+  if (cluster.allow_replica_migration)
+    options.migration_barrier = static_cast<size_t>(std::max(cluster.migration_barrier, needed));
+  return options;
+}
+
+Status check_identity(const Config& config, const MembershipState& state) {
+  if (state.own == nullptr || state.others.empty()) return {};
+  // The log of a witness says that it has rows which it lacks.
+  const auto place = fact_or_default<PlaceFact>(state.own->value(EntryKey::kPlace));
+  if (place.is_witness != config.cluster.is_witness) {
+    return Status::invalid_argument("'replica-set-witness' has changed, which needs an empty 'dir'");
+  }
+  const auto has_part = [](const MemberRecordPtr& member) {
+    const SlotRanges slots = fact_or_default<SlotsFact>(member->value(EntryKey::kSlots)).slots;
+    return !slots.empty() && slots.count() != kSlotCount;
+  };
+  if (!config.cluster.is_set() || std::ranges::none_of(state.others, has_part)) return {};
+  return Status::invalid_argument(
+      "this node belongs to a cluster of several shards: start it with 'cluster-enabled yes'");
+}
+
+// A standalone store keeps the order of its databases to itself. As a row, it reaches the replicas.
+Status share_database_order(Keyspace& keyspace, Random& random) {
+  if (!keyspace.replication_log()->position().history.empty()) return {};
+  if (std::ranges::is_sorted(keyspace.database_mapping())) return {};
+  if (keyspace.replication_log()->position().owed) return {};  // the order has come with a copy
+  const Status begun = LogApplier(keyspace).begin_lineage(LineageId::random(random));
+  if (!begun.ok()) return begun;
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_write();
+  tick.swap_dbs(0, 0);
+  return tick.commit();
+}
+
 MembershipOptions membership_options(const Config& config) {
   MembershipOptions options;
   options.detector.node_timeout = config.cluster.node_timeout_ms;
   options.election.node_timeout_ms = static_cast<uint32_t>(config.cluster.node_timeout_ms);
   options.election.replica_validity_factor =
       static_cast<uint32_t>(config.cluster.replica_validity_factor);
-  options.election.replica_no_failover = config.cluster.replica_no_failover;
+  options.election.replica_no_failover = config.cluster.replica_no_failover ||
+                                         config.cluster.is_witness ||
+                                         config.cluster.replica_priority == 0;
+  options.place = place_of(config);
   options.election.repl_ping_period_ms =
       static_cast<uint32_t>(config.replication.ping_replica_period_s) * 1000;
   options.require_full_coverage = config.cluster.require_full_coverage;
@@ -85,6 +156,7 @@ ReplicationDriver::Options replication_options(const Config& config) {
   if (session.check_interval_ms != 0) options.purger.interval_ms = session.check_interval_ms;
   session.heartbeat_ms = std::min(session.heartbeat_ms, kReplicaAckMs);
   options.replica = session;
+  options.is_witness = config.cluster.is_witness;
   return options;
 }
 
@@ -104,7 +176,11 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
   std::unique_ptr<ClusterService> service(new ClusterService(parts));
   const Result<StateStore::Stored> stored =
       ClusterNode::identity(parts.keyspace.engine(), service->random_);
-  if (!stored.ok()) return stored.status();
+  Status fits = stored.ok() ? check_identity(config, stored->membership) : stored.status();
+  if (fits.ok() && config.cluster.is_set())
+    fits = share_database_order(parts.keyspace, service->random_);
+  if (!fits.ok()) return fits;
+  service->has_brought_keys_ = config.cluster.is_set() && holds_keys(parts.keyspace);
   BusOptions bus;
   bus.self = stored->membership.id;
   Result<std::unique_ptr<AsioTransport>> transport = make_transport(config, &bus);
@@ -122,12 +198,17 @@ Status ClusterService::check_options(const Config& config) {
   return make_transport(config, &bus).status();
 }
 
-Status ClusterService::check_databases(const Keyspace& keyspace) {
-  for (uint32_t db = 1; db < keyspace.databases(); ++db) {
+Status ClusterService::check_databases(const Config& config, const Keyspace& keyspace) {
+  if (config.cluster.is_witness && holds_keys(keyspace))
+    return Status::invalid_argument("a witness keeps no data, and this store holds keys");
+  if (config.cluster.is_set()) return {};
+  const auto count = static_cast<uint32_t>(config.cluster.databases);
+  for (uint32_t db = count; db < keyspace.databases(); ++db) {
     if (keyspace.key_count(static_cast<uint16_t>(db)) == 0) continue;
-    return Status::invalid_argument("database " + std::to_string(db) +
-                                    " holds keys, and a cluster node has only database 0: start "
-                                    "without 'cluster-enabled yes' and move or delete them");
+    return Status::invalid_argument(fmt::format(
+        "database {} holds keys, and a cluster node has only database{}: raise "
+        "'cluster-databases', or start without 'cluster-enabled yes' and move or delete them",
+        db, count == 1 ? " 0" : fmt::format("s 0 to {}", count - 1)));
   }
   return {};
 }
@@ -135,6 +216,9 @@ Status ClusterService::check_databases(const Keyspace& keyspace) {
 ClusterNodeOptions ClusterService::options(const Config& config) {
   ClusterNodeOptions options;
   options.membership = membership_options(config);
+  options.membership.serves_until_strict = has_brought_keys_;
+  options.formation = formation_options(config);
+  options.prefers_hostnames = config.cluster.prefers_hostnames;
   options.replication = replication_options(config);
   options.mover.exports.rate = compare_rate(config);
   options.mover.exports.rate.percent = static_cast<uint64_t>(config.cluster.slot_migration_percent);
@@ -153,7 +237,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
     parts_.pause.pause_for_failover(parts_.clock.wall_ms() + span);
   };
   options.resume_clients = [this] { parts_.pause.end_failover(); };
-  options.published = [this](const Publication& publication) {
+  options.listeners.published = [this](const Publication& publication) {
     if (publication.to_shard) {
       parts_.pubsub.publish_to_shard(publication.channel, publication.message);
     } else {
@@ -164,8 +248,8 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
                          const Membership& membership, const Routing& routing) {
     rerouted(membership, routing, name);
   };
-  options.load = parts_.load;
-  options.hear_users = parts_.hear_users;
+  if (config.cluster.is_set()) options.relay = parts_.relay;
+  options.listeners.hear_users = parts_.hear_users;
   return options;
 }
 
@@ -181,7 +265,7 @@ void ClusterService::rerouted(const Membership& membership, const Routing& routi
     parts_.pubsub.publish(kSwitchMaster, change);
   }
   const bool demoted = std::exchange(was_primary_, !routing.primary) && routing.primary;
-  if (demoted && !name.empty()) close_clients();
+  if (demoted && !name.empty() && !routing.is_set) close_clients();
 }
 
 // A client of Sentinel stays with a primary until the connection ends.

@@ -34,8 +34,8 @@ class ClusterService {
     PauseState& pause;
     PubSub& pubsub;
     ClientRegistry& clients;
-    std::function<LoadFact()> load;
-    decltype(ClusterNodeOptions::hear_users) hear_users;
+    RelayLinks::Events relay;
+    decltype(BroadcastListeners::hear_users) hear_users;
   };
 
   /// The keyspace must be replicated. Errors name the option and say what can be done.
@@ -44,8 +44,8 @@ class ClusterService {
 
   /// What open() says of the secret and of the certificates of the bus.
   static Status check_options(const Config& config);
-  /// Refuses a store that has keys in another database than 0.
-  static Status check_databases(const Keyspace& keyspace);
+  /// Refuses a store that has keys which this kind of node would not serve.
+  static Status check_databases(const Config& config, const Keyspace& keyspace);
 
   /// Listens on the bus and takes part. `client_port`: where clients are served.
   Status start(const Config& config, uint16_t client_port);
@@ -82,6 +82,7 @@ class ClusterService {
   uint16_t client_port_ = 0;
   std::vector<std::string> listening_;  // ClusterNodeOptions
   bool started_ = false;
+  bool has_brought_keys_ = false;  // at its start, as a member of a replica set
   // On the loop.
   PrimaryWatch primaries_;
   bool was_primary_ = false;

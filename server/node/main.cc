@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/admin/dashboard/dashboard.h"
+#include "server/admin/dashboard/probes.h"
 #include "server/config/help.h"
 #include "server/config/load.h"
 #include "server/config/options.h"
@@ -111,6 +112,9 @@ int serve(const Invocation& invocation) {
   if (!ready.ok()) return fail(ready);
   spdlog::info("syntropyd {} starts, process {}", server_version(), ::getpid());
   log_settings(invocation);
+  Probes probes;
+  ready = probes.listen(config);
+  if (!ready.ok()) return log_and_fail(ready);
   Result<std::unique_ptr<Server>> server = Server::open(config, invocation.file);
   if (!server.ok()) return log_and_fail(server.status());
   (*server)->handle_signals();
@@ -123,7 +127,11 @@ int serve(const Invocation& invocation) {
   spdlog::info("ready to accept connections on port {}", (*server)->port());
   daemon.ready();
   tell_supervisor(supervised_by);
-  const Status ended = (*server)->run([&dashboard] { dashboard->reset(); });
+  probes.watch(&(*server)->context());
+  const Status ended = (*server)->run([&] {
+    probes.watch(nullptr);
+    dashboard->reset();
+  });
   spdlog::info("bye");
   return ended.ok() ? 0 : 1;
 }

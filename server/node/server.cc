@@ -145,7 +145,7 @@ Status Server::open_store() {
                             " ('dir'): " + error.message());
   }
   // Another node may hold what a dead row of ours deletes.
-  if (config->cluster.enabled) purge_.set_mode(PurgePolicy::Mode::kNever);
+  if (config->cluster.has_peers()) purge_.set_mode(PurgePolicy::Mode::kNever);
   RocksOptions rocks = rocks_options(config->storage);
   rocks.max_open_files = descriptors_.max_open_files;
   Result<std::unique_ptr<Engine>> engine = open_rocks_engine(rocks, &purge_);
@@ -158,13 +158,13 @@ Status Server::open_store() {
   options.row_cache_bytes = config->storage.memory().row_cache;
   options.max_clock_drift_ms = config->storage.max_clock_drift_ms;
   options.new_writer_id = new_writer_id();
-  options.replicated = config->cluster.enabled;
+  options.replicated = config->cluster.has_peers();
   options.log.backlog_bytes = config->replication.backlog_size;
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(*engine_, clock_, purge_, options);
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
-  if (keyspace_->replication_log() != nullptr && !config->cluster.enabled) {
+  if (keyspace_->replication_log() != nullptr && !config->cluster.has_peers()) {
     // It was part of a cluster once, and is on its own now.
     purge_.set_mode(PurgePolicy::Mode::kNever);
     SeededRandom random(system_seed());
@@ -287,8 +287,9 @@ Status Server::apply(const Config& previous, const Config& next) {
 
 Status Server::open_cluster() {
   const auto config = config_.current();
-  if (!config->cluster.enabled) return Status();
-  if (const Status fits = ClusterService::check_databases(*keyspace_); !fits.ok()) return fits;
+  if (!config->cluster.has_peers()) return Status();
+  if (const Status fits = ClusterService::check_databases(*config, *keyspace_); !fits.ok())
+    return fits;
   if (!trees_) {
     return Status::invalid_argument(
         "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "
@@ -296,7 +297,7 @@ Status Server::open_cluster() {
   }
   Result<std::unique_ptr<ClusterService>> cluster = ClusterService::open(
       *config, {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
-                [this] { return load(); },
+                threads_->relay_events(),
                 [this](std::string_view message) { return hear_users(message); }});
   if (!cluster.ok()) return cluster.status();
   cluster_ = std::move(*cluster);
@@ -308,6 +309,7 @@ Status Server::start_cluster() {
   const Status started = cluster_->start(*config_.current(), port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
+  context_->is_set = config_.current()->cluster.is_set();
   hold_notifications(*context_);
   proxy_ = std::make_unique<ProxyPool>(
       *context_, [this](Descriptor socket) { threads_->serve_own_proxy(std::move(socket)); });
@@ -316,22 +318,13 @@ Status Server::start_cluster() {
 }
 
 Status Server::start_follower() {
-  if (cluster_) {
+  if (context_->has_slots()) {
     suggest_import(*context_);
     return Status();
   }
   follower_ = std::make_unique<RedisFollower>(*context_);
   context_->follower = follower_.get();
   return follower_->resume();
-}
-
-LoadFact Server::load() {
-  LoadFact load;
-  load.keys = keyspace_->key_count(0);
-  load.bytes = engine_->stats().live_bytes;
-  load.ops_per_s = stats_->rates().ops;
-  load.clients = clients_.size();
-  return load;
 }
 
 Status Server::listen() {
@@ -367,7 +360,26 @@ void Server::await_signal() {
       return await_signal();
     }
     spdlog::warn("received {}: shutting down", number == SIGTERM ? "SIGTERM" : "SIGINT");
-    shutdown({});
+    hand_over_and_stop();
+  });
+}
+
+void Server::hand_over_and_stop() {
+  context_->is_draining = true;
+  const auto hand_over = [](Cluster& on_loop) { return on_loop.hand_over({}); };
+  const bool stops_now = context_->cluster == nullptr ||
+                         context_->cluster->call(hand_over).is(StatusCode::kUnavailable);
+  stops_now ? shutdown({}) : stop_after_hand_over();
+}
+
+void Server::stop_after_hand_over() {
+  constexpr std::chrono::milliseconds kPollInterval{5};
+  // The requests that have waited here are passed on or redirected in this time.
+  constexpr std::chrono::milliseconds kLinger{150};
+  const bool has_ended = !context_->cluster->replication().failing_over;
+  stop_timer_.expires_after(has_ended ? kLinger : kPollInterval);
+  stop_timer_.async_wait([this, has_ended](const boost::system::error_code& error) {
+    if (!error) has_ended ? shutdown({}) : stop_after_hand_over();
   });
 }
 
@@ -442,6 +454,11 @@ void Server::start_timer() {
 
 void Server::on_timer() {
   stats_->sample(clock_.monotonic_us() / 1000);
+  if (context_->is_set && follower_->mode() != Follower::Mode::kNone &&
+      !context_->cluster->gate().routing()->leads_set()) {
+    spdlog::warn("this member is no longer the primary, so it stops following the redis-server");
+    (void)follower_->stop();
+  }
   expire();
   apply_spools();
   sweep_parts();
@@ -459,6 +476,7 @@ void Server::on_timer() {
   mender_->tend();
   feed_->tend();
   compare_users();
+  watch_certificates();
   watch_health(*context_);
   settle_purge();
 }

@@ -79,7 +79,6 @@ class Server {
   Status open_cluster();
   Status start_cluster();
   Status start_follower();
-  LoadFact load();
   Status apply(const Config& previous, const Config& next);
 
   // server_access.cc
@@ -89,8 +88,11 @@ class Server {
   Status use_certificates(const Config& config);
   Result<std::vector<std::string>> hear_users(std::string_view message);
   void compare_users();
+  void watch_certificates();
 
   void await_signal();
+  void hand_over_and_stop();
+  void stop_after_hand_over();
   void start_timer();
   void on_timer();
   void expire();
@@ -123,6 +125,7 @@ class Server {
 
   boost::asio::io_context loop_;
   boost::asio::steady_timer timer_;
+  boost::asio::steady_timer stop_timer_{loop_};
   boost::asio::signal_set signals_;
   std::unique_ptr<Workers> workers_;
   std::unique_ptr<IoPool> threads_;
@@ -143,6 +146,7 @@ class Server {
   uint64_t settled_ms_ = 0;            // monotonic
   uint64_t rebalanced_ms_ = 0;         // monotonic
   uint64_t eviction_rounds_ = 0;
+  std::string certificate_files_;  // certificate_files_state(), when they were read last
   Status ended_;
   bool stopped_ = false;
 };

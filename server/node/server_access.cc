@@ -13,7 +13,7 @@ Status Server::open_access() {
   const auto config = config_.current();
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
   std::function<void(std::string)> broadcast;
-  if (config->cluster.enabled) {
+  if (config->cluster.has_peers()) {
     broadcast = [this](std::string message) {
       if (cluster_) cluster_->tell_users(std::move(message));
     };
@@ -21,6 +21,7 @@ Status Server::open_access() {
       return cluster_->secret(*config_.current(), next);
     };
   }
+  certificate_files_ = certificate_files_state(*config);
   const Status opened = context_->access->open(command_catalog(), broadcast);
   return opened.ok() ? use_certificates(*config) : opened;
 }
@@ -29,12 +30,25 @@ Status Server::use_certificates(const Config& config) {
   Result<TlsContexts::Set> loaded = load_certificates(config.tls);
   const Status usable =
       loaded.ok() && cluster_ ? cluster_->reload_certificates(config) : loaded.status();
-  if (usable.ok()) context_->tls->replace(std::move(*loaded));
+  if (!usable.ok()) return usable;
+  context_->tls->replace(std::move(*loaded));
+  context_->certificates_expire_s = first_expiry_s(config);
   return usable;
 }
 
+// A certificate and its key are replaced one after the other, so a first failure mends itself.
+void Server::watch_certificates() {
+  const auto config = config_.current();
+  const std::string state = certificate_files_state(*config);
+  if (std::exchange(certificate_files_, state) == state) return;
+  const Status read = use_certificates(*config);
+  if (read.ok()) return spdlog::info("the certificates have changed, and were read again");
+  spdlog::warn("the old certificates stay in use: {}", read.message());
+}
+
 Status Server::apply_access(const Config& previous, const Config& next) {
-  if (previous.tls == next.tls) return move_listener(previous, next);
+  if (previous.tls == next.tls && previous.cluster.tls_optional == next.cluster.tls_optional)
+    return move_listener(previous, next);
   if (cluster_ && previous.tls.between_nodes() != next.tls.between_nodes())
     return Status::invalid_argument("in a cluster, 'tls-cluster' needs a restart of all nodes");
   if (const Status used = use_certificates(next); !used.ok()) return used;

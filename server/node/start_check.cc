@@ -110,8 +110,8 @@ Status check_store(const Config& config, RocksInspection& store) {
   options.row_cache_bytes = 0;
   options.new_writer_id = 1;
   const Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine, clock, purge, options);
-  if (!keyspace.ok() || !config.cluster.enabled) return keyspace.status();
-  const Status fits = ClusterService::check_databases(**keyspace);
+  if (!keyspace.ok() || !config.cluster.has_peers()) return keyspace.status();
+  const Status fits = ClusterService::check_databases(config, **keyspace);
   return fits.ok() ? StateStore(engine).load().status() : fits;
 }
 
@@ -189,14 +189,16 @@ class PortCheck {
 
 Status check_ports(const Config& config, bool is_running) {
   PortCheck ports(is_running);
-  const bool in_cluster = config.cluster.enabled;
+  const bool in_cluster = config.cluster.has_peers();
   Status free;
   const auto take = [&](bool is_used, const char* option, int port) {
     if (is_used && free.ok()) free = ports.take(option, port, config.network.bind);
   };
   take(!config.tls.only && config.network.port != 0, "port", config.network.port);
   take(config.tls.port != 0, "tls-port", config.tls.port);
-  take(in_cluster && config.cluster.proxy_port != 0, "proxy-port", config.cluster.proxy_port);
+  take(config.cluster.enabled && config.cluster.proxy_port != 0, "proxy-port",
+       config.cluster.proxy_port);
+  take(config.monitor.probe_port != 0, "probe-port", config.monitor.probe_port);
   take(in_cluster, "cluster-port", config.effective_cluster_port());
   if (!free.ok() || config.monitor.dashboard_port == 0) return free;
   if (const Status usable = Dashboard::check_options(config); !usable.ok()) return usable;
@@ -216,7 +218,7 @@ StartCheck check_start(const Config& config) {
   note(rename_commands(config.security.rename_command));
   note(read_users(config, command_catalog()).status());
   note(load_certificates(config.tls).status());
-  if (config.cluster.enabled) {
+  if (config.cluster.has_peers()) {
     note(check_user_changes(config.storage.dir));
     note(ClusterService::check_options(config));
   }

@@ -3,12 +3,14 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <boost/asio/connect.hpp>
 #include <boost/asio/post.hpp>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
 #include "rpc/crypto.h"
+#include "rpc/endpoints.h"
 #include "rpc/node_login.h"
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
@@ -58,20 +60,55 @@ void ProxyLink::open_here() {
 void ProxyLink::dial() {
   const std::string& address = std::get<0>(key_);
   const size_t colon = address.rfind(':');
-  LinkError error;
-  const auto ip = boost::asio::ip::make_address(address.substr(0, colon), error);
-  if (error || colon == std::string::npos) return close("its address isn't known");
-  const auto port = static_cast<uint16_t>(std::strtoul(address.c_str() + colon + 1, nullptr, 10));
-  socket_.async_connect({ip, port}, [self = shared_from_this()](const LinkError& failed) {
-    if (self->state_ == State::kClosed) return;
-    if (failed) return self->close(failed.message());
-    LinkError ignored;
-    (void)self->socket_.set_option(LinkProtocol::no_delay(true), ignored);
-    self->stream_ =
-        SocketStream(self->socket_.native_handle(), self->pool_.server_.tls->current().nodes);
-    self->log_in();
-    self->read();
-  });
+  if (colon == std::string::npos || colon == 0) return close("its address isn't known");
+  std::deque ports{static_cast<uint16_t>(std::strtoul(address.c_str() + colon + 1, nullptr, 10))};
+  const auto config = pool_.server_.config.current();
+  bool uses_tls = config->tls.between_nodes();
+  const std::shared_ptr<const Routing> routing = pool_.server_.cluster->gate().routing();
+  if (const Routing::Node* const node = member_at(*routing, address)) {
+    const PlaceFact& place = node->place;
+    if (config->cluster.tls_optional && place.listening.tls == 0) uses_tls = false;
+    ports = {port_for(place, node->port, uses_tls)};
+    // The announced port may be reachable only from outside.
+    const uint16_t inner = uses_tls ? place.listening.tls : place.listening.plain;
+    if (inner != 0 && inner != ports.front()) ports.push_back(inner);
+  }
+  const auto go_on = [weak = weak_from_this(), ports, uses_tls](const ResolvedHost& hosts) {
+    if (const auto self = weak.lock()) self->connect(hosts, ports, uses_tls);
+  };
+  resolver_.resolve(address.substr(0, colon),
+                    [&loop = pool_.loop_, go_on](const ResolvedHost& hosts) {
+                      boost::asio::post(loop, [go_on, hosts] { go_on(hosts); });
+                    });
+}
+
+void ProxyLink::connect(const ResolvedHost& hosts, std::deque<uint16_t> ports, bool uses_tls) {
+  constexpr std::chrono::milliseconds kFirstPortTimeout{500};
+  if (state_ == State::kClosed) return;
+  if (!hosts.ok()) return close(std::string(hosts.status().message()));
+  const std::vector<LinkProtocol::endpoint> endpoints = endpoints_of(*hosts, ports.front());
+  ports.pop_front();
+  if (!ports.empty()) {
+    next_port_.expires_after(kFirstPortTimeout);
+    next_port_.async_wait([self = shared_from_this()](LinkError error) {
+      if (!error && self->state_ == State::kConnecting) (void)self->socket_.close(error);
+    });
+  }
+  boost::asio::async_connect(
+      socket_, endpoints, [=, self = shared_from_this()](const LinkError& failed, const auto&) {
+        self->next_port_.cancel();
+        if (self->state_ == State::kClosed) return;
+        if (failed)
+          return ports.empty() ? self->close(failed.message())
+                               : self->connect(hosts, ports, uses_tls);
+        LinkError ignored;
+        (void)self->socket_.set_option(LinkProtocol::no_delay(true), ignored);
+        self->stream_ =
+            SocketStream(self->socket_.native_handle(),
+                         uses_tls ? self->pool_.server_.tls->current().nodes : TlsContext());
+        self->log_in();
+        self->read();
+      });
 }
 
 // By what the nodes share: the password may just be changing, one node after the other.
@@ -102,6 +139,15 @@ void ProxyLink::greet(const std::string& password) {
   // Or two nodes whose views differ might send a request to and fro.
   output_ += encode_request({"CLIENT", "ROUTING", "REDIRECT"});
   greetings_left_ = 2;
+  const ProxySession& session = std::get<3>(key_);
+  if (session.db != 0) {
+    output_ += encode_request({"SELECT", std::to_string(session.db)});
+    ++greetings_left_;
+  }
+  if (session.readonly) {
+    output_ += encode_request({"READONLY"});
+    ++greetings_left_;
+  }
   matcher_.greet(&output_);
 }
 

@@ -11,6 +11,7 @@
 
 #include <array>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "rpc/handshake.h"
+#include "rpc/resolver.h"
 #include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/proxy/reply_matcher.h"
@@ -52,6 +54,8 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
 
   void open_here();
   void dial();
+  /// `ports` are tried one after the other.
+  void connect(const ResolvedHost& hosts, std::deque<uint16_t> ports, bool uses_tls);
   void log_in();
   void receive_login(std::string_view reply);
   void greet(const std::string& password);
@@ -65,6 +69,8 @@ class ProxyLink : public std::enable_shared_from_this<ProxyLink> {
   std::optional<NodeId> member_;
   State state_ = State::kConnecting;
   boost::asio::ip::tcp::socket socket_;
+  boost::asio::steady_timer next_port_{socket_.get_executor()};
+  Resolver resolver_;
   SocketStream stream_;
   std::optional<Handshake> login_;
   std::string hello_;          // the login's first frame

@@ -306,7 +306,7 @@ ProxyPlan plan_request(const Routing& routing, const CommandSpec& spec,
 
 bool leaves_connection_unchanged(const CommandSpec& spec) {
   if ((spec.flags & (kReadOnly | kWrite | kRunsScript)) != 0) return true;
-  // A container stands for all its subcommands. A cluster has only one database to SELECT.
+  // A container stands for all its subcommands. For SELECT, see plan_transaction().
   constexpr auto kOthers =
       std::to_array<std::string_view>({"bgrewriteaof", "bgsave",   "client|watch-state",
                                        "cluster",      "command",  "config",
@@ -331,7 +331,10 @@ std::string address_of(const Routing::Node& node) {
 const Routing::Node* member_at(const Routing& routing, std::string_view address) {
   const Routing::Node* found = nullptr;
   for (const Routing::Node& node : routing.nodes) {
-    if (address_of(node) != address) continue;
+    if (address_of(node) != address && node.endpoint(false) != address &&
+        node.endpoint(true) != address) {
+      continue;
+    }
     if (node.id == routing.self) return &node;
     if (found == nullptr || found->failed) found = &node;
   }
@@ -381,10 +384,16 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   // Of its own node's keys a client may watch those of other slots.
   const bool here = keys.empty() || (!keys.crosses_slots() && is_here(routing, keys.slot()));
   if (here && watches_here) return local();
-  for (const WatchedKey& key : transaction.watched) keys.add(key.key);
+  for (const WatchedKey& key : transaction.watched) {
+    if (key.db != client.db) {
+      return refused("-ERR a transaction for another node can watch only keys of its own database\r\n");
+    }
+    keys.add(key.key);
+  }
   if (keys.crosses_slots()) return refused(kCrossSlot);
   for (const QueuedCommand& queued : transaction.queue) {
-    if (leaves_connection_unchanged(*queued.spec)) continue;
+    const bool changes_db = queued.spec->name == "select" && queued.args[1] != std::to_string(client.db);
+    if (leaves_connection_unchanged(*queued.spec) && !changes_db) continue;
     return refused(fmt::format(
         "-ERR '{}' can't be part of a transaction for another node. Send it outside of MULTI\r\n",
         full_name(*queued.spec)));
@@ -408,9 +417,24 @@ std::string take_watched(const std::vector<std::string>& keys, std::string reply
     const std::optional<int64_t> since = integer_of((*numbers)[2 * i + 1]);
     if (!fingerprint || !since) return reply;
     client->transaction.watch(
-        {{0, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)}});
+        {{client->db, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)}});
   }
   return "+OK\r\n";
+}
+
+void prefer_own_zone(const Routing& routing, ProxyPlan* plan) {
+  const auto self = std::ranges::find(routing.nodes, routing.self, &Routing::Node::id);
+  if (self == routing.nodes.end() || self->place.zone.empty() || plan->waits) return;
+  for (ProxyPart& part : plan->parts) {
+    const Routing::Node* const owner = routing.owner_of(part.slot);
+    if (owner == nullptr || owner->place.zone == self->place.zone) continue;
+    for (const Routing::Node& node : routing.nodes) {
+      if (node.primary != owner->id || node.place.zone != self->place.zone || node.failed || !node.is_complete) continue;
+      part.node = address_of(node);
+      plan->session.readonly = true;
+      if (node.id == routing.self) break;
+    }
+  }
 }
 
 ProxyPart asking(const ProxyPart& part) { return enclosed(part, {"ASKING"}, {}); }
@@ -418,6 +442,7 @@ ProxyPart asking(const ProxyPart& part) { return enclosed(part, {"ASKING"}, {});
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks) {
   const std::string_view level = acks == WriteAcks::kOne        ? "1"
                                  : acks == WriteAcks::kMajority ? "MAJORITY"
+ : acks == WriteAcks::kZones ? "ZONES"
                                                                 : "ALL";
   return enclosed(part, {"CLIENT", "WRITE-ACKS", level}, {"CLIENT", "WRITE-ACKS", "DEFAULT"});
 }

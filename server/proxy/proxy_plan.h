@@ -56,6 +56,13 @@ struct ProxyPart {
   size_t trail_bytes = 0;
 };
 
+/// The state of a connection that a request needs.
+struct ProxySession {
+  uint16_t db = 0;
+  bool readonly = false;
+  auto operator<=>(const ProxySession&) const = default;
+};
+
 struct ProxyPlan {
   using Join = ReplyJoin;
 
@@ -65,6 +72,7 @@ struct ProxyPlan {
   std::string error;  // not empty: the reply
   Join join = Join::kOne;
   std::vector<ProxyPart> parts;
+  ProxySession session = {};
   size_t elements = 0;               // kPlaces: of the joined reply
   uint16_t scan_end = 0;             // kScan: the last slot that counts
   std::vector<std::string> watched;  // WATCH: keys, of which the reply tells what they are
@@ -110,6 +118,9 @@ ProxyPlan plan_proxy(const Routing& routing, const CommandSpec& spec,
 /// EXEC of what the client queued, if what it watches is still the same: that is told again where
 /// the keys are, for the connections to other nodes are shared.
 ProxyPlan plan_transaction(const Routing& routing, const Client& client);
+
+/// For a read after READONLY: if the slot's owner is in another zone, a replica in this node's zone answers.
+void prefer_own_zone(const Routing& routing, ProxyPlan* plan);
 
 /// The part, as a client has to say it that was sent there by ASK.
 ProxyPart asking(const ProxyPart& part);

@@ -105,8 +105,8 @@ void ProxyPool::leave(uint64_t client) {
   asio::post(loop_, [this, client] {
     for (auto at = links_.begin(); at != links_.end();) {
       const std::string address = std::get<0>(at->first);
-      close_links({address, client, 0}, {address, client + 1, 0}, "the client has left");
-      at = links_.lower_bound({address, UINT64_MAX, 0});
+      close_links({address, client, 0, {}}, {address, client + 1, 0, {}}, "the client has left");
+      at = links_.lower_bound({address, UINT64_MAX, 0, {}});
     }
   });
 }
@@ -127,7 +127,7 @@ void ProxyPool::watch() {
       if (!node.failed) continue;
       const std::string address = address_of(node);
       if (member_at(*routing, address) != &node) continue;  // another node has the address now
-      close_links({address, 0, 0}, {address, UINT64_MAX, 0}, "the node has failed");
+      close_links({address, 0, 0, {}}, {address, UINT64_MAX, 0, {}}, "the node has failed");
     }
     watch();
   });
@@ -140,7 +140,7 @@ void ProxyPool::send(Errand errand) {
   const Client* const waiter = errand.job->request.waiter.get();
   if (has_left(errand.job->request)) return finish(errand, std::string(kLeft));
   if (waiter != nullptr) errand.job->sent_ms = now_ms();
-  const LinkKey key{errand.node, waiter != nullptr ? waiter->id : 0, errand.job->request.protocol};
+  const LinkKey key{errand.node, waiter != nullptr ? waiter->id : 0, errand.job->request.protocol, errand.job->request.plan.session};
   if (const auto known = links_.find(key); known != links_.end())
     return known->second->send(std::move(errand));
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();

@@ -60,8 +60,8 @@ class ProxyPool {
  private:
   friend class ProxyLink;
 
-  // host:port, the id of the client whose own it is or 0, the protocol.
-  using LinkKey = std::tuple<std::string, uint64_t, int>;
+  // host:port, the id of the client whose own it is or 0, the protocol, the session.
+  using LinkKey = std::tuple<std::string, uint64_t, int, ProxySession>;
 
   // A request of a client, whose parts are on their way.
   struct Job {

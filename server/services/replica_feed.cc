@@ -86,7 +86,7 @@ ReplicaFeed::Position ReplicaFeed::attach(const std::shared_ptr<Client>& client,
   const std::lock_guard lock(mutex_);
   if (position_.id.empty()) {
     SeededRandom random(system_seed());
-    position_.id = LineageId::random(random).hex();
+    position_.id = LineageId::random(random).hex().replace(0, kIdPrefix.size(), kIdPrefix);
     pinged_ms_ = now_ms();
     update_interest();
   }

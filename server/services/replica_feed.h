@@ -39,6 +39,9 @@ class Keyspace;
 
 class ReplicaFeed final : public CommitListener {
  public:
+  /// Begins the id of each stream, so that a node which follows knows that this is no redis-server.
+  static constexpr std::string_view kIdPrefix = "53796e74";
+
   /// The commands for a commit that is about to be written; nullopt: there can be none, or not within
   /// `most_bytes`. `selected` is the database that the stream has selected, if that is known.
   using Translator = std::function<std::optional<std::string>(

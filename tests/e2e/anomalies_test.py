@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Transfers, locks, registers, lists, queues, stream groups and BullMQ on nine nodes that are cut
+"""Transfers, locks, registers, lists, queues, stream groups and BullMQ on nodes that are cut
 off, stopped, killed and replaced. Needs root.
 
 As a test it runs a few rounds. With --table it runs many, also on Redis, and prints a table:
 
-    tests/e2e/anomalies_test.py --table [--rounds N] [--modes strict,merge,redis] [--only WORD]
+    tests/e2e/anomalies_test.py --table [--rounds N] [--modes set,strict,redis] [--only WORD]
 """
 
 import argparse
@@ -22,7 +22,8 @@ from harness.case import E2ETest, main
 from harness.server import find_redis_server, server_under_test
 
 WHY_NOT = netns.missing()
-FORBIDDEN = {"strict": workloads.ALL, "merge": workloads.OF_TRANSACTIONS, "redis": ()}
+FORBIDDEN = {"set": workloads.ALL, "witness": workloads.ALL, "strict": workloads.ALL,
+             "merge": workloads.OF_TRANSACTIONS, "redis": ()}
 
 
 class Checker(unittest.TestCase):
@@ -46,7 +47,7 @@ class Checker(unittest.TestCase):
 @unittest.skipIf(WHY_NOT, WHY_NOT)
 class Rounds(E2ETest):
     def check(self, name, *chosen):
-        mode = rounds.STRICT if name == "strict" else rounds.MERGE
+        mode = rounds.MODES[name]
         for fault, found in rounds.run(server_under_test(), mode, chosen):
             self.assertGreater(found[rounds.ACKNOWLEDGED], 0, fault.__name__)
             self.assertEqual([kind for kind in FORBIDDEN[name] if found[kind]], [], fault.__name__)
@@ -54,18 +55,22 @@ class Rounds(E2ETest):
     def test_strict_shards_show_no_anomaly(self):
         self.check("strict", faults.cut_primary, faults.move_slot, faults.power_of_shard)
 
+    def test_a_replica_set_shows_no_anomaly(self):
+        self.check("set", faults.cut_primary)
+
     def test_merging_shards_keep_transactions_whole(self):
         self.check("merge", faults.cut_primary, faults.cut_primary_with_a_replica)
 
 
 def table(options):
     """The exit code: 1 if a mode has shown an anomaly that it must avoid."""
-    chosen = [fault for fault in faults.ALL if options.only in fault.__name__]
     packages = install_bullmq()
     sums = {name: collections.Counter() for name in options.modes.split(",")}
     for name, total in sums.items():
         binary = find_redis_server() if name == "redis" else server_under_test()
-        mode = rounds.STRICT if name == "strict" else rounds.MERGE
+        mode = rounds.MODES[name]
+        chosen = [fault for fault in (faults.OF_SETS if mode.is_set else faults.ALL)
+                  if options.only in fault.__name__]
         in_turn = itertools.islice(itertools.cycle(chosen), options.rounds)
         for fault, found in rounds.run(binary, mode, in_turn, packages):
             print(f"{name}, {fault.__name__}: {dict(+found)}", file=sys.stderr, flush=True)

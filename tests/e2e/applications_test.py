@@ -2,15 +2,12 @@
 """Queues, limiters, locks and Socket.IO, PHP's sessions and redis-py's Lock do their work."""
 
 import logging
-import os
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
 from harness.case import main
-from harness.jobs import SOURCE, ApplicationTest
-from harness.node import install
+from harness.jobs import ApplicationTest
 
 logging.getLogger("redis.cluster").disabled = True  # it logs each NOSCRIPT
 
@@ -18,11 +15,7 @@ logging.getLogger("redis.cluster").disabled = True  # it logs each NOSCRIPT
 class Applications(ApplicationTest):
     def setUp(self):
         super().setUp()
-        if not all(map(shutil.which, ("node", "npm", "php"))):
-            self.skipTest("needs node, npm and php (tools/install-packages test)")
-        folder = os.environ["SYNTROPY_E2E_NODE"] + "-applications"
-        install(folder, SOURCE)
-        self.environment["NODE_PATH"] = os.path.join(folder, "node_modules")
+        self.install_packages()
 
     def check_locks_and_limiters(self, client):
         self.addCleanup(client.close)
@@ -69,6 +62,9 @@ class Applications(ApplicationTest):
 
     def test_bullmq_through_kills(self):
         self.check_kill_at_any_moment("queues.js", "bullmq")
+
+    def test_bullmq_through_failovers(self):
+        self.check_failovers("queues.js", "bullmq")
 
     def test_bee_queue(self):
         self.use_one_node()

@@ -9,6 +9,7 @@ SYNTROPY_E2E_SERVER names the server to compare with Redis.
 """
 
 import argparse
+import contextlib
 import itertools
 import os
 import random
@@ -21,6 +22,7 @@ from differential.growth import growth_steps
 from differential.shrink import shrink
 from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from harness.case import SKIP_EXIT_CODE
+from harness.replica_set import running_set
 from harness.server import Server, find_redis_server, server_under_test
 
 FIXED_SEEDS = range(1, 31)
@@ -82,6 +84,16 @@ def seeds_of(options, runner):
         yield from FIXED_SEEDS
 
 
+@contextlib.contextmanager
+def running_subject(options):
+    if options.replica_set:
+        with running_set(server_under_test()) as members:
+            yield members.replicas()[0].server
+    else:
+        with Server(server_under_test(), TINY_CACHES if options.restarts else ()) as server:
+            yield server
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--seed", type=int)
@@ -90,6 +102,8 @@ def main():
     parser.add_argument("--steps", type=int, help="run seeds from 1 on, until so many steps are done")
     parser.add_argument("--restarts", action="store_true",
                         help="give the server tiny caches, and kill or stop it now and then")
+    parser.add_argument("--replica-set", action="store_true",
+                        help="talk to a member of a replica set that isn't the primary")
     parser.add_argument("--keep-going", action="store_true", help="go on after a mismatch")
     options = parser.parse_args()
     redis = reference_server()
@@ -97,8 +111,7 @@ def main():
         print("SKIPPED: needs redis-server 7.0 to compare with")
         return SKIP_EXIT_CODE
     begin, failed = time.monotonic(), 0
-    caches = TINY_CACHES if options.restarts else ()
-    with Server(redis) as reference, Server(server_under_test(), caches) as subject:
+    with Server(redis) as reference, running_subject(options) as subject:
         runner = Runner(reference, subject)
         for seed in seeds_of(options, runner):
             if not run_seed(runner, seed, options.count, options.restarts):

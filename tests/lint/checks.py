@@ -18,7 +18,7 @@ MAX_SOURCES_IN_A_FOLDER = 40
 # named here belongs to the layer of its parent.
 STORAGE_LAYERS = ("base", "row", "engine", "engine/logged", "engine/rocks", "log", "keyspace",
                   "merge", "upkeep", "types")
-MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "")
+MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
                  "cluster/trees", "cluster/replication", "cluster/moves", "cluster",
                  "services/access", "services/lua", "services/health", "services/clients",

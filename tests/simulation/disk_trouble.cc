@@ -17,6 +17,7 @@ void DiskTrouble::keep_copy() {
 bool DiskTrouble::has_last_copy(SimNode& node) {
   return std::ranges::none_of(world_.nodes(), [&](const auto& other) {
     if (other.get() == &node || !other->running() || world_.is_forgotten(*other)) return false;
+    if (other->is_witness()) return false;
     const Membership& membership = other->membership();
     if (membership.shard() != node.membership().shard()) return false;
     if (!membership.primary()) return !membership.epochs().slots.empty();

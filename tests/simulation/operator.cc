@@ -16,6 +16,9 @@ void Operator::clean_up() {
 
 void Operator::fail_over() {
   SimNode& node = world_.any_node();
+  if (world_.options().set && node.running() && node.cluster().hand_over({}).ok()) {
+    return world_.trace(node.name() + " hands over");
+  }
   if (!node.running() || !node.membership().primary()) return;
   FailoverMode mode = FailoverMode::kDefault;
   if (world_.random().one_in(4))

@@ -14,12 +14,22 @@ namespace {
 constexpr TimeMs kExpireMs = 100;  // hz 10
 constexpr uint64_t kExpireStep = 20;
 
+std::string first_host(size_t index) { return "10.0.0." + std::to_string(index + 1); }
+
 }  // namespace
+
+void SimSettings::declare(const DeclaredShape& shape, size_t seeds) {
+  formation.shape = shape;
+  formation.seeds.clear();
+  for (size_t i = 0; i < seeds; ++i) {
+    formation.seeds.push_back({first_host(i), SimNode::kPort, SimNode::kBusPort});
+  }
+}
 
 SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settings, uint64_t seed,
                  const Watch& watch)
     : index_(index),
-      host_("10.0.0." + std::to_string(index + 1)),
+      host_(first_host(index)),
       network_(network),
       settings_(settings),
       random_(seed),
@@ -31,12 +41,20 @@ SimNode::SimNode(size_t index, MemoryNetwork& network, const SimSettings& settin
 
 SimNode::~SimNode() { end(); }
 
+PlaceFact SimNode::place() const {
+  return settings_.places.contains(index_) ? settings_.places.at(index_) : PlaceFact();
+}
+
 ClusterNodeOptions SimNode::cluster_options() {
   ClusterNodeOptions options;
   options.membership.detector.node_timeout = settings_.node_timeout;
   options.membership.software = "simulation";
   options.membership.wants_strict = settings_.strict;
   options.formats = formats_;
+  options.membership.place = place();
+  options.membership.election.replica_no_failover = is_witness() || place().priority == 0;
+  options.formation = settings_.formation;
+  options.formation.node_timeout_ms = settings_.node_timeout;
   if (settings_.no_linger) options.membership.linger_ms = 0;
   ReplicationSessionOptions session;
   session.stream = {.window_bytes = 8 * 1024, .piece_bytes = 2 * 1024, .retry_ms = 2000};
@@ -47,7 +65,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   session.backoff_min_ms = 50;
   session.backoff_max_ms = 500;
   const Purger::Options purger{settings_.node_timeout, 100, 10};
-  options.replication = {session, session, purger};
+  options.replication = {session, session, purger, is_witness()};
   options.write_acks_timeout_ms = kWriteAcksTimeoutMs;
   options.address.port = kPort;
   options.address.bus_port = kBusPort;
@@ -184,7 +202,7 @@ void SimNode::empty_disk() {
   MembershipState state;
   state.id = id_;
   while (state.store == 0) state.store = random_.next();
-  disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_);
+  new_disk();
   (void)StateStore(engine()).save(state, StateStore::Keep::kLog);
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,6 +36,11 @@ struct SimSettings {
   bool no_linger = false;      // slots that were given up have no owner at once
   bool strict = false;         // cluster-consistency
   MessageTrouble messages;
+  FormationOptions formation;
+  std::map<size_t, PlaceFact> places;  // by node; the others have the defaults
+
+  /// The first addresses of the first `seeds` nodes become the seeds.
+  void declare(const DeclaredShape& shape, size_t seeds);
 };
 
 class SimNode {
@@ -58,6 +64,9 @@ class SimNode {
   size_t index() const { return index_; }
   const std::string& host() const { return host_; }
   std::string name() const { return "node " + std::to_string(index_); }
+
+  PlaceFact place() const;
+  bool is_witness() const { return place().is_witness; }
 
   bool up() const { return process_ != nullptr; }
   TimeMs began() const { return began_; }  // its present life
@@ -83,6 +92,8 @@ class SimNode {
   void replace_disk(std::unique_ptr<MemoryDisk> disk) { disk_ = std::move(disk); }
   /// While down: nothing is left but who the node is.
   void empty_disk();
+  /// While down: nothing is left, so it comes back as another node.
+  void new_disk() { disk_ = std::make_unique<MemoryDisk>(disk_random_.next(), &purge_); }
   /// While down: a file is lost that held the rows of these slots, and the store is salvaged. What
   /// `older` (null: nothing) has of them comes back, and of the node's own records if `own_too`.
   void lose_rows(uint16_t first_slot, uint16_t last_slot, MemoryDisk* older, bool own_too);

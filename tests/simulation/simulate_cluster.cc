@@ -6,6 +6,7 @@
 //   simulate_cluster ... --moves --disks  slots move all the time, disks fail in all runs
 //   simulate_cluster ... --few-primaries  one or two shards, which elect by themselves
 //   simulate_cluster ... --strict         cluster-consistency strict
+//   simulate_cluster ... --set            replica sets of either mode, half of them with a witness
 //
 // Ends with 1 at the first violation, whose seed it prints.
 #include <spdlog/spdlog.h>
@@ -34,6 +35,7 @@ struct Arguments {
   bool long_writes = false;
   bool few_primaries = false;
   bool strict = false;
+  bool set = false;
   std::string key;
 };
 
@@ -46,6 +48,7 @@ bool parse(int count, char** words, Arguments* arguments) {
                        : word == "--long-writes"   ? &arguments->long_writes
                        : word == "--few-primaries" ? &arguments->few_primaries
                        : word == "--strict"        ? &arguments->strict
+                       : word == "--set"           ? &arguments->set
                                                    : nullptr;
     if (flag != nullptr) {
       *flag = true;
@@ -96,7 +99,8 @@ int main(int count, char** words) {
     std::fprintf(
         stderr,
         "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-        " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries] [--strict]\n");
+        " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries] [--strict]"
+        " [--set]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -113,7 +117,7 @@ int main(int count, char** words) {
     options.long_writes = arguments.long_writes;
     options.few_primaries = arguments.few_primaries;
     options.strict = arguments.strict;
-    Simulation simulation(options);
+    Simulation simulation(arguments.set ? as_replica_set(options) : options);
     const std::string violation = simulation.run();
     const SimulationFigures& figures = simulation.figures();
     sum.writes += figures.writes;

@@ -132,9 +132,7 @@ bool Simulation::all_know_each_other() {
   });
 }
 
-void Simulation::set_up() {
-  for (auto& node : world_.nodes()) node->start();
-  look();
+void Simulation::create_cluster() {
   SimNode& first = *world_.nodes().front();
   for (auto& node : world_.nodes()) {
     if (node.get() == &first) continue;
@@ -154,6 +152,19 @@ void Simulation::set_up() {
     if (!done.ok()) return world_.fail("set up: " + std::string(done.message()));
     node.cluster().obey_membership();
   }
+}
+
+void Simulation::set_up() {
+  constexpr TimeMs kLatestStartMs = 2000;
+  for (auto& node : world_.nodes()) {
+    if (world_.options().set) {
+      world_.in(world_.random().below(kLatestStartMs), [&node] { node->start(); });
+    } else {
+      node->start();
+    }
+  }
+  look();
+  if (!world_.options().set) create_cluster();
   if (!world_.run_until([this] { return unrest().empty(); }, kSetUpMs)) {
     world_.fail("the new cluster doesn't come to rest: " + unrest());
   }
@@ -234,6 +245,7 @@ std::string Simulation::unrest() {
     if (link != ReplicationStatus::Link::State::kConnected) {
       return node->name() + " doesn't follow " + primary->name();
     }
+    if (node->is_witness()) continue;
     const LogPosition position = node->log().position();
     if (position.owed) return node->name() + " owes rows";
     if (position.offset != primary->log().offset()) return node->name() + " is behind";
@@ -292,6 +304,10 @@ void Simulation::check() {
     world_.observer().look(*node, world_.past().took_over);
     const NodeId& primary_id = node->membership().primary();
     if (!primary_id) continue;
+    if (node->is_witness()) {
+      if (!rows_of(node->engine()).empty()) world_.fail("the witness has rows");
+      continue;
+    }
     SimNode& primary = *world_.find(primary_id);
     clients_.expiring_keys().compare(*node, primary);
     const auto mine = rows_of(node->engine());

@@ -1,7 +1,7 @@
 // Simulation: a cluster of whole nodes in virtual time, from its first CLUSTER MEET to rest after
 // trouble. Everything is drawn from one seed: the same seed gives the same run.
 //
-//   1. set up: nodes meet, primaries get slots, the others become replicas
+//   1. set up: nodes meet, primaries get slots, the others become replicas; a set forms by itself
 //   2. trouble: clients write and delete (clients.h), while the network, the disks, the clocks and
 //      the processes fail (troubles.h), each run with its own choice of kinds
 //   3. rest: all is repaired; the cluster must become one again within a bounded time
@@ -37,6 +37,7 @@ class Simulation {
   void note_moves(SimNode& node);
 
   void set_up();
+  void create_cluster();
   bool all_know_each_other();
   void begin_trouble();
   void rest();

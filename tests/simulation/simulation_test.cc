@@ -80,6 +80,13 @@ TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
   EXPECT_GT(linearized, 0u);
 }
 
+TEST_F(ClusterSimulation, ReplicaSetsFormAndHeal) {
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    ASSERT_EQ(Simulation(as_replica_set({.seed = seed})).run(), "")
+        << "replay: simulate_cluster --set --seed " << seed;
+  }
+}
+
 TEST_F(ClusterSimulation, SameSeedGivesTheSameTrace) {
   Simulation a({.seed = 7, .trouble_ms = 5000});
   Simulation b({.seed = 7, .trouble_ms = 5000});

@@ -19,7 +19,7 @@ void Troubles::choose() {
       if (world_.random().below(4) < share) kinds_.push_back(kind);
     }
   }
-  if (world_.options().moves || world_.options().seed % 5 == 0) {
+  if (!world_.options().set && (world_.options().moves || world_.options().seed % 5 == 0)) {
     kinds_.resize(std::min<size_t>(kinds_.size(), 3));
     kinds_.insert(kinds_.end(), 4, Kind::kMoveSlots);
   }

@@ -19,6 +19,14 @@ constexpr TimeMs kStartMs = 10'000;
 
 }  // namespace
 
+SimulationOptions as_replica_set(SimulationOptions options) {
+  SeededRandom random(options.seed << 1);
+  options.set = true;
+  options.strict = !random.one_in(4);
+  options.witness = random.one_in(2);
+  return options;
+}
+
 World::World(const SimulationOptions& options)
     : options_(options),
       random_(options.seed),
@@ -56,6 +64,12 @@ World::World(const SimulationOptions& options)
   if (options.strict) {
     primaries_ = 1 + random_.below(3);
     count = primaries_ == 1 ? 3 + random_.below(3) : 3 * primaries_;
+  }
+  if (options.set) {
+    primaries_ = 1;
+    count = options.witness ? 3 : 3 + random_.below(3);
+    settings_.declare({"set", 1, static_cast<uint32_t>(count - 1)}, count);
+    if (options.witness) settings_.places[2].is_witness = true;
   }
   settings_.strict = options.strict;
   for (size_t i = 0; i < count; ++i) {
@@ -206,7 +220,7 @@ bool World::is_forgotten(const SimNode& node) const {
 }
 
 void World::note_purges(SimNode& node) {
-  if (!node.running()) return;
+  if (!node.running() || node.is_witness()) return;
   ledger_.find_again(node.engine());
   const NodeId primary = node.membership().primary();
   SimNode* owner = primary ? find(primary) : &node;

@@ -43,10 +43,15 @@ struct SimulationOptions {
   bool long_writes = false;    // some clients write through spools
   bool few_primaries = false;  // one or two, whose shards elect by themselves
   bool strict = false;         // every shard has three nodes or more, and is strict
+  bool set = false;            // a replica set that forms by its seeds
+  bool witness = false;        // the last of its three members is one
   /// Violations that don't contain it are passed over: a mutant breaks more than one invariant.
   std::string only{};
   WorldFault world_fault = WorldFault::kNone;
 };
+
+/// `options` for a replica set. The seed decides whether it is strict, and has a witness.
+SimulationOptions as_replica_set(SimulationOptions options);
 
 struct SimulationFigures {
   uint64_t writes = 0;

@@ -252,33 +252,43 @@ int show_cluster(const ClusterOptions& options) {
   return ok && !down && !has_problems ? kExitOk : kExitUnhealthy;
 }
 
-Result<ClusterMember> empty_node_at(ClusterClient& cluster, const ClusterMembers& members,
-                                    const std::string& text) {
+Result<ClusterMember> node_at(const std::string& text) {
   const Result<Endpoint> endpoint = parse_endpoint(text);
   if (!endpoint.ok() || endpoint->kind != Endpoint::Kind::kNode)
     return Status::invalid_argument("'" + text + "' is not a host:port");
-  return find_empty_node(cluster, members, endpoint->address.host, endpoint->address.port);
+  ClusterMember node;
+  node.host = endpoint->address.host;
+  node.port = endpoint->address.port;
+  return node;
 }
 
 int create_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
-  std::map<std::string, ClusterMember> nodes;
+  std::map<std::string, ClusterMember> addresses;
   for (const std::string& address : options.nodes) {
-    const Result<ClusterMember> node = empty_node_at(cluster, {}, address);
+    const Result<ClusterMember> node = node_at(address);
     if (!node.ok()) return report_failure(node.status());
-    nodes[address] = *node;
+    addresses[address] = *node;
   }
-  const auto plan = plan_cluster(options.nodes, options.replicas);
+  const auto nodes = find_founders(cluster, addresses);
+  if (!nodes.ok()) return report_failure(nodes.status());
+  std::map<std::string, std::string> zones;
+  for (const auto& [address, node] : *nodes) zones[address] = zone_of(cluster, node);
+  const auto plan = plan_cluster(options.nodes, options.replicas, zones);
   const Result<OperationSteps> steps =
-      plan.ok() ? create_operation(cluster, *plan, nodes) : plan.status();
+      plan.ok() ? create_operation(cluster, *plan, *nodes) : plan.status();
   if (!steps.ok()) return report_failure(steps.status());
+  if (steps->empty()) {
+    std::puts("these nodes are that cluster already: nothing was changed");
+    return kExitOk;
+  }
   for (const PlannedCluster::Primary& primary : plan->primaries) {
     std::printf("%s  slots %s\n", primary.address.c_str(), slots_text(primary.slots).c_str());
     for (const std::string& replica : primary.replicas) {
       std::printf("    replica %s\n", replica.c_str());
     }
   }
-  return carry_out(options, {}, nodes[options.nodes.front()], *steps);
+  return carry_out(options, {}, nodes->at(options.nodes.front()), *steps);
 }
 
 int replace_shard(const ClusterOptions& options, const ClusterMembers& members,
@@ -303,12 +313,13 @@ int add_to_cluster(const ClusterOptions& options) {
   ClusterClient cluster(options.entry);
   const auto members = cluster.members();
   if (!members.ok()) return report_failure(members.status());
-  const Result<ClusterMember> added = empty_node_at(cluster, *members, options.nodes.front());
+  Result<ClusterMember> added = node_at(options.nodes.front());
+  if (added.ok()) added = find_empty_node(cluster, *members, added->host, added->port);
   if (!added.ok()) return report_failure(added.status());
   if (!options.lost.empty()) return replace_shard(options, *members, *added);
   const ClusterMember* primary = nullptr;
   if (!options.target.empty()) {
-    const auto found = find_member(*members, options.target);
+    const auto found = options.target == "auto" ? neediest_primary(cluster, *members, *added) : find_member(*members, options.target);
     if (!found.ok()) return report_failure(found.status());
     primary = *found;
     if (!primary->is_primary() || primary->failed) {
@@ -397,7 +408,8 @@ int fail_over(const ClusterOptions& options) {
 void add_join_options(CLI::App* command, ClusterOptions* options) {
   command->add_option("node", options->nodes, "host:port of the node")->required()->expected(1);
   command->add_option("--replica-of", options->target,
-                      "Primary to replicate; by default the node is a primary without slots");
+                      "Primary to replicate, or 'auto' to choose one by zone and host; by default "
+                      "the node is a primary without slots");
   command
       ->add_option("--in-place-of", options->lost,
                    "A node of a shard that is lost: take its slots, empty, and remove its nodes")

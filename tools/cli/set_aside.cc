@@ -237,9 +237,8 @@ class SetAside {
     Result<NodeConnection> node = NodeConnection::open(address);
     if (!node.ok()) return node.status();
     std::vector<RespCommand> commands{{"MULTI"}};
-    const Result<RespReply> selected =
-        node->call({"SELECT", std::to_string(unit.elements[kUnitDb].integer)});
-    if (!selected.ok() || selected->is_error()) return selected;
+    const auto selected = node->call({"SELECT", std::to_string(unit.elements[kUnitDb].integer)});
+    if (!selected.ok()) return selected.status();
     for (const RespReply& request : unit.elements[kUnitRequests].elements) {
       commands.push_back(request.flattened());
     }

@@ -14,7 +14,7 @@ namespace {
 
 constexpr char kExplanation[] =
     "Simulates cluster membership in virtual time. The network delays messages by 1 to 50 ms and "
-    "loses some. Reports the gossip rounds (200 ms) until all nodes know a change, idle traffic "
+    "loses some. Reports the gossip rounds (200 ms) until all nodes know a change, traffic "
     "per node (sent and received), the time until all nodes see a failure, and false failure "
     "detections. The same seed gives the same figures.";
 
@@ -28,6 +28,7 @@ struct SimulateOptions {
   double watch = 0;
   bool push_pull_only = false;
   bool precise = false;
+  bool writes = false;
   std::string svg;
 };
 
@@ -38,6 +39,7 @@ ScaleSpec spec_of(const SimulateOptions& options) {
   for (const double percent : options.loss_percent) spec.losses.push_back(percent / 100);
   if (options.push_pull_only) spec.modes = {GossipMode::kPushPull};
   spec.seed = options.seed;
+  spec.writes = options.writes;
   spec.node_timeout_ms = options.node_timeout_ms;
   spec.changes = options.changes;
   spec.deaths = options.deaths;
@@ -75,7 +77,7 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
       ->add_option("--nodes", options->nodes,
                    "Cluster sizes, separated by commas; 10000 needs about 4.5 GB")
       ->delimiter(',')
-      ->check(CLI::Range(size_t{2}, size_t{20000}))
+      ->check(CLI::Range(size_t{2}, GossipOptions().limits.max_members))
       ->capture_default_str();
   command->add_option("--loss", options->loss_percent, "Messages lost, in percent")
       ->delimiter(',')
@@ -96,6 +98,7 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   command->add_flag("--push-pull-only", options->push_pull_only,
                     "Skip the push-only and pull-only modes");
+  command->add_flag("--writes", options->writes, "Every shard takes writes all the time");
   command->add_option("--svg", options->svg, "Write a chart to this file");
   command->add_flag("--precise", options->precise,
                     "Instead, compare how stale views get with Scuttlebutt and with precise "

@@ -4,11 +4,17 @@
 #include <bit>
 #include <string>
 
+#include "membership/base/announced_formats.h"
+
 namespace syntropy {
 namespace {
 
 constexpr EntryVersion kReserved = EntryVersion{1} << 40;
 constexpr size_t kSpareMessages = 1024;
+constexpr size_t kSharedMaps = 8;
+constexpr TimeMs kShareIntervalMs = 500;
+constexpr uint64_t kStartUnixMs = 1'800'000'000'000;
+constexpr uint64_t kWrittenBytesPerMs = 10'000;
 
 // One per shard; any will do.
 LineageId lineage_of(const NodeId& shard) {
@@ -32,15 +38,17 @@ MemberRecordPtr make_record(const NodeId& id, const RoleFact& role, const SlotsF
   add(EntryKey::kRole, encode(role));
   add(EntryKey::kSlots, encode(slots));
   add(EntryKey::kIncarnation, encode(IncarnationFact{1}));
+  add(EntryKey::kSoftware, encode(SoftwareFact{announce_formats("1", FormatLevel::kTerms)}));
   add(EntryKey::kReplication, encode(ReplicationFact{lineage_of(role.shard), 1000, true}));
+  add(EntryKey::kClock, encode(ClockFact{hlc_stamp(kStartUnixMs, 0)}));
   return record;
 }
 
 }  // namespace
 
 MembershipCluster::MembershipCluster(const ClusterSpec& spec)
-    : random_(spec.seed), network_(wheel_, random_, spec.network) {
-  const size_t primaries = std::max<size_t>(spec.nodes / 2, 1);
+    : writes_(spec.writes), random_(spec.seed), network_(wheel_, random_, spec.network) {
+  const size_t primaries = std::clamp<size_t>(spec.nodes / 2, 1, kSlotCount);
   MemberList view;
   SlotMap map;
   std::vector<MembershipState> states(spec.nodes);
@@ -67,15 +75,17 @@ MembershipCluster::MembershipCluster(const ClusterSpec& spec)
     note_place(i);
     view.put(make_record(state.id, role, {state.ownership.config_epoch, state.ownership.slots}, i));
   }
+  const auto cache = std::make_shared<RosterCache>();
   nodes_.resize(spec.nodes);
   for (size_t i = 0; i < spec.nodes; ++i) {
     Node& node = nodes_[i];
     node.random = std::make_unique<SeededRandom>(random_.next());
     node.membership =
-        std::make_unique<Membership>(spec.options, states[i], view, map, *node.random, 0);
+        std::make_unique<Membership>(spec.options, states[i], view, map, *node.random, 0, cache);
     const MemberRecord& own = **view.find(states[i].id);
     const auto role = decode_fact<RoleFact>(own.value(EntryKey::kRole));
-    node.membership->set_replication({lineage_of(role->shard), 1000, true, 0}, 0);
+    node.lineage = lineage_of(role->shard);
+    node.membership->set_replication({node.lineage, 1000, true, 0}, 0);
     drain(i);
   }
 }
@@ -95,6 +105,7 @@ size_t MembershipCluster::index_of(const NodeId& id) const {
 void MembershipCluster::run_until(TimeMs until) {
   while (std::optional<Event> event = wheel_.take(until)) {
     handle(*event);
+    if (now() >= share_at_) share_member_lists();
     if (event->message != nullptr && spare_.size() < kSpareMessages) {
       spare_.push_back(std::move(event->message));
     }
@@ -110,6 +121,7 @@ void MembershipCluster::handle(Event& event) {
       node.timer_at = UINT64_MAX;
       // What it was set for may have been put off by a message.
       if (node.membership->next_deadline() <= now()) node.membership->tick(now());
+      if (writes_) write(node);
       break;
     case Event::kPing:
       node.membership->step(
@@ -130,11 +142,34 @@ void MembershipCluster::drain(size_t index) {
   Node& node = nodes_[index];
   node.membership->take_ready(ready_);
   for (MembershipSend& out : ready_.sends) send(index, out);
+  if (!ready_.moves.empty()) share_slot_map(*node.membership);
   if (observer_) observer_(index, ready_);
   const TimeMs deadline = std::max(node.membership->next_deadline(), now());
   if (deadline >= node.timer_at) return;
   node.timer_at = deadline;
   wheel_.add(deadline, {static_cast<uint32_t>(index), 0, Event::kTimer, false, 0, 0, nullptr});
+}
+
+void MembershipCluster::write(Node& node) {
+  OwnReplication own{node.lineage, 1000 + now() * kWrittenBytesPerMs, true};
+  own.clock = hlc_stamp(kStartUnixMs + now(), 0);
+  node.membership->set_replication(own, now());
+}
+
+void MembershipCluster::share_slot_map(Membership& membership) {
+  for (const SlotMap& map : maps_) {
+    if (membership.share_memory(map)) return;
+  }
+  maps_.push_front(membership.slots());
+  if (maps_.size() > kSharedMaps) maps_.pop_back();
+}
+
+void MembershipCluster::share_member_lists() {
+  share_at_ = now() + kShareIntervalMs;
+  const auto first = std::ranges::find(nodes_, true, &Node::alive);
+  if (first == nodes_.end()) return;
+  const MemberList shared = first->membership->members();
+  for (Node& node : nodes_) node.membership->share_memory(shared);
 }
 
 void MembershipCluster::send(size_t from, MembershipSend& send) {

@@ -2,12 +2,13 @@
 // network that delays and loses messages. No storage, no clients: for questions of scale.
 //
 // It begins with all nodes knowing each other and agreeing, half of them primaries that share the
-// slots, the others their replicas. The same spec gives the same run.
+// slots (at most one for each slot), the others their replicas. Equal parts of their views share memory. The same spec gives the same run.
 //
 // Thread safety: one thread.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <vector>
@@ -23,6 +24,7 @@ struct ClusterSpec {
   MembershipOptions options;
   NetworkModel network;
   uint64_t seed = 1;
+  bool writes = false;  // every node's offset and clock advance all the time
 };
 
 /// What all nodes together have sent, frames included.
@@ -73,15 +75,20 @@ class MembershipCluster {
     std::unique_ptr<Random> random;
     std::unique_ptr<Membership> membership;
     TimeMs timer_at = UINT64_MAX;
+    LineageId lineage;
     bool alive = true;
   };
 
   void note_place(size_t node);
   void handle(Event& event);
   void drain(size_t node);
+  void write(Node& node);
+  void share_slot_map(Membership& membership);
+  void share_member_lists();
   void send(size_t from, MembershipSend& send);
   std::unique_ptr<Message> hold(Message& message);
 
+  const bool writes_;
   SeededRandom random_;
   TimeWheel<Event> wheel_;
   LossyNetwork<Event> network_;
@@ -93,6 +100,8 @@ class MembershipCluster {
   MembershipReady ready_;
   std::vector<std::unique_ptr<Message>> spare_;  // to be used again
   uint64_t changes_ = 0;
+  std::deque<SlotMap> maps_;  // the latest that nodes have had, the newest first
+  TimeMs share_at_ = 0;
 };
 
 }  // namespace syntropy

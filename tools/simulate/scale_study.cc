@@ -41,12 +41,12 @@ class Cell {
     cluster_.run_until(kSettleMs);
   }
 
-  void measure_idle() {
+  void measure_traffic() {
     const TimeMs from = cluster_.now();
     const uint64_t bytes = cluster_.traffic().bytes;
-    cluster_.run_until(from + spec_.idle_ms);
+    cluster_.run_until(from + spec_.traffic_ms);
     const double seconds = static_cast<double>(cluster_.now() - from) / 1000;
-    result_.idle_bytes = 2 * static_cast<double>(cluster_.traffic().bytes - bytes) / seconds /
+    result_.bytes = 2 * static_cast<double>(cluster_.traffic().bytes - bytes) / seconds /
                          static_cast<double>(cluster_.size());
   }
 
@@ -109,6 +109,7 @@ class Cell {
     cluster.nodes = result.nodes;
     cluster.network.loss = result.loss;
     cluster.seed = spec.seed;
+    cluster.writes = spec.writes;
     cluster.options.gossip.mode = result.mode;
     cluster.options.detector.node_timeout = spec.node_timeout_ms;
     return cluster;
@@ -194,7 +195,7 @@ ScaleResult run_cell(const ScaleSpec& spec, size_t nodes, double loss, GossipMod
   do {
     Cell cell(run, result);
     if (first) {
-      cell.measure_idle();
+      cell.measure_traffic();
       cell.measure_changes();
       if (mode == GossipMode::kPushPull) cell.watch(spec.watched_node_seconds);
     }
@@ -242,7 +243,7 @@ std::string to_text(GossipMode mode) {
 }
 
 std::string scale_table_head() {
-  return "                          a change is known to all       idle, per node   FAIL in all "
+  return "                          a change is known to all    traffic, per node   FAIL in all "
          "views   false FAILs in\n"
          "  nodes  loss  gossip     rounds p50 / p99    s p99       bytes/s          s p50 / p99   "
          "     10^6 node-s\n";
@@ -255,13 +256,13 @@ std::string scale_table_line(const ScaleResult& r) {
           : "-";
   return fmt::format("{:7}  {:3.0f}%  {:<9}  {:>16}  {:>7.2f}  {:>14.0f}  {:>17}  {:>17}\n",
                      r.nodes, r.loss * 100, to_text(r.mode), cell_text(r.rounds, 0), r.seconds.p99,
-                     r.idle_bytes, cell_text(r.detection, 2), watched);
+                     r.bytes, cell_text(r.detection, 2), watched);
 }
 
 std::string scale_chart(const std::vector<ScaleResult>& results) {
   std::map<std::string, size_t> rank;
   std::vector<ChartPanel> panels = {{"A change is known to all (p99)", "rounds of gossip", {}},
-                                    {"Idle cost of a node", "bytes per second", {}},
+                                    {"Traffic of a node", "bytes per second", {}},
                                     {"A death is FAIL in all views (p99)", "seconds", {}}};
   for (const ScaleResult& r : results) {
     const std::string name = fmt::format("{}, {:.0f}% loss", to_text(r.mode), r.loss * 100);
@@ -271,7 +272,7 @@ std::string scale_chart(const std::vector<ScaleResult>& results) {
     }
     const auto x = static_cast<double>(r.nodes);
     if (r.rounds.samples > 0) panels[0].lines[found->second].points.emplace_back(x, r.rounds.p99);
-    panels[1].lines[found->second].points.emplace_back(x, r.idle_bytes);
+    panels[1].lines[found->second].points.emplace_back(x, r.bytes);
     if (r.detection.samples > 0) {
       panels[2].lines[found->second].points.emplace_back(x, r.detection.p99);
     }

@@ -19,9 +19,10 @@ struct ScaleSpec {
   std::vector<GossipMode> modes = {GossipMode::kPush, GossipMode::kPull, GossipMode::kPushPull};
   uint64_t seed = 1;
   uint64_t node_timeout_ms = 1000;
+  bool writes = false;  // ClusterSpec::writes
   size_t changes = 100;               // per cell
   size_t deaths = 30;                 // per cell of push-pull; 0: failure detection isn't measured
-  uint64_t idle_ms = 10'000;          // for which the idle cost is measured
+  uint64_t traffic_ms = 10'000; // for which the traffic is measured
   uint64_t watched_node_seconds = 0;  // per cell of push-pull, in search of false FAILs
 };
 
@@ -41,7 +42,7 @@ struct ScaleResult {
   GossipMode mode = GossipMode::kPushPull;
   Quantiles rounds;       // gossip intervals until a change is known to all nodes
   Quantiles seconds;      // the same in seconds
-  double idle_bytes = 0;  // sent and received, per node and second, frames included
+  double bytes = 0;  // sent and received, per node and second, frames included
   Quantiles detection;    // seconds from a death until it is FAIL in every view
   uint64_t false_fails = 0;
   double watched_node_seconds = 0;  // in all runs of the cell, deaths left out
@@ -56,7 +57,7 @@ std::string to_text(GossipMode mode);
 /// The head of the table, and a line of it.
 std::string scale_table_head();
 std::string scale_table_line(const ScaleResult& result);
-/// Rounds, idle cost and detection over the number of nodes.
+/// Rounds, traffic and detection over the number of nodes.
 std::string scale_chart(const std::vector<ScaleResult>& results);
 
 }  // namespace syntropy

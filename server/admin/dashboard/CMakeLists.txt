@@ -18,7 +18,7 @@ add_library(
   logins.cc
   metrics.cc
   node_calls.cc
-  survey.cc
+  probes.cc survey.cc
   ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
 target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_admin syntropy_network
                                                 nlohmann_json::nlohmann_json)

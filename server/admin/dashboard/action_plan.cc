@@ -1,9 +1,8 @@
 #include "server/admin/dashboard/action_plan.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
+#include "membership/base/facts.h"
 #include "storage/base/text.h"
 
 namespace syntropy {
@@ -74,12 +73,9 @@ Result<ClusterMember> empty_node_at(const ActionInput& input, const std::string&
   const size_t colon = address.rfind(':');
   node.host = address.substr(0, colon);
   std::erase_if(node.host, [](char c) { return c == '[' || c == ']'; });
-  in6_addr ip{};
-  const int family = node.host.find(':') == address.npos ? AF_INET : AF_INET6;
-  if (colon == address.npos || address.find('\0') != address.npos ||
-      !parse_number(address.substr(colon + 1), &node.port) ||
-      ::inet_pton(family, node.host.c_str(), &ip) != 1) {
-    return Status::invalid_argument("'" + address + "' is not an IP address with a port.");
+  if (colon == address.npos || node.host.empty() ||
+      !parse_number(address.substr(colon + 1), &node.port) || !valid_host(node.host)) {
+    return Status::invalid_argument("'" + address + "' is not a host with a port.");
   }
   return find_empty_node(input.nodes, input.members, node.host, node.port);
 }

@@ -7,6 +7,7 @@
 #include "server/admin/dashboard/logins.h"
 #include "server/admin/dashboard/metrics.h"
 #include "server/admin/dashboard/page_files.h"
+#include "server/admin/dashboard/probes.h"
 #include "server/admin/dashboard/survey.h"
 #include "server/commands/server/health_facts.h"
 #include "server/config/bind_host.h"
@@ -105,7 +106,6 @@ class DashboardRoutes final : public Dashboard {
   HttpResponse get(const std::string& path, const User& user);
   HttpResponse post(const HttpRequest& request);
   HttpResponse act(const InfoFields& fields, const User& user);
-  HttpResponse healthz() const;
   HttpResponse metrics();
   HttpResponse overview(const User& user);
   std::string view_refusal(const User& user) const;
@@ -169,7 +169,7 @@ HttpResponse DashboardRoutes::route(const HttpRequest& request) {
     response.headers = "Allow: GET, HEAD, POST\r\n";
     return response;
   }
-  if (request.path == "/healthz") return healthz();
+  if (request.path == "/healthz") return readiness(server_);
   if (request.path == "/healthz/cluster") {
     const std::string kinds = survey_.problem_kinds();
     return kinds.empty() ? HttpResponse{200, "ok\n"} : HttpResponse{503, kinds};
@@ -244,17 +244,6 @@ HttpResponse DashboardRoutes::act(const InfoFields& fields, const User& user) {
     return offer.ok() ? json_response(offer_json(*offer)) : error_response(offer.status());
   }
   return error_response(400, "There is no action '" + name + "'.");
-}
-
-// It needs no login, so it names no address and no path.
-HttpResponse DashboardRoutes::healthz() const {
-  const HealthFacts facts = health_facts(server_);
-  if (facts.serving() && !facts.copying && facts.disk_error.empty()) return {200, "ok\n"};
-  HttpResponse response{503, ""};
-  for (const HealthProblem& problem : find_problems(facts)) {
-    if (problem.level == Severity::kCritical) response.body += problem.kind + "\n";
-  }
-  return response;
 }
 
 HttpResponse DashboardRoutes::metrics() {

@@ -68,6 +68,8 @@ Status HttpServer::listen(const std::string& host, uint16_t port) {
   const int on = 1;
   if (listener_.get() < 0 ||
       ::setsockopt(listener_.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+      (address->ai_family == AF_INET6 &&
+       ::setsockopt(listener_.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) != 0) ||
       ::bind(listener_.get(), address->ai_addr, address->ai_addrlen) != 0 ||
       ::listen(listener_.get(), kHttpBacklog) != 0) {
     return Status::io_error(std::strerror(errno));

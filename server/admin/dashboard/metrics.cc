@@ -49,6 +49,8 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"connected_slaves", "redis_connected_slaves", "Connected replicas."},
     {"master_repl_offset", "redis_master_repl_offset", "Replication offset."},
     {"master_link_status", "redis_master_link_up", "1 if this replica follows its primary."},
+    {"tls_certificates_expire_at", "syntropy_tls_certificates_expire_at_seconds",
+     "Unix time at which the first certificate of this node expires."},
     {"cluster_enabled", "redis_cluster_enabled", "1 in a cluster."},
     {"cluster_state", "redis_cluster_state", "1 if the cluster's state is ok."},
     {"cluster_known_nodes", "redis_cluster_known_nodes", "Members of the cluster."},

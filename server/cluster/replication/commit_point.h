@@ -33,10 +33,12 @@ struct CommitPoint {
   Term term = 0;                          // Leadership::term
   std::optional<uint64_t> majority = {};  // unset: nothing is known to be there, not even offset 0
   std::optional<uint64_t> all = {};
+  std::optional<uint64_t> zones = {};  // on a majority, and in a second zone
 
   /// `acks` is not kOne.
   const std::optional<uint64_t>& of(WriteAcks acks) const {
     assert(acks != WriteAcks::kOne);
+    if (acks == WriteAcks::kZones) return zones;
     return acks == WriteAcks::kAll ? all : majority;
   }
   bool operator==(const CommitPoint&) const = default;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "rpc/publication.h"
 #include "server/cluster/replication/term_lineage.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/upkeep/discard.h"
@@ -35,6 +36,7 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
                .leaving = events_.leaving,
                .done = [this] { events_.pumped(); }}) {
   purger_.set_options(options.purger);
+  if (options.is_witness) witness_log_.emplace(keyspace, transport, work, promise_, random.next());
   keyspace_.listeners().add(this);
 }
 
@@ -94,6 +96,7 @@ void ReplicationDriver::leave_role() {
     replica.pipe.close();
   }
   replicas_.clear();
+  witnesses_.forget_acks();
   has_replicas_ = false;
   lineage_term_ = sync_to_ = 0;
   syncs_log_ = is_syncing_ = false;
@@ -141,7 +144,7 @@ void ReplicationDriver::role_changed(uint64_t serial, const Status& result, uint
   }
   settled_ = true;
   inherited_ = synced_ = offset;
-  if (!leads_) begin_following();
+  if (!leads_ && !witness_log_) begin_following();
   events_.settled();
   pump(transport_.now());
   events_.pumped();
@@ -335,6 +338,7 @@ void ReplicationDriver::pump(TimeMs now) {
   }
   pump_upstream(now);
   sync_own_log(now);
+  mark_witnesses(now);
   pumping_ = false;
   erase_closed();
   show();
@@ -487,6 +491,27 @@ void ReplicationDriver::sync_upstream(const ReplicaSession::Ready::Sync& sync) {
   });
 }
 
+void ReplicationDriver::mark_witnesses(TimeMs now) {
+  if (!leads_ || witnesses_.empty()) return;
+  const auto synced = lineage_term_ != 0 ? std::optional(synced_) : std::nullopt;
+  for (auto& [node, mark] : witnesses_.take_marks(log().position(), synced, progress(), leadership_, now)) {
+    transport_.send(events_.locate(node), kWitnessMarkType, std::move(mark));
+  }
+}
+
+Status ReplicationDriver::on_witness_message(const NodeId& from, uint8_t type, std::string_view payload) {
+  if (type == kWitnessMarkType) {
+    if (!witness_log_ || !settled_ || from != primary_) return {};
+    return witness_log_->on_mark(events_.locate(from), payload, is_strict_, [this] { show(); });
+  }
+  Status taken = witnesses_.on_ack(from, payload, transport_.now());
+  if (!taken.ok() || !leading()) return taken;
+  advance_commit_point();
+  tell_outcomes();
+  pump(transport_.now());
+  return {};
+}
+
 // One sync at a time: the next one covers all that was written meanwhile.
 void ReplicationDriver::sync_own_log(TimeMs now) {
   if (sync_retry_at_ != Transport::kNoAlarm && now < sync_retry_at_) return;
@@ -532,7 +557,7 @@ TimeMs ReplicationDriver::next_deadline() const {
   TimeMs deadline = std::min({role_retry_at_, sync_retry_at_, acks_.tracker.next_deadline(),
                               syncs_.tracker.next_deadline()});
   if (!settled_) return deadline;
-  if (leads_) deadline = std::min(deadline, purger_.next_deadline());
+  if (leads_) deadline = std::min({deadline, purger_.next_deadline(), witnesses_.next_deadline()});
   for (const auto& [stream, replica] : replicas_) {
     const TimeMs session = replica.close_at != Transport::kNoAlarm
                                ? replica.close_at
@@ -579,7 +604,8 @@ void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
 }
 
 void ReplicationDriver::advance_commit_point() {
-  CommitPoint point = commit_point(self_, leadership_, progress());
+  const LogProgress present = progress();
+  CommitPoint point = commit_point(self_, leadership_, present);
   // A replica that goes away keeps what it has acknowledged.
   std::optional<uint64_t> before = acks_.tracker.commit_point().majority;
   if (before == CommitPoint::kWholeLog) before = log().offset();
@@ -592,6 +618,9 @@ void ReplicationDriver::advance_commit_point() {
     if (point.all) point.all = std::min(*point.all, synced_);
   }
   point.majority = std::max(point.majority, before);
+  for (const NodeId& node : in_other_zones_) {
+    point.zones = std::max(point.zones, std::min(point.majority, counted_offset(node, leadership_, present)));
+  }
   if (point != acks_.tracker.commit_point()) set_commit_point(point);
   // A primary that asks for a term, or doesn't know its members yet, may have replicas too.
   const bool may_be_merged = lineage_term_ == 0 && point.all != CommitPoint::kWholeLog;

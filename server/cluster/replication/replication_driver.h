@@ -42,6 +42,7 @@
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
 #include "server/cluster/replication/tree_sessions.h"
+#include "server/cluster/replication/witness.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/merge/log_applier.h"
 
@@ -56,6 +57,7 @@ class ReplicationDriver final : private CommitListener {
     ReplicationSessionOptions primary;  // this node's sessions as one
     ReplicationSessionOptions replica;
     Purger::Options purger;
+    bool is_witness = false;  // only at the start
   };
   struct Events {
     /// Where that node is.
@@ -85,6 +87,11 @@ class ReplicationDriver final : private CommitListener {
 
   /// Slots of other shards (StoreMarks::foreign, Purger::Events::foreign).
   void set_foreign(const SlotRanges& slots) { rows_.set_foreign(slots); }
+  /// Of this shard: its witnesses, and the nodes with data in another zone than this one.
+  void set_places(const std::vector<NodeId>& witnesses, std::vector<NodeId> in_other_zones) {
+    witnesses_.set_witnesses(witnesses);
+    in_other_zones_ = std::move(in_other_zones);
+  }
   /// For sessions from now on.
   void set_options(const Options& options) {
     options_ = options;
@@ -131,6 +138,8 @@ class ReplicationDriver final : private CommitListener {
   Status on_frame(StreamId stream, uint8_t type, std::string_view payload);
   void on_writable(StreamId stream);
   void on_closed(StreamId stream);
+  /// Of kWitnessMarkType or kWitnessAckType. kCorruption: it is ill-formed.
+  Status on_witness_message(const NodeId& from, uint8_t type, std::string_view payload);
   /// Ends the streams with that node: it is forgotten.
   void drop(const NodeId& node);
 
@@ -250,6 +259,7 @@ class ReplicationDriver final : private CommitListener {
   void log_is_durable(uint64_t serial, ReplicationSessionId session, uint64_t offset);
   void sync_upstream(const ReplicaSession::Ready::Sync& sync);
   void sync_own_log(TimeMs now);
+  void mark_witnesses(TimeMs now);
   bool counts(const Downstream& replica) const;
   void note_ack(StreamId stream, Downstream& replica);
   Downstream& serve(StreamId stream, const NodeId& node);
@@ -296,6 +306,9 @@ class ReplicationDriver final : private CommitListener {
   Promise promise_;
   bool is_strict_ = false;  // as stored
   Leadership leadership_;
+  WitnessFeed witnesses_;
+  std::optional<WitnessLog> witness_log_;  // set if this node is a witness
+  std::vector<NodeId> in_other_zones_;
   /// The primary that this node has replaced, and where its log ended then. Both nodes have that much.
   NodeId predecessor_;
   uint64_t inherited_ = 0;

@@ -39,6 +39,7 @@ LogProgress ReplicationDriver::progress() const {
     progress.followers.push_back({replica.node, replica.serial, session.promise(),
                                   replica.has_caught_up(), session.acknowledged()});
   }
+  witnesses_.add_followers(&progress.followers);
   return progress;
 }
 
@@ -87,6 +88,7 @@ void ReplicationDriver::show() {
     shown_.link_refusal = upstream_.session->refusal();
   }
   shown_.link_followed = upstream_.followed_at;
+  if (witness_log_) shown_.link_heard = shown_.link_followed = witness_log_->stored_at();
   shown_.term = leads_ ? leadership_.term : promise_.term;
   shown_.members = leadership_.config.members.size();
   shown_.committed = acks_.tracker.commit_point().majority;
@@ -132,6 +134,9 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
     case ReplicaSession::State::kFollowing:
       status.primary.state = Link::State::kConnected;
       break;
+  }
+  if (witness_log_ && now < shown_.link_heard + WitnessFeed::kSilenceMs) {
+    status.primary.state = Link::State::kConnected;
   }
   status.primary.synced_rows = shown_.link_pulled;
   status.primary.refusal = shown_.link_refusal;

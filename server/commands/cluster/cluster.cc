@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "server/cluster/holds_keys.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
@@ -46,7 +47,7 @@ bool add_slots_once(Call& call, SlotRange range, SlotRanges* slots) {
   return true;
 }
 
-bool holds_keys(const Call& call) { return call.server.keyspace.key_count(0) != 0; }
+bool holds_keys(const Call& call) { return holds_keys(call.server.keyspace); }
 
 NodeId known_node(const Membership& membership, std::string_view id) {
   const Result<NodeId> node = NodeId::parse(id);
@@ -65,6 +66,12 @@ namespace {
 template <CommandHandler handler>
 void in_cluster(Call& call) {
   if (cluster_of(call) != nullptr) handler(call);
+}
+
+// The same, but an error in a replica set too. Clients find out by these what they talk to.
+template <CommandHandler handler>
+void with_slots(Call& call) {
+  call.server.has_slots() ? handler(call) : call.reply.error(kClusterDisabled);
 }
 
 // READONLY and READWRITE.
@@ -101,9 +108,9 @@ constexpr std::string_view kPerNode = "O(N) where N is the total number of Clust
 constexpr CommandSpec varying(CommandSpec spec) { return tipped(spec, "nondeterministic_output"); }
 
 constexpr CommandSpec kClusterSubcommands[] = {
-    keyless_spec("addslots", -3, kChange, in_cluster<cluster_addslots_command>, "3.0.0",
+    keyless_spec("addslots", -3, kChange, with_slots<cluster_addslots_command>, "3.0.0",
                  "Assigns unowned slots to this node.", kPerSlot, "slot [slot ...]"),
-    keyless_spec("addslotsrange", -4, kChange, in_cluster<cluster_addslotsrange_command>, "7.0.0",
+    keyless_spec("addslotsrange", -4, kChange, with_slots<cluster_addslotsrange_command>, "7.0.0",
                  "Assigns ranges of unowned slots to this node.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
     varying(keyless_spec("bumpepoch", 2, kChange, in_cluster<cluster_bumpepoch_command>, "3.0.0",
@@ -120,9 +127,9 @@ constexpr CommandSpec kClusterSubcommands[] = {
     keyless_spec("countkeysinslot", 3, kStale | kWorker | kAsksLoop,
                  in_cluster<cluster_countkeysinslot_command>, "3.0.0",
                  "Counts this node's keys in a slot.", "O(1)", "slot"),
-    keyless_spec("delslots", -3, kChange, in_cluster<cluster_delslots_command>, "3.0.0",
+    keyless_spec("delslots", -3, kChange, with_slots<cluster_delslots_command>, "3.0.0",
                  "Marks slots as unowned in this node's view.", kPerSlot, "slot [slot ...]"),
-    keyless_spec("delslotsrange", -4, kChange, in_cluster<cluster_delslotsrange_command>, "7.0.0",
+    keyless_spec("delslotsrange", -4, kChange, with_slots<cluster_delslotsrange_command>, "7.0.0",
                  "Marks slot ranges as unowned in this node's view.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
     keyless_spec("dropsetaside", 3, kAdmin | kNoScript | kWrite | kWorker,
@@ -130,7 +137,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "Drops an entry of writes that this shard has set aside.", "O(1)", "id"),
     keyless_spec("failover", -2, kChange, in_cluster<cluster_failover_command>, "3.0.0",
                  "Promotes this replica to primary.", "O(1)", "[FORCE|TAKEOVER]"),
-    keyless_spec("flushslots", 2, kChange, in_cluster<cluster_flushslots_command>, "3.0.0",
+    keyless_spec("flushslots", 2, kChange, with_slots<cluster_flushslots_command>, "3.0.0",
                  "Makes this node give up all its slots.", "O(1)"),
     keyless_spec("forget", 3, kChange, in_cluster<cluster_forget_command>, "3.0.0",
                  "Removes a node from the cluster, in all nodes' views.", "O(1)", "node-id"),
@@ -150,7 +157,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     varying(keyless_spec("info", 2, kAsk, in_cluster<cluster_info_command>, "3.0.0",
                          "Returns the cluster state and statistics as this node sees them.",
                          "O(1)")),
-    keyless_spec("keyslot", 3, kStale | kNoRows, in_cluster<cluster_keyslot_command>, "3.0.0",
+    keyless_spec("keyslot", 3, kStale | kNoRows, with_slots<cluster_keyslot_command>, "3.0.0",
                  "Returns the slot of a key.", "O(N) where N is the number of bytes in the key",
                  "key-name"),
     varying(keyless_spec("links", 2, kStale | kNoRows, in_cluster<cluster_links_command>, "7.0.0",
@@ -162,7 +169,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     keyless_spec("meet", -4, kChange, in_cluster<cluster_meet_command>, "3.0.0",
                  "Introduces a node to this one, and so to its cluster.", "O(1)",
                  "ip port [cluster-bus-port]"),
-    keyless_spec("migrateslots", -7, kChange, in_cluster<cluster_migrateslots_command>, "9.0.0",
+    keyless_spec("migrateslots", -7, kChange, with_slots<cluster_migrateslots_command>, "9.0.0",
                  "Moves slots and their keys from this node to another primary.", kPerRange,
                  "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id"),
     keyless_spec("myid", 2, kAsk, in_cluster<cluster_myid_command>, "3.0.0",
@@ -188,10 +195,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
     keyless_spec("set-config-epoch", 3, kChange, in_cluster<cluster_set_config_epoch_command>,
                  "3.0.0", "Sets the config epoch of a node that knows no others.", "O(1)",
                  "config-epoch"),
-    keyless_spec("setslot", -4, kChange, in_cluster<cluster_setslot_command>, "3.0.0",
+    keyless_spec("setslot", -4, kChange, with_slots<cluster_setslot_command>, "3.0.0",
                  "Sets the migration state or the owner of a slot.", "O(1)",
                  "slot <IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE>"),
-    varying(keyless_spec("shards", 2, kAsk, in_cluster<cluster_shards_command>, "7.0.0",
+    varying(keyless_spec("shards", 2, kAsk, with_slots<cluster_shards_command>, "7.0.0",
                          "Describes the shards: their slots and nodes.", kPerNode)),
     deprecated(varying(keyless_spec(
                    "slaves", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "3.0.0",
@@ -204,7 +211,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
         "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
         "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
     deprecated(
-        varying(keyless_spec("slots", 2, kAsk, in_cluster<cluster_slots_command>, "3.0.0",
+        varying(keyless_spec("slots", 2, kAsk, with_slots<cluster_slots_command>, "3.0.0",
                              "Lists ranges of slots with the nodes that serve them.", kPerNode)),
         "7.0.0", "`CLUSTER SHARDS`"),
 };
@@ -213,7 +220,7 @@ constexpr CommandSpec kClusterSpecs[] = {
     {.name = "asking",
      .arity = 1,
      .flags = kFast | kNoRows,
-     .handler = in_cluster<asking_command>,
+     .handler = with_slots<asking_command>,
      .since = "3.0.0",
      .summary = "Lets the next command use a slot that this node is importing.",
      .complexity = "O(1)",

@@ -87,6 +87,7 @@ void cluster_getslotmigrations_command(Call& call);
 void cluster_migrateslots_command(Call& call);
 // cluster_nodes.cc: who is in, and in which part
 void cluster_failover_command(Call& call);
+void failover_command(Call& call);
 void cluster_forget_command(Call& call);
 void cluster_meet_command(Call& call);
 void cluster_replicate_command(Call& call);

@@ -1,29 +1,14 @@
 // CLUSTER: the subcommands about nodes: who is in the cluster, and who follows whom.
-#include <arpa/inet.h>
-
-#include <array>
 #include <limits>
 #include <string>
 
+#include "rpc/resolver.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/config/config.h"
 
 namespace syntropy {
 namespace {
-
-/// The address as the system writes it; nothing unless it is an IPv4 or IPv6 literal.
-std::optional<std::string> canonical_ip(std::string_view text) {
-  const std::string address(text);
-  std::array<char, INET6_ADDRSTRLEN> canonical{};
-  std::array<unsigned char, sizeof(in6_addr)> bytes{};
-  for (const int family : {AF_INET, AF_INET6}) {
-    if (::inet_pton(family, address.c_str(), bytes.data()) != 1) continue;
-    if (::inet_ntop(family, bytes.data(), canonical.data(), canonical.size()) == nullptr) break;
-    return std::string(canonical.data());
-  }
-  return std::nullopt;
-}
 
 bool is_port(int64_t port) { return port > 0 && port <= std::numeric_limits<uint16_t>::max(); }
 
@@ -65,14 +50,14 @@ void cluster_meet_command(Call& call) {
     }
     bus_port = *given;
   }
-  const std::optional<std::string> ip = canonical_ip(host);
-  if (!ip || !is_port(*port) || !is_port(bus_port)) {
+  const ResolvedHost ip = resolve_host(std::string(valid_host(host) ? host : ""));
+  if (!ip.ok() || !is_port(*port) || !is_port(bus_port)) {
     return call.reply.error("ERR Invalid node address specified: " + std::string(host) + ":" +
                             std::string(call.args[3]));
   }
   change_membership(call, [&](Membership& membership, TimeMs now) -> std::string {
     return error_text(
-        membership.meet(*ip, static_cast<uint16_t>(bus_port), now, static_cast<uint16_t>(*port)));
+        membership.meet(ip->front(), static_cast<uint16_t>(bus_port), now, static_cast<uint16_t>(*port)));
   });
 }
 

@@ -3,6 +3,7 @@
 
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/cluster/cluster_view.h"
+#include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "storage/base/clock.h"
 
@@ -10,8 +11,11 @@ namespace syntropy {
 namespace {
 
 ClusterView view_of(const Call& call) {
-  return call.server.cluster->call(
+  ClusterView view = call.server.cluster->call(
       [](Cluster& on_loop) { return view_cluster(on_loop.membership(), on_loop.now()); });
+  const bool prefers_hostnames = call.server.config.current()->cluster.prefers_hostnames;
+  address_for_client(call.client.uses_tls, prefers_hostnames, &view);
+  return view;
 }
 
 NodesContext context_of(const Call& call) {

@@ -177,7 +177,9 @@ void cluster_setslot_command(Call& call) {
       holds = true;
       return false;
     };
-    if (!visit_keys(call, *slot, stop_at_first)) return;
+    for (uint32_t db = 0; db < call.server.databases() && !holds; ++db) {
+      if (!visit_keys(call, static_cast<uint16_t>(db), *slot, stop_at_first)) return;
+    }
   }
   const std::string_view id = call.args.back();
   change_membership(call, [&](Membership& membership, TimeMs now) -> std::string {
@@ -204,6 +206,12 @@ void cluster_countkeysinslot_command(Call& call) {
   if (!slot) return;
   if (*slot < 0 || *slot >= kSlotCount) return call.reply.error("ERR Invalid slot");
   const auto number = static_cast<uint16_t>(*slot);
+  if (call.server.databases() > 1) {
+    int64_t keys = 0;
+    const auto count = [&keys](std::string_view) { return ++keys > 0; };
+    if (visit_keys(call, call.db(), number, count)) call.reply.integer(keys);
+    return;
+  }
   const auto counts = count_keys(call, {{number, number}});
   if (counts) call.reply.integer(static_cast<int64_t>(counts->front()));
 }
@@ -222,7 +230,7 @@ void cluster_getkeysinslot_command(Call& call) {
     keys.emplace_back(key);
     return keys.size() < wanted;
   };
-  if (wanted != 0 && !visit_keys(call, static_cast<uint16_t>(*slot), collect)) return;
+  if (wanted != 0 && !visit_keys(call, call.db(), static_cast<uint16_t>(*slot), collect)) return;
   call.reply.bulk_array(keys);
 }
 

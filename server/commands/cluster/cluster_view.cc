@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "rpc/codec.h"
+#include "server/cluster/routing.h"
 #include "storage/base/random.h"
 
 namespace syntropy {
@@ -27,6 +28,7 @@ ClusterView::Member view_member(const Membership& membership, const NodeId& id) 
   member.complete = told.replication.complete;
   member.liveness = told.liveness;
   member.contact = told.contact;
+  if (!gone) member.place = std::move(told.place);
   if (id == membership.self()) {  // what it hasn't told anybody yet, it knows
     member.primary = membership.primary();
     member.shard = membership.shard();
@@ -153,18 +155,15 @@ std::string_view reason_of(const ClusterView& view) {
   return view.health == ClusterHealth::kUncovered ? "slots-not-covered" : "cut-off";
 }
 
-void reply_hostname(const AddressFact& address, ReplyWriter& reply) {
+void reply_slots_node(const ClusterView::Member& member, ReplyWriter& reply) {
+  const AddressFact& address = member.address;
+  reply.array(4);
+  reply.bulk(member.endpoint());
+  reply.integer(address.port);
+  reply.bulk(member.id.hex());
   reply.map(address.hostname.empty() ? 0 : 1);
   if (address.hostname.empty()) return;
-  reply.field("hostname", address.hostname);
-}
-
-void reply_slots_node(const ClusterView::Member& member, ReplyWriter& reply) {
-  reply.array(4);
-  reply.bulk(member.address.host);
-  reply.integer(member.address.port);
-  reply.bulk(member.id.hex());
-  reply_hostname(member.address, reply);
+  member.is_named ? reply.field("ip", address.host) : reply.field("hostname", address.hostname);
 }
 
 std::string_view shard_health(const ClusterView::Member& member) {
@@ -174,17 +173,18 @@ std::string_view shard_health(const ClusterView::Member& member) {
 
 void reply_shard_node(const ClusterView::Member& member, ReplyWriter& reply) {
   const bool named = !member.address.hostname.empty();
-  reply.map(named ? 8 : 7);
+  reply.map((named ? 8 : 7) + (member.place.zone.empty() ? 0 : 1));
   reply.field("id", member.id.hex());
   reply.field("port", member.address.port);
   reply.field("ip", member.address.host);
-  reply.field("endpoint", member.address.host);
+  reply.field("endpoint", member.endpoint());
   if (named) {
     reply.field("hostname", member.address.hostname);
   }
   reply.field("role", member.primary ? "replica" : "master");
   reply.field("replication-offset", member.offset);
   reply.field("health", shard_health(member));
+  if (!member.place.zone.empty()) reply.field("availability-zone", member.place.zone);
 }
 
 }  // namespace
@@ -239,6 +239,13 @@ ClusterView view_cluster(const Membership& membership, TimeMs now) {
     member.epoch = primary == nullptr ? 0 : primary->epoch;
   }
   return view;
+}
+
+void address_for_client(std::optional<bool> uses_tls, bool prefers_hostnames, ClusterView* view) {
+  for (ClusterView::Member& member : view->members) {
+    member.address.port = port_for(member.place, member.address.port, uses_tls);
+    member.is_named = prefers_hostnames && !member.address.hostname.empty();
+  }
 }
 
 NodesContext nodes_context(uint64_t wall_ms, const std::vector<LinkInfo>& links) {

@@ -36,6 +36,10 @@ struct ClusterView {
     Liveness liveness = Liveness::kAlive;
     bool contact = false;
     SlotRanges slots;
+    PlaceFact place;
+    bool is_named = false;  // clients are told its hostname
+
+    const std::string& endpoint() const { return is_named ? address.hostname : address.host; }
   };
 
   NodeId self;
@@ -59,6 +63,9 @@ struct ClusterView {
 
 /// On the loop.
 ClusterView view_cluster(const Membership& membership, TimeMs now);
+
+/// Gives the members the ports and endpoints that a client is told. `uses_tls` as in port_for().
+void address_for_client(std::optional<bool> uses_tls, bool prefers_hostnames, ClusterView* view);
 
 /// What a line says beside the view.
 struct NodesContext {

@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster.h"
 #include "server/cluster/good_replicas.h"
+#include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/server/info.h"
 #include "server/config/config_store.h"
@@ -28,7 +29,8 @@ using Replica = ReplicationStatus::Replica;
 bool is_replica(const Call& call) {
   if (call.server.cluster == nullptr) return false;
   const std::shared_ptr<const Routing> routing = call.server.cluster->gate().routing();
-  return routing != nullptr && routing->primary;
+  // A member that has yet to join must not pass a balancer's check for the primary.
+  return routing != nullptr && (routing->is_set ? !routing->leads_set() : bool{routing->primary});
 }
 
 ReplicaFeed::View feed_view(const Call& call) {
@@ -244,7 +246,10 @@ void follow_nobody(Call& call, Follower& follower) {
 }
 
 void replicaof_command(Call& call) {
-  if (call.server.cluster != nullptr) {
+  if (call.server.is_set && is_replica(call)) {
+    return call.reply.error("ERR send REPLICAOF to the primary of the replica set, or use FAILOVER");
+  }
+  if (call.server.has_slots()) {
     return call.reply.error("ERR REPLICAOF not allowed in cluster mode.");
   }
   Follower* const follower = call.server.follower;
@@ -270,7 +275,8 @@ void replicaof_command(Call& call) {
 // --- INFO ----------------------------------------------------------------------------------------
 
 /// `copies_rows`: the primary is a node of the cluster, whose copy is counted in rows.
-void info_link(const Link& link, uint64_t offset, bool copies_rows, InfoSection& out) {
+void info_link(const Link& link, uint64_t offset, bool copies_rows, int64_t priority,
+               InfoSection& out) {
   const bool up = link.state == Link::State::kConnected;
   const bool syncing = link.state == Link::State::kSyncing;
   out.field("master_host", link.host);
@@ -283,18 +289,20 @@ void info_link(const Link& link, uint64_t offset, bool copies_rows, InfoSection&
   if (syncing && copies_rows) out.field("master_sync_rows", link.synced_rows);
   if (!up) out.field("master_link_down_since_seconds", link.down_ms / 1000);
   if (!up && !link.refusal.empty()) out.field("master_link_error", link.refusal);
-  out.field("slave_priority", 100);
+  out.field("slave_priority", priority);
   out.flag("slave_read_only", true);
   out.flag("replica_announced", true);
 }
 
-void info_follower(const Follower::View& view, InfoSection& out) {
+void info_follower(const Follower::View& view, int64_t priority, InfoSection& out) {
   Link link{.host = view.host, .port = view.port, .idle_ms = view.idle_ms, .down_ms = view.down_ms};
   if (view.link == Follower::Link::kWaiting || view.link == Follower::Link::kCopying) {
     link.state = Link::State::kSyncing;
   }
   if (view.link == Follower::Link::kFollowing) link.state = Link::State::kConnected;
-  info_link(link, view.offset, /*copies_rows=*/false, out);
+  // Sentinel must not promote this node: a Syntropy primary would keep its keys, and not follow.
+  if (view.history_id.starts_with(ReplicaFeed::kIdPrefix)) priority = 0;
+  info_link(link, view.offset, /*copies_rows=*/false, priority, out);
   out.field("redis_link", activity(view.link));
   out.field("redis_copied_keys", view.copied_keys);
   out.field("redis_failed_commands", view.failed_commands);
@@ -379,6 +387,14 @@ constexpr CommandSpec slaveof_spec() {
 }
 
 constexpr CommandSpec kReplicationSpecs[] = {
+    {.name = "failover",
+     .arity = -1,
+     .flags = kAdmin | kNoScript | kStale | kNoRows | kWorker | kAsksLoop,
+     .handler = failover_command,
+     .since = "6.2.0",
+     .summary = "Makes the primary of a replica set hand over to a replica.",
+     .complexity = "O(1)",
+     .syntax = "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]"},
     kReplicaOf,
     {.name = "role",
      .arity = 1,
@@ -429,11 +445,18 @@ void info_replication(const Call& call, InfoSection& out) {
   ReplicationStatus status = replication_status(call);
   const Follower* const follower = redis_follower(call);
   out.field("role", follows_another(call) ? "slave" : "master");
-  if (is_replica(call)) info_link(status.primary, log_offset(call), /*copies_rows=*/true, out);
-  if (follower != nullptr) info_follower(follower->view(), out);
+  const ClusterConfig config = call.server.config.current()->cluster;
+  const int64_t priority = config.is_witness ? 0 : config.replica_priority;
+  if (is_replica(call)) {
+    info_link(status.primary, log_offset(call), /*copies_rows=*/true, priority, out);
+  } else if (follower != nullptr) {
+    info_follower(follower->view(), priority, out);
+  }
   info_replicas(call, status.replicas, out);
   out.field("master_failover_state", status.failing_over ? "failover-in-progress" : "no-failover");
   if (const auto routing = call.server.cluster ? call.server.cluster->gate().routing() : nullptr) {
+    if (config.is_set()) out.field("replica_set", config.replica_set);
+    if (config.is_witness) out.flag("replica_set_witness", true);
     out.field("shard_consistency", consistency_name(routing->quorum.mode));
     const SetAsideTotals& set_aside = call.server.keyspace.set_aside();
     out.field("set_aside_entries", set_aside.entries.load());
@@ -462,7 +485,7 @@ void info_replication(const Call& call, InfoSection& out) {
 }
 
 void info_cluster(const Call& call, InfoSection& out) {
-  out.flag("cluster_enabled", call.server.cluster != nullptr);
+  out.flag("cluster_enabled", call.server.has_slots());
 }
 
 bool follows_another(const Call& call) {

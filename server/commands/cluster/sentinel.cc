@@ -5,6 +5,7 @@
 // Fields that describe how a Sentinel watches its nodes aren't there: none does.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,6 +52,8 @@ ClusterView view_of(Call& call) {
     if (member.id != view.self || !member.address.host.empty()) continue;
     member.address.host = call.client.local_address.substr(0, call.client.local_address.rfind(':'));
   }
+  const bool prefers_hostnames = call.server.config.current()->cluster.prefers_hostnames;
+  address_for_client(call.client.uses_tls, prefers_hostnames, &view);
   return view;
 }
 
@@ -74,7 +77,7 @@ const Member* find_primary(const Call& call, const ClusterView& view) {
 
 void add_node(std::string name, const Member& member, std::string_view role, Fields* fields) {
   fields->emplace_back("name", std::move(name));
-  fields->emplace_back("ip", member.address.host);
+  fields->emplace_back("ip", member.endpoint());
   fields->emplace_back("port", std::to_string(member.address.port));
   fields->emplace_back("runid", member.id.hex());
   std::string flags(role);
@@ -88,7 +91,9 @@ std::string node_name(const Member& member) {
 }
 
 /// Votes that replace a primary.
-uint32_t majority(const ClusterView& view) { return view.primaries_with_slots / 2 + 1; }
+size_t majority(const Call& call, const ClusterView& view) {
+  return (call.server.is_set ? view.members.size() : view.primaries_with_slots) / 2 + 1;
+}
 
 Fields master_fields(const Call& call, const ClusterView& view, const Primary& primary) {
   Fields fields;
@@ -99,7 +104,7 @@ Fields master_fields(const Call& call, const ClusterView& view, const Primary& p
   fields.emplace_back("config-epoch", std::to_string(primary.member->epoch));
   fields.emplace_back("num-slaves", std::to_string(view.replicas_of(primary.member->id).size()));
   fields.emplace_back("num-other-sentinels", std::to_string(view.members.size() - 1));
-  fields.emplace_back("quorum", std::to_string(majority(view)));
+  fields.emplace_back("quorum", std::to_string(majority(call, view)));
   return fields;
 }
 
@@ -108,10 +113,11 @@ Fields replica_fields(const Member& replica, const Member& primary) {
   add_node(node_name(replica), replica, "slave", &fields);
   fields.emplace_back("role-reported", "slave");
   fields.emplace_back("master-link-status", replica.complete ? "ok" : "err");
-  fields.emplace_back("master-host", primary.address.host);
+  fields.emplace_back("master-host", primary.endpoint());
   fields.emplace_back("master-port", std::to_string(primary.address.port));
   // Nobody is promoted who must not be: as a priority of 0 has it.
-  fields.emplace_back("slave-priority", replica.no_failover ? "0" : "100");
+  fields.emplace_back("slave-priority", 
+                      std::to_string(replica.no_failover ? 0 : replica.place.priority));
   fields.emplace_back("slave-repl-offset", std::to_string(replica.offset));
   return fields;
 }
@@ -137,7 +143,7 @@ void get_master_addr_by_name(Call& call) {
   const Member* const primary = find_primary(call, view);
   if (primary == nullptr) return call.reply.null_array();
   call.reply.array(2);
-  call.reply.bulk(primary->address.host);
+  call.reply.bulk(primary->endpoint());
   call.reply.bulk(std::to_string(primary->address.port));
 }
 
@@ -163,7 +169,7 @@ void replicas(Call& call) {
   if (primary == nullptr) return call.reply.error(kNoSuchMaster);
   std::vector<Fields> all;
   for (const Member* replica : view.replicas_of(primary->id)) {
-    all.push_back(replica_fields(*replica, *primary));
+    if (!replica->place.is_witness) all.push_back(replica_fields(*replica, *primary));
   }
   reply_all(call.reply, all);
 }
@@ -181,11 +187,17 @@ void sentinels(Call& call) {
 void ckquorum(Call& call) {
   const ClusterView view = view_of(call);
   if (find_primary(call, view) == nullptr) return call.reply.error(kNoSuchMaster);
+  if (call.server.is_set) {
+    const auto alive = std::ranges::count(view.members, Liveness::kAlive, &Member::liveness);
+    const std::string text = fmt::format("{} of {} members are alive", alive, view.members.size());
+    if (std::cmp_less(alive, majority(call, view))) return call.reply.error("NOQUORUM " + text);
+    return call.reply.simple_string("OK " + text);
+  }
   uint32_t voters = 0;
   for (const Primary& primary : primaries_of(call, view)) {
     voters += primary.member->liveness == Liveness::kAlive ? 1 : 0;
   }
-  if (voters < majority(view)) {
+  if (voters < majority(call, view)) {
     return call.reply.error(
         fmt::format("NOQUORUM {} of {} primaries with slots are alive: not enough to replace one",
                     voters, view.primaries_with_slots));

@@ -30,9 +30,9 @@ void drain_expired(Call& call) {
   }
 }
 
-bool visit_keys(Call& call, uint16_t slot, const std::function<bool(std::string_view)>& visit) {
+bool visit_keys(Call& call, uint16_t db, uint16_t slot, const std::function<bool(std::string_view)>& visit) {
   const auto scanned = call.tick.scan(
-      0, {slot, 0}, std::numeric_limits<uint64_t>::max(),
+      db, {slot, 0}, std::numeric_limits<uint64_t>::max(),
       [&](std::string_view key, const RowView&) { return visit(key); },
       static_cast<uint16_t>(slot + 1));
   if (scanned.ok()) return true;
@@ -55,7 +55,9 @@ std::optional<std::vector<uint64_t>> count_keys(Call& call, const SlotRanges& sl
         ++keys;
         return true;
       };
-      if (!visit_keys(call, static_cast<uint16_t>(slot), count)) return std::nullopt;
+      for (uint32_t db = 0; db < call.server.databases(); ++db) {
+        if (!visit_keys(call, static_cast<uint16_t>(db), static_cast<uint16_t>(slot), count)) return std::nullopt;
+      }
       counts.push_back(keys);
     }
   }

@@ -126,6 +126,9 @@ constexpr CommandSpec client_admin_spec(std::string_view name, int arity, Comman
 const CommandSpec kClientSubcommands[] = {
     own_connection_spec("caching", 3, client_caching_command, "6.0.0",
                         "Sets whether the keys of the next command are tracked.", "YES|NO"),
+    own_connection_spec("capa", -3, client_capa_command, "8.0.0",
+                        "With REDIRECT, a member of a replica set names its primary in an error.",
+                        "capability [capability ...]"),
     own_connection_spec("getname", 2, client_getname_command, "2.6.9",
                         "Returns the connection's name."),
     own_connection_spec("getredir", 2, client_getredir_command, "6.0.0",
@@ -211,7 +214,7 @@ const CommandSpec kClientSubcommands[] = {
      .syntax = "key [key ...]"},
     own_connection_spec("write-acks", -2, client_write_acks_command, "7.0.0",
                         "Sets how many nodes must acknowledge this connection's writes.",
-                        "[ONE|MAJORITY|ALL|DEFAULT]"),
+                        "[ONE|MAJORITY|ZONES|ALL|DEFAULT]"),
 };
 
 const CommandSpec kClientSpecs[] = {

@@ -37,6 +37,7 @@ void client_list_command(Call& call);
 void client_node_login_command(Call& call);
 void client_script_user_command(Call& call);
 void client_routing_command(Call& call);
+void client_capa_command(Call& call);
 void client_write_acks_command(Call& call);
 
 }  // namespace syntropy

@@ -1,4 +1,4 @@
-// CLIENT ROUTING: whether this connection is told where its requests belong, or has them forwarded.
+// CLIENT ROUTING and CAPA: whether this connection is told where its requests belong, or has them forwarded.
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
@@ -17,7 +17,15 @@ void client_routing_command(Call& call) {
   }
   if (proxied && call.client.shared.tracking != TrackingMode::kOff)
     return call.reply.error(kNoTrackingByProxy);
-  call.client.proxied = proxied;
+  call.client.proxied = proxied && !call.server.is_set;  // a member forwards anyway
+  call.reply.ok();
+}
+
+// As in Valkey, a capability that isn't known is ignored.
+void client_capa_command(Call& call) {
+  for (const std::string_view name : call.args.subspan(2)) {
+    if (equals_ignoring_case(name, "redirect")) call.client.takes_redirects = true;
+  }
   call.reply.ok();
 }
 

@@ -24,12 +24,14 @@ void client_write_acks_command(Call& call) {
     acks = WriteAcks::kOne;
   } else if (equals_ignoring_case(wanted, "majority")) {
     acks = WriteAcks::kMajority;
+  } else if (equals_ignoring_case(wanted, "zones")) {
+    acks = WriteAcks::kZones;
   } else if (equals_ignoring_case(wanted, "all")) {
     acks = WriteAcks::kAll;
   } else if (equals_ignoring_case(wanted, "default")) {
     acks.reset();
   } else {
-    return call.reply.error("ERR the guarantee must be 1, MAJORITY, ALL or DEFAULT");
+    return call.reply.error("ERR the guarantee must be 1, MAJORITY, ZONES, ALL or DEFAULT");
   }
   call.reply.ok();
 }

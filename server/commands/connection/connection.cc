@@ -75,15 +75,17 @@ void set_db(Client& client, uint16_t db) {
 
 void reply_hello(Call& call) {
   ReplyWriter& reply = call.reply;
-  reply.map(7);
+  const std::string zone = call.server.config.current()->cluster.zone;
+  reply.map(zone.empty() ? 7 : 8);
   reply.field("server", "redis");
   reply.field("version", kRedisVersion);
   reply.field("proto", call.client.protocol);
   reply.field("id", call.client.id);
-  reply.field("mode", call.server.cluster == nullptr ? "standalone" : "cluster");
+  reply.field("mode", call.server.has_slots() ? "cluster" : "standalone");
   reply.field("role", follows_another(call) ? "replica" : "master");
   reply.bulk("modules");
   reply.array(0);
+  if (!zone.empty()) reply.field("availability_zone", zone);
 }
 
 void hello_command(Call& call) {
@@ -170,10 +172,10 @@ void select_command(Call& call) {
     return call.reply.error(
         "ERR value is out of range, value must between -2147483648 and 2147483647");
   }
-  if (call.server.cluster != nullptr && *index != 0) {
+  if (call.server.has_slots() && call.server.databases() == 1 && *index != 0) {
     return call.reply.error("ERR SELECT is not allowed in cluster mode");
   }
-  if (*index < 0 || *index >= static_cast<int64_t>(call.server.keyspace.databases())) {
+  if (*index < 0 || *index >= static_cast<int64_t>(call.server.databases())) {
     return call.reply.error("ERR DB index is out of range");
   }
   set_db(call.client, static_cast<uint16_t>(*index));

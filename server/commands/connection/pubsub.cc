@@ -77,7 +77,7 @@ size_t publish_here(PubSub& pubsub, std::string_view channel, std::string_view m
 void publish_later(Call& call, bool to_shard) {
   ServerContext& server = call.server;
   Publication what{std::string(call.args[1]), std::string(call.args[2]), to_shard};
-  if (server.cluster != nullptr &&
+  if (server.has_slots() &&
       encode_publication(what).size() > TransportLimits().message_bytes) {
     return call.reply.error(kTooLargeForBus);
   }
@@ -86,7 +86,7 @@ void publish_later(Call& call, bool to_shard) {
                                : server.pubsub.receivers(what.channel);
   call.reply.integer(static_cast<int64_t>(receivers));
   auto send = [&server, what = std::move(what)] {
-    if (server.cluster != nullptr)
+    if (server.has_slots())
       server.cluster->publish(what.channel, what.message, what.to_shard);
     publish_here(server.pubsub, what.channel, what.message, what.to_shard);
   };
@@ -98,7 +98,7 @@ template <bool to_shard>
 void publish_command(Call& call) {
   if (call.client.attempt != nullptr) return publish_later(call, to_shard);
   Cluster* const cluster = call.server.cluster;
-  if (cluster != nullptr &&
+  if (call.server.has_slots() &&
       !cluster->publish(std::string(call.args[1]), std::string(call.args[2]), to_shard)) {
     return call.reply.error(kTooLargeForBus);
   }

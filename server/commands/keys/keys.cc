@@ -64,10 +64,10 @@ void review_waiters(Call& call) {
 }
 
 void swapdb_command(Call& call) {
-  if (call.server.cluster != nullptr) {
+  if (call.server.has_slots()) {
     return call.reply.error("ERR SWAPDB is not allowed in cluster mode");
   }
-  if (call.server.keyspace.replication_log() != nullptr) {
+  if (call.server.keyspace.replication_log() != nullptr && !call.server.is_set) {
     return call.reply.error("ERR SWAPDB is not possible once a node has been part of a cluster");
   }
   const std::optional<int32_t> first = parse_int32(call.args[1]);
@@ -180,8 +180,10 @@ void copy_command(Call& call) {
       return reply_syntax_error(call);
     }
   }
-  if (call.server.cluster != nullptr && target_db != 0) {
-    return call.reply.error("ERR Copying to another database is not allowed in cluster mode");
+  if (target_db >= call.server.databases()) {
+    return call.reply.error(call.server.databases() == 1
+                                ? "ERR Copying to another database is not allowed in cluster mode"
+                                : kDbOutOfRange);
   }
   const std::string_view from = call.args[1];
   const std::string_view to = call.args[2];
@@ -194,12 +196,13 @@ void copy_command(Call& call) {
 }
 
 void move_command(Call& call) {
-  if (call.server.cluster != nullptr) {
+  if (call.server.has_slots() && call.server.databases() == 1) {
     return call.reply.error("ERR MOVE is not allowed in cluster mode");
   }
   const std::string_view key = call.args[1];
   const std::optional<uint16_t> target_db = db_argument(call, call.args[2]);
   if (!target_db) return;
+  if (*target_db >= call.server.databases()) return call.reply.error(kDbOutOfRange);
   if (*target_db == call.db()) return call.reply.error(kSameObject);
   const std::optional<RowView> row = call.tick.get(call.db(), key);
   if (!row || exists(call, *target_db, key)) return call.reply.integer(0);

@@ -125,7 +125,7 @@ class Migration {
   Result<std::vector<Sent>> send(const std::vector<std::string>& keys, bool replace) {
     std::vector<Sent> sent;
     Tick tick(call_.server.keyspace);
-    const bool in_cluster = call_.server.cluster != nullptr;
+    const bool in_cluster = call_.server.has_slots();
     for (const std::string& key : keys) {
       std::optional<RowView> row;
       std::string payload;
@@ -167,13 +167,13 @@ class Migration {
     socket->use_tls(call_.server.tls->current().nodes);
     target_.emplace(std::move(*socket), request_.host, timeout_ms);
     if (!request_.auth.empty()) target_->queue(request_.auth);
-    select_ = request_.db != 0 || call_.server.cluster == nullptr;
+    select_ = request_.db != 0 || !call_.server.has_slots();
     if (select_) target_->queue({"SELECT", std::to_string(request_.db)});
     auth_ = !request_.auth.empty();
     // A key leaves this shard only when it is as safe in the other one.
     const WriteAcks acks =
         call_.client.write_acks.value_or(call_.server.config.current()->cluster.write_acks);
-    acks_ = call_.server.cluster != nullptr && acks != WriteAcks::kOne;
+    acks_ = call_.server.has_slots() && acks != WriteAcks::kOne;
     if (acks_) target_->queue({"CLIENT", "WRITE-ACKS", std::string(write_acks_name(acks))});
     return true;
   }

@@ -33,7 +33,7 @@ struct SortQuery {
 
 std::optional<SortQuery> parse_sort_query(Call& call) {
   SortQuery query;
-  const bool in_cluster = call.server.cluster != nullptr;
+  const bool in_cluster = call.server.has_slots();
   const bool reads_all =
       !check_access(call.server, call.client, call.spec, call.args, /*reads_any_key=*/true);
   for (size_t i = 2; i < call.argc(); ++i) {

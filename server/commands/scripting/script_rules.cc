@@ -44,7 +44,7 @@ bool script_needs_room(const ServerContext& server, const CommandSpec& spec,
 
 ScriptRules::ScriptRules(const Call& call, uint8_t flags, std::span<const std::string_view> keys)
     : call_(call), flags_(flags) {
-  if (call.server.cluster == nullptr) return;
+  if (!call.server.has_slots()) return;
   if (!keys.empty()) slot_ = slot_of(keys.front());
   may_serve_ = call.server.cluster->gate().may_serve(call.server.clock.lease_ms(), call.now_ms);
 }
@@ -69,7 +69,7 @@ std::string ScriptRules::refuse_write() const {
 }
 
 std::string ScriptRules::refuse_script() const {
-  if ((flags_ & kScriptNoCluster) != 0 && call_.server.cluster != nullptr) {
+  if ((flags_ & kScriptNoCluster) != 0 && call_.server.has_slots()) {
     return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   }
   if ((flags_ & (kScriptUndeclared | kScriptNoWrites)) != 0) return {};
@@ -105,7 +105,7 @@ std::string ScriptRules::refuse_command(const CommandSpec& spec,
     if ((spec.flags & kDenyOom) != 0 && lacks_room()) return std::string(kStoreIsFull);
     has_written_ = true;
   }
-  if (call_.server.cluster == nullptr) return {};
+  if (!call_.server.has_slots()) return {};
   return std::string(refuse_keys(spec, args));
 }
 

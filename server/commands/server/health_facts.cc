@@ -38,11 +38,50 @@ void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   if (keyspace.clock_refusals != 0) facts->refused_drift_ms = keyspace.clock_worst_drift_ms;
 }
 
+HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
+  using Kind = FormationProblem::Kind;
+  const auto as = [&](const char* kind, const char* advice) {
+    return HealthProblem{has_place ? Severity::kWarning : Severity::kCritical,
+                         kind,
+                         {},
+                         "T" + problem.text.substr(1),
+                         advice};
+  };
+  switch (problem.kind) {
+    case Kind::kSilentSeed:
+      return as("seed-unreachable",
+                "Start that node. Check its name, its bus port and its secret.");
+    case Kind::kMismatch:
+      return as("seed-mismatch", "Give all nodes the same options.");
+    case Kind::kForeignData:
+      return as("foreign-data",
+                "Start that node with an empty 'dir'. No keys are merged or dropped.");
+    case Kind::kOtherGroup:
+      return as("two-groups", "Correct 'seeds'. No keys are merged or dropped.");
+    case Kind::kRemoved:
+      break;
+  }
+  return as("removed", "Stop this node, or start it with an empty 'dir' to add it again.");
+}
+
+void add_seed_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
+  const ClusterConfig config = server.config.current()->cluster;
+  facts->is_set = routing.is_set;
+  facts->has_place = routing.is_set ? routing.primary || routing.leads_set()
+                                    : config.shards == 0 || routing.owner_of(0) != nullptr;
+  for (const FormationProblem& problem : server.cluster->seed_problems()) {
+    facts->of_seeds.push_back(seed_problem(problem, facts->has_place));
+  }
+  // A member that has its link serves its clients.
+  if (routing.is_set && routing.primary) facts->cut_off = routing.relay_link == 0;
+}
+
 void add_cluster_facts(const ServerContext& server, const Routing& routing, HealthFacts* facts) {
   // While the node starts, its routing has no nodes.
   facts->cut_off = routing.nodes.empty() || !server.cluster->gate().may_serve(
                                                 server.clock.lease_ms(), server.clock.wall_ms());
   facts->covered = routing.covered;
+  add_seed_facts(server, routing, facts);
   const ReplicationStatus replication = server.cluster->replication();
   for (const Routing::Node& node : routing.nodes) {
     const std::string address = known_address(node);
@@ -54,9 +93,11 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
         {.address = address.empty() ? node.id.hex() : address,
          .shard = server.health->shard_of(node.id).hex(),
          .failed = node.failed,
-         .is_behind = node.primary == routing.self &&
+         .is_behind = node.primary == routing.self && !node.place.is_witness &&
                       std::ranges::none_of(replication.replicas, has_caught_up),
-         .is_old = node.formats < FormatLevel::kAllTypes});
+         .is_old = node.formats < FormatLevel::kAllTypes,
+         .is_witness = node.place.is_witness,
+         .zone = node.place.zone});
   }
   for (const uint16_t owner : routing.owner) {
     if (owner < facts->members.size()) ++facts->members[owner].slots;
@@ -112,6 +153,8 @@ HealthFacts health_facts(const ServerContext& server) {
     facts.lacks_replicas =
         facts.disk_error.empty() && lacks_replicas(config->replication, server.cluster);
   }
+  if (const int64_t at_s = server.certificates_expire_s; at_s != 0)
+    facts.certificate_life_s = at_s - static_cast<int64_t>(server.clock.wall_ms() / 1000);
   if (server.cluster == nullptr) return facts;
   if (const auto routing = server.cluster->gate().routing())
     add_cluster_facts(server, *routing, &facts);

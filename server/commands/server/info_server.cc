@@ -87,7 +87,11 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("redis_version", kRedisVersion);
   out.field("redis_git_sha1", "00000000");
   out.field("redis_git_dirty", 0);
-  out.field("redis_mode", call.server.cluster == nullptr ? "standalone" : "cluster");
+  if (const std::string zone = call.server.config.current()->cluster.zone; !zone.empty())
+    out.field("availability_zone", zone);
+  if (const int64_t at_s = call.server.certificates_expire_s; at_s != 0)
+    out.field("tls_certificates_expire_at", at_s);
+  out.field("redis_mode", call.server.has_slots() ? "cluster" : "standalone");
   out.field("syntropy_version", server_version());
   out.field("os", system_name());
   out.field("arch_bits", sizeof(void*) * 8);

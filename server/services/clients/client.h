@@ -85,6 +85,7 @@ struct Client {
   /// Whom its wrong passwords count for: an IPv4 address, or the first half of an IPv6 address,
   /// for who has one of these has them all. 0: this machine's.
   uint64_t network = 0;
+  std::optional<bool> uses_tls;  // unset: it has not come by TCP
 
   int protocol = 2;
   uint16_t db = 0;
@@ -108,6 +109,7 @@ struct Client {
 
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
+  bool takes_redirects = false;  // CLIENT CAPA redirect
   uint8_t asking = 0;    // ASKING goes for the next command: 2 while it runs, 1 for that one
   /// Set by WAIT and WAITAOF, outside of transactions: the connection waits, and the count is its reply.
   struct ReplicaWait {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "storage/base/slot.h"
@@ -24,6 +25,7 @@ class ProblemFinder {
     if (!facts_.members.empty()) check_cluster();
     check_service();
     check_replication();
+    check_access();
     std::stable_sort(found_.begin(), found_.end(),
                      [](const auto& a, const auto& b) { return a.level < b.level; });
     return std::move(found_);
@@ -49,6 +51,8 @@ class ProblemFinder {
   void check_service();
   void check_replication();
   void check_cluster();
+  void check_access();
+  void check_zones(const std::map<std::string, Shard>& shards);
   void check_shard(const Shard& shard);
 
   const HealthFacts& facts_;
@@ -178,6 +182,54 @@ void ProblemFinder::check_replication() {
   }
 }
 
+void ProblemFinder::check_access() {
+  constexpr int64_t kDayS = 86'400;
+  constexpr int64_t kCertificateWarningS = 7 * kDayS;
+  for (const HealthProblem& problem : facts_.of_seeds) {
+    add(problem.level, problem.kind.c_str(), facts_.address, problem.title, problem.advice);
+  }
+  if (!facts_.has_place) {
+    add_own(Severity::kCritical, "not-formed",
+            facts_.is_set ? "has not joined its replica set yet" : "has not joined its cluster yet",
+            "Start all seeds with the same options. The first time, each of them must answer.");
+  }
+  const int64_t life_s = facts_.certificate_life_s.value_or(kCertificateWarningS);
+  if (life_s >= kCertificateWarningS) return;
+  add_own(life_s > 0 ? Severity::kWarning : Severity::kCritical, "certificate-expiry",
+          life_s > 0 ? fmt::format("has a certificate that expires in {} h", life_s / 3600)
+                     : "has a certificate that has expired",
+          "Replace its file. The node reads it again by itself.");
+}
+
+// Only if the operator has named several zones.
+void ProblemFinder::check_zones(const std::map<std::string, Shard>& shards) {
+  std::set<std::string> zones;
+  for (const HealthFacts::Member& member : facts_.members) zones.insert(member.zone);
+  zones.erase("");
+  if (zones.size() < 2) return;
+  for (const std::string& zone : zones) {
+    size_t owners = 0;
+    size_t stuck = 0;  // their primary is in the zone, and the rest can't elect by themselves
+    for (const auto& [id, shard] : shards) {
+      const HealthFacts::Member& owner =
+          **std::ranges::max_element(shard, {}, &HealthFacts::Member::slots);
+      if (owner.slots == 0) continue;
+      const auto inside =
+          static_cast<size_t>(std::ranges::count(shard, zone, &HealthFacts::Member::zone));
+      ++owners;
+      if ((owner.zone == zone || facts_.is_set) && 2 * inside >= shard.size()) ++stuck;
+      if (inside != shard.size() || inside == 1) continue;
+      add(Severity::kWarning, "shard-in-one-zone", owner.address,
+          fmt::format("{} and all its replicas are in zone {}", owner.address, zone),
+          "Add a replica in another zone.");
+    }
+    if (owners == 0 || 2 * stuck < owners) continue;
+    add(Severity::kWarning, "zone-holds-majority", {},
+        fmt::format("Without zone {}, no primary could be elected", zone),
+        "Spread the primaries and their replicas over three zones.");
+  }
+}
+
 void ProblemFinder::check_cluster() {
   std::map<std::string, Shard> shards;
   uint32_t owned = 0;
@@ -186,7 +238,8 @@ void ProblemFinder::check_cluster() {
     owned += member.slots;
   }
   for (const auto& shard : shards) check_shard(shard.second);
-  if (owned >= kSlotCount) return;
+  check_zones(shards);
+  if (owned >= kSlotCount || !facts_.has_place) return;
   add(Severity::kCritical, "slots-unassigned", {},
       fmt::format("{} slots have no owner{}", kSlotCount - owned,
                   facts_.covered ? "" : ", so all keys are refused"),
@@ -198,8 +251,8 @@ void ProblemFinder::check_cluster() {
 void ProblemFinder::check_shard(const Shard& shard) {
   const HealthFacts::Member& owner = **std::max_element(
       shard.begin(), shard.end(), [](const auto* a, const auto* b) { return a->slots < b->slots; });
-  const auto up =
-      std::count_if(shard.begin(), shard.end(), [](const auto* member) { return !member->failed; });
+  const auto up = std::ranges::count_if(
+      shard, [](const auto* member) { return !member->failed && !member->is_witness; });
   for (const HealthFacts::Member* member : shard) {
     if (!member->failed) continue;
     const std::string& node = member->address;

@@ -42,6 +42,8 @@ struct HealthFacts {
     bool failed = false;
     bool is_behind = false;  // a replica of this node that isn't connected, or hasn't caught up
     bool is_old = false;     // it can't read all rows that this node writes
+    bool is_witness = false;
+    std::string zone = {};  // empty: it has none
   };
   struct Replica {
     std::string address;
@@ -71,6 +73,10 @@ struct HealthFacts {
 
   std::vector<Member> members;    // with this node; empty outside a cluster
   std::vector<Replica> replicas;  // of this node, if they have a proof
+  bool is_set = false;
+  bool has_place = true;  // false: it has seeds, and has yet to join or to found
+  std::vector<HealthProblem> of_seeds;
+  std::optional<int64_t> certificate_life_s;  // until the first one expires; negative: it has
   bool cut_off = false;
   bool covered = true;            // Routing::covered
   uint64_t proof_interval_s = 0;  // 0: replicas are not compared
@@ -80,7 +86,7 @@ struct HealthFacts {
   uint64_t set_aside_percent = 0;       // of their limit
 
   /// Whether the node answers requests for keys.
-  bool serving() const { return !loading && !cut_off && covered; }
+  bool serving() const { return !loading && !cut_off && covered && has_place; }
 };
 
 /// The worst first. No two of them are is_same().

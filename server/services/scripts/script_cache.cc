@@ -30,17 +30,28 @@ bool ScriptCache::add(const std::shared_ptr<const Script>& script, bool pinned,
       entries_.erase(text_of(unpinned_.front()->sha));
       ++evicted_;
     }
-    const Entry entry{unpinned_.insert(unpinned_.end(), script), false};
+    const Entry entry{unpinned_.insert(unpinned_.end(), script), false, ++serial_};
     found = entries_.emplace(text_of(script->sha), entry).first;
     bytes_ += bytes;
     if ((script->flags & kScriptUndeclared) == 0) has_flags_ = true;
   }
   if (pinned && !found->second.pinned) {
     found->second.pinned = true;
+    found->second.serial = ++serial_;
     pinned_.splice(pinned_.end(), unpinned_, found->second.at);
     pinned_bytes_ += bytes;
   }
   return true;
+}
+
+std::vector<ScriptCache::Added> ScriptCache::added_after(uint64_t serial) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Added> added;
+  if (serial == serial_) return added;
+  for (const auto& [sha, entry] : entries_) {
+    if (entry.serial > serial) added.push_back({*entry.at, entry.pinned, entry.serial});
+  }
+  return added;
 }
 
 void ScriptCache::clear() {

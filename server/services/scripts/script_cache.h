@@ -12,6 +12,7 @@
 #include <mutex>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "server/services/lua/script.h"
 
@@ -25,6 +26,14 @@ class ScriptCache {
   /// changes, if the pinned ones leave no room within `capacity_bytes`.
   bool add(const std::shared_ptr<const Script>& script, bool pinned, size_t capacity_bytes);
   void clear();
+
+  struct Added {
+    std::shared_ptr<const Script> script;
+    bool pinned = false;
+    uint64_t serial = 0;  // grows with each script that is added or pinned, from 1 on
+  };
+  /// Those with a higher serial, in any order.
+  std::vector<Added> added_after(uint64_t serial) const;
 
   /// False if no script here has a "#!" line. Takes no lock.
   bool may_have_flags() const { return has_flags_.load(std::memory_order_relaxed); }
@@ -41,6 +50,7 @@ class ScriptCache {
   struct Entry {
     Scripts::iterator at;
     bool pinned;
+    uint64_t serial;
   };
 
   mutable std::mutex mutex_;
@@ -50,6 +60,7 @@ class ScriptCache {
   size_t bytes_ = 0;
   size_t pinned_bytes_ = 0;
   uint64_t evicted_ = 0;
+  uint64_t serial_ = 0;
   std::atomic<bool> has_flags_{false};
 };
 

@@ -6,7 +6,8 @@ from harness.resp import Connection, ConnectionClosed
 
 TIMEOUT_S = 1.5
 PAUSE_AFTER_ERROR_S = 0.02
-NOT_EXECUTED = (b"MOVED ", b"TRYAGAIN ", b"CLUSTERDOWN ", b"LOADING ", b"READONLY ", b"EXECABORT ")
+NOT_EXECUTED = (b"MOVED ", b"TRYAGAIN ", b"CLUSTERDOWN ", b"LOADING ", b"READONLY ", b"EXECABORT ",
+                b"MASTERDOWN ")
 
 
 class Refused(Exception):

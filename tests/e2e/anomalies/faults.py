@@ -158,3 +158,20 @@ ALL = (cut_primary, kill_primary, cut_primary_with_a_replica, move_slot, stop_pr
        power_of_shard, primary_hears_nobody, lose_disk_of_primary, nobody_hears_primary,
        skew_clocks_and_cut, power_of_primary, cut_primary_from_its_replicas, manual_failover,
        replace_a_replica, cut_primary_from_all_but_a_replica, move_slot_and_kill_source)
+
+
+def return_with_an_empty_disk(target):
+    """Of a node with seeds, which needs no command."""
+    target.primary.kill()
+    return target.primary.server.renew
+
+
+def restart_primary(target):
+    target.primary.server.stop()
+    return target.primary.start
+
+
+OF_SETS = (cut_primary, kill_primary, cut_primary_with_a_replica, stop_primary, power_of_shard,
+           primary_hears_nobody, return_with_an_empty_disk, nobody_hears_primary,
+           skew_clocks_and_cut, power_of_primary, cut_primary_from_its_replicas, manual_failover,
+           cut_primary_from_all_but_a_replica, restart_primary)

@@ -1,7 +1,8 @@
-"""Runs rounds on nine nodes in three shards. In each, clients on both sides run all workloads in a
-few slots, while the shard of the first slot suffers one fault."""
+"""Runs rounds on nine nodes in three shards, or on a replica set. In each, clients on both sides
+run all workloads, while the shard of the first ones suffers one fault."""
 
 import collections
+import contextlib
 import random
 import threading
 import time
@@ -9,9 +10,10 @@ import time
 from anomalies import faults
 from anomalies.bullmq import BullMq
 from anomalies.client import Client, Refused, Unknown
-from anomalies.workloads import LOST, workloads
+from anomalies.workloads import LOST, BankOfDatabases, workloads
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.partitions import FAULT_LASTS_S, PRIMARIES, PlacedCluster
+from harness.placed_set import PlacedSet
 from harness.server import wait_until
 from harness.workload import slot_of, tags_of
 
@@ -20,10 +22,13 @@ CALM_S = 1.0  # before and after the fault
 STEP_PAUSE_S = 0.002
 ACKNOWLEDGED = "acknowledged"
 
-Mode = collections.namedtuple("Mode", "options is_strict")
+Mode = collections.namedtuple("Mode", "options is_strict is_set has_witness", defaults=[False] * 2)
 # With one copy, only a synced write survives the loss of power.
 MERGE = Mode(["--appendfsync", "always"], False)
 STRICT = Mode(["--cluster-consistency", "strict"], True)
+MODES = {"set": Mode([], True, is_set=True),
+         "witness": Mode([], True, is_set=True, has_witness=True),
+         "strict": STRICT, "merge": MERGE, "redis": MERGE}
 
 
 def insist(action, what):
@@ -70,20 +75,27 @@ class Round:
             insist(lambda load=load: load.set_up(client), "a workload is set up")
         client.close()
         self.cluster.wait_at_rest()
-        primary = self.cluster.nodes[self.cluster.addresses().index(client.address)]
+        primary = self.primary_behind(client.address)
         return faults.Target(self.cluster, primary, self.cluster.replicas(primary), self.slot)
+
+    def primary_behind(self, address):
+        return self.cluster.nodes[self.cluster.addresses().index(address)]
+
+    def entry(self, target, _index):
+        """Where the client with that index connects first."""
+        return (target.primary.server.host, target.primary.port)
 
     def run(self, fault):
         target = self.set_up()
-        victim = (target.primary.server.host, target.primary.port)
         places = (self.cluster.near, self.cluster.far)
         sides = [(place, loads) for place in places for loads in (self.by_slot[0], *self.by_slot)]
-        threads = [threading.Thread(target=self.work, args=(self.client(place, [victim]), loads,
-                                                            f"{self.number} {index}"))
+        threads = [threading.Thread(target=self.work,
+                                    args=(self.client(place, [self.entry(target, index)]), loads,
+                                          f"{self.number} {index}"))
                    for index, (place, loads) in enumerate(sides)]
         try:
-            for place in places if self.bullmq else ():
-                self.bullmq.start(place, victim)
+            for index, place in enumerate(places if self.bullmq else ()):
+                self.bullmq.start(place, self.entry(target, index))
             for thread in threads:
                 thread.start()
             time.sleep(CALM_S)
@@ -112,13 +124,42 @@ class Round:
         return found
 
 
+class SetRound(Round):
+    """Keys have no hash tag, and clients use all members."""
+
+    def __init__(self, cluster, number, packages):
+        super().__init__(cluster, number, None)
+        self.by_slot = [[*workloads(f"{name}:{number}"), BankOfDatabases(f"{name}:{number}")]
+                        for name in "ab"]
+        self.bullmq = BullMq(f"a:{number}", packages) if packages else None
+
+    def primary_behind(self, _address):
+        return next(node for node in self.cluster.nodes if node.is_primary())
+
+    def entry(self, _target, index):
+        return self.cluster.addresses()[index % len(self.cluster.nodes)]
+
+
+@contextlib.contextmanager
+def running(binary, mode):
+    if not mode.is_set:
+        options = [*mode.options, "--cluster-allow-replica-migration", "no"]
+        with PlacedCluster(binary, options, nodes=NODES, has_all_faults=True) as cluster:
+            yield cluster
+        return
+    with PlacedSet(binary, mode.options, has_witness=mode.has_witness) as members:
+        for node in members.nodes:
+            node.allow_all_faults()
+        members.start()
+        yield members
+
+
 def run(binary, mode, chosen, packages=None, first=0):
     """Yields each of the chosen faults with what its round has shown, as a Counter. `packages`: the
     folder of BullMQ, or None to leave it out."""
-    options = [*mode.options, "--cluster-allow-replica-migration", "no"]
-    with PlacedCluster(binary, options, nodes=NODES, has_all_faults=True) as cluster:
+    with running(binary, mode) as cluster:
         for number, fault in enumerate(chosen, first):
-            this = Round(cluster, number, packages)
+            this = (SetRound if mode.is_set else Round)(cluster, number, packages)
             try:
                 this.run(fault)
                 found = this.judge()

@@ -124,6 +124,28 @@ class Bank(Workload):
         return found
 
 
+class BankOfDatabases(Workload):
+    """Each account is in a database of its own, so it needs a replica set."""
+
+    DATABASES = range(8)
+
+    def __init__(self, prefix):
+        super().__init__(prefix + ":databases")
+
+    def step(self, client, random):
+        source, target = random.sample(self.DATABASES, 2)
+        self.record(lambda name: client.transaction([
+            ("SELECT", source), ("DECR", self.key(source)), ("SELECT", target),
+            ("INCR", self.key(target)), ("SELECT", 0), ("SADD", self.key("done"), name)]))
+
+    def judge(self, client, is_set_aside):
+        balances = [client.transaction([("SELECT", db), ("GET", self.key(db)), ("SELECT", 0)])[1]
+                    for db in self.DATABASES]
+        found = self.account(client.call("SMEMBERS", self.key("done")), is_set_aside)
+        found[WRONG_TOTAL] = int(sum(int(balance or 0) for balance in balances) != 0)
+        return found
+
+
 class Lock(Workload):
     TAKE = """if not redis.call('SET', KEYS[1], 1, 'NX', 'PX', 100) then return 0 end
               return redis.call('INCR', KEYS[2])"""

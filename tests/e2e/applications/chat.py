@@ -25,7 +25,7 @@ class Room(AsyncWebsocketConsumer):
         await self.send(event["text"])
 
 
-async def main():
+async def chat():
     guests = [ApplicationCommunicator(Room.as_asgi(), {"type": "websocket"}) for _ in range(3)]
     for guest in guests:
         await guest.send_input({"type": "websocket.connect"})
@@ -36,6 +36,14 @@ async def main():
             await speaker.send_input({"type": "websocket.receive", "text": line})
         for guest in guests:
             assert [(await guest.receive_output(60))["text"] for _ in lines] == lines
+
+
+async def main():
+    await chat()
+    if "PAUSE" in os.environ:
+        print("halfway", flush=True)
+        await asyncio.to_thread(input)
+        await chat()  # a consumer ends when its connection to Redis closes, and browsers reconnect
     await get_channel_layer().flush()
     os._exit(0)
 

@@ -4,6 +4,7 @@ const assert = require('assert');
 const Redis = require('ioredis');
 const {RateLimiterRedis} = require('rate-limiter-flexible');
 const Redlock = require('redlock');
+const halfway = require('./halfway');
 
 const address = {host: '127.0.0.1', port: Number(process.env.PORT)};
 const connect = () => process.env.CLUSTER ? new Redis.Cluster([address]) : new Redis(address);
@@ -32,6 +33,12 @@ async function countUnderLock(client) {
 }
 
 async function main() {
+  const [holder, rival] = clients.map((client) => new Redlock([client], {retryCount: 0}));
+  const held = await holder.lock('held', HOUR_S * 1000);
+  await limit('first');
+  await halfway();
+  await assert.rejects(rival.lock('held', 1000));
+  await held.unlock();
   for (const user of ['a', 'b', 'c', 'd']) await limit(user);
   await clients[0].set('{lock}a', 'of one who died', 'PX', 100);
   await Promise.all(clients.map(countUnderLock));

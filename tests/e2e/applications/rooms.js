@@ -8,6 +8,7 @@ const {createAdapter} = require('@socket.io/redis-streams-adapter');
 const Redis = require('ioredis');
 const {Server} = require('socket.io');
 const {io} = require('socket.io-client');
+const halfway = require('./halfway');
 
 const address = {host: '127.0.0.1', port: Number(process.env.PORT)};
 
@@ -34,6 +35,7 @@ async function main() {
   const numbers = [...Array(20).keys()];
   for (const number of numbers.slice(0, 10)) far.to('room').emit('number', number);
   await until(() => heard.length === 10);
+  await halfway();
   // What it misses is read from the stream when it returns.
   client.io.engine.close();
   await until(async () => await listeners() === 0);

@@ -5,6 +5,7 @@ import sys
 import unittest
 
 from harness.peers import Peer
+from harness.replica_set import ReplicaSet
 from harness.resp import Connection
 from harness.server import Server, server_under_test, wait_until
 
@@ -40,6 +41,12 @@ class E2ETest(unittest.TestCase):
     def start_server(self, *args, **options):
         """A running server. Positional arguments are command line options."""
         return self.new_server(*args, **options).start()
+
+    def new_set(self, *args, **options):
+        """A ReplicaSet that isn't started yet."""
+        members = ReplicaSet(self.new_server, *args, **options)
+        self.addCleanup(members.disconnect)
+        return members
 
     def start_peer(self, name, *args, **options):
         """A running server of tests/e2e/peers.txt. Skips the test if the peers aren't installed."""

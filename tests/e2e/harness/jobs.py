@@ -16,6 +16,7 @@ import collections
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
@@ -23,6 +24,7 @@ import tempfile
 
 from harness.case import E2ETest, wait_until
 from harness.cluster import Cluster
+from harness.node import install
 from harness.server import free_port
 
 SOURCE = pathlib.Path(__file__).resolve().parent.parent / "applications"
@@ -45,6 +47,13 @@ class ApplicationTest(E2ETest):
         self.folder = pathlib.Path(folder.name)
         self.environment = {"CONCURRENCY": CONCURRENCY, "LEASE_MS": 600_000}
 
+    def install_packages(self):
+        if not all(map(shutil.which, ("node", "npm", "php"))):
+            self.skipTest("needs node, npm and php (tools/install-packages test)")
+        folder = os.environ["SYNTROPY_E2E_NODE"] + "-applications"
+        install(folder, SOURCE)
+        self.environment["NODE_PATH"] = os.path.join(folder, "node_modules")
+
     def use_one_node(self, **options):
         server = self.start_server(**options)
         self.environment["PORT"] = server.port
@@ -62,6 +71,18 @@ class ApplicationTest(E2ETest):
         cluster.nodes += Cluster(self, 1, 60_000, options=("--proxy-port", port)).nodes
         cluster.create(3)
         self.environment.update(PORT=port, CLUSTER=1)
+
+    def use_a_set(self):
+        """Through a member that isn't the primary. Returns what kills the primary, and restarts it
+        when another member has taken over."""
+        members = self.new_set().start()
+        entry = members.replicas()[0]
+        self.environment["PORT"] = entry.port
+
+        def fail_over():
+            members.kill_primary_and_return()
+            members.demote(entry)
+        return fail_over
 
     def launch(self, program, *arguments, **options):
         """It ends with the test, and so do its children."""
@@ -146,3 +167,31 @@ class ApplicationTest(E2ETest):
         self.wait_for("done", 100)
         again = collections.Counter(self.noted("done")) - collections.Counter(range(100))
         self.assertLessEqual(set(again), set(self.noted("held")))
+
+    def check_failovers(self, *queue, pops=False):
+        """The same worker goes on after the primary has died: first while it waits for jobs, then
+        while it works. For `pops`, see check_kill_within_jobs()."""
+        fail_over = self.use_a_set()
+        if not pops:
+            self.environment["LEASE_MS"] = 5000
+        self.check_retries_and_delays(*queue)
+        fail_over()
+        (self.folder / "hold").touch()
+        self.produce(queue, range(40, 200))
+        self.wait_for("held", CONCURRENCY)
+        if not pops:
+            (self.folder / "hold").unlink()
+            self.wait_for("done", 80)
+        fail_over()
+        (self.folder / "hold").unlink(missing_ok=True)
+        self.wait_for("done", 200)
+
+    def check_across_a_failover(self, *command):
+        """With PAUSE set, the program prints a line halfway, and goes on when it reads one."""
+        fail_over = self.use_a_set()
+        self.environment["PAUSE"] = 1
+        process = self.launch(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.assertEqual(process.stdout.readline(), "halfway\n")
+        fail_over()
+        process.communicate("\n", timeout=TIMEOUT_S)
+        self.assertEqual(process.returncode, 0)

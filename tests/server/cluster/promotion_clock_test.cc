@@ -58,7 +58,7 @@ TEST_F(PromotionClockTest, AWrongDateInAnotherShardIsNotFollowed) {
   ASSERT_TRUE(run_until([&] { return at_rest(); }, kLongMs));
   (void)put(other(), keys_in({{6000, 6099}}, 1).front());
   run(3000);
-  ASSERT_GT(hlc_ms(highest_published_clock(replica().membership().members(), UINT64_MAX)),
+  ASSERT_GT(hlc_ms(highest_published_clock(replica().membership().members(), {}, UINT64_MAX)),
             replica().clock().wall_ms() + kHourMs / 2);
 
   fail_over();

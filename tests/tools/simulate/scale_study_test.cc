@@ -14,7 +14,7 @@ ScaleSpec small(size_t nodes, double loss) {
   spec.modes = {GossipMode::kPushPull};
   spec.changes = 10;
   spec.deaths = 3;
-  spec.idle_ms = 2000;
+  spec.traffic_ms = 2000;
   return spec;
 }
 
@@ -27,7 +27,7 @@ TEST(ScaleStudy, AHundredNodesConvergeDetectAndIdleWithinTheBounds) {
   const ScaleResult result = run(small(100, 0));
   EXPECT_EQ(result.rounds.never, 0u);
   EXPECT_LE(result.rounds.p99, 5);
-  EXPECT_LE(result.idle_bytes, 5200);
+  EXPECT_LE(result.bytes, 5200);
   EXPECT_EQ(result.detection.samples, 3u);
   EXPECT_LE(result.detection.p99, 1.5);
   EXPECT_EQ(result.false_fails, 0u);

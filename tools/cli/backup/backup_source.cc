@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 
+#include "server/cluster/cluster_plan.h"
 #include "storage/base/clock.h"
 #include "storage/row/local_keys.h"
 
@@ -164,9 +165,11 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
 
 Result<std::vector<NodeAddress>> BackupSource::ask_primaries(const NodeAddress& seed) {
   Result<BackupLink> link = open_link(seed);
-  const Result<RespReply> info = link.ok() ? link->ask({"INFO", "cluster"}) : link.status();
+  const Result<RespReply> info =
+      link.ok() ? link->ask({"INFO", "cluster", "replication"}) : link.status();
   if (!info.ok()) return info.status();
   was_reached_ = true;
+  if (info->text.find("\nreplica_set:") != std::string::npos) return ask_set(seed, *link);
   is_cluster_ |= info->text.find("cluster_enabled:1") != std::string::npos;
   if (!is_cluster_) return std::vector{seed};
   const Result<RespReply> ranges = link->ask({"CLUSTER", "SLOTS"});
@@ -190,6 +193,26 @@ Result<std::vector<NodeAddress>> BackupSource::ask_primaries(const NodeAddress& 
   add_node_once(given_, &all);
   seeds_ = std::move(all);
   return primaries;
+}
+
+Result<std::vector<NodeAddress>> BackupSource::ask_set(const NodeAddress& seed, BackupLink& link) {
+  const Result<RespReply> nodes = link.ask({"CLUSTER", "NODES"});
+  const auto members = nodes.ok() ? parse_cluster_nodes(nodes->text) : nodes.status();
+  if (!members.ok()) return members.status();
+  std::vector<NodeAddress> primaries;
+  seeds_ = {given_};
+  for (const ClusterMember& member : *members) {
+    NodeAddress node = seed;
+    if (!member.myself) {
+      node.socket.clear();
+      node.host = member.host;
+      node.port = member.port;
+    }
+    add_node_once(node, &seeds_);
+    if (!member.slots.empty()) primaries.push_back(node);
+  }
+  if (!primaries.empty()) return primaries;
+  return Status::unavailable("the replica set of " + seed.text() + " has no primary");
 }
 
 // Each call begins with another node, because one that is cut off names former primaries.

@@ -55,6 +55,7 @@ class BackupSource {
 
  private:
   Result<std::vector<NodeAddress>> ask_primaries(const NodeAddress& seed);
+  Result<std::vector<NodeAddress>> ask_set(const NodeAddress& seed, BackupLink& link);
   Result<std::vector<NodeAddress>> find_primaries();
 
   const NodeAddress given_;

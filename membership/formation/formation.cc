@@ -1,0 +1,304 @@
+#include "membership/formation/formation.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "membership/formation/placement.h"
+#include "membership/formation/shard_upkeep.h"
+
+namespace syntropy {
+namespace {
+
+using ProblemKind = FormationProblem::Kind;
+
+constexpr TimeMs kEagerIntervalMs = 100;  // until the node has its place
+constexpr TimeMs kMemberIntervalMs = 1000;
+// A healthy member asks more rarely in a large cluster, so that the seeds' load stays the same.
+constexpr TimeMs kIntervalMsPerMember = 250;
+constexpr TimeMs kFounderWaitMs = 1500;
+constexpr TimeMs kHeardLifeMs = 3000;
+constexpr TimeMs kMinOrphanWaitMs = 5000;
+constexpr size_t kMaxHeard = 4096;
+
+uint64_t hash_of_text(std::string_view text) { return XXH3_64bits(text.data(), text.size()) | 1; }
+
+std::string group_name(const DeclaredShape& shape) {
+  return shape.is_set() ? "the replica set '" + shape.set_name + "'" : "a cluster";
+}
+
+// The lowest one founds.
+auto founder_rank(const NodeId& node, const Declaration& declaration) {
+  return std::tuple(!declaration.has_keys, declaration.priority == 0, declaration.priority, node);
+}
+
+}  // namespace
+
+void Formation::set_options(const FormationOptions& options) {
+  if (std::exchange(options_, options).seeds == options.seeds) return;
+  seeds_.clear();
+  for (const Seed& seed : options.seeds) seeds_.push_back({seed, random_.next() | 1});
+}
+
+Declaration Formation::declare(const NodeId& to) const {
+  const MemberView own = *membership_.member(membership_.self());
+  return {.shape = options_.shape,
+          .bus_port = own.address.bus_port,
+          .priority = own.role.no_failover ? 0 : own.place.priority,
+          .has_joined = has_joined(),
+          .has_keys = has_keys_(),
+          .knows_you = to && membership_.members().find(to) != nullptr,
+          .has_forgotten_you = to && membership_.has_forgotten(to),
+          .roster = roster(),
+          .shard = has_place() ? membership_.shard() : NodeId()};
+}
+
+// --- what happens --------------------------------------------------------------------------------
+
+void Formation::step(const NodeId& from, const std::string& host, const Declaration& message,
+                     TimeMs now) {
+  if (heard_.size() >= kMaxHeard && !heard_.contains(from)) return;
+  Heard& heard = heard_[from];
+  const Declaration before = std::exchange(heard, {host, message, now}).declaration;
+  if (!message.is_answer) {
+    // A question goes to an address, so its sender hasn't known which node would read it.
+    heard.declaration.knows_you = before.knows_you;
+    heard.declaration.has_forgotten_you = before.has_forgotten_you;
+    Declaration answer = declare(from);
+    answer.is_answer = true;
+    answer.token = message.token;
+    if (!message.shard && answer.knows_you) answer.assignment = assignment_of(from, now);
+    return sends_.push_back({from, {}, std::move(answer)});
+  }
+  for (SeedState& state : seeds_) {
+    if (state.token != message.token) continue;
+    state.node = from;
+    state.error.clear();
+  }
+  if (!seeds_.empty() && from == membership_.slots().owner(0)) take_place(message.assignment, now);
+}
+
+bool Formation::on_dial_failed(const std::string& host, uint16_t bus_port, const Status& why,
+                               TimeMs now) {
+  bool is_seed = false;
+  for (SeedState& state : seeds_) {
+    if (state.seed.host != host || state.seed.bus_port != bus_port) continue;
+    is_seed = true;
+    state.node = why.ok() ? membership_.self() : NodeId();
+    state.error = why.message();
+    if (why.ok()) membership_.set_seed(hash_of_text(state.seed.text()), now);
+  }
+  return is_seed;
+}
+
+void Formation::on_other_node(const std::string& host, uint16_t bus_port) {
+  sends_.push_back({{}, {host, 0, bus_port}, declare({})});
+}
+
+void Formation::tick(TimeMs now) {
+  if (!started_at_) started_at_ = now;
+  tick_at_ = now + (has_place() || seeds_.empty() ? kMemberIntervalMs : kEagerIntervalMs);
+  std::erase_if(heard_, [now](const auto& heard) { return now > heard.second.at + kHeardLifeMs; });
+  ask_seeds(now);
+  if (has_place()) return keep_shape(now);
+  if (seeds_.empty()) return;
+  const NodeId& first_owner = membership_.slots().owner(0);
+  if (!first_owner) return join_or_found(now);
+  sends_.push_back({first_owner, {}, declare(first_owner)});
+}
+
+void Formation::ask_seeds(TimeMs now) {
+  const bool is_calm = has_place() && membership_.health(now) == ClusterHealth::kOk;
+  for (SeedState& state : seeds_) {
+    const bool is_self = state.node == membership_.self();
+    if (now < state.ask_at && (is_calm || is_self)) continue;
+    // A name may have led here only because its record was out of date.
+    state.ask_at =
+        now + (is_self ? kHeardLifeMs : kIntervalMsPerMember * membership_.members().size());
+    sends_.push_back({{}, state.seed, declare({})});
+    sends_.back().message.token = state.token;
+  }
+}
+
+// --- joining and founding ------------------------------------------------------------------------
+
+void Formation::join_or_found(TimeMs now) {
+  if (sees_two_sets() || !membership_.pending_meets().empty()) return;
+  for (const auto& [node, heard] : heard_) {
+    if (!heard.declaration.shard || objection(node, heard)) continue;
+    sends_.push_back({node, {}, declare(node)});
+    (void)membership_.meet(heard.host, heard.declaration.bus_port, now);
+    return;
+  }
+  // A node with keys was serving before its restart, and must not wait.
+  if (!is_founder() || (now < *started_at_ + kFounderWaitMs && !has_keys_())) return;
+  const size_t shards = has_keys_() ? 1 : options_.shape.shards;
+  (void)membership_.add_slots({even_share(0, shards)}, now);
+}
+
+uint64_t Formation::roster() const {
+  std::set<NodeId> nodes;
+  for (const SeedState& state : seeds_) {
+    if (!nodes.insert(state.node).second) return 0;
+    if (state.node == membership_.self()) continue;
+    const auto heard = heard_.find(state.node);
+    if (heard == heard_.end() || objection(state.node, heard->second)) return 0;
+  }
+  const auto is_of_group = [this](const auto& heard) {
+    return heard.second.declaration.has_joined && mismatch(heard.second.declaration).empty();
+  };
+  if (has_joined() || std::ranges::any_of(heard_, is_of_group)) return 0;
+  std::string ids;
+  for (const NodeId& node : nodes) ids += node.bytes();
+  return hash_of_text(ids);
+}
+
+bool Formation::is_founder() const {
+  const NodeId& self = membership_.self();
+  const Declaration own = declare({});
+  const auto agrees = [&](const SeedState& state) {
+    if (state.node == self) return true;
+    const Declaration& theirs = heard_.at(state.node).declaration;
+    return theirs.roster == own.roster &&
+           founder_rank(self, own) < founder_rank(state.node, theirs);
+  };
+  return options_.shape.shards != 0 && own.roster != 0 && !membership_.place_of(self).is_witness &&
+         std::ranges::count(seeds_, self, &SeedState::node) != 0 &&
+         std::ranges::all_of(seeds_, agrees);
+}
+
+Assignment Formation::assignment_of(const NodeId& node, TimeMs now) {
+  if (options_.shape.shards == 0 || membership_.slots().owner(0) != membership_.self() ||
+      membership_.is_listening() || membership_.health(now) == ClusterHealth::kCutOff) {
+    return {};
+  }
+  std::erase_if(assigned_, [this](const auto& entry) {
+    const std::optional<MemberView> member = membership_.member(entry.first);
+    const std::optional<MemberView> primary = membership_.member(entry.second.primary);
+    return !member || member->role.primary || !member->claim.slots.empty() ||
+           (primary && (primary->role.primary || primary->liveness == Liveness::kFailed));
+  });
+  if (!assigned_.contains(node))
+    assigned_.merge(assign_members(membership_, options_.shape, assigned_));
+  return assigned_.contains(node) ? assigned_.at(node) : Assignment();
+}
+
+void Formation::take_place(const Assignment& assignment, TimeMs now) {
+  if (has_place() || has_keys_() || membership_.is_listening()) return;
+  if (!assignment.slots.empty()) {
+    (void)membership_.add_slots(assignment.slots, now);
+  } else if (membership_.slots().owns_slots(assignment.primary)) {
+    (void)membership_.replicate(assignment.primary, now);
+  }
+}
+
+void Formation::keep_shape(TimeMs now) {
+  const bool is_healthy = membership_.health(now) == ClusterHealth::kOk;
+  if (is_healthy && !membership_.primary() && options_.shape.shards != 0) {
+    const NodeId replaced = find_replaced_member(membership_, options_.shape);
+    if (replaced) (void)membership_.forget(replaced, now);
+  }
+  const bool may_move = is_healthy && membership_.primary() && options_.migration_barrier;
+  const NodeId orphan =
+      may_move ? find_orphaned_primary(membership_, *options_.migration_barrier) : NodeId();
+  if (!orphan) return orphan_since_.reset();
+  if (!orphan_since_) orphan_since_ = now;
+  if (now < *orphan_since_ + std::max(kMinOrphanWaitMs, 2 * options_.node_timeout_ms)) return;
+  orphan_since_.reset();
+  (void)membership_.replicate(orphan, now);
+}
+
+// --- what stands in the way ----------------------------------------------------------------------
+
+std::string Formation::mismatch(const Declaration& theirs) const {
+  const DeclaredShape& own = options_.shape;
+  const DeclaredShape& other = theirs.shape;
+  if (other.set_name != own.set_name) {
+    return "is configured for " + group_name(other) + ", and this node for " + group_name(own);
+  }
+  if (other.databases != own.databases) {
+    return "has " + std::to_string(other.databases) + " databases, and this node has " +
+           std::to_string(own.databases);
+  }
+  if (other == own || has_joined() || theirs.has_joined) return {};
+  return own.is_set() ? "has other 'seeds'"
+                      : "has other values for 'cluster-shards' and 'cluster-replicas'";
+}
+
+std::optional<FormationProblem> Formation::objection(const NodeId& node, const Heard& heard) const {
+  const Declaration& theirs = heard.declaration;
+  const auto because = [&](ProblemKind kind, const std::string& what) {
+    return FormationProblem{kind, name_of(node, heard) + " " + what};
+  };
+  if (const std::string what = mismatch(theirs); !what.empty())
+    return because(ProblemKind::kMismatch, what);
+  if (theirs.has_forgotten_you && !theirs.knows_you) {
+    return because(ProblemKind::kRemoved, "has removed this node with CLUSTER FORGET");
+  }
+  if (theirs.knows_you || membership_.members().find(node) != nullptr ||
+      membership_.has_forgotten(node)) {
+    return std::nullopt;
+  }
+  if (has_place() && theirs.shard && theirs.shard != membership_.shard()) {
+    return because(ProblemKind::kOtherGroup, options_.shape.is_set()
+                                                 ? "belongs to another replica set of the same name"
+                                                 : "belongs to another cluster");
+  }
+  if (!has_joined() && has_keys_() && theirs.has_joined) {
+    return because(ProblemKind::kForeignData,
+                   "is a member already, and this node has keys of its own");
+  }
+  if (!theirs.has_joined && theirs.has_keys && (has_joined() || has_keys_())) {
+    return because(ProblemKind::kForeignData, "has keys of its own, so it can't join this node");
+  }
+  return std::nullopt;
+}
+
+bool Formation::sees_two_sets() const {
+  std::set<NodeId> shards;
+  for (const auto& [node, heard] : heard_) {
+    const Declaration& theirs = heard.declaration;
+    if (theirs.shard && mismatch(theirs).empty()) shards.insert(theirs.shard);
+  }
+  return options_.shape.is_set() && shards.size() > 1;
+}
+
+std::string Formation::name_of(const NodeId& node, const Heard& heard) const {
+  const auto state = std::ranges::find(seeds_, node, &SeedState::node);
+  return state != seeds_.end() ? "the seed " + state->seed.text() : "the node at " + heard.host;
+}
+
+bool Formation::may_meet(const NodeId& node) const {
+  if (!options_.shape.is_set() || membership_.members().find(node) != nullptr) return true;
+  if (membership_.has_forgotten(node)) return true;  // an operator adds it again
+  const auto heard = heard_.find(node);
+  if (heard == heard_.end()) return false;
+  const std::optional<FormationProblem> problem = objection(node, heard->second);
+  return !problem || problem->kind == ProblemKind::kRemoved;
+}
+
+std::vector<FormationProblem> Formation::problems() const {
+  std::vector<FormationProblem> found;
+  if (seeds_.empty()) return found;
+  for (const auto& [node, heard] : heard_) {
+    if (std::optional<FormationProblem> problem = objection(node, heard)) found.push_back(*problem);
+  }
+  if (!has_place() && sees_two_sets()) {
+    found.push_back(
+        {ProblemKind::kOtherGroup, "the seeds belong to two replica sets of the same name"});
+  }
+  std::set<NodeId> nodes;
+  for (const SeedState& state : seeds_) {
+    const std::string name = "the seed " + state.seed.text();
+    if (!state.error.empty()) {
+      found.push_back({ProblemKind::kSilentSeed, name + " can't be reached: " + state.error});
+    } else if (state.node && !nodes.insert(state.node).second && !has_joined()) {
+      found.push_back({ProblemKind::kMismatch, name + " leads to the same node as another seed"});
+    }
+  }
+  return found;
+}
+
+}  // namespace syntropy

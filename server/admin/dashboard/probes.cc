@@ -1,0 +1,54 @@
+#include "server/admin/dashboard/probes.h"
+
+#include <fmt/format.h>
+
+#include <mutex>
+
+#include "server/commands/server/health_facts.h"
+#include "server/config/bind_host.h"
+
+namespace syntropy {
+
+HttpResponse readiness(const ServerContext& server) {
+  if (server.is_draining) return {503, "stopping\n"};
+  const HealthFacts facts = health_facts(server);
+  const bool has_quorum =
+      !facts.is_set || (facts.missing_quorum.empty() && facts.strict_obstacle.empty());
+  if (facts.serving() && has_quorum && !facts.copying && facts.disk_error.empty())
+    return {200, "ok\n"};
+  HttpResponse response{503, ""};
+  for (const HealthProblem& problem : find_problems(facts)) {
+    if (problem.level == Severity::kCritical) response.body += problem.kind + "\n";
+  }
+  return response;
+}
+
+Status Probes::listen(const Config& config) {
+  const auto port = static_cast<uint16_t>(config.monitor.probe_port);
+  if (port == 0) return {};
+  for (const BindAddress& address : config.network.bind) {
+    HttpServer& listener =
+        listeners_.emplace_back([this](const HttpRequest& request) { return answer(request); },
+                                [] { return TlsContext(); });
+    const Result<std::string> host = bind_host(address);
+    const Status listens = host.ok() ? listener.listen(*host, port) : host.status();
+    if (listens.ok() || address.optional) continue;
+    return Status::io_error(fmt::format("cannot listen on {} port {} ('probe-port'): {}",
+                                        address.address, port, listens.message()));
+  }
+  return {};
+}
+
+void Probes::watch(const ServerContext* server) {
+  const std::lock_guard lock(mutex_);
+  server_ = server;
+}
+
+HttpResponse Probes::answer(const HttpRequest& request) {
+  if (request.path == "/livez") return {200, "ok\n"};
+  if (request.path != "/readyz") return {404, "this port has /livez and /readyz\n"};
+  const std::shared_lock lock(mutex_);
+  return server_ != nullptr ? readiness(*server_) : HttpResponse{503, "starting or stopping\n"};
+}
+
+}  // namespace syntropy

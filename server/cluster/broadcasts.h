@@ -1,0 +1,40 @@
+// Broadcasts: the messages that the bus carries for other services: Pub/Sub, and changes of users.
+// A node that can't be reached misses them.
+//
+// Thread safety: the cluster's loop.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "membership/membership.h"
+#include "rpc/publication.h"
+#include "rpc/transport.h"
+
+namespace syntropy {
+
+/// Where the bus finds that node. The address is empty if the node has told none.
+Peer locate_member(const Membership& membership, const NodeId& node);
+
+/// Sends an encoded Publication to all other nodes, or to those of this shard.
+void send_publication(const Membership& membership, Transport& transport,
+                      const std::string& payload, bool to_shard);
+/// Sends a message about users to all other nodes, or to the one whose `turn` it is.
+void send_users(const Membership& membership, Transport& transport, const std::string& message,
+                std::optional<uint64_t> turn);
+
+struct BroadcastListeners {
+  /// Something was published at another node. May be empty.
+  std::function<void(const Publication&)> published;
+  /// Another node has sent a message about users. Returns the answers. May be empty.
+  std::function<Result<std::vector<std::string>>(std::string_view)> hear_users;
+
+  /// Takes a message of kPublicationType or kUsersType. kCorruption: it is ill-formed.
+  Status receive(const Membership& membership, Transport& transport, const NodeId& from,
+                 uint8_t type, std::string_view payload) const;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,160 @@
+#include "server/cluster/replication/witness.h"
+
+#include <algorithm>
+
+#include "rpc/publication.h"
+#include "server/cluster/replication/term_lineage.h"
+
+namespace syntropy {
+namespace {
+
+constexpr TimeMs kMarkRepeatMs = 100;
+constexpr TimeMs kLazyMarkMs = 20;  // while no majority waits for the witness
+
+}  // namespace
+
+// --- the primary's side --------------------------------------------------------------------------
+
+void WitnessFeed::set_witnesses(const std::vector<NodeId>& nodes) {
+  std::erase_if(witnesses_,
+                [&](const auto& entry) { return std::ranges::count(nodes, entry.first) == 0; });
+  for (const NodeId& node : nodes) {
+    if (witnesses_.try_emplace(node).second) next_deadline_ = 0;
+  }
+  if (empty()) next_deadline_ = UINT64_MAX;
+}
+
+void WitnessFeed::forget_acks() {
+  for (auto& [node, witness] : witnesses_) witness = {};
+  lineage_ = {};
+}
+
+std::optional<uint64_t> WitnessFeed::offset_of_replicas(const LogProgress& progress,
+                                                        const Leadership& leadership) const {
+  std::optional<uint64_t> offset;
+  for (const FollowerProgress& follower : progress.followers) {
+    if (witnesses_.contains(follower.id) || !follower.caught_up ||
+        std::ranges::count(leadership.missing, follower.id) != 0) {
+      continue;
+    }
+    offset = std::min(offset.value_or(UINT64_MAX), follower.offset);
+  }
+  return offset;
+}
+
+std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPosition& position,
+                                                                    std::optional<uint64_t> synced,
+                                                                    const LogProgress& progress,
+                                                                    const Leadership& leadership,
+                                                                    TimeMs now) {
+  next_deadline_ = now + kMarkRepeatMs;
+  const std::optional<uint64_t> replicated = offset_of_replicas(progress, leadership);
+  if (!replicated && !synced) {
+    forget_acks();
+    return {};
+  }
+  const uint64_t offset = std::min(replicated.value_or(UINT64_MAX), synced.value_or(UINT64_MAX));
+  lineage_ = position.history.back().id;
+  std::vector<std::pair<NodeId, std::string>> marks;
+  for (auto& [node, witness] : witnesses_) {
+    if (now >= witness.heard_at + kSilenceMs) witness.progress.reset();
+    const bool has_news =
+        witness.acked_serial == witness.sent_serial && offset > witness.sent_offset;
+    const TimeMs pause_ms = replicated ? kLazyMarkMs : 0;
+    if (const TimeMs due = witness.sent_at + (has_news ? pause_ms : kMarkRepeatMs); now < due) {
+      next_deadline_ = std::min(next_deadline_, due);
+      continue;
+    }
+    witness.sent_at = now;
+    witness.sent_serial = ++serial_;
+    witness.sent_offset = std::max(witness.sent_offset, offset);
+    std::string& mark = marks.emplace_back(node, "").second;
+    put_fixed64_le(&mark, witness.sent_serial);
+    put_fixed64_le(&mark, witness.sent_offset);
+    encode_history(position.history, &mark);
+  }
+  return marks;
+}
+
+Status WitnessFeed::on_ack(const NodeId& from, std::string_view payload, TimeMs now) {
+  ByteReader reader(payload);
+  FollowerProgress progress{.id = from, .caught_up = true};
+  uint64_t serial = 0;
+  std::string_view lineage;
+  uint8_t recovering = 0;
+  reader.read_fixed64_le(&serial);
+  reader.read_fixed64_le(&progress.offset);
+  reader.read_bytes(LineageId::kBytes, &lineage);
+  reader.read_fixed64_le(&progress.session);
+  reader.read_fixed64_le(&progress.promise.term);
+  reader.read_u8(&recovering);
+  if (!reader.at_end() || progress.promise.term > kMaxTerm) {
+    return Status::corruption("the acknowledgement of a witness is ill-formed");
+  }
+  progress.promise.recovering = recovering != 0;
+  const auto found = witnesses_.find(from);
+  if (found == witnesses_.end() || lineage != lineage_.bytes() ||
+      serial <= found->second.acked_serial)
+    return {};
+  Witness& witness = found->second;
+  progress.offset = std::min(progress.offset, witness.sent_offset);
+  witness.progress = progress;
+  witness.acked_serial = serial;
+  witness.heard_at = now;
+  return {};
+}
+
+void WitnessFeed::add_followers(std::vector<FollowerProgress>* followers) const {
+  for (const auto& [node, witness] : witnesses_) {
+    if (witness.progress) followers->push_back(*witness.progress);
+  }
+}
+
+// --- the witness's side --------------------------------------------------------------------------
+
+Status WitnessLog::on_mark(const Peer& primary, std::string_view payload, bool is_strict,
+                           const std::function<void()>& stored) {
+  ByteReader reader(payload);
+  uint64_t serial = 0;
+  LogPosition mark;
+  const bool has_head = reader.read_fixed64_le(&serial) && reader.read_fixed64_le(&mark.offset);
+  Result<History> history = decode_history(reader.rest());
+  if (!has_head || !history.ok() || history->empty())
+    return Status::corruption("a mark for a witness is ill-formed");
+  mark.history = std::move(*history);
+  const LogPosition own = keyspace_.replication_log()->position();
+  // A mark that comes late, or from a replaced leader, must not take an acknowledged one back.
+  if (own.contains({mark.history.back().id, mark.offset}) && own.history != mark.history) return {};
+  if (is_storing_ || (is_strict && term_of(mark) < term_of(own))) return {};
+  if (own.history == mark.history) mark.offset = std::max(mark.offset, own.offset);
+  const auto end = [this, primary, serial, mark, stored](const Status& done) {
+    transport_.post([=, this] {
+      is_storing_ = false;
+      if (done.ok()) acknowledge(primary, serial, mark);
+      stored();
+    });
+  };
+  is_storing_ = true;
+  work_.change([this, mark, end, is_new = mark != synced_ || mark != own] {
+    const Status moved =
+        is_new ? LogApplier(keyspace_).arrive(mark.history, mark.offset) : Status();
+    moved.ok() && is_new ? work_.when_synced(end) : end(moved);
+  });
+  return {};
+}
+
+void WitnessLog::acknowledge(const Peer& primary, uint64_t serial, const LogPosition& mark) {
+  synced_ = mark;
+  stored_at_ = transport_.now();
+  std::string ack;
+  ack.reserve(4 * sizeof(uint64_t) + LineageId::kBytes + 1);
+  put_fixed64_le(&ack, serial);
+  put_fixed64_le(&ack, mark.offset);
+  ack.append(mark.history.back().id.bytes());
+  put_fixed64_le(&ack, life_);
+  put_fixed64_le(&ack, promise_.term);
+  ack.push_back(promise_.recovering ? 1 : 0);
+  transport_.send(primary, kWitnessAckType, std::move(ack));
+}
+
+}  // namespace syntropy

@@ -1,0 +1,102 @@
+// A *witness* is a member that stores how far the log has come, and no rows. To its shard it is a replica
+// like any other, which is never promoted. It votes only for a node whose log has reached its mark.
+//
+//   1. While a replica with data is in sync, the primary marks no more than that replica has acknowledged.
+//      So a write commits when both data nodes have it, and either can be elected.
+//   2. Without such a replica, a strict primary marks all that it has synced. Writes then commit with one
+//      copy, and the replica can't be elected until it has caught up. A merging primary marks nothing.
+//
+//   mark := serial:u64 offset:u64 history                          (little-endian; storage/log/lineage.h)
+//   ack  := serial:u64 offset:u64 lineage:20 life:u64 term:u64 recovering:u8
+//
+// Both may be lost, and the primary repeats its mark.
+//
+// Invariant: a witness acknowledges only a mark that it has synced.
+//
+// Thread safety: the cluster's loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "membership/shard/leadership.h"
+#include "rpc/transport.h"
+#include "server/cluster/replication/store_work.h"
+#include "storage/merge/log_applier.h"
+
+namespace syntropy {
+
+/// The primary's side. No I/O.
+class WitnessFeed {
+ public:
+  /// A witness that hasn't acknowledged for so long doesn't follow.
+  static constexpr TimeMs kSilenceMs = 2000;
+
+  void set_witnesses(const std::vector<NodeId>& nodes);
+  bool empty() const { return witnesses_.empty(); }
+  /// The node begins another lineage, or stops leading.
+  void forget_acks();
+
+  /// The marks to send now, by the two rules. `position` is the primary's, and `synced` how much of its
+  /// log is on its disk; unset in a shard that merges.
+  std::vector<std::pair<NodeId, std::string>> take_marks(const LogPosition& position,
+                                                         std::optional<uint64_t> synced,
+                                                         const LogProgress& progress,
+                                                         const Leadership& leadership, TimeMs now);
+  TimeMs next_deadline() const { return next_deadline_; }
+  /// kCorruption: it is ill-formed.
+  Status on_ack(const NodeId& from, std::string_view payload, TimeMs now);
+  void add_followers(std::vector<FollowerProgress>* followers) const;
+
+ private:
+  struct Witness {
+    std::optional<FollowerProgress> progress;
+    uint64_t sent_offset = 0;
+    uint64_t sent_serial = 0;
+    uint64_t acked_serial = 0;
+    TimeMs sent_at = 0;
+    TimeMs heard_at = 0;
+  };
+
+  std::optional<uint64_t> offset_of_replicas(const LogProgress& progress,
+                                             const Leadership& leadership) const;
+
+  std::map<NodeId, Witness> witnesses_;
+  LineageId lineage_;  // of the marks; none: there are none
+  uint64_t serial_ = 0;
+  TimeMs next_deadline_ = UINT64_MAX;
+};
+
+/// The witness's side.
+class WitnessLog {
+ public:
+  /// The references outlive this and its jobs. `promise` is what the node has stored at any time.
+  WitnessLog(Keyspace& keyspace, Transport& transport, StoreWork& work, const Promise& promise,
+             uint64_t life)
+      : keyspace_(keyspace), transport_(transport), work_(work), promise_(promise), life_(life) {}
+
+  /// Of this node's primary. `stored` is called on the loop. kCorruption: the mark is ill-formed.
+  Status on_mark(const Peer& primary, std::string_view payload, bool is_strict,
+                 const std::function<void()>& stored);
+  /// When it has stored a mark last. 0: never.
+  TimeMs stored_at() const { return stored_at_; }
+
+ private:
+  void acknowledge(const Peer& primary, uint64_t serial, const LogPosition& mark);
+
+  Keyspace& keyspace_;
+  Transport& transport_;
+  StoreWork& work_;
+  const Promise& promise_;
+  const uint64_t life_;  // random, so that the primary notices a restart
+  LogPosition synced_;
+  bool is_storing_ = false;
+  TimeMs stored_at_ = 0;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,78 @@
+// RelayLinks: the streams of the bus on which the members of a replica set pass their clients on to the
+// primary. They carry *batches* of any size, whole and in order (server/dispatch/relay_message.h).
+//
+// A replica keeps one link to its primary. A link ends when its stream breaks, or when the node at its
+// other end is suspected or forgotten. Its number is never used again.
+//
+// Thread safety: send() and guests() from any thread; the rest, and the events, on the cluster's loop.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "membership/membership.h"
+#include "rpc/transport.h"
+
+namespace syntropy {
+
+/// Purpose of its streams (rpc/transport.h).
+inline constexpr uint8_t kRelayStream = 3;
+
+class RelayLinks {
+ public:
+  /// Of a batch that arrives. A longer one ends its link.
+  static constexpr size_t kMaxBatchBytes = size_t{4} << 30;
+
+  /// Both are empty outside of a replica set.
+  struct Events {
+    /// `is_inbound`: the other node has opened the link.
+    std::function<void(StreamId link, bool is_inbound, std::string batch)> received;
+    /// Told again for each send() after the link's end.
+    std::function<void(StreamId link)> closed;
+  };
+
+  RelayLinks(Transport& transport, Events events)
+      : transport_(transport), events_(std::move(events)) {}
+
+  void send(StreamId link, std::string batch);
+  /// The links that other members have opened.
+  std::set<StreamId> guests() const;
+  /// The open link to this node's primary, as of the last review(). 0: there is none.
+  StreamId upstream() const { return upstream_; }
+  /// After each event of the loop. Returns whether upstream() has changed.
+  bool review(const Membership& membership);
+
+  bool has(StreamId stream) const { return links_.contains(stream); }
+  /// False: the stream is for something else.
+  bool on_open(StreamId stream, const Remote& remote, uint8_t purpose);
+  // Of a stream for which has() holds.
+  Status on_frame(StreamId stream, uint8_t type, std::string_view payload);
+  void on_writable(StreamId stream);
+  void on_closed(StreamId stream);
+
+ private:
+  struct PeerLink {
+    NodeId node;
+    bool is_inbound = false;
+    bool is_open = false;
+    std::deque<std::string> unsent = {};
+    size_t sent_bytes = 0;      // of the first of those
+    std::string arriving = {};  // the first frames of a batch
+  };
+
+  Transport& transport_;
+  const Events events_;
+  std::map<StreamId, PeerLink> links_;
+  StreamId upstream_ = 0;
+  std::map<NodeId, TimeMs> dial_at_;  // not before; by primary
+  mutable std::mutex mutex_;          // guards guests_
+  std::set<StreamId> guests_;
+};
+
+}  // namespace syntropy

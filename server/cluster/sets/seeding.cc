@@ -1,0 +1,64 @@
+#include "server/cluster/sets/seeding.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "server/cluster/broadcasts.h"
+#include "server/cluster/holds_keys.h"
+
+namespace syntropy {
+
+void Seeding::begin(Membership& membership, const FormationOptions& options) {
+  membership_ = &membership;
+  formation_.emplace(membership, random_, [this] { return holds_keys(keyspace_); });
+  formation_->set_options(options);
+}
+
+Status Seeding::on_message(const Remote& from, std::string_view payload) {
+  const Result<Declaration> declaration = decode_declaration(payload);
+  if (!declaration.ok()) return declaration.status();
+  formation_->step(from.id, from.address.host, *declaration, transport_.now());
+  send();
+  return {};
+}
+
+bool Seeding::on_unreachable(const Peer& peer, Unreachable kind, const Status& why) {
+  const auto& [host, port] = peer.address;
+  if (!peer.id) {
+    return formation_->on_dial_failed(host, port, kind == Unreachable::kItself ? Status() : why,
+                                      transport_.now());
+  }
+  if (kind == Unreachable::kOtherNode) formation_->on_other_node(host, port);
+  send();
+  return false;
+}
+
+void Seeding::tick(TimeMs now) {
+  if (now < formation_->next_deadline()) return;
+  formation_->tick(now);
+  send();
+  std::vector<FormationProblem> found = formation_->problems();
+  const std::lock_guard lock(mutex_);
+  for (const FormationProblem& problem : found) {
+    if (std::ranges::count(problems_, problem) == 0) spdlog::warn("seeds: {}", problem.text);
+  }
+  problems_ = std::move(found);
+}
+
+void Seeding::send() {
+  for (const Formation::Send& one : formation_->take_sends()) {
+    if (membership_->yields_to_twin()) return;
+    const Peer to =
+        one.to ? locate_member(*membership_, one.to) : Peer{{}, {one.seed.host, one.seed.bus_port}};
+    transport_.send(to, kDeclarationType, encode(one.message));
+  }
+}
+
+std::vector<FormationProblem> Seeding::problems() const {
+  const std::lock_guard lock(mutex_);
+  return problems_;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,155 @@
+#include "server/dispatch/relay.h"
+
+#include <algorithm>
+#include <array>
+#include <cassert>
+
+#include "server/cluster/primary_watch.h"
+#include "server/commands/table.h"
+#include "server/protocol/resp/request_writer.h"
+#include "storage/base/text.h"
+
+namespace syntropy {
+namespace {
+
+// A replaced primary passes its guests on. Two members that each take the other for the primary don't.
+constexpr uint64_t kMaxHops = 2;
+
+enum class Venue : uint8_t { kMember, kEither, kPrimary };
+
+constexpr auto kMemberCommands = std::to_array<std::string_view>(
+    {"backup",         "bgrewriteaof", "bgsave",    "client|capa", "client|node-login",
+     "client|routing", "cluster",      "config",    "debug",       "failover",
+     "info",           "lastsave",     "latency",   "memory",      "psync",
+     "readonly",       "readwrite",    "reconcile", "replconf",    "replicaof",
+     "role",           "save",         "sentinel",  "shutdown",    "slaveof",
+     "slowlog",        "sync"});
+constexpr auto kDatalessCommands = std::to_array<std::string_view>(
+    {"auth", "client|getname", "client|setinfo", "client|setname", "command", "echo", "hello",
+     "ping", "quit", "reset", "select", "time"});
+
+// Applications set this option, and expect it where their keys are.
+bool is_about_notifications(const CommandSpec& spec, std::span<const std::string_view> args) {
+  const size_t arity = full_name(spec) == "config|set" ? 4 : 3;
+  return full_name(spec).starts_with("config|") && args.size() == arity &&
+         equals_ignoring_case(args[2], "notify-keyspace-events");
+}
+
+Venue venue_of(const CommandSpec& command, std::span<const std::string_view> args) {
+  const bool has_subcommand = !command.subcommands.empty() && args.size() > 1;
+  const CommandSpec* const found = has_subcommand ? find_subcommand(command, args[1]) : nullptr;
+  const CommandSpec& spec = found != nullptr ? *found : command;
+  if (takes_keys(spec) || is_about_notifications(spec, args)) return Venue::kPrimary;
+  const auto is_named = [&](std::string_view name) {
+    return name == full_name(command) || name == full_name(spec);
+  };
+  if (std::ranges::any_of(kMemberCommands, is_named)) return Venue::kMember;
+  return std::ranges::any_of(kDatalessCommands, is_named) ? Venue::kEither : Venue::kPrimary;
+}
+
+Venue venue_for(const Client& client, const CommandSpec* command,
+                std::span<const std::string_view> args, bool may_read_here) {
+  // Such a request is refused anywhere.
+  if (command == nullptr || (!client.authenticated && (command->flags & kNoAuth) == 0))
+    return Venue::kMember;
+  if (client.takes_redirects &&
+      ((command->flags & kPubSub) == 0 || client.transaction.is_queueing())) {
+    const bool is_of_connection =
+        command->group == "connection" && !client.transaction.is_queueing();
+    if (!is_of_connection) return Venue::kMember;
+  }
+  // This node has stopped being the primary since MULTI.
+  if (client.transaction.is_queueing()) return Venue::kPrimary;
+  if (may_read_here && client.shared.readonly && (command->flags & kReadOnly) != 0)
+    return Venue::kMember;
+  return venue_of(*command, args);
+}
+
+}  // namespace
+
+bool Relay::is_stranded(const Client& client, const Routing& routing) const {
+  const bool is_doomed = client.transaction.contents().state == Transaction::State::kAborted &&
+                         !client.takes_redirects;
+  return routing.primary && !hears_sentinel_ && (is_bound(client) || is_doomed);
+}
+
+Relay::Route Relay::route(Client& client, std::span<const std::string_view> args,
+                          std::string_view bytes, const Routing& routing) {
+  if (link_ != 0 && link_ != routing.relay_link && hold_ == Hold::kNone) {
+    if (is_busy()) return Route::kAfterReplies;
+    output_.left_link = link_;
+    (void)lose_guest();
+  }
+  const CommandSpec* const command = find_command(args[0]);
+  const std::string_view name = command != nullptr ? full_name(*command) : "";
+  if (name == "subscribe" && std::ranges::count(args, kSwitchMaster) != 0 && hold_ == Hold::kNone) {
+    if (is_busy()) return Route::kAfterReplies;
+    hears_sentinel_ = true;
+    return Route::kHere;
+  }
+  if (!client.user || (hears_sentinel_ && is_listening(client))) return Route::kHere;
+  if (link_ == 0 && routing.leads_set()) return Route::kHere;
+  if (link_ == 0 && is_stranded(client, routing)) return Route::kStranded;
+  switch (venue_for(client, command, args, routing.has_copy && hold_ == Hold::kNone)) {
+    case Venue::kMember:
+      if (is_busy()) return Route::kAfterReplies;
+      if (hold_ != Hold::kCaptive) return Route::kHere;
+      break;
+    case Venue::kEither:
+      // A health check must not depend on the primary.
+      if (link_ == 0 && (routing.relay_link == 0 || name == "ping")) return Route::kHere;
+      if (name == "reset") client.shared.readonly = false;
+      break;
+    case Venue::kPrimary:
+      break;
+  }
+  return pass_on(client, bytes, routing);
+}
+
+Relay::Route Relay::pass_on(Client& client, std::string_view bytes, const Routing& routing) {
+  if (sent_bytes_ - answered_bytes_ >= kWindowBytes) return Route::kAfterReplies;
+  if (link_ == 0) {
+    if (routing.relay_link == 0 || hops_ >= kMaxHops) return Route::kNoPrimary;
+    link_ = routing.relay_link;
+    output_.origin = encode_origin(client);
+    if (client.transaction.is_queueing()) pass_transaction(client);
+  }
+  output_.requests.append(bytes);
+  sent_bytes_ += bytes.size();
+  return Route::kTaken;
+}
+
+// None of its commands has run.
+void Relay::pass_transaction(Client& client) {
+  assert(output_.requests.empty() && sent_bytes_ == 0);
+  append_request(&output_.requests, {"MULTI"});
+  repeated_ = "+OK\r\n";
+  for (const QueuedCommand& queued : client.transaction.take().queue) {
+    append_request(&output_.requests, queued.args);
+    repeated_ += "+QUEUED\r\n";
+  }
+  if (is_silent(client)) repeated_.clear();
+  sent_bytes_ = output_.requests.size();
+}
+
+std::optional<std::string_view> Relay::take_replies(std::string_view bytes) {
+  const size_t known = std::min(bytes.size(), repeated_.size());
+  if (!repeated_.starts_with(bytes.substr(0, known))) return std::nullopt;
+  repeated_.erase(0, known);
+  return bytes.substr(known);
+}
+
+void Relay::take_idle(uint64_t answered_bytes, std::optional<Hold> hold) {
+  answered_bytes_ = std::min(answered_bytes, sent_bytes_);
+  hold_ = hold.value_or(hold_);
+}
+
+bool Relay::lose_guest() {
+  const bool can_go_on = !is_busy() && hold_ == Hold::kNone;
+  link_ = sent_bytes_ = answered_bytes_ = 0;
+  hold_ = Hold::kNone;
+  repeated_.clear();
+  return can_go_on;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,90 @@
+// Relay: how a member of a replica set that isn't the primary passes one client on.
+//
+// The client's requests go to the primary as they came, where a guest runs them (relay_message.h). The
+// primary says when it has answered all, and what the guest's state is then. So the member knows at any
+// time whether the outcome of a request is open.
+//
+//   request                                        runs
+//   about this node (INFO, ROLE, CONFIG, ...)      here, once all earlier ones are answered
+//   a read after READONLY                          the same, if this node has a copy
+//   needs no data (AUTH, SELECT, PING, ...)        at the primary if that is in reach, or else here
+//   any other, and all in MULTI                    at the primary; it waits for one
+//
+// Invariants
+//   1. No request is sent twice.
+//   2. A client changes its primary only while nothing is open and nothing holds it. If its guest is lost
+//      at another time, its connection is closed.
+//
+// Thread safety: belongs to its session's thread. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/cluster/routing.h"
+#include "server/dispatch/relay_message.h"
+
+namespace syntropy {
+
+class Relay {
+ public:
+  /// In each direction, so many bytes may be on their way, and one request or reply more.
+  static constexpr size_t kWindowBytes = size_t{1} << 20;
+
+  enum class Route : uint8_t {
+    kHere,
+    kTaken,
+    kAfterReplies,  // ask again when the relay isn't busy
+    kNoPrimary,     // ask again when the Routing has changed
+    kStranded,      // is_stranded()
+  };
+  /// What the I/O thread has to send, in this order.
+  struct Output {
+    uint64_t left_link = 0;  // on which the channel is to be closed; 0: none
+    std::string origin;      // not empty: the channel is to be opened on link()
+    std::string requests;
+  };
+
+  /// So many members have passed this client on already.
+  void set_hops(uint64_t hops) { hops_ = hops; }
+  uint64_t hops() const { return hops_; }
+
+  /// `bytes` is the request as it came.
+  Route route(Client& client, std::span<const std::string_view> args, std::string_view bytes,
+              const Routing& routing);
+  Output& output() { return output_; }
+
+  /// Returns what of the bytes the client gets. Nullopt: the guest is not as the client expects.
+  std::optional<std::string_view> take_replies(std::string_view bytes);
+  /// Of RelayMessage::Kind::kIdle. `hold` is unset if the state is the same.
+  void take_idle(uint64_t answered_bytes, std::optional<Hold> hold);
+  /// The guest is gone. Returns whether the client can go on.
+  bool lose_guest();
+
+  /// 0: the client has no guest.
+  uint64_t link() const { return link_; }
+  /// Whether a request hasn't been answered yet.
+  bool is_busy() const { return answered_bytes_ != sent_bytes_; }
+  /// Of the guest, when it was idle last.
+  Hold hold() const { return hold_; }
+  /// Whether the client is bound to this node, which has stopped being the primary.
+  bool is_stranded(const Client& client, const Routing& routing) const;
+
+ private:
+  Route pass_on(Client& client, std::string_view bytes, const Routing& routing);
+  void pass_transaction(Client& client);
+
+  uint64_t hops_ = 0;
+  uint64_t link_ = 0;
+  uint64_t sent_bytes_ = 0;
+  uint64_t answered_bytes_ = 0;
+  Hold hold_ = Hold::kNone;
+  bool hears_sentinel_ = false;  // it has subscribed to this node's news of failovers
+  std::string repeated_;         // replies to come that the client has had from this node
+  Output output_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,90 @@
+"""Nodes that form a replica set or a cluster by their seeds."""
+
+import contextlib
+
+from harness.cluster import SETTLE_TIMEOUT_S, Node
+from harness.resp import ConnectionClosed
+from harness.server import Server, ServerFailure, free_port, wait_until
+
+SET_NAME = "shop"
+
+
+def seeds_of(nodes):
+    return ",".join(f"localhost:{node.port}@{node.bus_port}" for node in nodes)
+
+
+def wait_formed(nodes, shards=1):
+    """Until all nodes know just each other, and each counts in its shard."""
+    def is_formed():
+        with contextlib.suppress(OSError, ConnectionClosed, ServerFailure):
+            infos = [node.fields("INFO", "replication") for node in nodes]
+            primaries = [info for info in infos if info["role"] == "master"]
+            return (len(primaries) == shards
+                    and sum(int(info.get("shard_members", 0)) for info in primaries) == len(nodes)
+                    and all(info.get("master_link_status", "up") == "up" for info in infos)
+                    and all(node.is_ok() and len(node.nodes()) == len(nodes) for node in nodes))
+        return False
+    wait_until(is_formed, SETTLE_TIMEOUT_S, "the nodes have formed")
+
+
+class ReplicaSet:
+    """`new_server(*options)` makes a server that isn't started, and that the caller ends. With
+    `shards`, the nodes form a cluster instead."""
+
+    def __init__(self, new_server, *options, count=3, shards=0):
+        self.new_server = new_server
+        self.shards = shards
+        self.kind = ("--cluster-shards", shards) if shards else ("--replica-set", SET_NAME)
+        self.nodes = [self.new_node(*options) for _ in range(count)]
+        self.seeds = seeds_of(self.nodes)
+        for node in self.nodes:
+            node.server.args += ["--seeds", self.seeds]
+
+    def new_node(self, *options):
+        bus_port = free_port()
+        server = self.new_server(*self.kind, "--cluster-port", bus_port, *options)
+        server.port = free_port()
+        return Node(server, bus_port)
+
+    def start(self):
+        for node in self.nodes:
+            if node.server.process is None:
+                node.server.launch()
+        wait_formed(self.nodes, self.shards or 1)
+        return self
+
+    def disconnect(self):
+        for node in self.nodes:
+            node.disconnect()
+
+    def primary(self):
+        running = [node for node in self.nodes if node.server.process]
+        return wait_until(lambda: next(filter(Node.is_primary, running), None), SETTLE_TIMEOUT_S,
+                          "a member is the primary")
+
+    def replicas(self):
+        primary = self.primary()
+        return [node for node in self.nodes if node is not primary]
+
+    def demote(self, node):
+        """Makes another member the primary."""
+        wait_until(lambda: not node.is_primary() or node.call("FAILOVER") is None,
+                   SETTLE_TIMEOUT_S, "it hands over")
+        self.start()
+
+    def kill_primary_and_return(self):
+        self.primary().kill()
+        self.primary()
+        self.start()
+
+
+@contextlib.contextmanager
+def running_set(binary, *options):
+    """A formed ReplicaSet for a program that is no E2ETest."""
+    members = ReplicaSet(lambda *args: Server(binary, args), *options)
+    try:
+        yield members.start()
+    finally:
+        members.disconnect()
+        for node in members.nodes:
+            node.server.close()
