@@ -35,7 +35,7 @@ struct ProgressNote {
 class ShardProgress {
  public:
   static constexpr TimeMs kNoteIntervalMs = 500;
-  static constexpr TimeMs kGossipMsPerMember = 500;
+  static constexpr TimeMs kGossipMsPerMember = 1000;
   using Notes = std::vector<std::pair<NodeId, ProgressNote>>;
 
   /// That node gets this node's notes from now on.

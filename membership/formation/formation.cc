@@ -125,7 +125,7 @@ void Formation::ask_seeds(TimeMs now) {
 // --- joining and founding ------------------------------------------------------------------------
 
 void Formation::join_or_found(TimeMs now) {
-  if (sees_two_sets() || !membership_.pending_meets().empty()) return;
+  if (stands_by_ || sees_two_sets() || !membership_.pending_meets().empty()) return;
   for (const auto& [node, heard] : heard_) {
     if (!heard.declaration.shard || objection(node, heard)) continue;
     sends_.push_back({node, {}, declare(node)});

@@ -56,6 +56,8 @@ class Formation {
   Formation(Membership& membership, Random& random, std::function<bool()> has_keys)
       : membership_(membership), random_(random), has_keys_(std::move(has_keys)) {}
   void set_options(const FormationOptions& options);
+  /// After CLUSTER RESET: the node neither joins nor founds by itself.
+  void stand_by() { stands_by_ = true; }
 
   /// `host` is the sender's IP address.
   void step(const NodeId& from, const std::string& host, const Declaration& message, TimeMs now);
@@ -112,6 +114,7 @@ class Formation {
   std::optional<TimeMs> started_at_;
   std::optional<TimeMs> orphan_since_;
   TimeMs tick_at_ = 0;
+  bool stands_by_ = false;
   std::vector<Send> sends_;
 };
 

@@ -666,6 +666,7 @@ Status ClusterNode::reset(bool hard) {
   membership_->set_wall_ms(clock_.wall_ms());
   membership_->set_address(options_.address, now());
   seeding_.begin(*membership_, options_.formation);
+  seeding_.formation().stand_by();
   if (yielded && !hard) membership_->yield_to_twin();
   shard_ = membership_->shard();
   routing_due_ = true;

@@ -69,6 +69,7 @@ void apply_declared_defaults(Config& config,
   if (!declared.seeds.empty() && !declared.secret.empty() && !is_named("bind")) {
     config.network.bind = {{"*", false}, {"::*", true}};
   }
+  if (declared.shards != 0 && !is_named("cluster-enabled")) config.cluster.enabled = true;
   if (!declared.is_set()) return;
   if (!is_named("cluster-consistency")) config.cluster.strict = true;
   if (!is_named("cluster-node-timeout")) config.cluster.node_timeout_ms = kSetNodeTimeoutMs;

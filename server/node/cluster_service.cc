@@ -265,13 +265,15 @@ void ClusterService::rerouted(const Membership& membership, const Routing& routi
     parts_.pubsub.publish(kSwitchMaster, change);
   }
   const bool demoted = std::exchange(was_primary_, !routing.primary) && routing.primary;
-  if (demoted && !name.empty() && !routing.is_set) close_clients();
+  if (demoted && (!name.empty() || routing.is_set)) close_clients(routing.is_set);
 }
 
-// A client of Sentinel stays with a primary until the connection ends.
-void ClusterService::close_clients() const {
+// In a cluster, a client of Sentinel stays with a primary until the connection ends. A set passes its
+// clients on, except for those that would miss messages from now on.
+void ClusterService::close_clients(bool is_set) const {
   for (const std::shared_ptr<Client>& client : parts_.clients.all()) {
-    if (!is_listening(*client) && client->request_close) client->request_close();
+    const bool closes = is_set ? is_listening(*client) || client->shared.tracking != TrackingMode::kOff : !is_listening(*client);
+    if (closes && client->request_close) client->request_close();
   }
 }
 

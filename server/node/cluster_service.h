@@ -74,7 +74,7 @@ class ClusterService {
   explicit ClusterService(const Parts& parts);
   ClusterNodeOptions options(const Config& config);
   void rerouted(const Membership& membership, const Routing& routing, const std::string& name);
-  void close_clients() const;
+  void close_clients(bool is_set) const;
 
   const Parts parts_;
   SeededRandom random_;

@@ -24,7 +24,7 @@ class LifeCycle(E2ETest):
     def write(self, client, is_over):
         for number in itertools.takewhile(lambda _: not is_over.wait(0.002), itertools.count()):
             try:
-                client.call("RPUSH", KEYS[number % 2], number)
+                client.call("RPUSH", random.choice(KEYS), number)
                 self.acknowledged.add(str(number))
             except (Refused, Unknown):
                 pass

@@ -126,7 +126,7 @@ class Formed(E2ETest):
         self.primary.text("WAIT", 2, 0)
         self.run_cli("status", *here)
         self.run_cli("compare", f"localhost:{self.replica.port}", f"localhost:{self.primary.port}")
-        self.run_cli("backup", folder, *here)
+        self.run_cli("backup", "create", folder, *here)
         self.replica.text("FLUSHALL")
         self.run_cli("restore", folder, *here)
         self.other.text("SELECT", 4)

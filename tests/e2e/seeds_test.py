@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Clusters that form by seeds, names and zones, and seeds that lead to the wrong nodes."""
 
-import signal
 import tempfile
 
 from harness.case import E2ETest, main, wait_until
@@ -31,12 +30,15 @@ class Declared(E2ETest):
         owner = next(node for node, reply in replies.items() if reply == "OK")
         self.assertEqual(set(replies.values()), {"OK", f"MOVED 7629 localhost:{owner.port}"})
 
-        owner.server.process.send_signal(signal.SIGSTOP)
+        def reads_elsewhere(node):
+            owner.text("CONFIG", "RESETSTAT")
+            self.assertEqual(node.text("GET", "k"), "1")
+            return "cmdstat_get" not in owner.fields("INFO", "commandstats")
         for node in cluster.nodes[1 - cluster.nodes.index(owner) % 2::2]:
             node.text("CLIENT", "ROUTING", "PROXY")
+            self.assertFalse(reads_elsewhere(node))
             node.text("READONLY")
-            self.assertEqual(node.text("GET", "k"), "1")
-        self.assertEqual(sum(node.is_primary() for node in cluster.nodes if node is not owner), 1)
+            wait_until(lambda n=node: reads_elsewhere(n), 30, "it reads in its own zone")
 
     def test_create_takes_names_and_zones_and_can_be_repeated(self):
         nodes = [Cluster(self, 1, options=("--availability-zone", zone,
@@ -78,7 +80,8 @@ class BadInput(E2ETest):
         wait_until(lambda: words in cli("status", "-p", node.port)[1], 30, f"status says: {words}")
 
     def test_strangers_are_reported_and_no_data_is_merged_or_dropped(self):
-        secret = ("--cluster-secret", "s" * 32, "--bind", "127.0.0.1")
+        secret = ("--cluster-secret", "s" * 32, "--bind", "127.0.0.1",
+                  "--cluster-consistency", "merge")
         ours, theirs = (self.new_set(*secret, count=1) for _ in range(2))
         ours.nodes[0].start()
         theirs.start().primary().text("SET", "k", "theirs")

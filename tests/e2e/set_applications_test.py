@@ -52,7 +52,8 @@ class OnAReplicaSet(ApplicationTest):
     def test_sessions_and_limits(self):
         fail_over = self.use_a_set()
         url = f"redis://127.0.0.1:{self.environment['PORT']}"
-        limiter = limits.strategies.MovingWindowRateLimiter(limits.storage.storage_from_string(url))
+        storage = limits.storage.storage_from_string(url)
+        limiter = limits.strategies.MovingWindowRateLimiter(storage)
         for visits, allowed in (("20", 20), ("40", 5)):
             self.assertEqual(self.run_program("visits.php"), visits)
             self.assertEqual(sum(limiter.hit(limits.parse("25/hour")) for _ in range(20)), allowed)

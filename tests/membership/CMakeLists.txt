@@ -11,6 +11,7 @@ syntropy_test(
           election/election_simulation.cc
           election/election_simulation_test.cc
           base/facts_test.cc
+          placement_test.cc
           detector/failure_ballot_test.cc
           detector/failure_detector_test.cc
           gossip/flow_control_test.cc

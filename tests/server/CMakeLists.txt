@@ -17,6 +17,7 @@ syntropy_test(
     dispatch/login_test.cc
     services/login_throttle_test.cc
     dispatch/pubsub_test.cc
+    dispatch/relay_test.cc
     network/replica_wait_test.cc
     network/reply_sender_test.cc
     dispatch/sequential_model.cc

@@ -300,7 +300,11 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
       world_.figures().moves != 0) {
     members = std::max<size_t>(1, node.membership().group().leadership().config.members.size());
   }
-  return acks == WriteAcks::kAll ? members : members / 2 + 1;
+  const size_t nodes = acks == WriteAcks::kAll ? members : members / 2 + 1;
+  if (!world_.options().witness) return nodes;
+  // A witness has no copy. In a strict set it may stand in for the replica.
+  const bool stands_in = acks == WriteAcks::kAll || node.membership().group().is_strict();
+  return std::max<size_t>(1, stands_in ? nodes - 1 : std::min(nodes, members - 1));
 }
 
 void Clients::await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee) {

@@ -12,6 +12,24 @@ void Operator::clean_up() {
   for (TimeMs ms = 0; ms < 10'000; ms += 1000) world_.in(ms, [this] { meet_forgotten(); });
   for (TimeMs ms = 5000; ms < 15'000; ms += 1000) world_.in(ms, [this] { employ_forgotten(); });
   world_.in(5000, [this] { assign_unowned(); });
+  if (world_.options().witness) world_.in(10'000, [this] { give_up_lost_writes(); });
+}
+
+// A disk with the only copy of committed writes is gone, so the witness lets no node be elected.
+void Operator::give_up_lost_writes() {
+  SimNode& witness = *world_.nodes().back();
+  if (world_.past().changed_disks == 0 || !witness.running()) return;
+  const LogPosition mark = witness.log().position();
+  for (const auto& node : world_.nodes()) {
+    if (node->is_witness() || !node->running()) continue;
+    if (node->log().position().contains({mark.history.back().id, mark.offset})) return;
+  }
+  world_.trace("the disk of the witness is emptied");
+  witness.kill();
+  witness.empty_disk();
+  ++world_.past().changed_disks;
+  world_.observer().disk_changed(witness.id(), [](const NodeId&) { return UINT64_MAX; });
+  processes_.start_again(witness);
 }
 
 void Operator::fail_over() {

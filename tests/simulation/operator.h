@@ -35,6 +35,7 @@ class Operator {
   void lose_receiver(SimNode& source, const NodeId& shard, TimeMs until);
   void tell_owner(uint16_t slot, SimNode& owner, std::vector<SimNode*> to);
   void assign_unowned();
+  void give_up_lost_writes();
 
   World& world_;
   ProcessTrouble& processes_;

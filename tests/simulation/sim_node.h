@@ -78,6 +78,7 @@ class SimNode {
   void install(FormatLevel formats) { formats_ = formats; }
   /// While down: comes back with another address.
   void change_address();
+  void swap_address(SimNode& other) { host_.swap(other.host_); }
   /// The end of the process: what was written stays.
   void kill();
   /// The loss of power: what was not synced is gone. The network must be cut off by the caller.

@@ -24,6 +24,7 @@ struct SimulateOptions {
   uint64_t seed = 1;
   uint64_t node_timeout_ms = 1000;
   size_t changes = 100;
+  uint64_t traffic_s = 10;
   size_t deaths = 30;
   double watch = 0;
   bool push_pull_only = false;
@@ -39,6 +40,7 @@ ScaleSpec spec_of(const SimulateOptions& options) {
   for (const double percent : options.loss_percent) spec.losses.push_back(percent / 100);
   if (options.push_pull_only) spec.modes = {GossipMode::kPushPull};
   spec.seed = options.seed;
+  spec.traffic_ms = options.traffic_s * 1000;
   spec.writes = options.writes;
   spec.node_timeout_ms = options.node_timeout_ms;
   spec.changes = options.changes;
@@ -98,6 +100,9 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   command->add_flag("--push-pull-only", options->push_pull_only,
                     "Skip the push-only and pull-only modes");
+  command->add_option("--seconds", options->traffic_s, "Simulated time over which traffic is measured")
+      ->check(CLI::Range(1, 3600))
+      ->capture_default_str();
   command->add_flag("--writes", options->writes, "Every shard takes writes all the time");
   command->add_option("--svg", options->svg, "Write a chart to this file");
   command->add_flag("--precise", options->precise,

@@ -87,7 +87,7 @@ class Cell {
         seconds.push_back(static_cast<double>(known_at_ - died) / 1000);
       }
       waiting_ = 0;
-      cluster_.run_until(cluster_.now() + kSettleMs + random_.below(1000));
+      if (i + 1 < count) cluster_.run_until(cluster_.now() + kSettleMs + random_.below(1000));
     }
     return count;
   }

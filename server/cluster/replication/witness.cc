@@ -53,6 +53,8 @@ std::vector<std::pair<NodeId, std::string>> WitnessFeed::take_marks(const LogPos
     forget_acks();
     return {};
   }
+  if (replicated) grace_until_ = now + kGraceMs;
+  if (!replicated && now < grace_until_) return {};
   const uint64_t offset = std::min(replicated.value_or(UINT64_MAX), synced.value_or(UINT64_MAX));
   lineage_ = position.history.back().id;
   std::vector<std::pair<NodeId, std::string>> marks;

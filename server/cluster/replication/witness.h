@@ -36,6 +36,8 @@ class WitnessFeed {
  public:
   /// A witness that hasn't acknowledged for so long doesn't follow.
   static constexpr TimeMs kSilenceMs = 2000;
+  /// Rule 2 waits so long for a replica that was in sync, which may just be connecting again.
+  static constexpr TimeMs kGraceMs = 500;
 
   void set_witnesses(const std::vector<NodeId>& nodes);
   bool empty() const { return witnesses_.empty(); }
@@ -69,6 +71,7 @@ class WitnessFeed {
   std::map<NodeId, Witness> witnesses_;
   LineageId lineage_;  // of the marks; none: there are none
   uint64_t serial_ = 0;
+  TimeMs grace_until_ = 0;
   TimeMs next_deadline_ = UINT64_MAX;
 };
 

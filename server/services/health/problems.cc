@@ -183,10 +183,18 @@ void ProblemFinder::check_replication() {
 }
 
 void ProblemFinder::check_access() {
+  constexpr size_t kMaxTitleBytes = 1000;
   constexpr int64_t kDayS = 86'400;
   constexpr int64_t kCertificateWarningS = 7 * kDayS;
+  // A node has one problem of each kind.
+  std::map<std::string, HealthProblem> by_kind;
   for (const HealthProblem& problem : facts_.of_seeds) {
-    add(problem.level, problem.kind.c_str(), facts_.address, problem.title, problem.advice);
+    const auto [first, is_new] = by_kind.emplace(problem.kind, problem);
+    if (!is_new && first->second.title.size() < kMaxTitleBytes)
+      first->second.title += ". " + problem.title;
+  }
+  for (const auto& [kind, problem] : by_kind) {
+    add(problem.level, kind.c_str(), facts_.address, problem.title, problem.advice);
   }
   if (!facts_.has_place) {
     add_own(Severity::kCritical, "not-formed",

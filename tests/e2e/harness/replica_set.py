@@ -20,6 +20,9 @@ def wait_formed(nodes, shards=1):
             infos = [node.fields("INFO", "replication") for node in nodes]
             primaries = [info for info in infos if info["role"] == "master"]
             return (len(primaries) == shards
+                    and {info["shard_consistency"] for info in infos} in ({"merge"}, {"strict"})
+                    and sum(str(info).count("state=online") + ("replica_set_witness" in info)
+                            for info in infos) == len(nodes) - shards
                     and sum(int(info.get("shard_members", 0)) for info in primaries) == len(nodes)
                     and all(info.get("master_link_status", "up") == "up" for info in infos)
                     and all(node.is_ok() and len(node.nodes()) == len(nodes) for node in nodes))

@@ -27,6 +27,7 @@ syntropy_test(
     rolling_upgrade_test.cc
     set_aside_test.cc
     slot_mover_test.cc
+    replica_set_test.cc
     strict_test.cc
     given_slots_clock_test.cc
   LINK simulation)

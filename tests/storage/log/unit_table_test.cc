@@ -30,7 +30,7 @@ class UnitTableTest : public ::testing::Test {
     return all;
   }
 
-  const Unit unit_{1, {{"k", true}}};
+  const Unit unit_{.time_ms = 1, .keys = {{{0, "k"}, true}}};
   MemoryEngine engine_;
   UnitTable table_;
 };

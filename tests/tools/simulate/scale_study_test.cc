@@ -33,6 +33,17 @@ TEST(ScaleStudy, AHundredNodesConvergeDetectAndIdleWithinTheBounds) {
   EXPECT_EQ(result.false_fails, 0u);
 }
 
+TEST(ScaleStudy, NodesThatWriteKeepTheirOffsetsWithinTheShard) {
+  ScaleSpec spec = small(100, 0);
+  spec.writes = true;
+  spec.traffic_ms = 30'000;
+  spec.changes = spec.deaths = 1;
+  const double bytes = run(spec).bytes;
+  EXPECT_LE(bytes, 6000);
+  spec.writes = false;
+  EXPECT_GT(bytes, run(spec).bytes);
+}
+
 TEST(ScaleStudy, AHundredNodesDoSoWithThirtyPercentLoss) {
   const ScaleResult result = run(small(100, 0.3));
   EXPECT_EQ(result.rounds.never, 0u);

@@ -1,0 +1,34 @@
+# A replica set of three. See docs/seeds.md.
+#
+#   export CLUSTER_SECRET=$(openssl rand -hex 32) PASSWORD=change-me
+#   docker compose up -d
+#
+# Other services connect to redis://:PASSWORD@shop:7379, which is any of the three.
+x-member: &member
+  image: syntropy
+  command:
+    - --replica-set=shop
+    - --seeds=a,b,c
+    - --cluster-secret=${CLUSTER_SECRET:?}
+    - --requirepass=${PASSWORD:?}
+  networks:
+    default:
+      aliases: [shop]
+  restart: unless-stopped
+  stop_grace_period: 2m
+
+services:
+  a:
+    <<: *member
+    volumes: ["a:/var/lib/syntropy"]
+  b:
+    <<: *member
+    volumes: ["b:/var/lib/syntropy"]
+  c:
+    <<: *member
+    volumes: ["c:/var/lib/syntropy"]
+
+volumes:
+  a:
+  b:
+  c:

@@ -1,0 +1,167 @@
+// Nodes that form by their seeds, witnesses, and primaries that hand over.
+#include <set>
+
+#include "tests/server/cluster/quorum_scene.h"
+
+namespace syntropy::testing {
+namespace {
+
+class SeededNodes : public QuorumScene {
+ protected:
+  void declare(const DeclaredShape& shape, size_t count) {
+    settings_.declare(shape, count);
+    for (size_t i = 0; i < count; ++i) {
+      nodes_.push_back(std::make_unique<SimNode>(i, network_, settings_, i + 1, watch_));
+    }
+  }
+  void start_all() {
+    for (const auto& one : nodes_) {
+      if (!one->up()) one->start();
+    }
+    run(15'000);
+    ASSERT_TRUE(all_have_met() && at_rest() && all_are_members());
+  }
+  // Node 0 becomes the primary.
+  void form_set() {
+    settings_.strict = true;
+    settings_.places[0].priority = 1;
+    declare({"shop", 1, 2}, 3);
+    start_all();
+    ASSERT_TRUE(admits(node(0)));
+  }
+  void lose_disk(size_t index) {
+    node(index).kill();
+    node(index).new_disk();
+    node(index).start();
+  }
+  bool owns_slots(size_t index) { return !node(index).membership().epochs().slots.empty(); }
+};
+
+TEST_F(SeededNodes, NodesThatLostTheirDisksFoundNoSecondSet) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  lose_disk(1);
+  lose_disk(2);
+  run(20'000);
+  EXPECT_FALSE(owns_slots(1) || owns_slots(2));
+  node(0).start();
+  run(20'000);
+  EXPECT_FALSE(owns_slots(1) || owns_slots(2));
+  EXPECT_TRUE(has_row(node(0), key_));
+}
+
+TEST_F(SeededNodes, ANodeWithANewDiskTakesThePlaceOfItsFormerSelf) {
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  lose_disk(0);
+  start_all();
+  EXPECT_TRUE(has_row(node(0), key_));
+}
+
+TEST_F(SeededNodes, TwoNodesWithKeysFormNothing) {
+  declare({"shop", 1, 1}, 2);
+  cut(0, 1);
+  for (const auto& one : nodes_) one->start();
+  run(500);
+  for (const auto& one : nodes_) ASSERT_TRUE(put(*one, one->name()).ok());
+  heal(0);
+  run(20'000);
+  for (const auto& one : nodes_) {
+    EXPECT_FALSE(owns_slots(one->index()));
+    ASSERT_EQ(one->cluster().seed_problems().size(), 1U);
+    EXPECT_EQ(one->cluster().seed_problems()[0].kind, FormationProblem::Kind::kForeignData);
+  }
+}
+
+TEST_F(SeededNodes, EachShardSpansAllZones) {
+  for (size_t i = 0; i < 9; ++i) settings_.places[i].zone = std::to_string(i / 3);
+  declare({"", 3, 2}, 9);
+  start_all();
+  std::set<std::pair<NodeId, std::string>> pairs;
+  std::set<std::string> of_primaries;
+  for (const auto& one : nodes_) {
+    pairs.emplace(one->membership().shard(), one->place().zone);
+    if (owns_slots(one->index())) of_primaries.insert(one->place().zone);
+  }
+  EXPECT_EQ(pairs.size(), 9U);
+  EXPECT_EQ(of_primaries.size(), 3U);
+}
+
+TEST_F(SeededNodes, AWriteForZonesWaitsForAnotherZone) {
+  for (size_t i = 0; i < 3; ++i) settings_.places[i].zone = i == 2 ? "far" : "near";
+  form_set();
+  EXPECT_EQ(set_nx(node(0), key_, WriteAcks::kZones), Reply::kAbsent);
+  cut_off(2);
+  EXPECT_EQ(set_nx(node(0), other_key_, WriteAcks::kZones), Reply::kFailed);
+  EXPECT_EQ(set_nx(node(0), "third"), Reply::kAbsent);
+}
+
+TEST_F(SeededNodes, AWitnessElectsNoReplicaThatLacksAWrite) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  node(1).kill();
+  run(3000);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  node(0).kill();
+  node(2).lose_power();
+  node(2).start();
+  node(1).start();
+  EXPECT_EQ(await_heir(1, 2), nullptr);
+  start_all();
+  EXPECT_TRUE(has_row(node(1), key_));
+  EXPECT_FALSE(has_row(node(2), key_));
+}
+
+TEST_F(SeededNodes, AWitnessDoesNotOvertakeAReplicaThatIsInSync) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  cut(0, 1);
+  ASSERT_TRUE(put(node(0), key_).ok());
+  run(200);
+  node(0).kill();
+  EXPECT_EQ(await_heir(1, 2), &node(1));
+}
+
+TEST_F(SeededNodes, APrimaryHandsOverToTheReplicaWithTheBestPriority) {
+  settings_.places[2].priority = 2;
+  form_set();
+  ASSERT_TRUE(node(0).cluster().hand_over({}).ok());
+  EXPECT_TRUE(run_until([&] { return admits(node(2)); }, 200));
+}
+
+TEST_F(SeededNodes, APrimaryWhoseDiskKeepsFailingHandsOver) {
+  form_set();
+  for (int i = 0; i < 100; ++i) {
+    fail_disk(node(0));
+    run(100);
+  }
+  EXPECT_TRUE(admits(node(1)) || admits(node(2)));
+}
+
+TEST_F(SeededNodes, TheReplicaWithTheBestPriorityIsElected) {
+  settings_.places[3].priority = 1;
+  form(1, 5);
+  node(0).kill();
+  EXPECT_EQ(await_heir(3, 3), &node(3));
+}
+
+TEST_F(SeededNodes, ASpareReplicaMovesToAPrimaryThatHasNone) {
+  settings_.formation.migration_barrier = 1;
+  form(3, 7);
+  node(4).kill();
+  run(20'000);
+  EXPECT_EQ((std::set{node(3).membership().primary(), node(6).membership().primary()}),
+            (std::set{node(0).id(), node(1).id()}));
+}
+
+TEST_F(SeededNodes, NodesWithEachOthersAddressesNeedNoSeeds) {
+  form(3, 3);
+  for (const auto& one : nodes_) one->kill();
+  node(0).swap_address(node(1));
+  node(1).swap_address(node(2));
+  start_all();
+}
+
+}  // namespace
+}  // namespace syntropy::testing

@@ -1,0 +1,74 @@
+#include "server/dispatch/relay.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "server/execution/access_checks.h"
+#include "server/protocol/resp/request_writer.h"
+#include "storage/base/random.h"
+
+namespace syntropy {
+namespace {
+
+class RelayTest : public ::testing::Test {
+ protected:
+  using Route = Relay::Route;
+
+  RelayTest() {
+    SeededRandom random(1);
+    routing_.primary = NodeId::random(random);
+    routing_.relay_link = 1;
+    client_.authenticated = true;
+    client_.user = std::make_shared<const User>("default");
+  }
+  Route send(const std::vector<std::string_view>& args) {
+    std::string bytes;
+    append_request(&bytes, args);
+    return relay_.route(client_, args, bytes, routing_);
+  }
+  void answer(Hold hold) { relay_.take_idle(relay_.output().requests.size(), hold); }
+
+  Routing routing_;
+  Client client_;
+  Relay relay_;
+};
+
+TEST_F(RelayTest, OnlyAnIdleClientThatNothingHoldsOutlivesItsGuest) {
+  ASSERT_EQ(send({"INCR", "k"}), Route::kTaken);
+  EXPECT_FALSE(relay_.lose_guest());
+  ASSERT_EQ(send({"WATCH", "k"}), Route::kTaken);
+  answer(Hold::kBound);
+  EXPECT_FALSE(relay_.lose_guest());
+  ASSERT_EQ(send({"INCR", "k"}), Route::kTaken);
+  answer(Hold::kNone);
+  EXPECT_TRUE(relay_.lose_guest());
+}
+
+TEST_F(RelayTest, NoRequestOvertakesOneAtTheOldPrimary) {
+  ASSERT_EQ(send({"INCR", "k"}), Route::kTaken);
+  EXPECT_EQ(send({"INFO"}), Route::kAfterReplies);
+  routing_.relay_link = 2;
+  EXPECT_EQ(send({"GET", "k"}), Route::kAfterReplies);
+  answer(Hold::kNone);
+  EXPECT_EQ(send({"GET", "k"}), Route::kTaken);
+  EXPECT_EQ(relay_.link(), 2U);
+}
+
+TEST_F(RelayTest, WithoutAPrimaryOnlyRequestsForDataWait) {
+  routing_.relay_link = 0;
+  EXPECT_EQ(send({"PING"}), Route::kHere);
+  EXPECT_EQ(send({"GET", "k"}), Route::kNoPrimary);
+  client_.shared.readonly = true;
+  EXPECT_EQ(send({"GET", "k"}), Route::kHere);
+  routing_.has_copy = false;
+  EXPECT_EQ(send({"GET", "k"}), Route::kNoPrimary);
+}
+
+TEST_F(RelayTest, AFullWindowHoldsRequestsBack) {
+  ASSERT_EQ(send({"SET", "k", std::string(Relay::kWindowBytes, 'v')}), Route::kTaken);
+  EXPECT_EQ(send({"GET", "k"}), Route::kAfterReplies);
+}
+
+}  // namespace
+}  // namespace syntropy
