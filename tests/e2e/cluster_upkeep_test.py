@@ -31,7 +31,7 @@ class Upkeep(E2ETest):
     def test_a_shard_that_nobody_writes_to_is_failed_over(self):
         cluster = self.cluster(3, 4, PATIENT_MS)
         primary, replica = cluster[0], cluster[3]
-        primary.server.stop()  # as an upgrade does
+        primary.server.shut_down()
         primary.disconnect()
         primary.start()
         cluster.wait_ok()

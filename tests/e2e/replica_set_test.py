@@ -93,6 +93,7 @@ class Formed(E2ETest):
         self.client.text("SET", "k", 1)
         wait_until(lambda: reader.text("GET", "k") == "1", 30, "the copy has it")
         os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
         self.client.send("INCR", "k")
         self.assertEqual(reader.text("GET", "k"), "1")
         self.assertEqual(self.client.expect_close(), [])

@@ -276,7 +276,8 @@ class LogOfAClusterNode(SalvageCase):
         options = ["--anti-entropy-interval", "1"]
         self.cluster = Cluster(self, 2, node_timeout_ms=1000, options=options).create(1)
         self.node = self.cluster.nodes[index]
-        self.node.server.restart()  # its id and its role are in a table file then
+        self.node.server.shut_down()  # its id and its role are in a table file then
+        self.node.start()
         self.cluster.wait_ok()
         self.node.text("CONFIG", "SET", "appendfsync", "always")
         for begin in range(0, KEYS, BATCH):

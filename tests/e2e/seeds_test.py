@@ -86,7 +86,7 @@ class BadInput(E2ETest):
         ours.nodes[0].start()
         theirs.start().primary().text("SET", "k", "theirs")
         ours.start().primary().text("SET", "k", "ours")
-        for options, words in ((("--replica-set", "other"), "configured for the replica set 'shop'"),
+        for options, words in ((("--replica-set", "other"), "for the replica set 'shop'"),
                                (("--cluster-secret", "x" * 32), "secret"),
                                (("--databases", 4), "has 16 databases")):
             stranger = ours.new_node(*secret, "--seeds", ours.seeds, *options)

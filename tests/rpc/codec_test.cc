@@ -115,7 +115,12 @@ class Maker {
         ElectionMessage(MfCancel{attempt()}),
         ShardMessage(ShardCall{node(), 1 + count(1000), config(), epoch(), flag()}),
         ShardMessage(ShardAnswer{node(), count(1000), config(), epoch(), flag()}),
+        ProgressNote{progress(), progress()},
     };
+  }
+  std::optional<NodeProgress> progress() {
+    if (flag()) return std::nullopt;
+    return NodeProgress{{maybe_lineage(), number(), flag()}, {count(1000)}};
   }
   ShardConfig config() {
     if (flag()) return {};
@@ -248,7 +253,7 @@ TEST(CodecTest, TypesAreKnownByNumberAndName) {
     EXPECT_NE(name_of(message), "");
     EXPECT_GE(type_of(message), 16);
   }
-  EXPECT_EQ(types.size(), 22u);
+  EXPECT_EQ(types.size(), 23u);
   EXPECT_EQ(message_type_name(static_cast<uint8_t>(MessageType::kBallotNews)), "BallotNews");
   for (int type = 0; type < 256; ++type) {
     if (types.contains(static_cast<uint8_t>(type))) continue;

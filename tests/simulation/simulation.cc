@@ -17,6 +17,7 @@ namespace {
 constexpr TimeMs kSetUpMs = 60'000;
 constexpr TimeMs kRestMs = 30'000;
 constexpr TimeMs kLookMs = 20;
+constexpr TimeMs kNoticeMs = 100;  // until a node's timer sees that its clock was set back
 
 // But for those that a flush has killed: each store is rid of them in its own time.
 std::map<std::string, std::string> rows_of(Engine& engine) {
@@ -185,6 +186,7 @@ void Simulation::begin_trouble() {
 void Simulation::rest() {
   troubles_.end();
   const TimeMs began = world_.now();
+  world_.run_for(kNoticeMs);
   if (!world_.run_until([this] { return unrest().empty(); }, kRestMs)) {
     return world_.fail("the cluster doesn't come to rest: " + unrest());
   }

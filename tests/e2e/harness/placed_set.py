@@ -33,7 +33,7 @@ class DnsQuestion(socketserver.BaseRequestHandler):
 
 
 class NamedServer(PlacedServer):
-    """Like a pod, it asks the test's DNS server, and its name leads to where it has started last."""
+    """Like a pod, it asks the test's DNS server, and its name leads to where it started last."""
 
     def __init__(self, binary, place, args, dns, name):
         super().__init__(binary, place, args)

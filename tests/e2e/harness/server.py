@@ -166,6 +166,12 @@ class Server:
         self._signal(signal.SIGTERM)
         return self.wait_exit()
 
+    def shut_down(self):
+        """By SHUTDOWN, before which a primary doesn't hand over; its exit code."""
+        with socket.create_connection((self.host, self.port)) as connection:
+            connection.sendall(b"SHUTDOWN\r\n")
+            return self.wait_exit()
+
     def kill(self):
         """kill -9, and waits until the process is gone."""
         self._signal(signal.SIGKILL)

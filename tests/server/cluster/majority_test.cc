@@ -119,6 +119,7 @@ TEST_F(MajorityTest, PrimaryThatItsShardHasReplacedAcknowledgesNothing) {
   ASSERT_NE(heir, nullptr);
   ASSERT_TRUE(run_until([&] { return admits(*heir); }, kFailoverMs));
   EXPECT_EQ(set_nx(*heir, key_), Reply::kAbsent);
+  EXPECT_NE(set_nx(node(0), key_), Reply::kAbsent);
   EXPECT_EQ(set_nx(node(0), key_), Reply::kNotAdmitted);
   EXPECT_EQ(get(node(0), key_), Reply::kNotAdmitted);
 }

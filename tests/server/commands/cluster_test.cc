@@ -525,7 +525,7 @@ TEST_F(ClusterTest, WriteAcksIsSetPerConnection) {
   EXPECT_EQ(run("CLIENT WRITE-ACKS default"), kOkReply);
   EXPECT_FALSE(client_.write_acks.has_value());
   EXPECT_EQ(run("CLIENT WRITE-ACKS 2"),
-            error("ERR the guarantee must be 1, MAJORITY, ALL or DEFAULT"));
+            error("ERR the guarantee must be 1, MAJORITY, ZONES, ALL or DEFAULT"));
 }
 
 TEST_F(ClusterTest, ResetForgetsWhatTheConnectionSaid) {

@@ -15,9 +15,9 @@ namespace {
 std::string answer(const std::vector<std::string_view>& args) { return unknown_command(args); }
 
 TEST(UnknownCommand, OfRedisSaysWhatIsLacking) {
-  EXPECT_EQ(answer({"FAILOVER", "z", "1", "v"}),
-            "ERR unknown command 'FAILOVER', with args beginning with: 'z' '1' 'v' "
-            "(Syntropy has CLUSTER FAILOVER instead)");
+  EXPECT_EQ(answer({"PFDEBUG", "z", "1", "v"}),
+            "ERR unknown command 'PFDEBUG', with args beginning with: 'z' '1' 'v' "
+            "(Syntropy has no commands that debug HyperLogLogs)");
   EXPECT_EQ(unknown_subcommand("module", "LOAD"),
             "ERR unknown subcommand 'LOAD'. Try MODULE HELP. (Syntropy has no modules)");
 }

@@ -299,7 +299,7 @@ TEST(OptionValues, ClusterAndReplicationAreBoundedAndKnowTheirOldNames) {
   EXPECT_THAT(set_and_get("cluster-node-timeout", "299"), HasSubstr("300"));
   EXPECT_EQ(set_and_get("cluster-write-acks", "MAJORITY"), "majority");
   EXPECT_EQ(set_and_get("cluster-write-acks", "1"), "1");
-  EXPECT_THAT(set_and_get("cluster-write-acks", "2"), HasSubstr("1, majority, all"));
+  EXPECT_THAT(set_and_get("cluster-write-acks", "2"), HasSubstr("1, majority, zones, all"));
   EXPECT_EQ(set_and_get("cluster-slave-no-failover", "yes"), "yes");
   EXPECT_EQ(set_and_get("min-slaves-to-write", "2"), "2");
   EXPECT_EQ(set_and_get("repl-backlog-size", "1mb"), "1048576");

@@ -278,12 +278,14 @@ TEST_F(ReplicationLogTest, AChangeOfRolesEndsAHold) {
   EXPECT_TRUE(primary_.put("k", "v").ok());
 }
 
-TEST_F(ReplicationLogTest, SwappingDatabasesIsRefused) {
+TEST_F(ReplicationLogTest, SwappingDatabasesIsLogged) {
+  const uint64_t before = primary_.log().offset();
   Tick tick(primary_.keyspace());
   tick.begin_command(primary_.clock_.wall_ms(), ReadTier::kDisk);
   tick.begin_write();
   tick.swap_dbs(0, 1);
-  EXPECT_TRUE(tick.commit().is(StatusCode::kUnavailable));
+  EXPECT_TRUE(tick.commit().ok());
+  EXPECT_GT(primary_.log().offset(), before);
 }
 
 TEST_F(ReplicationLogTest, RecordsThatDoNotContinueTheLogAreRefused) {

@@ -15,7 +15,7 @@ class UnitTableTest : public ::testing::Test {
   void store(uint64_t offset, uint64_t now_ms) {
     std::string units;
     encode_unit(unit_, &units);
-    EXPECT_EQ(units, std::string("\1\1\1\1k\0\0", 7));
+    EXPECT_EQ(units, std::string("\1\0\0\1\1\0\0\1k\0\0", 11));
     const auto batch = engine_.new_batch();
     table_.store(table_.make_record(offset, units), now_ms, *batch);
     ASSERT_TRUE(engine_.write(*batch).ok());

@@ -101,9 +101,10 @@ TEST_F(EqualRowsTest, FlushIsHandedOverAfterAnUnfinishedCopyFromAPrimaryWithAnEm
   Store empty(300);
   ASSERT_TRUE(empty.applier->begin_lineage(id('e')).ok());
   older_ = &empty;
-  loses_ = [](const PrimaryMessage& message) {
+  loses_ = [this](const PrimaryMessage& message) {
     const auto* reply = std::get_if<Reply>(&message);
-    return reply != nullptr && reply->round == kCopyRound;
+    return reply != nullptr && reply->round == kCopyRound &&
+           replica_.log().position().history.empty();
   };
   pass(500);
   primary_session_.reset();
