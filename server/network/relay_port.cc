@@ -15,6 +15,8 @@ using RelayKind = RelayMessage::Kind;
 
 // Few requests hold little memory for long.
 constexpr size_t kKeptRequestBytes = size_t{16} << 10;
+// The primary works on the first clients of a tick while this thread reads the others.
+constexpr size_t kClientsPerBatch = 16;
 
 }  // namespace
 
@@ -26,6 +28,7 @@ void RelayPort::send() {
   for (auto& [to, batch] : batches_)
     server_.cluster->relay_links()->send(to.first, std::move(batch));
   batches_.clear();
+  batched_clients_ = 0;
 }
 
 void RelayPort::on_batch(uint64_t link, bool is_inbound, std::string_view batch) {
@@ -83,6 +86,7 @@ void RelayPort::pass_requests(const ConnectionPtr& connection) {
     add(relay.link(), lane_, {RelayKind::kRequests, client.id, 0, output.requests});
     output.requests.clear();
     if (output.requests.capacity() > kKeptRequestBytes) output.requests.shrink_to_fit();
+    if (++batched_clients_ == kClientsPerBatch) send();
   }
   if (relay.is_busy() && (connection->ended || client.close_after_reply)) {
     add(relay.link(), lane_, {RelayKind::kEnd, client.id});

@@ -1,8 +1,8 @@
 // RelayPort: one I/O thread's end of the links of a replica set (server/cluster/sets/relay_links.h).
 //
 // It carries the requests of this thread's clients to the primary (server/dispatch/relay.h), and serves the
-// guests of other members. A guest is a Connection without a socket. All messages of a tick leave as one
-// batch for each link, so the primary makes no system call for a single client.
+// guests of other members. A guest is a Connection without a socket. The messages of a tick leave in
+// batches, so the primary makes no system call for a single client.
 //
 // Thread safety: everything on the I/O thread, between its ticks unless a function says otherwise.
 #pragma once
@@ -69,6 +69,7 @@ class RelayPort {
   std::map<Channel, ConnectionPtr> clients_;                      // that are passed on
   std::map<std::pair<uint64_t, uint16_t>, std::string> batches_;  // by link and lane
   std::map<uint64_t, uint64_t> shared_scripts_;  // ScriptCache::Added::serial, by link
+  size_t batched_clients_ = 0;                   // whose requests are in batches_
   bool is_stopping_ = false;
 };
 

@@ -18,6 +18,7 @@ import time
 from bench_support.shared import load, report
 from bench_support.shared.program import Flags, Options, execute
 from bench_support.shared.repeats import in_turn
+from bench_support.shared.servers import Server
 from harness.replica_set import ReplicaSet, running_set
 
 SIGNALS = (signal.SIGTERM, signal.SIGKILL)
@@ -44,7 +45,7 @@ def longest_pause_s(members: ReplicaSet, number: signal.Signals) -> float:
 def run(options: Options) -> None:
     report.print_machine()
     samples: dict[str, list[float]] = collections.defaultdict(list)
-    with running_set(options.syntropyd) as members:
+    with running_set(options.syntropyd, Server) as members:
         load.fill_strings(members.primary().server, options.keys, options.value_bytes)
         entries = {"direct": members.primary(), "forwarded": members.replicas()[0]}
         for repeat in range(options.repeats):

@@ -77,7 +77,7 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
   command->description(kExplanation);
   command
       ->add_option("--nodes", options->nodes,
-                   "Cluster sizes, separated by commas; 10000 needs about 4.5 GB")
+                   "Cluster sizes, separated by commas; 100000 needs about 8 GB")
       ->delimiter(',')
       ->check(CLI::Range(size_t{2}, GossipOptions().limits.max_members))
       ->capture_default_str();

@@ -82,9 +82,9 @@ class ReplicaSet:
 
 
 @contextlib.contextmanager
-def running_set(binary, *options):
+def running_set(binary, server_class=Server):
     """A formed ReplicaSet for a program that is no E2ETest."""
-    members = ReplicaSet(lambda *args: Server(binary, args), *options)
+    members = ReplicaSet(lambda *args: server_class(binary, args))
     try:
         yield members.start()
     finally:
