@@ -86,7 +86,8 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
 }
 
 Membership::Membership(const MembershipOptions& options, const MembershipState& state,
-                       const MemberList& view, SlotMap map, Random& random, TimeMs now, std::shared_ptr<RosterCache> cache)
+                       const MemberList& view, SlotMap map, Random& random, TimeMs now,
+                       std::shared_ptr<RosterCache> cache)
     : options_(options),
       self_(state.id),
       random_(random),
@@ -538,7 +539,8 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   if (change.keys.contains(EntryKey::kForgotten)) on_forgotten(*change.after, now);
   constexpr KeySet kStored = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kSlots,
                               EntryKey::kForgotten, EntryKey::kJoined, EntryKey::kPlace};
-  constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication, EntryKey::kPlace};
+  constexpr KeySet kRouting = {EntryKey::kAddress, EntryKey::kRole, EntryKey::kReplication,
+                               EntryKey::kPlace};
   if (change.keys.intersects(kStored)) ready_.store = true;
   if (change.keys.intersects(kRouting)) ready_.routing_changed = election_due_ = true;
   constexpr KeySet kFormats = {EntryKey::kSoftware, EntryKey::kClock};

@@ -154,10 +154,12 @@ class Membership final : private Roster, private ElectionView {
   Membership(const MembershipOptions& options, const MembershipState& state, Random& random,
              TimeMs now);
   /// For simulations: in the midst of its life, knowing `view` (this node's record is in it) and
-  /// `map` (of all their claims), which many nodes share until they change, as they do `cache`. No member has been forgotten.
+  /// `map` (of all their claims), which many nodes share until they change, as they do `cache`. No
+  /// member has been forgotten.
   Membership(const MembershipOptions& options, const MembershipState& state, const MemberList& view,
              SlotMap map, Random& random, TimeMs now, std::shared_ptr<RosterCache> cache = nullptr);
-  /// For simulations: parts of the view that equal those of the argument use its memory from now on. Returns whether the maps are equal.
+  /// For simulations: parts of the view that equal those of the argument use its memory from now
+  /// on. Returns whether the maps are equal.
   bool share_memory(const SlotMap& map) { return ownership_.share_memory(map); }
   void share_memory(const MemberList& view);
   ~Membership() override;

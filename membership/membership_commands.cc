@@ -154,13 +154,15 @@ void Membership::tell_progress(TimeMs now) {
   std::optional<NodeProgress> own;
   if (!joining_.listening()) {
     const ClockFact before = clock_bound_;
-    if (replication_.clock != 0) clock_bound_ = lost_data_.next_clock_bound(before, replication_.clock);
+    if (replication_.clock != 0)
+      clock_bound_ = lost_data_.next_clock_bound(before, replication_.clock);
     own = {own_replication_fact(), clock_bound_};
     const bool is_news = own->replication.lineage != gossiped_.lineage ||
                          own->replication.complete != gossiped_.complete ||
                          has_jumped(before, clock_bound_);
     // An older version in the shard reads no notes.
-    const bool has_older = has_log_ ? !group_.known().reads_terms : formats_read_by(*gossip_.own()) < FormatLevel::kTerms;
+    const bool has_older = has_log_ ? !group_.known().reads_terms
+                                    : formats_read_by(*gossip_.own()) < FormatLevel::kTerms;
     if (progress_.take_gossip_turn(members().size(), random_, now) || is_news || has_older) {
       tell_replication(now);
       tell_clock(now);
@@ -169,7 +171,8 @@ void Membership::tell_progress(TimeMs now) {
   if (role_.primary) progress_.add_peer(role_.primary);
   for (const auto& [to, note] : progress_.take_notes(own, now)) {
     const MemberRecordPtr* const peer = members().find(to);
-    if (peer != nullptr && formats_read_by(**peer) >= FormatLevel::kTerms) ready_.sends.push_back({to, note});
+    if (peer != nullptr && formats_read_by(**peer) >= FormatLevel::kTerms)
+      ready_.sends.push_back({to, note});
   }
 }
 
@@ -440,7 +443,9 @@ std::optional<MemberView> Membership::member(const NodeId& id) const {
   view.address = own ? addresses_.own() : told<AddressFact>(record, EntryKey::kAddress);
   view.role = own ? role_ : told<RoleFact>(record, EntryKey::kRole);
   view.claim = told<SlotsFact>(record, EntryKey::kSlots);
-  view.replication = own ? own_replication_fact() : progress_.newest(id, told<ReplicationFact>(record, EntryKey::kReplication));
+  view.replication =
+      own ? own_replication_fact()
+          : progress_.newest(id, told<ReplicationFact>(record, EntryKey::kReplication));
   view.place = place_of(id);
   view.software = told<SoftwareFact>(record, EntryKey::kSoftware);
   view.liveness = liveness(id);
@@ -544,7 +549,8 @@ std::vector<ReplicaView> Membership::replicas_of(const NodeId& primary) const {
     if (member->id == self_) continue;
     const RoleFact role = told<RoleFact>(*member, EntryKey::kRole);
     if (role.primary != primary) continue;
-    const auto replication = progress_.newest(member->id, told<ReplicationFact>(*member, EntryKey::kReplication));
+    const auto replication =
+        progress_.newest(member->id, told<ReplicationFact>(*member, EntryKey::kReplication));
     replicas.push_back({member->id, replication.lineage, replication.offset, replication.complete,
                         role.no_failover, detector_.is_failed(member->id)});
   }
@@ -566,7 +572,8 @@ Preference Membership::preference_of(const NodeId& replica) const {
   Preference preference{place.priority};
   if (place.zone.empty()) return preference;
   for (const NodeId& owner : slots().owners()) {
-    if (owner != role_.primary && place_of(owner).zone == place.zone) ++preference.primaries_in_zone;
+    if (owner != role_.primary && place_of(owner).zone == place.zone)
+      ++preference.primaries_in_zone;
   }
   return preference;
 }

@@ -26,7 +26,8 @@ struct Meet {
   bool reply_wanted = false;
 };
 
-using Message = std::variant<GossipMessage, DetectorMessage, ElectionMessage, ShardMessage, Meet, ProgressNote>;
+using Message =
+    std::variant<GossipMessage, DetectorMessage, ElectionMessage, ShardMessage, Meet, ProgressNote>;
 
 /// What a frame adds to a message on the wire, as far as the scale study counts it (rpc/frame.h).
 inline constexpr size_t kFrameOverhead = 16;

@@ -181,8 +181,10 @@ void AsioSockets::dial(ConnectionId id, const PeerAddress& address) {
 
 void AsioSockets::connect(const ConnectionPtr& connection, const ResolvedHost& hosts) {
   if (connection->closed) return;
-  if (!hosts.ok()) return dial_failed(connection, Unreachable::kNoAnswer, std::string(hosts.status().message()));
-  if (connection->remote.port == 0) return dial_failed(connection, Unreachable::kNoAnswer, "not an address of a bus");
+  if (!hosts.ok())
+    return dial_failed(connection, Unreachable::kNoAnswer, std::string(hosts.status().message()));
+  if (connection->remote.port == 0)
+    return dial_failed(connection, Unreachable::kNoAnswer, "not an address of a bus");
   asio::async_connect(connection->socket, endpoints_of(*hosts, connection->remote.port),
                       [this, connection](const error_code& failed, const Tcp::endpoint& reached) {
                         if (!failed) connection->remote = address_of(reached);
@@ -198,7 +200,8 @@ void AsioSockets::await_first_byte(const ConnectionPtr& connection) {
                                    [this, connection](const error_code& error, size_t) {
                                      if (connection->closed) return;
                                      if (error) return lose(connection, error);
-                                     if (connection->buffer[0] != kTlsHandshake) return read(connection);
+                                     if (connection->buffer[0] != kTlsHandshake)
+                                       return read(connection);
                                      start_tls(connection, false);
                                    });
 }

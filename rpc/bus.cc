@@ -47,7 +47,8 @@ Bus::Bus(const BusOptions& options, Wire& wire)
     : wire_(wire),
       limits_(options.limits),
       back_off_(options.limits.back_off_first_ms, options.limits.back_off_most_ms, random_),
-      any_node_back_off_(options.limits.back_off_first_ms, std::min(options.limits.back_off_most_ms, kMaxAnyNodePauseMs), random_) {
+      any_node_back_off_(options.limits.back_off_first_ms,
+                         std::min(options.limits.back_off_most_ms, kMaxAnyNodePauseMs), random_) {
   config_.self = options.self;
   config_.key = options.key;
   config_.instance = options.instance;

@@ -117,7 +117,8 @@ class Bus : public Transport {
   const TransportLimits limits_;
   SeededRandom random_{0};  // of the back-off's jitter; seeded by serve()
   BackOff back_off_;
-  BackOff any_node_back_off_;  // of dials without an id, which succeed where another node has moved in
+  BackOff
+      any_node_back_off_;  // of dials without an id, which succeed where another node has moved in
   TransportHandler* handler_ = nullptr;
 
   std::map<ConnectionId, std::unique_ptr<Link>> links_;

@@ -124,7 +124,8 @@ void MemberList::share_memory(const MemberList& other) {
   for (size_t i = 0; i < kBuckets; ++i) {
     std::shared_ptr<Bucket>& own = top_->buckets[i];
     const std::shared_ptr<Bucket>& theirs = other.top_->buckets[i];
-    if (own != theirs && own != nullptr && theirs != nullptr && own->sum == theirs->sum) own = theirs;
+    if (own != theirs && own != nullptr && theirs != nullptr && own->sum == theirs->sum)
+      own = theirs;
   }
 }
 

@@ -297,7 +297,8 @@ TimeMs FailureDetector::leases_until(TimeMs since) const {
     const TimeMs end = from == 0 ? 0 : from + length;
     ends.push_back(std::max(end, watch.grace_until));
     doubted = doubted || watch.beat.lease_withheld();
-    if (watch.votes && watch.beat.lease_withheld()) withheld_end = std::min(withheld_end, ends.back());
+    if (watch.votes && watch.beat.lease_withheld())
+      withheld_end = std::min(withheld_end, ends.back());
     // Who is new as an observer may vote by what others say, as those do who are none.
     if (watch.votes) voter_ends.push_back(from >= since ? end : 0);
   }

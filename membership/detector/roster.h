@@ -24,7 +24,8 @@ struct RingPlace {
   uint32_t rank;
 };
 
-/// Answers that take a pass over all members. They hold until a member comes or goes, so rosters with the same members can share them.
+/// Answers that take a pass over all members. They hold until a member comes or goes, so rosters
+/// with the same members can share them.
 struct RosterCache {
   std::optional<uint64_t> hash;  // of all ids
   uint64_t ring_seed = 0;

@@ -60,9 +60,9 @@ uint32_t Candidate::better_siblings() const {
     if (replica.failed || replica.no_failover) continue;
     const Told* told = told_by(replica.id);
     if (told != nullptr && !told->eligible) continue;
-    const auto theirs = told != nullptr
-                            ? standing(replica.id, told->complete, told->lineage, told->offset)
-                            : standing(replica.id, replica.complete, replica.lineage, replica.offset);
+    const auto theirs =
+        told != nullptr ? standing(replica.id, told->complete, told->lineage, told->offset)
+                        : standing(replica.id, replica.complete, replica.lineage, replica.offset);
     if (theirs > mine || (theirs == mine && replica.id < ownership_.self())) ++better;
   }
   return better;

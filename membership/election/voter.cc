@@ -151,7 +151,8 @@ bool Voter::bound_to_other(const NodeId& candidate, const NodeId& primary, TimeM
   return std::any_of(given_.begin(), given_.end(), [&](const Given& given) {
     if (given.primary != primary || given.candidate == candidate) return false;
     // A candidate that was forgotten may have won, and still hold its leases.
-    if (view_.failed(given.candidate)) return !view_.is_member(given.candidate) && now < given.until;
+    if (view_.failed(given.candidate))
+      return !view_.is_member(given.candidate) && now < given.until;
     return now < given.until || (candidate == primary && open(given));
   });
 }

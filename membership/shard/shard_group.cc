@@ -137,6 +137,9 @@ void ShardGroup::on(const NodeId& from, const ShardAnswer& answer, TimeMs now) {
   highest_ = std::max(highest_, answer.promised);
   if (role_ == Role::kFollower) return;
   marks_[from] = answer.log;
+  // Its disk is an older copy, and it follows no primary that merges until it is called again.
+  const bool lacks_mode = !is_strict() && answer.config.mode == Consistency::kStrict;
+  if (role_ == Role::kLeader && lacks_mode && promised_.erase(from) != 0) call_soon();
   if (answer.promised == term_) {
     Answered& answered = promised_[from];
     answered = {std::max(answered.stamp, answer.config.stamp), answer.recovering,

@@ -57,14 +57,16 @@ Result<const ClusterMember*> live_primary(const ClusterMembers& members, std::st
 Result<ClusterMember> find_empty_node(NodeCaller& nodes, const ClusterMembers& members,
                                       const std::string& host, uint16_t port);
 
-/// The nodes for a new cluster, by the keys of `addresses`. They must be empty, or as an earlier attempt has left them: then they know no node but each other.
+/// The nodes for a new cluster, by the keys of `addresses`. They must be empty, or as an earlier
+/// attempt has left them: then they know no node but each other.
 Result<std::map<std::string, ClusterMember>> find_founders(
     NodeCaller& nodes, const std::map<std::string, ClusterMember>& addresses);
 
 /// The node's `availability-zone`; empty if it has none, or can't be asked.
 std::string zone_of(NodeCaller& nodes, const ClusterMember& node);
 
-/// Makes a cluster, or completes it. `founders` is the result of find_founders(). No steps: the cluster exists already.
+/// Makes a cluster, or completes it. `founders` is the result of find_founders(). No steps: the
+/// cluster exists already.
 Result<OperationSteps> create_operation(NodeCaller& nodes, const PlannedCluster& plan,
                                         const std::map<std::string, ClusterMember>& founders);
 

@@ -117,7 +117,9 @@ class Cluster {
   }
   virtual TimeMs now() const = 0;
   /// Succession::begin() and abort(). ReplicationStatus::failing_over says when it has ended.
-  virtual Status hand_over(const HandOverRequest&) { return Status::unavailable("no replica can take over"); }
+  virtual Status hand_over(const HandOverRequest&) {
+    return Status::unavailable("no replica can take over");
+  }
   virtual bool abort_hand_over() { return false; }
   /// CLUSTER RESET. kUnavailable for a primary that holds keys.
   virtual Status reset(bool hard) = 0;

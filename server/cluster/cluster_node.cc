@@ -225,7 +225,8 @@ void ClusterNode::on_stream_open(StreamId stream, const Remote& remote, uint8_t 
   std::string refusal = remote.outbound ? std::string() : refusal_of(remote.id);
   if (taken && refusal.empty()) {
     taken = relay_.on_open(stream, remote, purpose) ||
-            replication_.on_open(stream, remote, purpose) || mover_.on_open(stream, remote, purpose);
+            replication_.on_open(stream, remote, purpose) ||
+            mover_.on_open(stream, remote, purpose);
   } else if (taken) {
     taken = replication_.refuse(stream, remote, purpose, std::move(refusal));
   }

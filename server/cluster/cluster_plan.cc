@@ -372,7 +372,8 @@ Result<PlannedCluster> plan_cluster(const std::vector<std::string>& addresses, s
   }
   std::vector<PlacedNode> nodes;
   for (const std::string& address : addresses) {
-    nodes.push_back({zones.contains(address) ? zones.at(address) : "", std::string(host_of(address))});
+    nodes.push_back(
+        {zones.contains(address) ? zones.at(address) : "", std::string(host_of(address))});
   }
   place_nodes(count, SIZE_MAX, &nodes);
   PlannedCluster plan{std::vector<PlannedCluster::Primary>(count)};

@@ -41,7 +41,8 @@ void fill_owner(Routing& routing, SlotRange range, uint16_t index) {
 void add_zones(const Membership& membership, Quorum* quorum) {
   const std::vector<NodeId>& missing = membership.group().leadership().missing;
   const auto follows = [&](const NodeId& node) { return std::ranges::count(missing, node) == 0; };
-  if (membership.primary() || std::ranges::any_of(shard_places(membership).in_other_zones, follows)) {
+  if (membership.primary() ||
+      std::ranges::any_of(shard_places(membership).in_other_zones, follows)) {
     quorum->zones = quorum->majority;
   } else {
     quorum->zones = quorum->all == Quorum::State::kAwaited ? quorum->all : Quorum::State::kMissing;
@@ -56,9 +57,10 @@ ShardPlaces shard_places(const Membership& membership) {
   for (const KnownShard::Node& node : membership.group().known().nodes) {
     if (node.id == membership.self()) continue;
     const PlaceFact place = membership.place_of(node.id);
-    const bool is_apart = zone.empty() || place.zone.empty()
-                              ? locate_member(membership, node.id).address.host != membership.address().host
-                              : place.zone != zone;
+    const bool is_apart =
+        zone.empty() || place.zone.empty()
+            ? locate_member(membership, node.id).address.host != membership.address().host
+            : place.zone != zone;
     if (place.is_witness) {
       places.witnesses.push_back(node.id);
     } else if (is_apart) {
@@ -85,7 +87,8 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
       if (options.prefers_hostnames) node.hostname = address->hostname;
     }
     node.place = membership.place_of(member->id);
-    node.is_complete = fact_or_default<ReplicationFact>(member->value(EntryKey::kReplication)).complete;
+    node.is_complete =
+        fact_or_default<ReplicationFact>(member->value(EntryKey::kReplication)).complete;
     node.failed = membership.liveness(member->id) == Liveness::kFailed;
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (role.ok()) node.primary = role->primary;

@@ -58,7 +58,8 @@ std::string Redirect::text(std::optional<bool> uses_tls) const {
     case Kind::kPrimary:
       return "REDIRECT " + to->endpoint(uses_tls);
     case Kind::kNoPrimary:
-      return "MASTERDOWN The replica set has no primary that this member can reach, so nothing was executed";
+      return "MASTERDOWN The replica set has no primary that this member can reach, so nothing was "
+             "executed";
     case Kind::kCrossSlot:
       return "CROSSSLOT Keys in request don't hash to the same slot";
     case Kind::kReadOnlyReplica:

@@ -81,7 +81,8 @@ struct Routing {
 
     /// "host:port" for a client. `uses_tls` as in port_for().
     std::string endpoint(std::optional<bool> uses_tls) const {
-      return (hostname.empty() ? host : hostname) + ":" + std::to_string(port_for(place, port, uses_tls));
+      return (hostname.empty() ? host : hostname) + ":" +
+             std::to_string(port_for(place, port, uses_tls));
     }
   };
 

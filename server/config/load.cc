@@ -96,7 +96,8 @@ class Reader {
 
   /// After the last line or flag.
   void finish() {
-    apply_declared_defaults(config_, [this](std::string_view name) { return named_.contains(name); });
+    apply_declared_defaults(config_,
+                            [this](std::string_view name) { return named_.contains(name); });
   }
 
   /// The options of Redis without effect here that were named, each once.

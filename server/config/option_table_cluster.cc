@@ -98,7 +98,8 @@ void add_replication(TableBuilder& table) {
 
 Status check_declared_name(const std::string& name) {
   if (valid_host(name)) return {};
-  return Status::invalid_argument("argument must have at most 255 letters, digits, '-', '_' or '.'");
+  return Status::invalid_argument(
+      "argument must have at most 255 letters, digits, '-', '_' or '.'");
 }
 
 Option seeds_option() {
@@ -127,16 +128,18 @@ void add_formation(TableBuilder& table) {
             "The nodes by which a replica set or a cluster forms and heals, the same on all nodes. "
             "The port is the client port. With a secret, the default of bind is all addresses.",
             seeds_option());
-  table.add("cluster-shards", kAtStart,
-            "With seeds, a new cluster forms by itself with so many primaries; 0 leaves that to you.",
-            integer_option(SYNTROPY_FIELD(std::int64_t, cluster.shards), "shards", 0, 16384));
+  table.add(
+      "cluster-shards", kAtStart,
+      "With seeds, a new cluster forms by itself with so many primaries; 0 leaves that to you.",
+      integer_option(SYNTROPY_FIELD(std::int64_t, cluster.shards), "shards", 0, 16384));
   table.add("cluster-replicas", kAtStart, "Replicas of each primary, with cluster-shards.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replicas), "replicas", 0, 15));
   table.add("cluster-databases", kAtStart, "Number of databases in a cluster, at most 'databases'.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.databases), "count", 1, 32766));
-  table.add("availability-zone", kChangeable,
-            "The zone of this node. Shards are spread over zones; without zones, over hosts.",
-            string_option(SYNTROPY_FIELD(std::string, cluster.zone), "<name>", check_declared_name));
+  table.add(
+      "availability-zone", kChangeable,
+      "The zone of this node. Shards are spread over zones; without zones, over hosts.",
+      string_option(SYNTROPY_FIELD(std::string, cluster.zone), "<name>", check_declared_name));
   table.add("replica-priority", kChangeable,
             "A replica with a lower number is promoted first; with 0, only by an operator.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.replica_priority), "priority", 0,
@@ -196,9 +199,10 @@ void add_bus(TableBuilder& table) {
             "Name of this node that CLUSTER SLOTS and SHARDS show beside its address.",
             string_option(SYNTROPY_FIELD(std::string, cluster.announce_hostname), "<name>",
                           check_announced_hostname));
-  table.add("cluster-preferred-endpoint-type", kChangeable,
-            "Whether redirects name a node by its address, or by its cluster-announce-hostname.",
-            enum_option(SYNTROPY_FIELD(int, cluster.prefers_hostnames), {{"ip", 0}, {"hostname", 1}}));
+  table.add(
+      "cluster-preferred-endpoint-type", kChangeable,
+      "Whether redirects name a node by its address, or by its cluster-announce-hostname.",
+      enum_option(SYNTROPY_FIELD(int, cluster.prefers_hostnames), {{"ip", 0}, {"hostname", 1}}));
   table.add("cluster-announce-port", kChangeable,
             "Client port announced to others; 0 is the actual port.",
             integer_option(SYNTROPY_FIELD(std::int64_t, cluster.announce_port), "port", 0, 65535));

@@ -89,7 +89,8 @@ bool PauseState::holds(uint64_t now_ms, bool is_write) const {
 }
 
 uint32_t ServerContext::databases() const {
-  return has_slots() ? static_cast<uint32_t>(config.current()->cluster.databases) : keyspace.databases();
+  return has_slots() ? static_cast<uint32_t>(config.current()->cluster.databases)
+                     : keyspace.databases();
 }
 
 }  // namespace syntropy

@@ -61,7 +61,8 @@ class IoPool {
   std::atomic<size_t> active_;
   std::atomic<size_t> turn_{0};
   std::optional<Sample> last_;
-  std::map<StreamId, std::map<uint16_t, IoThread*>> hosts_;  // by link and lane; of the cluster's loop
+  std::map<StreamId, std::map<uint16_t, IoThread*>>
+      hosts_;  // by link and lane; of the cluster's loop
 };
 
 }  // namespace syntropy

@@ -326,7 +326,8 @@ void IoThread::on_relay(const ConnectionPtr& connection) {
   if (session.wait() == Session::Wait::kRelay && !session.relay().is_busy()) session.resume();
   if (connection->guest || session.client().close_after_reply) sender_.flush(connection);
   connection->stalled = connection->stalled && connection->is_backed_up();
-  const bool has_input = session.has_more() || (connection->readable && session.wait() == Session::Wait::kNone);
+  const bool has_input =
+      session.has_more() || (connection->readable && session.wait() == Session::Wait::kNone);
   if (has_input && !connection->stalled) make_ready(connection);
 }
 
@@ -440,7 +441,8 @@ double IoThread::cpu_seconds() {
 // Between two ticks. Once the stream has ended, the kernel holds all of it, and the client can read.
 void IoThread::read_ahead(const ConnectionPtr& connection) {
   if (connection->held || connection->closed) return;
-  const bool stalls_guest = connection->writing && connection->session.wait() == Session::Wait::kRelay;
+  const bool stalls_guest =
+      connection->writing && connection->session.wait() == Session::Wait::kRelay;
   if (!connection->stalled && !stalls_guest && !may_wait_for_ever(*connection)) return;
   for (size_t reads = 0; connection->readable && !connection->ended; ++reads) {
     if (reads == kMaxReadsAhead) {

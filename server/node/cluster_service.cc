@@ -67,7 +67,8 @@ Status check_identity(const Config& config, const MembershipState& state) {
   // The log of a witness says that it has rows which it lacks.
   const auto place = fact_or_default<PlaceFact>(state.own->value(EntryKey::kPlace));
   if (place.is_witness != config.cluster.is_witness) {
-    return Status::invalid_argument("'replica-set-witness' has changed, which needs an empty 'dir'");
+    return Status::invalid_argument(
+        "'replica-set-witness' has changed, which needs an empty 'dir'");
   }
   const auto has_part = [](const MemberRecordPtr& member) {
     const SlotRanges slots = fact_or_default<SlotsFact>(member->value(EntryKey::kSlots)).slots;
@@ -272,7 +273,9 @@ void ClusterService::rerouted(const Membership& membership, const Routing& routi
 // clients on, except for those that would miss messages from now on.
 void ClusterService::close_clients(bool is_set) const {
   for (const std::shared_ptr<Client>& client : parts_.clients.all()) {
-    const bool closes = is_set ? is_listening(*client) || client->shared.tracking != TrackingMode::kOff : !is_listening(*client);
+    const bool closes = is_set
+                            ? is_listening(*client) || client->shared.tracking != TrackingMode::kOff
+                            : !is_listening(*client);
     if (closes && client->request_close) client->request_close();
   }
 }

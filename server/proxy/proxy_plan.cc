@@ -386,13 +386,15 @@ ProxyPlan plan_transaction(const Routing& routing, const Client& client) {
   if (here && watches_here) return local();
   for (const WatchedKey& key : transaction.watched) {
     if (key.db != client.db) {
-      return refused("-ERR a transaction for another node can watch only keys of its own database\r\n");
+      return refused(
+          "-ERR a transaction for another node can watch only keys of its own database\r\n");
     }
     keys.add(key.key);
   }
   if (keys.crosses_slots()) return refused(kCrossSlot);
   for (const QueuedCommand& queued : transaction.queue) {
-    const bool changes_db = queued.spec->name == "select" && queued.args[1] != std::to_string(client.db);
+    const bool changes_db =
+        queued.spec->name == "select" && queued.args[1] != std::to_string(client.db);
     if (leaves_connection_unchanged(*queued.spec) && !changes_db) continue;
     return refused(fmt::format(
         "-ERR '{}' can't be part of a transaction for another node. Send it outside of MULTI\r\n",
@@ -416,8 +418,8 @@ std::string take_watched(const std::vector<std::string>& keys, std::string reply
     const std::optional<int64_t> fingerprint = integer_of((*numbers)[2 * i]);
     const std::optional<int64_t> since = integer_of((*numbers)[2 * i + 1]);
     if (!fingerprint || !since) return reply;
-    client->transaction.watch(
-        {{client->db, keys[i], static_cast<uint64_t>(*fingerprint), static_cast<uint64_t>(*since)}});
+    client->transaction.watch({{client->db, keys[i], static_cast<uint64_t>(*fingerprint),
+                                static_cast<uint64_t>(*since)}});
   }
   return "+OK\r\n";
 }
@@ -429,7 +431,9 @@ void prefer_own_zone(const Routing& routing, ProxyPlan* plan) {
     const Routing::Node* const owner = routing.owner_of(part.slot);
     if (owner == nullptr || owner->place.zone == self->place.zone) continue;
     for (const Routing::Node& node : routing.nodes) {
-      if (node.primary != owner->id || node.place.zone != self->place.zone || node.failed || !node.is_complete) continue;
+      if (node.primary != owner->id || node.place.zone != self->place.zone || node.failed ||
+          !node.is_complete)
+        continue;
       part.node = address_of(node);
       plan->session.readonly = true;
       if (node.id == routing.self) break;
@@ -442,7 +446,7 @@ ProxyPart asking(const ProxyPart& part) { return enclosed(part, {"ASKING"}, {});
 ProxyPart with_write_acks(const ProxyPart& part, WriteAcks acks) {
   const std::string_view level = acks == WriteAcks::kOne        ? "1"
                                  : acks == WriteAcks::kMajority ? "MAJORITY"
- : acks == WriteAcks::kZones ? "ZONES"
+                                 : acks == WriteAcks::kZones    ? "ZONES"
                                                                 : "ALL";
   return enclosed(part, {"CLIENT", "WRITE-ACKS", level}, {"CLIENT", "WRITE-ACKS", "DEFAULT"});
 }

@@ -140,7 +140,8 @@ void ProxyPool::send(Errand errand) {
   const Client* const waiter = errand.job->request.waiter.get();
   if (has_left(errand.job->request)) return finish(errand, std::string(kLeft));
   if (waiter != nullptr) errand.job->sent_ms = now_ms();
-  const LinkKey key{errand.node, waiter != nullptr ? waiter->id : 0, errand.job->request.protocol, errand.job->request.plan.session};
+  const LinkKey key{errand.node, waiter != nullptr ? waiter->id : 0, errand.job->request.protocol,
+                    errand.job->request.plan.session};
   if (const auto known = links_.find(key); known != links_.end())
     return known->second->send(std::move(errand));
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();

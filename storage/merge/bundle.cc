@@ -68,6 +68,17 @@ bool has_more(std::string_view a, std::string_view b) {
   return merged != b;
 }
 
+// A primary that was replaced without knowing it may write later than its successor. Its row then wins a
+// merge, although it has never seen the row here. If `parted_at` is not known, any row may be such a one.
+bool is_overwritten_unseen(std::string_view own, std::string_view theirs, HlcStamp parted_at) {
+  if (own == theirs) return false;
+  const RowView row = *decode_row(own);
+  const HlcStamp newest = *newest_stamp_of(row);
+  const bool is_of_sender =
+      newest == row.version.stamp && row.version.writer == decode_row(theirs)->version.writer;
+  return newest > parted_at && !is_of_sender;
+}
+
 // One bundle at the primary.
 class BundleMerge {
  public:
@@ -86,7 +97,8 @@ class BundleMerge {
     return is_beyond_log;
   }
 
-  Result<bool> has_changed_key(const std::vector<HlcStamp>& flushed, HlcStamp purged) {
+  Result<bool> has_changed_key(const std::vector<HlcStamp>& flushed, HlcStamp purged,
+                               HlcStamp parted_at) {
     const std::map<std::string_view, std::string_view> theirs(bundle_.first_rows.begin(),
                                                               bundle_.first_rows.end());
     for (const auto& [key, is_written] : bundle_.keys()) {
@@ -98,6 +110,7 @@ class BundleMerge {
       if (own->empty() || *newest_stamp_of(*decode_row(*own)) <= purged) continue;
       const auto their = theirs.find(row_key);
       if (has_more(*own, their == theirs.end() ? "" : their->second)) return true;
+      if (is_overwritten_unseen(*own, their->second, parted_at)) return true;
     }
     return false;
   }
@@ -229,7 +242,7 @@ Result<std::vector<BundleOutcome>> merge_bundles(
     BundleMerge merging(tick, bundle);
     Result<bool> conflicts = merging.sort_units(own);
     if (conflicts.ok() && *conflicts)
-      conflicts = merging.has_changed_key(batch.flushed, batch.purged);
+      conflicts = merging.has_changed_key(batch.flushed, batch.purged, parted_at);
     if (!conflicts.ok()) return conflicts.status();
     const Result<BundleOutcome> outcome =
         *conflicts ? merging.set_aside(parted_at) : merging.merge(merge_row);

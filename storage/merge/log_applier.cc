@@ -209,7 +209,8 @@ Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
   LogPosition before = log().position();
-  before.offset = std::max(before.offset, keyspace_.units().end());  // with those that it has copied
+  before.offset =
+      std::max(before.offset, keyspace_.units().end());  // with those that it has copied
   const bool has_units = keyspace_.units().end() != 0 && keyspace_.formats().allows(FormatLevel::kTerms);
   Status begun = move(lost_clock, [&] {
     LogPosition position = log().position();

@@ -56,7 +56,8 @@ void Observer::look(SimNode& node, bool took_over) {
   note_win(node);
   if (!took_over && !may_be_split_) look_at_claims(node);
   if (!node.is_witness()) look_at_log(node);
-  if (node.is_witness() && !node.membership().epochs().slots.empty()) violation_("the witness claims slots");
+  if (node.is_witness() && !node.membership().epochs().slots.empty())
+    violation_("the witness claims slots");
   look_at_routing(node);
 }
 

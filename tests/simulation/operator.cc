@@ -20,6 +20,7 @@ void Operator::give_up_lost_writes() {
   SimNode& witness = *world_.nodes().back();
   if (world_.past().changed_disks == 0 || !witness.running()) return;
   const LogPosition mark = witness.log().position();
+  if (mark.history.empty()) return;
   for (const auto& node : world_.nodes()) {
     if (node->is_witness() || !node->running()) continue;
     if (node->log().position().contains({mark.history.back().id, mark.offset})) return;

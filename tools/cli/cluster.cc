@@ -319,7 +319,8 @@ int add_to_cluster(const ClusterOptions& options) {
   if (!options.lost.empty()) return replace_shard(options, *members, *added);
   const ClusterMember* primary = nullptr;
   if (!options.target.empty()) {
-    const auto found = options.target == "auto" ? neediest_primary(cluster, *members, *added) : find_member(*members, options.target);
+    const auto found = options.target == "auto" ? neediest_primary(cluster, *members, *added)
+                                                : find_member(*members, options.target);
     if (!found.ok()) return report_failure(found.status());
     primary = *found;
     if (!primary->is_primary() || primary->failed) {

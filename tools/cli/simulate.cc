@@ -100,7 +100,8 @@ void add_simulate_command(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   command->add_flag("--push-pull-only", options->push_pull_only,
                     "Skip the push-only and pull-only modes");
-  command->add_option("--seconds", options->traffic_s, "Simulated time over which traffic is measured")
+  command
+      ->add_option("--seconds", options->traffic_s, "Simulated time over which traffic is measured")
       ->check(CLI::Range(1, 3600))
       ->capture_default_str();
   command->add_flag("--writes", options->writes, "Every shard takes writes all the time");

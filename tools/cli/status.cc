@@ -49,7 +49,8 @@ Result<NodeStatus> ask(const NodeAddress& address) {
   const bool known = policy.ok() && policy->size() == 2;
   const InfoFields fields = parse_info(*info);
   Result<NodeStatus> status = read_node_status(fields, known ? (*policy)[1] : std::string());
-  if (status.ok() && (field_number(fields, "cluster_enabled") != 0 || fields.contains("replica_set")))
+  if (status.ok() &&
+      (field_number(fields, "cluster_enabled") != 0 || fields.contains("replica_set")))
     status->elsewhere = problems_elsewhere(address, *status);
   return status;
 }

@@ -2,7 +2,8 @@
 // network that delays and loses messages. No storage, no clients: for questions of scale.
 //
 // It begins with all nodes knowing each other and agreeing, half of them primaries that share the
-// slots (at most one for each slot), the others their replicas. Equal parts of their views share memory. The same spec gives the same run.
+// slots (at most one for each slot), the others their replicas. Equal parts of their views share
+// memory. The same spec gives the same run.
 //
 // Thread safety: one thread.
 #pragma once

@@ -218,7 +218,8 @@ void SlotMover::look_at_claims() {
   } else if (!std::ranges::is_sorted(keyspace_.database_mapping())) {
     (void)session.cancel(
         "this shard's databases were swapped with SWAPDB, and other shards would see its keys in "
-        "the wrong ones: swap them back while it is a replica set, or restore a backup into a new cluster");
+        "the wrong ones: swap them back while it is a replica set, or restore a backup into a new "
+        "cluster");
   } else if (const OldestReader oldest = oldest_reader_in(membership(), export_->shard);
              oldest.level < keyspace_.formats().held_by_rows()) {
     (void)session.cancel("node " + events_.name(oldest.node) +

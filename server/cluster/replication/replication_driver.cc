@@ -494,12 +494,14 @@ void ReplicationDriver::sync_upstream(const ReplicaSession::Ready::Sync& sync) {
 void ReplicationDriver::mark_witnesses(TimeMs now) {
   if (!leads_ || witnesses_.empty()) return;
   const auto synced = lineage_term_ != 0 ? std::optional(synced_) : std::nullopt;
-  for (auto& [node, mark] : witnesses_.take_marks(log().position(), synced, progress(), leadership_, now)) {
+  for (auto& [node, mark] :
+       witnesses_.take_marks(log().position(), synced, progress(), leadership_, now)) {
     transport_.send(events_.locate(node), kWitnessMarkType, std::move(mark));
   }
 }
 
-Status ReplicationDriver::on_witness_message(const NodeId& from, uint8_t type, std::string_view payload) {
+Status ReplicationDriver::on_witness_message(const NodeId& from, uint8_t type,
+                                             std::string_view payload) {
   if (type == kWitnessMarkType) {
     if (!witness_log_ || !settled_ || from != primary_) return {};
     return witness_log_->on_mark(events_.locate(from), payload, is_strict_, [this] { show(); });
@@ -619,7 +621,8 @@ void ReplicationDriver::advance_commit_point() {
   }
   point.majority = std::max(point.majority, before);
   for (const NodeId& node : in_other_zones_) {
-    point.zones = std::max(point.zones, std::min(point.majority, counted_offset(node, leadership_, present)));
+    point.zones =
+        std::max(point.zones, std::min(point.majority, counted_offset(node, leadership_, present)));
   }
   if (point != acks_.tracker.commit_point()) set_commit_point(point);
   // A primary that asks for a term, or doesn't know its members yet, may have replicas too.

@@ -122,8 +122,8 @@ class RowSessions {
   }
   /// The questions of a copy that begins with the transactions from `offset` on (unit_copy.h). Null if
   /// the primary may not know them.
-  virtual std::shared_ptr<RowQuestions> unit_questions(uint64_t /*offset*/, const SlotRanges&,
-                                                       const std::vector<std::string>& /*discards*/) {
+  virtual std::shared_ptr<RowQuestions> unit_questions(
+      uint64_t /*offset*/, const SlotRanges&, const std::vector<std::string>& /*discards*/) {
     return nullptr;
   }
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it

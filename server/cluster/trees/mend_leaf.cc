@@ -24,12 +24,12 @@ struct Copy {
   std::string bytes;
 };
 
-struct Copies {
+struct CopiesOfRow {
   Copy ours;
   Copy theirs;
   bool theirs_is_newer = false;
 };
-using Rows = std::map<std::string, Copies, std::less<>>;
+using Rows = std::map<std::string, CopiesOfRow, std::less<>>;
 
 enum class Guess : uint8_t {
   kOurs,     // what is here is right, and the rest was lost
@@ -38,7 +38,7 @@ enum class Guess : uint8_t {
   kAsThere,  // and what the other node doesn't have had been removed
 };
 
-const Copy* likely(const Copies& row, Guess guess) {
+const Copy* likely(const CopiesOfRow& row, Guess guess) {
   if (row.theirs.mark.element == 0) return guess == Guess::kAsThere ? nullptr : &row.ours;
   if (row.ours.mark.element == 0) return &row.theirs;
   if (guess == Guess::kOurs) return &row.ours;
@@ -177,7 +177,7 @@ Result<MendedLeaf> TreeVerifier::mend_leaf(const TreeLeaf& leaf,
   for (const ReconcileRow& row : theirs) {
     const Result<RowMark> mark = mark_of_row(row.key, row.value);
     if (!mark.ok() || node_of(leaf.level, position_of(mark->element)) != leaf.index) continue;
-    Copies& copies = rows[row.key];
+    CopiesOfRow& copies = rows[row.key];
     copies.theirs = {*mark, row.value};
     copies.theirs_is_newer = is_newer(row.value, copies.ours.bytes);
   }

@@ -56,8 +56,8 @@ void cluster_meet_command(Call& call) {
                             std::string(call.args[3]));
   }
   change_membership(call, [&](Membership& membership, TimeMs now) -> std::string {
-    return error_text(
-        membership.meet(ip->front(), static_cast<uint16_t>(bus_port), now, static_cast<uint16_t>(*port)));
+    return error_text(membership.meet(ip->front(), static_cast<uint16_t>(bus_port), now,
+                                      static_cast<uint16_t>(*port)));
   });
 }
 

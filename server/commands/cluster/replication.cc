@@ -247,7 +247,8 @@ void follow_nobody(Call& call, Follower& follower) {
 
 void replicaof_command(Call& call) {
   if (call.server.is_set && is_replica(call)) {
-    return call.reply.error("ERR send REPLICAOF to the primary of the replica set, or use FAILOVER");
+    return call.reply.error(
+        "ERR send REPLICAOF to the primary of the replica set, or use FAILOVER");
   }
   if (call.server.has_slots()) {
     return call.reply.error("ERR REPLICAOF not allowed in cluster mode.");

@@ -30,7 +30,8 @@ void drain_expired(Call& call) {
   }
 }
 
-bool visit_keys(Call& call, uint16_t db, uint16_t slot, const std::function<bool(std::string_view)>& visit) {
+bool visit_keys(Call& call, uint16_t db, uint16_t slot,
+                const std::function<bool(std::string_view)>& visit) {
   const auto scanned = call.tick.scan(
       db, {slot, 0}, std::numeric_limits<uint64_t>::max(),
       [&](std::string_view key, const RowView&) { return visit(key); },
@@ -56,7 +57,8 @@ std::optional<std::vector<uint64_t>> count_keys(Call& call, const SlotRanges& sl
         return true;
       };
       for (uint32_t db = 0; db < call.server.databases(); ++db) {
-        if (!visit_keys(call, static_cast<uint16_t>(db), static_cast<uint16_t>(slot), count)) return std::nullopt;
+        if (!visit_keys(call, static_cast<uint16_t>(db), static_cast<uint16_t>(slot), count))
+          return std::nullopt;
       }
       counts.push_back(keys);
     }

@@ -20,9 +20,11 @@ void drain_expired(Call& call);
 
 /// Calls `visit(key)` for the slot's keys until it returns false. False after replying with an
 /// error.
-bool visit_keys(Call& call, uint16_t db, uint16_t slot, const std::function<bool(std::string_view)>& visit);
+bool visit_keys(Call& call, uint16_t db, uint16_t slot,
+                const std::function<bool(std::string_view)>& visit);
 
-/// How many keys each of the slots has in all databases, in their order, expired ones not among them. From the trees,
+/// How many keys each of the slots has in all databases, in their order, expired ones not among
+/// them. From the trees,
 /// which know; where they don't yet, the keys are read. Nothing after replying with an error.
 std::optional<std::vector<uint64_t>> count_keys(Call& call, const SlotRanges& slots);
 

@@ -253,7 +253,8 @@ void TickCommit::stage_received_stamp() {
 void TickCommit::stage_units() {
   if (log_change_ && log_change_->kind == LogChange::Kind::kMove) {
     // A replica that stays where it is keeps the units that it has copied.
-    const bool stays = !log_change_->writer && log_change_->position == shared_.log.load()->position();
+    const bool stays =
+        !log_change_->writer && log_change_->position == shared_.log.load()->position();
     if (!stays) shared_.units->cut(log_change_->position.offset, *batch_);
   }
   for (const UnitTable::Record& record : unit_records_) {

@@ -65,6 +65,18 @@ TEST_F(SetAsideTest, TransactionWithoutAConflictAppearsAtOnce) {
   EXPECT_TRUE(node(3).set_aside().empty());
 }
 
+TEST_F(SetAsideTest, TransactionWithAHigherVersionStillConflicts) {
+  ASSERT_TRUE(put(node(0), "{b}shared").ok());
+  run(100);
+  cut_off(0);
+  node(0).clock().jump_to_ms(25'000);
+  transact(node(0), {"{b}a", "{b}b"});
+  fail_over();
+  transact(node(3), {"{b}a", "{b}c"});
+  rejoin();
+  EXPECT_FALSE(has_row(node(3), "{b}b"));
+}
+
 TEST_F(SetAsideTest, WhatHasReadAConflictingWriteIsSetAsideWithIt) {
   cut_off(0);
   transact(node(0), {"{b}a", "{b}b"}, {"{b}shared"});
