@@ -43,6 +43,7 @@ async def main():
     if "PAUSE" in os.environ:
         print("halfway", flush=True)
         await asyncio.to_thread(input)
+        await asyncio.sleep(2)  # the Pub/Sub layer subscribes again a second after an error
         await chat()  # a consumer ends when its connection to Redis closes, and browsers reconnect
     await get_channel_layer().flush()
     os._exit(0)

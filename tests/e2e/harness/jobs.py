@@ -21,6 +21,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 from harness.case import E2ETest, wait_until
 from harness.cluster import Cluster
@@ -32,6 +33,7 @@ INTERPRETERS = {".js": "node", ".php": "php", ".py": sys.executable, ".rb": "rub
 TIMEOUT_S = 120
 CONCURRENCY = 2
 KILLS = 2
+BOOKKEEPING_S = 1  # after its last job; a worker of RQ quits if its connection closes in that time
 
 
 def kill_with_children(process):
@@ -175,6 +177,8 @@ class ApplicationTest(E2ETest):
         if not pops:
             self.environment["LEASE_MS"] = 5000
         self.check_retries_and_delays(*queue)
+        if pops:
+            time.sleep(BOOKKEEPING_S)
         fail_over()
         (self.folder / "hold").touch()
         self.produce(queue, range(40, 200))
