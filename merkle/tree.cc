@@ -8,6 +8,7 @@ namespace syntropy {
 namespace {
 
 static_assert(kSlotLevel % 2 == 0 && kDeepestLevel % 2 == 0);
+static_assert(PagedArray<Summary>::kPageSize % 4 == 0, "four children lie side by side");
 
 // Where a kept level begins among a slot's nodes; `below` the slot: 2, 4, ...
 constexpr size_t level_offset(unsigned below) { return (nodes_of_level(below) - 4) / 3; }
@@ -49,7 +50,7 @@ unsigned depth_for(uint64_t rows) {
 
 Tree::Tree() : slots_(kSlotCount) {
   for (unsigned level = 0; level <= kSlotLevel; level += 2) {
-    levels_[level / 2].resize(nodes_of_level(level));
+    levels_[level / 2] = PagedArray<Summary>(nodes_of_level(level));
   }
 }
 
@@ -75,7 +76,7 @@ Summary* Tree::own_nodes(SlotLevels& slot) {
 
 // Zeros. Null: a slot of depth 0 has none.
 Summary* Tree::new_nodes(uint16_t slot, unsigned depth) {
-  SlotLevels& levels = slots_[slot];
+  SlotLevels& levels = slots_.edit(slot);
   levels.depth = static_cast<uint8_t>(depth);
   levels.nodes = depth == 0 ? nullptr : std::make_shared<Summary[]>(level_offset(depth + 2));
   levels.copies = copies_;
@@ -83,15 +84,15 @@ Summary* Tree::new_nodes(uint16_t slot, unsigned depth) {
 }
 
 void Tree::unsettle(uint16_t slot) {
-  if (std::exchange(slots_[slot].settled, false)) unsettled_.push_back(slot);
+  if (std::exchange(slots_.edit(slot).settled, false)) unsettled_.push_back(slot);
 }
 
 template <typename Change>
 void Tree::change(uint64_t position, Change change) {
   const uint16_t slot = slot_of_position(position);
   unsettle(slot);
-  change(levels_.back()[slot]);
-  SlotLevels& levels = slots_[slot];
+  change(levels_.back().edit(slot));
+  SlotLevels& levels = slots_.edit(slot);
   if (levels.depth == 0) return;
   change(own_nodes(levels)[leaf_offset(levels.depth, position)]);
 }
@@ -143,7 +144,7 @@ void Tree::sum_up() {
     return sum;
   };
   for (const uint16_t slot : unsettled_) {
-    SlotLevels& levels = slots_[slot];
+    SlotLevels& levels = slots_.edit(slot);
     levels.settled = true;
     for (unsigned below = levels.depth; below > 2; below -= 2) {
       Summary* const nodes = levels.nodes.get();
@@ -157,7 +158,7 @@ void Tree::sum_up() {
     for (uint16_t& index : unsettled_) index /= 4;
     unsettled_.erase(std::unique(unsettled_.begin(), unsettled_.end()), unsettled_.end());
     for (const uint16_t index : unsettled_) {
-      levels_[level / 2 - 1][index] = sum_up(&levels_[level / 2][size_t{index} * 4]);
+      levels_[level / 2 - 1].edit(index) = sum_up(&levels_[level / 2][size_t{index} * 4]);
     }
   }
   unsettled_.clear();
@@ -191,7 +192,7 @@ void Tree::rebuild(uint16_t slot, std::span<const RowMark> rows) {
 
 // Puts `sum` in the place of the slot's.
 void Tree::replace(uint16_t slot, const Summary& sum) {
-  Summary& kept = levels_.back()[slot];
+  Summary& kept = levels_.back().edit(slot);
   rows_ += sum.rows - kept.rows;
   kept = sum;
   unsettle(slot);

@@ -23,9 +23,9 @@
 //
 // Memory: 48 bytes a node: 1 MiB for the levels down to the slots, about 4 bytes a row below.
 //
-// A copy is a settled tree as of that moment. It shares what lies below the slots; a tree that
-// changes a slot copies that slot's nodes first. So a copy costs a millisecond, and later as much
-// memory as slots have changed.
+// A copy is a settled tree as of that moment. It shares all nodes; a tree that changes a slot copies
+// that slot's nodes first, and a page of each level above. So a copy costs as much memory as slots
+// have changed since.
 //
 // Thread safety: none; calls of const functions may run beside each other. A tree and its copies
 // may be used by a thread each.
@@ -38,6 +38,7 @@
 #include <span>
 #include <vector>
 
+#include "merkle/paged_array.h"
 #include "merkle/row_mark.h"
 #include "merkle/sketch.h"
 #include "storage/base/slot_ranges.h"
@@ -142,8 +143,8 @@ class Tree {
   void replace(uint16_t slot, const Summary& sum);
   const Summary& kept_node(unsigned level, uint64_t index) const;
 
-  std::array<std::vector<Summary>, kSlotLevel / 2 + 1> levels_;  // the even ones
-  std::vector<SlotLevels> slots_;
+  std::array<PagedArray<Summary>, kSlotLevel / 2 + 1> levels_;  // the even ones
+  PagedArray<SlotLevels> slots_;
   std::vector<uint16_t> unsettled_;  // slots, in no order
   uint64_t rows_ = 0;
   /// How often this tree was copied, so that it knows what it may share.
