@@ -233,7 +233,7 @@ class Tick {
   void put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,
            uint64_t expires_at_ms);
   /// Deletes the key. False when it wasn't there. That too leaves a tombstone as long as another node
-  /// may hold the key (Keyspace::unheard_up_to()), unless one is there that is new enough.
+  /// may hold the key (Keyspace::unheard_up_to()).
   bool erase(uint16_t db, std::string_view key);
   /// Gives the live key another expiry (0: none); false when there is no such key. A time already
   /// past deletes it, there or not.

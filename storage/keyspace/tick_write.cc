@@ -37,17 +37,10 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
   write_key(at, RowView{kind, store_.next_version(at), expires_at_ms, payload});
 }
 
-// There is no such key here. A tombstone, or a flush, that is newer than what others may hold of it
-// does for them as well.
+// There is no such key here. An earlier tombstone is not enough: a replaced primary that is cut off
+// may have written the key since.
 void Tick::bury_unheard(RowPlace& at) {
-  const HlcStamp unheard = shared_.versions.unheard_up_to();
-  if (unheard == 0 || !at.known || !rows_.error().ok() || databases_.flush_stamp(at.db) > unheard)
-    return;
-  if (at.row) {
-    const Result<RowView> dead = decode_row(at.row->value());
-    const bool buried = dead.ok() && dead->kind == RowKind::kTombstone;
-    if (buried && dead->version.stamp > unheard) return;
-  }
+  if (shared_.versions.unheard_up_to() == 0 || !at.known || !rows_.error().ok()) return;
   write_key(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
 }
 

@@ -39,18 +39,6 @@ LineageId lineage_at(const History& history, uint64_t offset) {
   return found;
 }
 
-void put_log_point(const LogPoint& point, std::string* out) {
-  out->append(point.lineage.bytes());
-  put_varint64(out, point.offset);
-}
-
-bool read_log_point(ByteReader* reader, LogPoint* point) {
-  std::string_view lineage;
-  if (!reader->read_bytes(LineageId::kBytes, &lineage)) return false;
-  point->lineage = *LineageId::from_bytes(lineage);
-  return reader->read_varint64(&point->offset);
-}
-
 bool read_bundle(ByteReader* reader, Bundle* bundle) {
   uint64_t count = 0;
   for (reader->read_varint64(&count); count != 0; --count) {
@@ -92,10 +80,14 @@ class BundleMerge {
       is_beyond_log = true;
       const Result<uint64_t> resolved = read_resolved_offset(tick_, origin.lineage);
       if (!resolved.ok()) return resolved.status();
-      if (origin.offset >= *resolved) entry_.units.push_back(unit);
+      if (origin.offset < *resolved) continue;
+      entry_.units.push_back(unit);
+      entry_.origins.push_back(origin);
     }
     return is_beyond_log;
   }
+
+  bool are_all_units_new() const { return entry_.units.size() == bundle_.units.size(); }
 
   Result<bool> has_changed_key(const std::vector<HlcStamp>& flushed, HlcStamp purged,
                                HlcStamp parted_at) {
@@ -157,6 +149,46 @@ class BundleMerge {
   const Bundle& bundle_;
   SetAsideEntry entry_;
 };
+
+bool is_of_entry(const Bundle& bundle) {
+  const std::map<UnitKey, bool> keys = bundle.keys();
+  return keys.size() == 1 && is_set_aside_key(keys.begin()->first);
+}
+
+// Step 5. True: this node has some of the entry's units, and has set the others aside itself.
+Result<bool> decline_entry(Tick& tick, const Bundle& bundle, const LogPosition& own) {
+  if (bundle.rows.empty()) return false;
+  const RowView row = *decode_row(bundle.rows.front().second);
+  if (row.kind != RowKind::kString) return false;
+  Result<SetAsideEntry> entry = decode_set_aside(row.payload);
+  if (!entry.ok()) return entry.status();
+  Bundle listed{.rows = std::move(entry->rows)};
+  for (size_t i = 0; i < entry->origins.size(); ++i) {
+    listed.units.push_back({entry->origins[i], std::move(entry->units[i])});
+  }
+  BundleMerge rest(tick, listed);
+  if (Result<bool> sorted = rest.sort_units(own); !sorted.ok()) return sorted;
+  if (rest.are_all_units_new()) return false;
+  const Result<BundleOutcome> kept = rest.set_aside(/*parted_at=*/0);
+  if (!kept.ok()) return kept.status();
+  return true;
+}
+
+Result<BundleOutcome> merge_bundle(Tick& tick, const BundleBatch& batch, const Bundle& bundle,
+                                   const LogPosition& own, HlcStamp parted_at,
+                                   const std::function<Status(const EncodedRow&)>& merge_row) {
+  BundleMerge merging(tick, bundle);
+  const Result<bool> is_beyond_log = merging.sort_units(own);
+  if (!is_beyond_log.ok()) return is_beyond_log.status();
+  if (!*is_beyond_log) return merging.merge(merge_row);
+  const bool is_entry = is_of_entry(bundle);
+  const Result<bool> conflicts =
+      is_entry ? decline_entry(tick, bundle, own)
+               : merging.has_changed_key(batch.flushed, batch.purged, parted_at);
+  if (!conflicts.ok()) return conflicts.status();
+  if (!*conflicts) return merging.merge(merge_row);
+  return is_entry ? BundleOutcome::kSetAside : merging.set_aside(parted_at);
+}
 
 }  // namespace
 
@@ -239,13 +271,8 @@ Result<std::vector<BundleOutcome>> merge_bundles(
     const std::function<Status(const EncodedRow&)>& merge_row) {
   std::vector<BundleOutcome> outcomes;
   for (const Bundle& bundle : batch.bundles) {
-    BundleMerge merging(tick, bundle);
-    Result<bool> conflicts = merging.sort_units(own);
-    if (conflicts.ok() && *conflicts)
-      conflicts = merging.has_changed_key(batch.flushed, batch.purged, parted_at);
-    if (!conflicts.ok()) return conflicts.status();
     const Result<BundleOutcome> outcome =
-        *conflicts ? merging.set_aside(parted_at) : merging.merge(merge_row);
+        merge_bundle(tick, batch, bundle, own, parted_at, merge_row);
     if (!outcome.ok()) return outcome.status();
     outcomes.push_back(*outcome);
   }

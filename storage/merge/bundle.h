@@ -6,13 +6,15 @@
 //   2. It sends each bundle with the first rows of all its keys, and with those rows of the written
 //      keys that differ from the primary's.
 //   3. The primary decides as for a late EXEC. A key *has changed* if its first row there holds anything
-//      that the node's lacks. A head is written with each part, so this finds every write.
+//      that the node's lacks, or was written there after the two parted. A head is written with each
+//      part, so this finds every write.
 //   4. If no key has changed, the rows are merged in one commit, as if the units had run now. Otherwise
 //      none is merged: the bundle is set aside (set_aside.h), and the node discards those rows.
+//   5. The node may bring entries that it has set aside as a primary. If this primary has some of their
+//      units, it sets only the others aside, and the node discards the entry.
 //
 //   batch  := k:varint flushed:u64*k purged:u64 n:varint point*n m:varint bundle*m      (little-endian)
-//   bundle := n:varint (point unit)*n first_rows:rows rows            rows: as in set_aside.h
-//   point  := lineage:20 offset:varint
+//   bundle := n:varint (point unit)*n first_rows:rows rows            point, rows: as in set_aside.h
 //
 // Thread safety: values; merge_bundles() as the tick.
 #pragma once

@@ -143,6 +143,7 @@ Status merge_in(Tick& tick, std::string_view records) {
 // A head says which parts are dead, and an older head would not bring those back to life.
 Status discard_in(Tick& tick, std::span<const std::string> row_keys) {
   for (const std::string& row_key : row_keys) {
+    if (is_library_row(row_key)) tick.store().shared().databases.library_epoch |= 1;
     RowPurger purger(tick);
     const Result<bool> removed =
         has_subkey(row_key) ? purger.purge_row(row_key, kLastStamp, RowPurger::LiveRow::kRemove)

@@ -48,18 +48,6 @@ bool read_summary(ByteReader* reader, SetAsideSummary* summary) {
          reader->read_varint64(&summary->rows) && read_text(reader, &summary->first_key);
 }
 
-Result<SetAsideEntry> decode_entry(std::string_view bytes) {
-  ByteReader reader(bytes);
-  SetAsideSummary summary;
-  bool is_sound = read_summary(&reader, &summary);
-  SetAsideEntry entry{summary.time_ms};
-  while (is_sound && entry.units.size() < summary.units) {
-    is_sound = decode_unit(&reader, &entry.units.emplace_back());
-  }
-  if (is_sound && decode_rows(&reader, &entry.rows) && reader.at_end()) return entry;
-  return ill_formed_entry();
-}
-
 std::string first_key_of(const SetAsideEntry& entry) {
   if (!entry.rows.empty()) return std::string(decode_row_key(entry.rows.front().first)->key);
   const bool has_key = !entry.units.empty() && !entry.units.front().keys.empty();
@@ -75,6 +63,37 @@ std::string id_of(std::string_view contents) {
 }
 
 }  // namespace
+
+bool is_set_aside_key(const UnitKey& key) {
+  return key.db == kLibraryDb && key.key.starts_with(joined(kLibraryPrefix, kEntryName));
+}
+
+Result<SetAsideEntry> decode_set_aside(std::string_view bytes) {
+  ByteReader reader(bytes);
+  SetAsideSummary summary;
+  bool is_sound = read_summary(&reader, &summary);
+  SetAsideEntry entry{summary.time_ms};
+  while (is_sound && entry.units.size() < summary.units) {
+    is_sound = decode_unit(&reader, &entry.units.emplace_back());
+  }
+  is_sound = is_sound && decode_rows(&reader, &entry.rows);
+  if (!reader.at_end()) entry.origins.resize(entry.units.size());
+  for (LogPoint& origin : entry.origins) is_sound = is_sound && read_log_point(&reader, &origin);
+  if (is_sound && reader.at_end()) return entry;
+  return ill_formed_entry();
+}
+
+void put_log_point(const LogPoint& point, std::string* out) {
+  out->append(point.lineage.bytes());
+  put_varint64(out, point.offset);
+}
+
+bool read_log_point(ByteReader* reader, LogPoint* point) {
+  std::string_view lineage;
+  if (!reader->read_bytes(LineageId::kBytes, &lineage)) return false;
+  point->lineage = *LineageId::from_bytes(lineage);
+  return reader->read_varint64(&point->offset);
+}
 
 void encode_rows(const std::vector<EncodedRow>& rows, std::string* out) {
   put_varint64(out, rows.size());
@@ -138,7 +157,7 @@ Result<SetAsideEntry> read_set_aside(Tick& tick, std::string_view id) {
   const Result<std::optional<std::string>> bytes = read_shard_row(tick, joined(kEntryName, id));
   if (!bytes.ok()) return bytes.status();
   if (!*bytes) return Status::not_found("nothing with this id is set aside in this shard");
-  return decode_entry(**bytes);
+  return decode_set_aside(**bytes);
 }
 
 Result<bool> drop_set_aside(Tick& tick, std::string_view id) {
@@ -168,6 +187,12 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry) {
         "the primary has no room for writes that it must set aside: see 'syntropy set-aside'");
   }
   ++shared.set_aside.entries;  // a move of slots must not wait for the next count
+  for (const LogPoint& origin : entry.origins) put_log_point(origin, &bytes);
+  if (!entry.units.empty()) {
+    Unit unit{shared.clock.wall_ms()};
+    unit.note_key({kLibraryDb, joined(kLibraryPrefix, name)}, /*is_written=*/true);
+    tick.add_unit(unit);
+  }
   return write_library(tick, name, bytes);
 }
 

@@ -4,9 +4,13 @@
 // An entry is a row beside the libraries (storage/row/library_row.h), so the shard's nodes all get it.
 //
 //   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows
-//   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows
+//   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows (point*n)?
+//   point := lineage:20 offset:varint
 //   rows  := m:varint (row_key:text row:text)*m
 //   unit, text := as in storage/row/unit.h
+//
+// Setting units aside is itself logged as a unit, which writes only the entry. So a primary that is
+// replaced hands the entry over as a bundle (bundle.h), and its successor can decline it.
 //
 // A second kind of row says up to where a lineage's units have been dealt with. Several nodes may hand
 // over the same units, and each is listed once.
@@ -29,6 +33,7 @@
 #include "storage/base/lineage_id.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
+#include "storage/log/lineage.h"
 #include "storage/row/unit.h"
 
 namespace syntropy {
@@ -40,9 +45,10 @@ inline constexpr uint64_t kMaxSetAsideBytes = uint64_t{256} << 20;
 using EncodedRow = std::pair<std::string, std::string>;
 
 struct SetAsideEntry {
-  uint64_t time_ms = 0;               // Unix time at which it was set aside
-  std::vector<Unit> units = {};       // in their order; empty: plain writes
-  std::vector<EncodedRow> rows = {};  // that hold what the data lack
+  uint64_t time_ms = 0;                // Unix time at which it was set aside
+  std::vector<Unit> units = {};        // in their order; empty: plain writes
+  std::vector<EncodedRow> rows = {};   // that hold what the data lack
+  std::vector<LogPoint> origins = {};  // of the units, in their order; empty: not known
 };
 
 struct SetAsideSummary {
@@ -70,6 +76,14 @@ Status write_set_aside(Tick& tick, const SetAsideEntry& entry);
 Result<uint64_t> read_resolved_offset(Tick& tick, const LineageId& lineage);
 Status raise_resolved_offset(Tick& tick, const LineageId& lineage, uint64_t offset);
 
+/// Whether that is the key of an entry.
+bool is_set_aside_key(const UnitKey& key);
+/// `bytes` are the payload of an entry's row. kCorruption if they are ill-formed.
+Result<SetAsideEntry> decode_set_aside(std::string_view bytes);
+
+/// A point as in an entry. False if the bytes are none.
+void put_log_point(const LogPoint& point, std::string* out);
+bool read_log_point(ByteReader* reader, LogPoint* point);
 /// Rows as in an entry. False if the bytes are none, or a row is ill-formed.
 void encode_rows(const std::vector<EncodedRow>& rows, std::string* out);
 bool decode_rows(ByteReader* reader, std::vector<EncodedRow>* rows);

@@ -127,7 +127,10 @@ class StreamMerge {
     const Element entry = read(entry_name(id));
     StreamGroup state = decode_stream_group(row.payload);
     if (!is_alive(entry) || !state.has_passed(id.id)) return;
-    if (entry.version.writer == state.reader || entry.version.stamp <= state.settled) return;
+    // A node that had forgotten this one has settled what it never saw.
+    const HlcStamp unheard = store_.shared().versions.unheard_up_to();
+    const HlcStamp settled = unheard == 0 ? state.settled : std::min(state.settled, unheard);
+    if (entry.version.writer == state.reader || entry.version.stamp <= settled) return;
     state.entries_read = kUnknownReads;
     merge(group_name(group), {RowKind::kString, row.version, 0, encode_stream_group(state)});
     if (!was_delivered(group, id)) mark_late(group, id, std::max(entry.version, row.version));

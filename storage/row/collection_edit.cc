@@ -51,7 +51,7 @@ class Element {
       case What::kAdd:
         if (!is_alive()) return put(change->value, change->expires_at_ms);
         // Another node may have deleted it, before now.
-        if (row_.version.stamp <= terms_.unheard && row_.kind == RowKind::kString) {
+        if (terms_.unheard != 0 && row_.kind == RowKind::kString) {
           put(std::string(row_.payload), row_.expires_at_ms);
         }
         return;
@@ -89,11 +89,8 @@ class Element {
       is_there_ = false;
       return;
     }
-    // What isn't here may be elsewhere, unless its death is known there.
-    const bool is_buried =
-        is_there_ && row_.kind == RowKind::kTombstone && row_.version.stamp > terms_.unheard;
-    const bool is_unheard = head_.cleared.stamp <= terms_.unheard && terms_.unheard != 0;
-    if (is_alive() || (is_unheard && !is_buried)) {
+    // What isn't here may be elsewhere.
+    if (is_alive() || terms_.unheard != 0) {
       write({RowKind::kTombstone, terms_.version, 0, {}});
     }
   }

@@ -160,6 +160,23 @@ TEST_F(SetAsideTest, ReturningNodeGoesFromOneWholeStateToTheOther) {
   EXPECT_TRUE(has_row(node(0), "{b}a") && has_row(node(0), "{b}c"));
 }
 
+TEST_F(SetAsideTest, NodeThatIsPromotedWithItsTransactionDeclinesTheEntryForIt) {
+  make_conflict();
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(3).keyspace().set_aside().entries != 0; }, kLongMs));
+  node(3).kill();
+  ASSERT_TRUE(node(0).membership().fail_over(FailoverMode::kTakeover, node(0).now()).ok());
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0); }, kLongMs));
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return node(3).membership().primary() && at_rest(); }, kLongMs));
+  for (const size_t index : {0u, 3u}) {
+    EXPECT_TRUE(has_row(node(index), "{b}b"));
+    for (const SetAsideEntry& entry : node(index).set_aside()) {
+      for (const Unit& unit : entry.units) EXPECT_FALSE(unit.keys.contains({0, "{b}b"}));
+    }
+  }
+}
+
 TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
   make_conflict();
   node(0).start();

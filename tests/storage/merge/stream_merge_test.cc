@@ -3,6 +3,7 @@
 
 #include <set>
 
+#include "storage/merge/log_applier.h"
 #include "storage/types/stream.h"
 #include "tests/storage/merge/merging_node.h"
 #include "tests/support/soak.h"
@@ -95,6 +96,17 @@ TEST_F(StreamMerge, AnEntryThatComesBehindTheGroupIsDeliveredFirst) {
 
 TEST_F(StreamMerge, SoIsOneThatTheGroupHasPassedElsewhere) {
   b.add(1, "late");
+  a.add(2, "read");
+  a.read();
+  b.merge({a.rows(), {}});
+  EXPECT_THAT(b.read(), ElementsAre("late"));
+}
+
+TEST_F(StreamMerge, AWatermarkThatThisWriterNeverProvedSettlesNoneOfItsEntries) {
+  b.keyspace().date_unheard();
+  b.clock().advance_ms(60'000);
+  b.add(1, "late");
+  ASSERT_TRUE(LogApplier(a.keyspace()).purge(b.keyspace().freeze({}).clock, {}).ok());
   a.add(2, "read");
   a.read();
   b.merge({a.rows(), {}});

@@ -80,15 +80,12 @@ TEST_F(UnheardRows, StayDeletedByWhateverDeletesAKey) {
   }
 }
 
-TEST_F(UnheardRows, OneTombstoneDoesUntilTheNextReign) {
+// The former primary may have written the key between two deletions.
+TEST_F(UnheardRows, EachDeletionRenewsTheTombstone) {
   EXPECT_TRUE(writes(erase));
-  EXPECT_FALSE(writes(erase));
-  ASSERT_TRUE(primary_.applier->begin_lineage(testing::id('d')).ok());
   EXPECT_TRUE(writes(erase));
-  EXPECT_FALSE(writes(erase));
   EXPECT_TRUE(writes([](Tick& tick) { tick.flush_db(0); }));
-  ASSERT_TRUE(primary_.put("other", "v").ok());
-  EXPECT_FALSE(writes([](Tick& tick) { EXPECT_FALSE(tick.erase(0, "k2")); })) << "flushed";
+  EXPECT_TRUE(writes(erase));
 }
 
 TEST_F(UnheardRows, CostNothingOnceAllIsHeard) {
