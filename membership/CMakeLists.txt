@@ -19,6 +19,7 @@ syntropy_library(
           gossip/gossip_message.cc
           gossip/gossip_state.cc
           detector/heartbeat.cc
+          lost_claims.cc
           lost_data.cc
           election/manual_failover.cc
           base/member_list.cc

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "membership/base/announced_formats.h"
+#include "membership/shard/lineage_mark.h"
 
 namespace syntropy {
 namespace {
@@ -286,6 +287,9 @@ void Membership::tick(TimeMs now) {
   if (gossip_.next_deadline() <= now) {
     ask_witness(now);
     gossip_.tick(now);
+    for (const MemberDelta& claim : lost_claims_.reminders(members(), slots())) {
+      ready_.sends.push_back({claim.id, GossipMessage(GossipPush{0, 0, {claim}})});
+    }
   }
   if (detector_.next_deadline() <= now) detector_.tick(now);
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
@@ -359,7 +363,7 @@ void Membership::look_for_past(const Entry& entry, TimeMs now) {
   if (entry.key == EntryKey::kSlots) {
     const auto told = decode_fact<SlotsFact>(*entry.value);
     if (!told.ok() || *told == ownership_.claim()) return;
-    ownership_.restore_claim(*told);
+    ownership_.restore_claim(*told, now + options_.linger_ms);
     if (ownership_.claim() != *told || told->slots.empty()) return;
     if (role_.primary) become_primary(now);  // older news of its past had it follow who replaced it
     lose_data(now);
@@ -391,8 +395,14 @@ void Membership::lose_data(TimeMs now) {
 void Membership::check_lost_data(TimeMs now) {
   if (now < lost_data_.next_deadline()) return;
   const bool alone = members().size() == 1;
-  const bool learning = joining_.listening() && !alone;
   const std::vector<ReplicaView> replicas = replicas_of(self_);
+  // The disk may not know that the shard is strict, and a strict shard would discard its writes.
+  const auto may_be_strict = [this](const ReplicaView& replica) {
+    return group_.state().config.empty() && term_of(replica.lineage) != 0 &&
+           liveness(replica.id) != Liveness::kAlive;
+  };
+  const bool learning =
+      (joining_.listening() && !alone) || std::ranges::any_of(replicas, may_be_strict);
   if (!lost_data_.should_end(learning, replicas, replication_, now, node_timeout_ms())) return;
   end_loss(now);
   if (alone) introduce(now);
@@ -497,8 +507,10 @@ bool Membership::pump_gossip(TimeMs now) {
 void Membership::on_change(const MemberChange& change, TimeMs now) {
   const NodeId id = change.id();
   forgotten_.on_change(change);
+  if (id != self_) lost_claims_.on_change(change);
   constexpr KeySet kOfShard = {EntryKey::kRole,        EntryKey::kSlots,    EntryKey::kSuspects,
-                               EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock};
+                               EntryKey::kIncarnation, EntryKey::kSoftware, EntryKey::kClock,
+                               EntryKey::kPlace};
   const bool of_primary = id == role_.primary;  // it may say that it has lost its data
   if (!change.after || change.keys.intersects(kOfShard) || of_primary) shard_stale_ = true;
   if (change.before == nullptr || change.after == nullptr) roster_cache_.reset();

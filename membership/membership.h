@@ -40,6 +40,7 @@
 #include "membership/forgotten_members.h"
 #include "membership/gossip/gossip.h"
 #include "membership/joining.h"
+#include "membership/lost_claims.h"
 #include "membership/lost_data.h"
 #include "membership/member_addresses.h"
 #include "membership/membership_state.h"
@@ -378,6 +379,7 @@ class Membership final : private Roster, private ElectionView {
   SlotCustodian custodian_{ownership_, group_, [this](const NodeId& id) { return shard_of(id); }};
   Joining joining_;
   LostData lost_data_;
+  LostClaims lost_claims_;
   ForgottenMembers forgotten_;
   MemberAddresses addresses_;
   ShardProgress progress_;

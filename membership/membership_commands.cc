@@ -505,7 +505,15 @@ void Membership::share_memory(const MemberList& view) {
 }
 
 bool Membership::lease_withheld(const NodeId& id) const {
-  if (slots().is_superseded(id) || election_.is_open(id)) return true;
+  // While slots move one by one, the target's claim is always ahead of the source's.
+  const auto is_resharding = [&] {
+    const auto has_replaced = [&](const NodeId& owner) {
+      return owner != id && shard_of(owner) == shard_of(id);
+    };
+    return ownership_.is_shedding(id) && slots().owns_slots(id) &&
+           std::ranges::none_of(slots().owners(), has_replaced);
+  };
+  if ((slots().is_superseded(id) && !is_resharding()) || election_.is_open(id)) return true;
   if (!joining_.witnesses().allow_lease(id, slots())) return true;
   // It serves nothing, and may go on at any moment, when a vote to replace it is on its way.
   const MemberRecordPtr* member = members().find(id);

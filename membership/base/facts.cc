@@ -206,25 +206,6 @@ Result<ReplicationFact> decode_fact(std::string_view bytes) {
   return fact;
 }
 
-std::string encode(const LoadFact& fact) {
-  std::string out;
-  for (const uint64_t value : {fact.keys, fact.bytes, fact.ops_per_s, fact.clients}) {
-    put_varint64(&out, value);
-  }
-  return out;
-}
-
-template <>
-Result<LoadFact> decode_fact(std::string_view bytes) {
-  LoadFact fact;
-  ByteReader reader(bytes);
-  for (uint64_t* value : {&fact.keys, &fact.bytes, &fact.ops_per_s, &fact.clients}) {
-    reader.read_varint64(value);
-  }
-  if (!reader.at_end()) return ill_formed("load");
-  return fact;
-}
-
 std::string encode(const SoftwareFact& fact) {
   assert(valid_software(fact.version));
   std::string out;

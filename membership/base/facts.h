@@ -10,7 +10,6 @@
 //   role         := flags:u8 [primary:id] shard:id    flags: 1 replica (of primary), 2 no failover
 //   slots        := epoch:varint ranges               epoch <= kMaxEpoch; slot_ranges.h
 //   replication  := flags:u8 lineage:id offset:varint     flags: 1 complete
-//   load         := keys:varint bytes:varint ops_per_s:varint clients:varint
 //   software     := text(64)
 //   incarnation  := incarnation:varint joined:varint
 //   store        := u64
@@ -77,15 +76,6 @@ struct ReplicationFact {
   uint64_t offset = 0;
   bool complete = false;  // a replica that has finished its first sync, or a primary
   bool operator==(const ReplicationFact&) const = default;
-};
-
-/// EntryKey::kLoad.
-struct LoadFact {
-  uint64_t keys = 0;
-  uint64_t bytes = 0;
-  uint64_t ops_per_s = 0;
-  uint64_t clients = 0;
-  bool operator==(const LoadFact&) const = default;
 };
 
 /// EntryKey::kSoftware. Printable ASCII without space.
@@ -157,7 +147,6 @@ std::string encode(const AddressFact& fact);
 std::string encode(const RoleFact& fact);
 std::string encode(const SlotsFact& fact);
 std::string encode(const ReplicationFact& fact);
-std::string encode(const LoadFact& fact);
 std::string encode(const SoftwareFact& fact);
 std::string encode(const IncarnationFact& fact);
 std::string encode(const StoreFact& fact);
@@ -178,8 +167,6 @@ template <>
 Result<SlotsFact> decode_fact(std::string_view bytes);
 template <>
 Result<ReplicationFact> decode_fact(std::string_view bytes);
-template <>
-Result<LoadFact> decode_fact(std::string_view bytes);
 template <>
 Result<SoftwareFact> decode_fact(std::string_view bytes);
 template <>

@@ -16,6 +16,7 @@ constexpr uint64_t kFirstVersions = 1 << 14;
 /// One pick in so many may be an avoided member.
 constexpr uint64_t kAvoidedPick = 10;
 constexpr int kPickTries = 8;
+constexpr TimeMs kFirstRestampMs = 1000;
 /// Exchanges a round of a node that listens: it has yet to hear what the others remember of it.
 constexpr uint32_t kListeningFanOut = 8;
 
@@ -54,6 +55,9 @@ void Gossip::start_with(const MemberList& view) {
 }
 
 void Gossip::speak(EntryVersion told, TimeMs now) {
+  if (restamp_interval_ms_ != 0 && !own()->entries.empty()) {
+    restamp_at_ = now + restamp_interval_ms_;
+  }
   if (std::optional<MemberChange> change = state_.speak(told)) {
     note_change(std::move(*change), true, now);
   }
@@ -138,6 +142,10 @@ void Gossip::step(const NodeId& from, const GossipMessage& message, TimeMs now) 
 
 void Gossip::tick(TimeMs now) {
   recent_.expire(now);
+  if (now >= restamp_at_) {
+    restamp_interval_ms_ *= 2;
+    speak(0, now);
+  }
   write_pending(now);
   if (!due_.empty()) {
     const std::vector<NodeId> due = std::exchange(due_, {});
@@ -159,6 +167,7 @@ void Gossip::tick(TimeMs now) {
 
 void Gossip::listen(TimeMs now) {
   state_.listen();
+  restamp_interval_ms_ = own()->entries.empty() ? kFirstRestampMs : 0;
   if (next_round_ != kNever) next_round_ = now;
   update_deadline();
 }

@@ -71,8 +71,9 @@ KnownShard known_shard(const NodeId& self, const RoleFact& role, bool is_strict,
       shard.reads_terms = is_strict;
       if (is_strict) presence = Presence::kSilent;
     }
+    const auto place = fact_or_default<PlaceFact>(member->value(EntryKey::kPlace));
     shard.nodes.push_back({member->id, other->primary, presence != Presence::kInReach,
-                           presence == Presence::kHollow});
+                           presence == Presence::kHollow, place.is_witness});
   }
   const auto is_silent = [&](const NodeId& node) {
     return presence_of(node) != Presence::kInReach;

@@ -21,6 +21,7 @@ struct KnownShard {
     NodeId primary = {};     // that it replicates; no node: it is a primary
     bool silent = false;     // it is suspected or FAIL, or it is a primary that has lost its data
     bool is_hollow = false;  // it is silent only because it has lost its data
+    bool is_witness = false;
     bool operator==(const Node&) const = default;
   };
 

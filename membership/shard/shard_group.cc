@@ -274,7 +274,7 @@ void ShardGroup::count_for_term(TimeMs now) {
     return;
   }
   if (!is_elected(config, now)) return;
-  ready_.reset = is_reset;
+  ready_.reset = is_reset || (is_strict() && state_.recovering);
   win(std::move(config));
 }
 
@@ -498,6 +498,11 @@ bool ShardGroup::is_committed() const {
 
 // --- questions -----------------------------------------------------------------------------------
 
+bool ShardGroup::counts_departed() const {
+  return known_.reads_terms && std::ranges::any_of(state_.config.nodes(),
+                                                   [this](const NodeId& n) { return has_left(n); });
+}
+
 bool ShardGroup::is_in_reach(const NodeId& node) const {
   const KnownShard::Node* const known = known_.find(node);
   return known != nullptr && !known->silent;
@@ -509,6 +514,9 @@ bool ShardGroup::may_answer(const NodeId& node) const {
 }
 
 bool ShardGroup::is_ahead(const NodeId& node) const {
+  // A recovering candidate needs the votes of all members. If the others with rows are recovering
+  // too, only their merged rows can go on: a witness has none to offer.
+  if (state_.recovering && !has_left(node) && known_.find(node)->is_witness) return false;
   const auto mark = marks_.find(node);
   return is_strict() && mark != marks_.end() && mark->second > own_mark();
 }

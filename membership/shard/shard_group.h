@@ -136,6 +136,9 @@ class ShardGroup {
   const Promise& promise() const { return promise_; }
   const Leadership& leadership() const { return leadership_; }
   bool is_strict() const { return state_.config.mode == Consistency::kStrict; }
+  /// Whether the config still counts a node that was forgotten, or has gone to another shard. The other
+  /// members may not know that, and elect it.
+  bool counts_departed() const;
   /// The term that the lineage of this primary's log must name (LogMark::term). Unset: it must not
   /// begin one yet.
   std::optional<Term> lineage_term() const;

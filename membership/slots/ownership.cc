@@ -105,6 +105,10 @@ Ownership::Ownership(const NodeId& self, OwnershipState stored, SlotMap map)
 void Ownership::set_claim(const NodeId& member, const SlotsFact& fact, TimeMs until) {
   if (member == self_) return;
   observe_epoch(fact.epoch);
+  const SlotClaim* const before = map_.claim_of(member);
+  if (before != nullptr && !fact.slots.empty() && !fact.slots.contains(*before->slots)) {
+    shedding_[member] = until;
+  }
   std::vector<SlotMove> moves = map_.set_claim(member, fact.epoch, fact.slots);
   SlotRanges given_up;
   for (const SlotMove& move : moves) {
@@ -115,14 +119,15 @@ void Ownership::set_claim(const NodeId& member, const SlotsFact& fact, TimeMs un
   if (fact.epoch == state_.config_epoch) may_collide_ = true;
 }
 
-void Ownership::restore_claim(const SlotsFact& fact) {
+void Ownership::restore_claim(const SlotsFact& fact, TimeMs until) {
   if (fact == claim() || fact.epoch < state_.config_epoch) return;
   observe_epoch(fact.epoch);
   state_.last_vote_epoch = std::max(state_.last_vote_epoch, state_.current_epoch);
   state_.voted_for = state_.voted_over = NodeId();
   state_.config_epoch = fact.epoch;
-  state_.slots = fact.slots;
+  const SlotRanges former = std::exchange(state_.slots, fact.slots);
   claim_changed();
+  if (primary_) map_.linger(former, primary_, until);
 }
 
 void Ownership::remove(const NodeId& member) {
@@ -150,6 +155,7 @@ void Ownership::observe_epoch(uint64_t epoch) {
 }
 
 void Ownership::tick(TimeMs now) {
+  std::erase_if(shedding_, [now](const auto& entry) { return entry.second <= now; });
   if (map_.expire_hints(now)) ready_.view_changed = true;
   if (std::erase_if(assigned_, [now](const Assigned& it) { return it.until <= now; }) != 0) {
     apply_moves({});
@@ -157,7 +163,8 @@ void Ownership::tick(TimeMs now) {
 }
 
 TimeMs Ownership::next_deadline() const {
-  const TimeMs next = map_.next_hint_expiry();
+  TimeMs next = map_.next_hint_expiry();
+  for (const auto& [member, until] : shedding_) next = std::min(next, until);
   return assigned_.empty() ? next : std::min(next, assigned_.front().until);
 }
 

@@ -31,6 +31,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -110,7 +111,10 @@ class Ownership {
   void set_claim(const NodeId& member, const SlotsFact& fact, TimeMs until);
   /// Our own entry came back from others, newer than our disk: its claim is ours, and no vote is
   /// given in an epoch that we have heard of, for one may have been.
-  void restore_claim(const SlotsFact& fact);
+  /// On a replica, the slots that it thereby gives up linger with its primary till `until`.
+  void restore_claim(const SlotsFact& fact, TimeMs until = 0);
+  /// Whether the member has lately given up some of its slots, and kept others.
+  bool is_shedding(const NodeId& member) const { return shedding_.contains(member); }
   /// The member is forgotten: no slot moves to or from it any more.
   void remove(const NodeId& member);
   /// Another node speaks of `epoch`.
@@ -210,6 +214,7 @@ class Ownership {
   NodeId primary_;
   bool migration_ = true;
   std::vector<Assigned> assigned_;  // ascending by time
+  std::map<NodeId, TimeMs> shedding_;  // until when is_shedding() holds
   bool may_collide_ = false;  // another may claim slots with our config epoch
   OwnershipState state_;
   SlotMap map_;  // holds our own claim as well

@@ -71,7 +71,11 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
-                    .others_of_shard = [this] { return others_of_shard(); },
+                    .others_of_shard =
+                        [this] {
+                          const bool is_known = !membership_->group().counts_departed();
+                          return is_known ? others_of_shard() : std::nullopt;
+                        },
                     .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
                     .pumped = [this] { obey_membership(); },
@@ -475,6 +479,7 @@ void ClusterNode::change_role(const NodeId& primary) {
     replication_.lead(std::max(membership_->lost_clock(), published), /*emptied=*/false, *term);
   } else {
     replication_.stop();  // until the members have elected it
+    lead_due_ = true;     // the shard may have left strict mode by then
   }
   quorum_.begin(now() + options_.write_acks_timeout_ms);
   // Not before: what is under way would be executed where the log was to stand still.

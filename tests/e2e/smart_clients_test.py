@@ -53,7 +53,7 @@ class SmartClients(E2ETest):
              "--cluster-from", self.cluster[0].id(), "--cluster-to", self.cluster[1].id(),
              "--cluster-slots", str(slots), "--cluster-yes"],
             capture_output=True, text=True, timeout=120, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout[-2000:] + done.stderr)
+        self.assertEqual(done.returncode, 0, repr(done.stdout[-200:] + done.stderr))
 
     def move(self, first, last):
         """As ranges, from the third primary to the first."""

@@ -79,7 +79,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       check_fact<ReplicationFact>(bytes);
       break;
     case 4:
-      check_fact<LoadFact>(bytes);
+      check_fact<PlaceFact>(bytes);
       break;
     case 5:
       check_fact<SoftwareFact>(bytes);

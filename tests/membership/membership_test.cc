@@ -137,7 +137,7 @@ TEST_F(MembershipTest, PrimaryThatReturnsUnderItsIdentityWithAnEmptyDiskIsReplac
   EXPECT_TRUE(cluster.run_until([&] { return cluster.node(0).primary() == cluster.id(3); }));
   const auto& seen = cluster.failed_seen_by(1);
   EXPECT_EQ(std::count(seen.begin(), seen.end(), cluster.id(0)), 0) << "it was never FAIL";
-  cluster.run_for(3000);
+  cluster.run_for(5000);  // between two renewals of its entries
   EXPECT_TRUE(cluster.agreed());
 }
 

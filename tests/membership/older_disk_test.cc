@@ -28,5 +28,39 @@ TEST_F(OlderDiskTest, PrimaryFromAnEarlierLineageLearnsHowFarItsReplicasClockHas
   EXPECT_GT(cluster.node(0).lost_clock(), reached);
 }
 
+// Node 0 has missed the election, so it tells node 1 an older past than node 2 knows.
+TEST(EmptyDisk, WinnerThatLearnsAnOlderPastIsRemindedOfItsSlots) {
+  SmallCluster cluster(3);
+  cluster.meet_all();
+  cluster.run_for(3'000);
+  ASSERT_TRUE(cluster.node(0).add_slots(SlotRanges::all(), cluster.now()).ok());
+  for (size_t i = 0; i < 3; ++i) {
+    ASSERT_TRUE(i == 0 || cluster.node(i).replicate(cluster.id(0), cluster.now()).ok());
+    cluster.settle(i);
+    cluster.run_for(2'000);
+  }
+  cluster.cut(0, 1);
+  cluster.cut(0, 2);
+  ASSERT_TRUE(cluster.node(1).fail_over(FailoverMode::kTakeover, cluster.now()).ok());
+  cluster.settle(1);
+  cluster.run_for(1'000);
+  cluster.kill(1);
+  cluster.kill(2);
+  cluster.heal();
+  cluster.restart_empty(1);
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(1).is_listening(); }));
+  cluster.cut(1, 0);
+  cluster.cut(1, 2);
+  cluster.restart(2);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.node(0).primary() == cluster.id(1); }));
+  cluster.heal();
+  cluster.run_for(20'000);
+  for (size_t i = 0; i < 3; ++i) {
+    const MemberView seen = *cluster.node(i).member(cluster.id(1));
+    EXPECT_EQ(seen.claim, cluster.node(1).member(cluster.id(1))->claim);
+    EXPECT_TRUE(cluster.node(i).slots().complete());
+  }
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -53,6 +53,25 @@ TEST(StaleLease, ForgottenVoterThatReturnsGetsNoGracePeriod) {
   EXPECT_FALSE(world.detector.may_serve(world.now)) << "two of three voters may have voted";
 }
 
+class ReshardTest : public testing::ThreePrimaries {};
+
+// The target claims each slot before the source gives it up, so the source's claim is never current.
+TEST_F(ReshardTest, SourceKeepsItsLeasesWhileSlotsMoveOneByOne) {
+  const auto assign = [&](size_t node, int slot) {
+    ASSERT_TRUE(cluster.node(node)
+                    .set_slot_owner(static_cast<uint16_t>(slot), cluster.id(1), cluster.now())
+                    .ok());
+    cluster.settle(node);
+  };
+  for (int slot = 0; slot < 5'000; ++slot) {
+    assign(1, slot);
+    cluster.run_for(2);
+    assign(0, slot);
+    assign(2, slot);
+    ASSERT_EQ(cluster.node(0).health(cluster.now()), ClusterHealth::kOk) << "at slot " << slot;
+  }
+}
+
 class ForgottenShardTest : public testing::ThreePrimaries {};
 
 // Node 0 hears neither other primary at the end, and together these two can elect node 3.

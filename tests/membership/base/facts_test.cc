@@ -15,14 +15,13 @@ using testing::node;
 using namespace std::string_literals;
 
 // A fact of each type with nothing left at its default.
-std::tuple<AddressFact, RoleFact, SlotsFact, ReplicationFact, LoadFact, SoftwareFact,
+std::tuple<AddressFact, RoleFact, SlotsFact, ReplicationFact, SoftwareFact,
            IncarnationFact, StoreFact, SuspectsFact, ForgottenFact, ClockFact>
 samples() {
   return {AddressFact{"fe80::1%eth0", "node-1.example", 7379, 7380, 17379},
           RoleFact{node(1), node(2), true},
           SlotsFact{300, {{0, 5460}, {5462, 5462}}},
           ReplicationFact{lineage(3), 1ull << 40, true},
-          LoadFact{1, 2ull << 33, 300, 4},
           SoftwareFact{"syntropy-1.0.0+g1234567"},
           IncarnationFact{3, 1'700'000'000'000},
           StoreFact{0x0123456789ABCDEF},
@@ -115,7 +114,6 @@ TEST(Facts, HaveTheBytesOfTheGrammar) {
   EXPECT_EQ(encode(SlotsFact{5, {{1, 2}}}), "\x05\x01\x01\x01"s);
   EXPECT_EQ(encode(ReplicationFact{lineage(1), 128, true}),
             "\x01"s + std::string(lineage(1).bytes()) + "\x80\x01");
-  EXPECT_EQ(encode(LoadFact{1, 2, 3, 4}), "\x01\x02\x03\x04"s);
   EXPECT_EQ(encode(SoftwareFact{"1.0"}),
             "\x03"
             "1.0"s);

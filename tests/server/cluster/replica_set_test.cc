@@ -97,6 +97,54 @@ TEST_F(SeededNodes, AWriteForZonesWaitsForAnotherZone) {
   EXPECT_EQ(set_nx(node(0), "third"), Reply::kAbsent);
 }
 
+TEST_F(SeededNodes, AWitnessLetsTwoSalvagedNodesMergeTheirRows) {
+  settings_.places[2].is_witness = true;
+  form_set();
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  run(1000);
+  node(0).kill();
+  node(1).kill();
+  node(0).lose_rows(0, 1000, nullptr, false);
+  node(1).lose_rows(1001, 2000, nullptr, false);
+  start_all();
+  EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), other_key_));
+}
+
+TEST_F(SeededNodes, ARecoveringNodeBeginsItsLogAfterATakeover) {
+  form_set();
+  node(1).kill();
+  node(2).kill();
+  node(1).empty_disk();
+  node(1).start();
+  run(5000);
+  ASSERT_TRUE(node(1).membership().group().state().recovering);
+  node(0).kill();
+  ASSERT_TRUE(node(1).membership().fail_over(FailoverMode::kTakeover, node(1).now()).ok());
+  run(10'000);
+  start_all();
+  EXPECT_TRUE(admits(node(1)));
+}
+
+TEST_F(SeededNodes, APrimaryThatIsCutOffPurgesNothingPastANodeThatItHasForgotten) {
+  settings_.places[0].priority = 1;
+  settings_.places[2].is_witness = true;
+  declare({"shop", 1, 2}, 3);
+  start_all();
+  cut_off(0);
+  forget(0, 1);
+  ASSERT_EQ(await_heir(1, 2), &node(1));
+  ASSERT_TRUE(put(node(1), key_).ok());
+  run(20'000);
+  ASSERT_TRUE(put(node(0), other_key_).ok() && erase(node(0), other_key_).ok());
+  run(20'000);
+  EXPECT_TRUE(has_row(node(0), other_key_));
+  heal(0);
+  ASSERT_TRUE(node(0).membership().meet(node(1).host(), SimNode::kBusPort, node(0).now()).ok());
+  start_all();
+  EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), key_));
+}
+
 TEST_F(SeededNodes, AWitnessElectsNoReplicaThatLacksAWrite) {
   settings_.places[2].is_witness = true;
   form_set();

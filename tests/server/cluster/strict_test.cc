@@ -42,6 +42,21 @@ TEST_F(StrictTest, ReplicaThatLacksACommittedWriteIsNotElected) {
   EXPECT_EQ(set_nx(node(3), key_), Reply::kPresent);
 }
 
+TEST_F(StrictTest, PrimaryWithoutItsDiskDoesNotMergeWhileItsReplicasAreAway) {
+  form_shards(3);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  run(2000);
+  for (const size_t index : {0U, 3U, 6U}) node(index).kill();
+  settings_.strict = false;
+  node(0).empty_disk();
+  node(0).start();
+  EXPECT_FALSE(run_until([&] { return node(0).serves(0); }, kFailoverMs));
+  node(3).start();
+  node(6).start();
+  testing::SimNode* const leader = await_leader();
+  EXPECT_TRUE(leader != nullptr && has_row(*leader, key_));
+}
+
 TEST_F(StrictTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
   form_shards(3);
   cut_off(0);
