@@ -19,6 +19,7 @@ constexpr TimeMs kFlushMs = 4000;  // between two flushes, at most
 constexpr int kRequestsAtOnce = 40;
 constexpr TimeMs kTurnMs = 5;
 constexpr TimeMs kLongTurnMs = 400;
+constexpr int64_t kMaxSkewMs = 200;  // of a date that counts as right
 constexpr const char* kKinds[] = {"k", "m", "n"};
 constexpr RowKind kCollections[] = {RowKind::kHash,      RowKind::kHash, RowKind::kSet,
                                     RowKind::kSortedSet, RowKind::kList, RowKind::kSet};
@@ -195,14 +196,12 @@ Write Clients::write_at(SimNode& node, const std::string& key) {
   write.began = node.began();
   write.clock_set = node.clock().set_at();
   write.slow = world_.past().slow.count(node.index()) != 0;
-  write.replaced = world_.observer().may_be_split() &&
-                   std::ranges::any_of(world_.nodes(), [&](const auto& other) {
-                     return other->up() &&
-                            other->membership().epochs().slots.contains(slot_of(key)) &&
-                            other->membership().epochs().config_epoch >=
-                                node.membership().epochs().config_epoch &&
-                            other.get() != &node;
-                   });
+  const bool is_replaced = std::ranges::any_of(world_.nodes(), [&](const auto& other) {
+    return other.get() != &node && other->up() &&
+           other->membership().epochs().slots.contains(slot_of(key)) &&
+           other->membership().epochs().config_epoch >= node.membership().epochs().config_epoch;
+  });
+  write.replaced = world_.observer().may_be_split() && is_replaced;
   write.history = node.log().position().history;
   if (const auto at = world_.past().skewed_at.find(node.log().position().lineage());
       at != world_.past().skewed_at.end())
@@ -213,6 +212,8 @@ Write Clients::write_at(SimNode& node, const std::string& key) {
       std::ranges::any_of(world_.nodes(), [&](const auto& other) {
         return other->up() && other->membership().members().find(node.id()) == nullptr;
       });
+  write.has_lost_clock = world_.past().lost_at[node.index()] != 0 && is_replaced &&
+                         node.clock().ahead_ms() < -kMaxSkewMs;
   return write;
 }
 
@@ -302,8 +303,9 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
   }
   const size_t nodes = acks == WriteAcks::kAll ? members : members / 2 + 1;
   if (!world_.options().witness) return nodes;
-  // A witness has no copy. In a strict set it may stand in for the replica.
-  const bool stands_in = acks == WriteAcks::kAll || node.membership().group().is_strict();
+  // A witness has no copy. It may stand in for the replica until the last strict write is committed.
+  const bool stands_in =
+      acks == WriteAcks::kAll || node.membership().group().lineage_term() != Term{0};
   return std::max<size_t>(1, stands_in ? nodes - 1 : std::min(nodes, members - 1));
 }
 

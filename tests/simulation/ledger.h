@@ -62,6 +62,8 @@ struct Write {
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
   bool as_outsider = false;  // by a node that took over while another one had forgotten it
+  /// By a replaced primary whose disk is older and whose date is behind (docs/cluster.md).
+  bool has_lost_clock = false;
   bool flushed = false;      // a flush has killed it
 };
 

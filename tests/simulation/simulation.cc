@@ -10,6 +10,7 @@
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/upkeep/active_expiry.h"
 
 namespace syntropy::testing {
 namespace {
@@ -187,6 +188,10 @@ void Simulation::rest() {
   troubles_.end();
   const TimeMs began = world_.now();
   world_.run_for(kNoticeMs);
+  // The timer's job may wait behind others, and the node would seem to have no early expiries.
+  for (auto& node : world_.nodes()) {
+    if (node->running()) (void)expire_due(node->keyspace(), node->clock().wall_ms(), 1);
+  }
   if (!world_.run_until([this] { return unrest().empty(); }, kRestMs)) {
     return world_.fail("the cluster doesn't come to rest: " + unrest());
   }

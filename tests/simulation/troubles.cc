@@ -54,7 +54,12 @@ void Troubles::end() {
   world_.settings().messages = {};
   world_.network().clear_links();
   for (auto& node : world_.nodes()) {
-    node->clock().jump_to_ms(0);
+    // A frozen machine knows only by its date that it was frozen, so that is set after it goes on.
+    if (node->up() && !node->running()) {
+      world_.in(10, [&node] { node->clock().jump_to_ms(0); });
+    } else {
+      node->clock().jump_to_ms(0);
+    }
     if (node->up()) node->resume();
     node->disk().mend();
     processes_.start_again(*node);
