@@ -133,6 +133,8 @@ class InACluster(DashboardCase):
         removal = {"name": "remove", "node": third.address}
         removal["plan"] = first.http("/api/actions", removal)[1]["plan"]
         self.assertIn("To confirm", first.http("/api/actions", removal)[1]["error"])
+        placed = {"name": "add", "address": spare.address, "primary": "auto"}
+        self.assertIn("a replica of", str(first.http("/api/actions", placed)[1]))
         self.act(first, name="add", address=spare.address, primary=second.address)
         self.assertTrue(spare.is_linked())
         removal["confirm"] = third.address

@@ -52,6 +52,26 @@ class Declared(E2ETest):
             self.assertIn(said, text)
         self.assert_spread(nodes)
 
+    def test_add_chooses_by_zone_where_announced_ports_lead_nowhere(self):
+        cluster = self.new_set("--cluster-replicas", 0, count=2, shards=2)
+        for node, zone in zip(cluster.nodes, "ab"):
+            node.server.args += ["--availability-zone", zone]
+        first, second = cluster.start().nodes
+        for zone in "ab":
+            added = Cluster(self, 1, options=("--availability-zone", zone))[0]
+            code, text, error = cli("cluster", "add", f"localhost:{added.port}", "--replica-of",
+                                    "auto", "-p", first.port, "--yes")
+            self.assertEqual(code, 0, text + error)
+            cluster.nodes.append(added)
+        self.assert_spread(cluster.nodes)
+
+        owner, other = (first, second) if first.call("GET", "k")[0] != "-" else (second, first)
+        outside = free_port()
+        owner.text("CONFIG", "SET", "cluster-announce-port", outside)
+        wait_until(lambda: other.call("GET", "k")[1].endswith(b":%d" % outside), 30, "it is told")
+        other.text("CLIENT", "ROUTING", "PROXY")
+        self.assertEqual(other.text("INCR", "k"), "1")
+
     def test_tls_is_turned_on_node_by_node_and_certificates_reload(self):
         own = Certificate(self.enterContext(tempfile.TemporaryDirectory()))
         members = self.new_set().start()

@@ -85,7 +85,8 @@ Result<ActionPlan> add_action(const ActionInput& input) {
   if (!node.ok()) return node.status();
   const std::string wanted = field_text(input.fields, "primary");
   if (wanted.empty()) return plan_of(add_operation(input.nodes, input.members, *node, nullptr));
-  const auto primary = live_primary(input.members, wanted);
+  const auto primary = wanted == "auto" ? neediest_primary(input.nodes, input.members, *node)
+                                        : live_primary(input.members, wanted);
   if (!primary.ok()) return primary.status();
   return plan_of(add_operation(input.nodes, input.members, *node, *primary));
 }

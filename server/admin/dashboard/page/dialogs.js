@@ -30,11 +30,15 @@ const kActions = {
     title: 'Add a node',
     text: 'The node must be empty and run with cluster-enabled yes.',
     fields: (cluster, action) => [
-      field('address', 'IP address and port', '10.0.0.7:7379'),
+      field('address', 'Host and port', '10.0.0.7:7379'),
       choice(
         'primary',
         'Role',
-        {'': 'primary without slots', ...primaries(cluster, 'replica of ')},
+        {
+          '': 'primary without slots',
+          auto: 'replica where it is needed most, by zone',
+          ...primaries(cluster, 'replica of '),
+        },
         action.primary,
       ),
     ],
