@@ -87,7 +87,8 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     hears_sentinel_ = true;
     return Route::kHere;
   }
-  if (!client.user || (hears_sentinel_ && is_listening(client))) return Route::kHere;
+  if ((!client.user && !client.is_program) || (hears_sentinel_ && is_listening(client)))
+    return Route::kHere;
   if (link_ == 0 && routing.leads_set()) return Route::kHere;
   if (link_ == 0 && is_stranded(client, routing)) return Route::kStranded;
   switch (venue_for(client, command, args, routing.has_copy && hold_ == Hold::kNone)) {

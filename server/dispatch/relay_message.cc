@@ -20,11 +20,12 @@ enum StateField : uint8_t {
   kFlagsField,
   kStateFields
 };
-enum LoginState : uint8_t { kLoggedOut, kWithoutPassword, kWithPassword };
+enum LoginState : uint8_t { kLoggedOut, kWithoutPassword, kWithPassword, kAsProgram };
 enum StateFlag : uint8_t { kNoEvictFlag = 1, kNoTouchFlag = 2 };
 using StateFields = std::array<uint8_t, kStateFields>;
 
 LoginState login_state(const Client& client) {
+  if (client.is_program && !client.user) return kAsProgram;
   if (!client.authenticated || !client.user) return kLoggedOut;
   return client.user->needs_no_password() ? kWithoutPassword : kWithPassword;
 }
@@ -38,6 +39,10 @@ bool are_known(const StateFields& fields) {
 
 void apply_login(const ServerContext& server, const std::string& name, uint8_t login,
                  bool is_from_primary, Client& client) {
+  if (login == kAsProgram) {
+    client.authenticated = client.is_program = true;
+    return client.user.reset();
+  }
   UserPtr user = server.access->find(name);
   const bool is_proven = login == kWithPassword || is_from_primary || (user && user->is_open());
   client.authenticated = login != kLoggedOut && is_proven;

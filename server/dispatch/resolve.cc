@@ -115,7 +115,7 @@ Request resolve(const ServerContext& server, const Client& client,
   if (server.cluster == nullptr) return request;
   for_each_key_of(request, client, [&](std::string_view key) { request.keys.add(key); });
   // The proxy of an older version forwards such commands. A node has logged in by the secret.
-  request.changes_link = client.transaction.is_queueing() && !client.user &&
+  request.changes_link = client.transaction.is_queueing() && !client.user && !client.is_program &&
                          !leaves_connection_unchanged(*request.spec) &&
                          server.cluster->node_login() != nullptr;
   return request;

@@ -30,9 +30,8 @@ IoThread& IoPool::next() {
   return *threads_[turn_.fetch_add(1, std::memory_order_relaxed) % active()];
 }
 
-void IoPool::serve_own_proxy(Descriptor socket) {
-  const auto client = std::make_shared<Client>();
-  client->address = client->local_address = "proxy:0";
+void IoPool::serve_own(Descriptor socket, const std::shared_ptr<Client>& client) {
+  client->address = client->local_address = client->is_program ? "program:0" : "proxy:0";
   client->authenticated = true;
   next().adopt(std::move(socket), client);
   // It keeps its id. No limit counts it, and CLIENT KILL can't end it halfway through a request.

@@ -38,9 +38,9 @@ class IoPool {
 
   /// The home of a new connection: the threads in use in turn.
   IoThread& next();
-  /// Takes over a socket that doesn't block, on which this node's proxy sends the node its own part of
-  /// a request. That client has all rights, and is not among the registered clients.
-  void serve_own_proxy(Descriptor socket);
+  /// Takes over a socket that doesn't block, from this node's proxy or the program that embeds the node.
+  /// That client gets all rights, and is not among the registered clients.
+  void serve_own(Descriptor socket, const std::shared_ptr<Client>& client);
   /// They take the batches of a replica set to the threads.
   RelayLinks::Events relay_events();
 

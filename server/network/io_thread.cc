@@ -553,7 +553,7 @@ std::string_view IoThread::reason_to_close(Connection& connection, uint64_t logi
   const auto timeout_ms = static_cast<uint64_t>(config_->clients.timeout_s) * 1000;
   if (timeout_ms != 0 && idle_ms > timeout_ms && wait == Session::Wait::kNone &&
       !shared.monitor.load(std::memory_order_relaxed) && !shared.replica &&
-      !connection.session.is_link() && !connection.guest &&
+      !connection.session.is_link() && !connection.guest && !client.is_program &&
       !connection.session.relay().is_busy() && connection.session.relay().hold() == Hold::kNone) {
     return "idle for longer than 'timeout'";
   }

@@ -4,6 +4,10 @@ syntropy_library(
   SOURCES
     certificates.cc
           cluster_service.cc
+    embedded/change_notifier.cc
+    embedded/forwarded_calls.cc
+    embedded/peer_calls.cc
+    embedded/session_pool.cc
     embedded_node.cc embedded_streams.cc
     health_watch.cc
     log.cc
@@ -13,7 +17,7 @@ syntropy_library(
     store_threads.cc
   LINK syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_node 5)
+syntropy_lump(syntropy_node 7)
 
 # Public headers include each other as an installation has them: "syntropy/status.h".
 target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/public)

@@ -5,8 +5,10 @@
 
 #include "server/config/load.h"
 #include "server/execution/execution.h"
+#include "server/node/embedded/peer_calls.h"
 #include "server/node/embedded_state.h"
 #include "server/node/server.h"
+#include "server/protocol/resp/reply.h"
 #include "server/public/syntropy/node.h"
 #include "server/system/process_limits.h"
 #include "storage/keyspace/tick.h"
@@ -54,6 +56,15 @@ Result<Config> config_of(const NodeOptions& options) {
   return std::move(invocation->config);
 }
 
+CommandWords set_command(std::string_view key, std::string_view value,
+                         std::chrono::milliseconds ttl) {
+  constexpr int64_t kMaxTtlMs = INT64_MAX / 2;  // SET refuses a time that overflows
+  CommandWords command = {"SET", std::string(key), std::string(value)};
+  if (ttl.count() == 0) return command;
+  command.insert(command.end(), {"PX", std::to_string(std::min<int64_t>(ttl.count(), kMaxTtlMs))});
+  return command;
+}
+
 /// The value of a field.
 std::string string_of(const RowView& row) {
   DigitsBuffer digits;
@@ -65,8 +76,6 @@ Status change_element(Tick& tick, RowKind kind, std::string_view key, std::strin
                       const std::optional<std::string>& value) {
   const std::optional<RowView> present = tick.get(kDatabase, key);
   if (present && present->kind != kind) return other_type(kind);
-  if (kind == RowKind::kSortedSet && value && !is_score(*value))
-    return Status::invalid_argument("a score is NaN");
   ElementChange change;
   change.name = element;
   change.what = !value                  ? ElementChange::What::kRemove
@@ -119,6 +128,30 @@ void WriteBatch::push_back(std::string_view key, std::string_view value) {
   changes_.push_back({std::string(key), std::string(value), {}, Of::kBack});
 }
 
+ForwardedCalls::Step Node::State::step_of(const WriteBatch::Change& change) {
+  const auto& [key, value, ttl, of, element] = change;
+  DoubleText digits;
+  switch (of) {
+    case WriteBatch::Of::kField:
+      if (!value) return {"hash", false, {"HDEL", key, element}};
+      return {"hash", true, {"HSET", key, element, *value}};
+    case WriteBatch::Of::kMember:
+      return {"set", value.has_value(), {value ? "SADD" : "SREM", key, element}};
+    case WriteBatch::Of::kScore:
+      if (!value) return {"zset", false, {"ZREM", key, element}};
+      return {"zset", true,
+              {"ZADD", key, std::string(format_double(decode_score(*value), &digits)), element}};
+    case WriteBatch::Of::kFront:
+      return {"list", true, {"LPUSH", key, *value}};
+    case WriteBatch::Of::kBack:
+      return {"list", true, {"RPUSH", key, *value}};
+    case WriteBatch::Of::kKey:
+      break;
+  }
+  if (!value) return {"", false, {"DEL", key}};
+  return {"", true, set_command(key, *value, ttl)};
+}
+
 Node::Node(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Node::Node(Node&&) noexcept = default;
 Node& Node::operator=(Node&&) noexcept = default;
@@ -133,7 +166,7 @@ Result<Node> Node::open(const NodeOptions& options) {
   (*server)->context().shutdown = nullptr;
   const Status listening = (*server)->listen();
   if (!listening.ok()) return listening;
-  auto state = std::make_unique<State>();
+  auto state = std::make_unique<State>(options);
   state->server = std::move(*server);
   state->loop = std::thread([server = state->server.get()] { (void)server->run(); });
   return Node(std::move(state));
@@ -141,6 +174,7 @@ Result<Node> Node::open(const NodeOptions& options) {
 
 Result<std::optional<std::string>> Node::get(std::string_view key) {
   if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.text({"GET", key});
   std::optional<std::string> value;
   const Status done = state_->read(key, [&](Tick& tick) {
     StringReader string(tick, kDatabase, key);
@@ -160,6 +194,7 @@ Status Node::put(std::string_view key, std::string_view value, std::chrono::mill
 
 Result<bool> Node::erase(std::string_view key) {
   if (!state_) return closed();
+  if (state_->forwards_write(key)) return state_->commands.flag({"DEL", key});
   bool erased = false;
   const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     erased = tick.erase(kDatabase, key);
@@ -175,7 +210,16 @@ Status Node::write(const WriteBatch& batch) {
                                     [](const auto& change) { return change.ttl.count() < 0; });
   if (negative) return Status::invalid_argument("the time to live is negative");
   std::vector<std::string_view> keys;
-  for (const WriteBatch::Change& change : batch.changes_) keys.push_back(change.key);
+  for (const WriteBatch::Change& change : batch.changes_) {
+    if (change.of == WriteBatch::Of::kScore && change.value && !is_score(*change.value))
+      return Status::invalid_argument("a score is NaN");
+    keys.push_back(change.key);
+  }
+  if (!keys.empty() && state_->forwards_write(keys.front())) {
+    std::vector<ForwardedCalls::Step> steps;
+    for (const WriteBatch::Change& change : batch.changes_) steps.push_back(State::step_of(change));
+    return state_->commands.write(steps);
+  }
   return state_->commit(keys, [&](Tick& tick) {
     for (const WriteBatch::Change& change : batch.changes_) {
       using Of = WriteBatch::Of;
@@ -203,7 +247,6 @@ Status Node::write(const WriteBatch& batch) {
 
 template <class Read>
 Status Node::read_elements(std::string_view key, bool of_hash, const Read& read) {
-  if (!state_) return closed();
   const RowKind kind = of_hash ? RowKind::kHash : RowKind::kSet;
   return state_->read(key, [&](Tick& tick) {
     const CollectionReader elements(tick, kDatabase, key, kind);
@@ -214,6 +257,8 @@ Status Node::read_elements(std::string_view key, bool of_hash, const Read& read)
 }
 
 Result<std::optional<std::string>> Node::get_field(std::string_view key, std::string_view field) {
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.text({"HGET", key, field});
   std::optional<std::string> value;
   const Status done = read_elements(key, /*of_hash=*/true, [&](const CollectionReader& fields) {
     if (const std::optional<RowView> row = fields.find(field)) value = string_of(*row);
@@ -223,6 +268,8 @@ Result<std::optional<std::string>> Node::get_field(std::string_view key, std::st
 }
 
 Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::string_view key) {
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.fields({"HGETALL", key});
   std::vector<std::pair<std::string, std::string>> all;
   const Status done = read_elements(key, /*of_hash=*/true, [&](const CollectionReader& fields) {
     fields.for_each(
@@ -234,6 +281,8 @@ Result<std::vector<std::pair<std::string, std::string>>> Node::fields(std::strin
 }
 
 Result<bool> Node::has_member(std::string_view key, std::string_view member) {
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.flag({"SISMEMBER", key, member});
   bool found = false;
   const Status done = read_elements(key, /*of_hash=*/false, [&](const CollectionReader& members) {
     found = members.contains(member);
@@ -243,6 +292,8 @@ Result<bool> Node::has_member(std::string_view key, std::string_view member) {
 }
 
 Result<std::vector<std::string>> Node::members(std::string_view key) {
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.texts({"SMEMBERS", key}, /*sorts=*/true);
   std::vector<std::string> all;
   const Status done = read_elements(key, /*of_hash=*/false, [&](const CollectionReader& members) {
     members.for_each([&](std::string_view name, const RowView&) { all.emplace_back(name); });
@@ -254,6 +305,7 @@ Result<std::vector<std::string>> Node::members(std::string_view key) {
 
 Result<std::optional<double>> Node::get_score(std::string_view key, std::string_view member) {
   if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.score({"ZSCORE", key, member});
   std::optional<double> score;
   const Status done = state_->read(key, [&](Tick& tick) {
     const SortedSet set(tick, kDatabase, key);
@@ -266,8 +318,12 @@ Result<std::optional<double>> Node::get_score(std::string_view key, std::string_
 
 Result<std::vector<std::pair<std::string, double>>> Node::scores(std::string_view key,
                                                                  int64_t start, int64_t stop) {
-  Result<std::vector<NamedValue>> range =
-      state_ ? state_->range(key, RowKind::kSortedSet, start, stop) : closed();
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) {
+    return state_->commands.scores(
+        {"ZRANGE", key, std::to_string(start), std::to_string(stop), "WITHSCORES"});
+  }
+  Result<std::vector<NamedValue>> range = state_->range(key, RowKind::kSortedSet, start, stop);
   if (!range.ok()) return range.status();
   std::vector<std::pair<std::string, double>> members;
   for (auto& [member, score] : *range) members.emplace_back(std::move(member), decode_score(score));
@@ -275,8 +331,12 @@ Result<std::vector<std::pair<std::string, double>>> Node::scores(std::string_vie
 }
 
 Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t start, int64_t stop) {
-  Result<std::vector<NamedValue>> range =
-      state_ ? state_->range(key, RowKind::kList, start, stop) : closed();
+  if (!state_) return closed();
+  if (state_->forwards_read(key)) {
+    return state_->commands.texts({"LRANGE", key, std::to_string(start), std::to_string(stop)},
+                                  /*sorts=*/false);
+  }
+  Result<std::vector<NamedValue>> range = state_->range(key, RowKind::kList, start, stop);
   if (!range.ok()) return range.status();
   std::vector<std::string> values;
   for (NamedValue& element : *range) values.push_back(std::move(element.value));
@@ -285,6 +345,7 @@ Result<std::vector<std::string>> Node::elements(std::string_view key, int64_t st
 
 Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end) {
   if (!state_) return closed();
+  if (state_->forwards_write(key)) return state_->commands.text({from_end ? "RPOP" : "LPOP", key});
   std::optional<std::string> value;
   const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     List list(tick, kDatabase, key);
@@ -298,6 +359,7 @@ Result<std::optional<std::string>> Node::pop(std::string_view key, bool from_end
 
 Result<bool> Node::observe(std::string_view key, std::string_view element) {
   if (!state_) return closed();
+  if (state_->forwards_write(key)) return state_->commands.flag({"PFADD", key, element});
   Result<bool> changed = false;
   const Status done = state_->commit(std::array{key}, [&](Tick& tick) {
     if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
@@ -309,6 +371,7 @@ Result<bool> Node::observe(std::string_view key, std::string_view element) {
 
 Result<uint64_t> Node::count_observed(std::string_view key) {
   if (!state_) return closed();
+  if (state_->forwards_read(key)) return state_->commands.count({"PFCOUNT", key});
   HyperLogLog registers;
   const Status done = state_->read(key, [&](Tick& tick) {
     if (StringReader(tick, kDatabase, key).is_other_type()) return other_type(RowKind::kString);
@@ -316,6 +379,45 @@ Result<uint64_t> Node::count_observed(std::string_view key) {
   });
   if (!done.ok()) return done;
   return registers.estimate();
+}
+
+Result<CommandReply> Node::execute(const CommandWords& command) {
+  return state_ ? state_->sessions.execute(command) : closed();
+}
+
+Result<CommandReply> Node::transact(const std::vector<CommandWords>& commands) {
+  return state_ ? state_->sessions.transact(commands) : closed();
+}
+
+Result<NodeSession> Node::session() { return state_ ? state_->sessions.open() : closed(); }
+
+Result<int64_t> Node::increment(std::string_view key, int64_t delta) {
+  return state_ ? state_->commands.integer({"INCRBY", key, std::to_string(delta)}) : closed();
+}
+
+Result<int64_t> Node::increment_field(std::string_view key, std::string_view field, int64_t delta) {
+  if (!state_) return closed();
+  return state_->commands.integer({"HINCRBY", key, field, std::to_string(delta)});
+}
+
+Result<bool> Node::put_if(std::string_view key, std::optional<std::string_view> expected,
+                          std::string_view value, std::chrono::milliseconds ttl) {
+  CommandWords command = set_command(key, value, ttl);
+  command.emplace_back(expected ? "IFEQ" : "NX");
+  if (expected) command.emplace_back(*expected);
+  const Result<CommandReply> reply = execute(command);
+  if (!reply.ok()) return reply.status();
+  return reply->type != CommandReply::Type::kNil;
+}
+
+Result<bool> Node::erase_if(std::string_view key, std::string_view expected) {
+  return state_ ? state_->commands.flag({"DELIFEQ", key, expected}) : closed();
+}
+
+Status Node::on_change(ChangeListener listener) {
+  if (!state_) return closed();
+  state_->notifier.set_listener(state_->server->keyspace(), std::move(listener));
+  return Status();
 }
 
 Status Node::scan(std::string_view prefix, const Visitor& visit) {
@@ -374,6 +476,24 @@ Status Node::flush() {
   return state_->server->durability().sync_now();
 }
 
+Result<std::string> Node::snapshot() {
+  if (!state_) return closed();
+  const ServerContext& context = state_->server->context();
+  if (const Status saved = context.snapshots.save(); !saved.ok()) return saved;
+  const std::vector<std::string> names = context.snapshots.list();
+  if (names.empty()) return Status::io_error("the snapshot was made, and can't be found");
+  return context.config.current()->storage.dir + "/snapshots/" + names.back();
+}
+
+Result<KeyDifferences> Node::compare(Node& other) {
+  if (!state_ || !other.state_) return closed();
+  return compare_nodes(state_->sessions, other.state_->sessions);
+}
+
+Result<KeyDifferences> Node::compare(const ServerAddress& other) {
+  return state_ ? compare_nodes(state_->sessions, other) : closed();
+}
+
 uint16_t Node::port() const { return state_ ? state_->server->port() : 0; }
 
 uint16_t Node::bus_port() const { return state_ ? state_->server->bus_port() : 0; }
@@ -416,10 +536,16 @@ Status Node::join(std::string_view host, uint16_t bus_port, std::chrono::millise
     if (met) return Status();
     if (now >= begin + patience) {
       return Status::unavailable("no node of a cluster answers at " + std::string(host) +
-                                 ", bus port " + std::to_string(bus_port));
+                                 ", bus port " + std::to_string(bus_port) +
+                                 ", or it has another 'cluster-secret'");
     }
     std::this_thread::sleep_for(kJoinPoll);
   }
+}
+
+Status Node::join(const ServerAddress& member, std::chrono::milliseconds timeout) {
+  const Result<uint16_t> bus = state_ ? prepare_join(state_->sessions, member) : closed();
+  return bus.ok() ? join(member.host, *bus, timeout) : bus.status();
 }
 
 Status Node::close() {

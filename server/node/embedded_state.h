@@ -8,6 +8,8 @@
 
 #include "server/config/config_store.h"
 #include "server/execution/execution.h"
+#include "server/node/embedded/change_notifier.h"
+#include "server/node/embedded/forwarded_calls.h"
 #include "server/node/server.h"
 #include "server/public/syntropy/node.h"
 #include "storage/types/ordered_reader.h"
@@ -35,17 +37,51 @@ inline Status other_type(RowKind wanted) {
 struct Node::State {
   std::unique_ptr<Server> server;
   std::thread loop;
+  const bool forwards;
+  Client client;  // as which the typed calls are admitted
+  SessionPool sessions;
+  ForwardedCalls commands{sessions};
+  ChangeNotifier notifier;
 
+  explicit State(const NodeOptions& options)
+      : forwards(options.forwards),
+        sessions([this](Descriptor socket,
+                        bool readonly) { server->serve_program(std::move(socket), readonly); },
+                 options.reads_own_copy) {
+    client.authenticated = true;
+    client.shared.readonly = options.reads_own_copy;
+  }
   ~State() { (void)stop(); }
 
   Status stop() {
     if (!server) return Status();
+    notifier.stop();
     server->shutdown({});
     if (loop.joinable()) loop.join();
     const Status ended = server->ended();
     server.reset();
     return ended;
   }
+
+  /// Whether a read or a write of the key has to run as a command.
+  bool forwards_read(std::string_view key) const { return is_forwarded(key, /*writes=*/false); }
+  bool forwards_write(std::string_view key) const { return is_forwarded(key, /*writes=*/true); }
+  bool is_forwarded(std::string_view key, bool writes) const {
+    Cluster* const cluster = server->context().cluster;
+    if (!forwards || cluster == nullptr) return false;
+    const std::shared_ptr<const Routing> routing = cluster->gate().routing();
+    RequestKeys keys;
+    keys.add(key);
+    const Clock& clock = server->context().clock;
+    const RequestTerms terms{
+        .writes = writes,
+        .readonly = client.shared.readonly,
+        .may_serve = cluster->gate().may_serve(clock.lease_ms(), clock.wall_ms())};
+    return moves_here(*routing, keys) || redirect(*routing, keys, terms);
+  }
+
+  /// For ForwardedCalls::write().
+  static ForwardedCalls::Step step_of(const WriteBatch::Change& change);
 
   /// Why a request for these keys isn't served. A call doesn't wait for a slot or a pause.
   template <class Keys>
@@ -63,12 +99,12 @@ struct Node::State {
       routing = context.cluster->gate().routing();
       add_routing(context, *config, request, routing.get(), now_ms, tick, &node);
     }
-    Admission admission = admit(request, own_client(), node);
+    Admission admission = admit(request, client, node);
     if (admission.action == Admission::Action::kLookUp) {
       for (const std::string_view key : keys)
         request.keys.note_lookup(tick.get(embedded::kDatabase, key).has_value());
       if (!tick.error().ok()) return tick.error();
-      admission = admit(request, own_client(), node);
+      admission = admit(request, client, node);
     }
     if (admission.refusal == RefusalCode::kNone && !admission.redirect) return Status();
     if (admission.refusal == RefusalCode::kLoading) return embedded::follows_redis();

@@ -311,8 +311,9 @@ Status Server::start_cluster() {
   context_->cluster = &cluster_->cluster();
   context_->is_set = config_.current()->cluster.is_set();
   hold_notifications(*context_);
-  proxy_ = std::make_unique<ProxyPool>(
-      *context_, [this](Descriptor socket) { threads_->serve_own_proxy(std::move(socket)); });
+  proxy_ = std::make_unique<ProxyPool>(*context_, [this](Descriptor socket) {
+    threads_->serve_own(std::move(socket), std::make_shared<Client>());
+  });
   context_->proxy = proxy_.get();
   return Status();
 }
@@ -340,6 +341,14 @@ Status Server::listen() {
   if (!followed.ok()) return followed;
   threads_->start();
   return Status();
+}
+
+void Server::serve_program(Descriptor socket, bool readonly) {
+  const auto client = std::make_shared<Client>();
+  client->is_program = true;
+  client->proxied = context_->has_slots();
+  client->shared.readonly = readonly;
+  threads_->serve_own(std::move(socket), client);
 }
 
 void Server::handle_signals() {

@@ -55,6 +55,8 @@ class Server {
 
   /// Starts the I/O threads and listens as configured. kIoError when an address is taken.
   Status listen();
+  /// After listen(), from any thread: a SessionPool::Serve (embedded/session_pool.h).
+  void serve_program(Descriptor socket, bool readonly);
   /// Also ends on SIGTERM and SIGINT, and opens the log and the certificates again on SIGHUP.
   void handle_signals();
   /// Serves until shutdown(); then closes all connections and makes everything durable.

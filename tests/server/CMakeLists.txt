@@ -6,6 +6,7 @@ syntropy_test(
     dispatch/cluster_routing_test.cc
     dispatch/cold_read_test.cc
     node/embedded_node_test.cc
+    node/embedded_commands_test.cc
     execution/execution_test.cc
     dispatch/failed_commit_test.cc
     cluster/health_log_test.cc

@@ -25,6 +25,8 @@ class ClientSocket {
   /// Which addresses of a host are tried.
   enum class Family : uint8_t { kAny, kIpv4IfAny };
 
+  /// Takes over a socket that doesn't block.
+  explicit ClientSocket(int descriptor) : descriptor_(descriptor), stream_(descriptor) {}
   /// kNotFound: the host is not known. kIncomplete: `limit` gave up.
   static Result<ClientSocket> connect(const std::string& host, uint16_t port, Family family,
                                       const WaitLimit& limit);
@@ -41,7 +43,6 @@ class ClientSocket {
   SocketStream& stream() { return stream_; }
 
  private:
-  explicit ClientSocket(int descriptor) : descriptor_(descriptor), stream_(descriptor) {}
   static Result<ClientSocket> dial(const sockaddr& address, socklen_t size, const WaitLimit& limit);
 
   Descriptor descriptor_;

@@ -8,11 +8,11 @@
 // The node keeps its data in `dir`, which no other process may have open. It works on database 0,
 // the one that Redis clients see first. With the option `port` it serves Redis clients as well.
 //
-// With the option `cluster-enabled` it replicates and fails over like any other cluster node
-// (docs/cluster.md). get, put, erase and write then work only on this node's slots. For other
-// slots, on a replica, or while the cluster is down, they fail with kUnavailable and the text that
-// a Redis client would get, such as "MOVED 3999 10.0.0.2:7379". All keys of a batch must share a
-// slot. scan and count see only this node's keys. A write returns when `cluster-write-acks` is met.
+// With the option `replica-set` or `cluster-enabled` it replicates and fails over like any other
+// member (docs/embedding.md). By default, get, put and the like work only on the keys that this node
+// serves. For others they fail with kUnavailable and the text that a Redis client would get, such as
+// "MOVED 3999 10.0.0.2:7379"; see NodeOptions. In a cluster, all keys of a batch must share a slot.
+// scan and count see only this node's keys. A write returns when `cluster-write-acks` is met.
 //
 // Durability follows the option `appendfsync` (everysec unless set): with `always`, a write is on
 // the disk when the call returns; otherwise when flush() returns, or about a second later.
@@ -31,6 +31,7 @@
 #include <utility>
 #include <vector>
 
+#include "syntropy/command.h"
 #include "syntropy/status.h"
 
 namespace syntropy {
@@ -41,6 +42,35 @@ struct NodeOptions {
   /// Options of the configuration file by name, such as {"appendfsync", "always"} or
   /// {"block-cache-size", "64mb"}. Unless `port` or `unixsocket` is among them, nothing listens.
   std::vector<std::pair<std::string, std::string>> config;
+  /// Whether get, put and the like go to the member that serves the key. execute() always does.
+  bool forwards = false;
+  /// Whether a replica reads its own copy, which may be behind. Sessions need READONLY for that.
+  bool reads_own_copy = false;
+};
+
+/// The client port of a server.
+struct ServerAddress {
+  std::string host = "127.0.0.1";
+  uint16_t port = 7379;
+  std::string user = {};      // empty: the default user
+  std::string password = {};  // empty: none is sent
+  /// PEM files. Without `ca_cert`, there is no TLS. `cert` and `key` are this program's own.
+  std::string ca_cert = {};
+  std::string cert = {};
+  std::string key = {};
+};
+
+/// What has changed since the last call of a Node::ChangeListener.
+struct ChangedKeys {
+  std::vector<std::string> keys;  // of all databases, sorted; each may have another value now
+  /// Other keys may have changed too: after a flush or a swap, or if 16 MiB of keys were waiting.
+  bool any = false;
+};
+
+/// The result of Node::compare().
+struct KeyDifferences {
+  uint64_t rows = 0;              // that differ; 0: the two stores are equal
+  std::vector<std::string> keys;  // of those rows, of all databases, sorted; at most 10,000
 };
 
 /// Changes that are applied atomically: either all of them survive a crash, or none.
@@ -164,6 +194,31 @@ class Node {
   /// Returns true if the entry was pending.
   Result<bool> acknowledge(std::string_view key, std::string_view group, std::string_view id);
 
+  /// Runs any command, also a script, as NodeSession::execute() does. kInvalidArgument: the command
+  /// needs a session(), as SELECT and WATCH do.
+  Result<CommandReply> execute(const CommandWords& command);
+  /// Runs the commands atomically, as NodeSession::transact() does.
+  Result<CommandReply> transact(const std::vector<CommandWords>& commands);
+  /// It may outlive the node, and then fails with kUnavailable.
+  Result<NodeSession> session();
+
+  // These run as commands, and have the errors of execute().
+
+  /// Adds to the integer at the key, or in a field of a hash, and returns the sum. Absent means 0.
+  Result<int64_t> increment(std::string_view key, int64_t delta = 1);
+  Result<int64_t> increment_field(std::string_view key, std::string_view field, int64_t delta = 1);
+  /// As put(), but only if the key holds `expected`; nullopt: if it is absent. False: it doesn't.
+  Result<bool> put_if(std::string_view key, std::optional<std::string_view> expected,
+                      std::string_view value, std::chrono::milliseconds ttl = {});
+  /// Deletes the key if it holds `expected`. False: it doesn't.
+  Result<bool> erase_if(std::string_view key, std::string_view expected);
+
+  /// Sets the one listener for changes of this node's copy, whoever has made them; empty: none. It is
+  /// called on a thread of its own, maybe before the change is durable. It may use the node, but must
+  /// not throw or close it. A call that is under way goes on; close() waits for that.
+  using ChangeListener = std::function<void(const ChangedKeys& changed)>;
+  Status on_change(ChangeListener listener);
+
   /// Calls `visit` for the string keys that begin with `prefix`, in no particular order, until it
   /// returns false. A key that exists throughout the scan is visited once. A key that is added or
   /// removed meanwhile may be missed. Reads the whole store with bounded memory. `visit` may use
@@ -175,17 +230,29 @@ class Node {
 
   /// Returns when everything written so far is on the disk, regardless of `appendfsync`.
   Status flush();
+  /// Makes a snapshot as SAVE does, and returns its directory. A copy of that opens as a node.
+  /// kUnavailable: another snapshot is being made.
+  Result<std::string> snapshot();
+  /// Compares this node's rows and their versions with another node's, and changes nothing. The cost
+  /// follows the differences. kUnavailable: no answer, or writes have kept it from finding them all.
+  Result<KeyDifferences> compare(Node& other);
+  Result<KeyDifferences> compare(const ServerAddress& other);
   /// The port that Redis clients can connect to; 0: none.
   uint16_t port() const;
 
-  /// Joins the cluster of the node at `host`, an IP address. `bus_port` is that node's bus port, by
-  /// default its client port plus 10000. Returns when the nodes know each other. Then assign slots
+  /// Joins the cluster of the node at `host`. `bus_port` is that node's bus port, by default its
+  /// client port plus 10000. Both need the same `cluster-secret`.
+  /// Returns when the nodes know each other. Then assign slots
   /// or a primary with CLUSTER commands or `redis-cli --cluster`. A node that has joined once
   /// rejoins when it is opened. Errors:
-  ///   kInvalidArgument  `host` is not an IP address
+  ///   kInvalidArgument  `host` is no name or IP address
   ///   kUnavailable      not in cluster mode, or no answer within `patience`
   Status join(std::string_view host, uint16_t bus_port,
               std::chrono::milliseconds patience = std::chrono::seconds(5));
+  /// As above, but asks a member for its bus port and for the secret that `syntropy cluster create`
+  /// has generated. kInvalidArgument: the member refuses the login, or is no cluster node.
+  Status join(const ServerAddress& member,
+              std::chrono::milliseconds timeout = std::chrono::seconds(5));
   /// This node's bus port, or 0 outside cluster mode. If neither `port` nor `cluster-port` is set,
   /// a free port is chosen.
   uint16_t bus_port() const;

@@ -91,6 +91,7 @@ struct Client {
   uint16_t db = 0;
   bool is_extra = false;     // let in although there were 'maxclients', to administer the node
   bool is_upstream = false;  // it stands for the redis-server that this node follows
+  bool is_program = false;   // it is a program that embeds this node or another member
   bool authenticated = false;
   /// Null: it is this node or another one, and may do everything (server/execution/access_checks.h).
   mutable std::shared_ptr<const User> user;

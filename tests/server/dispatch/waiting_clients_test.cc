@@ -58,8 +58,9 @@ class WaitingClients : public ::testing::Test {
   /// Before SetUp(): the node owns all slots, and nobody listens at its address.
   void join_cluster() {
     node_.context.cluster = &cluster_;
-    proxy_ = std::make_unique<ProxyPool>(
-        node_.context, [this](Descriptor socket) { pool_.serve_own_proxy(std::move(socket)); });
+    proxy_ = std::make_unique<ProxyPool>(node_.context, [this](Descriptor socket) {
+      pool_.serve_own(std::move(socket), std::make_shared<Client>());
+    });
     node_.context.proxy = proxy_.get();
   }
 

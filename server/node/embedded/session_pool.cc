@@ -1,0 +1,161 @@
+#include "server/node/embedded/session_pool.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <initializer_list>
+
+#include "server/commands/table.h"
+#include "server/protocol/client/node_connection.h"
+#include "storage/base/text.h"
+
+namespace syntropy {
+namespace {
+
+constexpr int kWaitForEver = -1;
+
+bool is_one_of(std::string_view word, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [word](auto name) { return equals_ignoring_case(word, name); });
+}
+
+// By the name that the command has without 'rename-command'.
+bool is_named(const CommandWords& command, std::initializer_list<std::string_view> names) {
+  const CommandSpec* const spec = command.empty() ? nullptr : find_command(command[0]);
+  return spec != nullptr && is_one_of(full_name(*spec), names);
+}
+
+Status check_has_one_reply(const CommandWords& command) {
+  if (command.empty()) return Status::invalid_argument("the command is empty");
+  const bool changes_replies = is_named(command, {"client"}) && command.size() > 1 &&
+                               is_one_of(command[1], {"reply", "tracking"});
+  if (!changes_replies && !is_named(command, {"backup", "hello", "monitor", "psubscribe", "psync",
+                                              "punsubscribe", "replconf", "ssubscribe", "subscribe",
+                                              "sunsubscribe", "sync", "unsubscribe"})) {
+    return {};
+  }
+  return Status::invalid_argument(command[0] +
+                                  " changes how replies come, so it needs a Redis client");
+}
+
+Status check_is_stateless(const CommandWords& command) {
+  if (!is_named(command, {"asking", "auth", "client", "multi", "quit", "readonly", "readwrite",
+                          "reconcile", "reset", "select", "watch"})) {
+    return {};
+  }
+  return Status::invalid_argument(command[0] + " is about a connection: use Node::session()");
+}
+
+StatusCode code_of_error(std::string_view text) {
+  const std::string_view prefix = text.substr(0, text.find(' '));
+  if (prefix == "OOM") return StatusCode::kNoSpace;
+  if (is_one_of(prefix, {"misconf", "ioerr"})) return StatusCode::kIoError;
+  if (is_one_of(prefix, {"nogroup", "noscript"})) return StatusCode::kNotFound;
+  const bool may_pass =
+      is_one_of(prefix, {"ask", "busy", "clusterdown", "loading", "masterdown", "moved",
+                         "noreplicas", "readonly", "tryagain", "unblocked"});
+  return may_pass ? StatusCode::kUnavailable : StatusCode::kInvalidArgument;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): the reader limits the depth
+CommandReply public_reply(RespReply reply) {
+  using Type = CommandReply::Type;
+  switch (reply.type) {
+    case RespReply::Type::kNil:
+      return {};
+    case RespReply::Type::kText:
+      return {.type = Type::kText, .text = std::move(reply.text)};
+    case RespReply::Type::kError:
+      return {.type = Type::kError, .text = std::move(reply.text)};
+    case RespReply::Type::kInteger:
+      return {Type::kInteger, reply.integer};
+    case RespReply::Type::kArray:
+      break;
+  }
+  CommandReply array{Type::kArray};
+  array.elements.reserve(reply.elements.size());
+  for (RespReply& element : reply.elements)
+    array.elements.push_back(public_reply(std::move(element)));
+  return array;
+}
+
+}  // namespace
+
+NodeSession::NodeSession(std::unique_ptr<NodeConnection> connection)
+    : connection_(std::move(connection)) {}
+NodeSession::NodeSession(NodeSession&& other) noexcept = default;
+NodeSession& NodeSession::operator=(NodeSession&& other) noexcept = default;
+NodeSession::~NodeSession() = default;
+
+Result<CommandReply> NodeSession::execute(const CommandWords& command) {
+  return pipeline({command});
+}
+
+Result<CommandReply> NodeSession::transact(const std::vector<CommandWords>& commands) {
+  for (const CommandWords& command : commands) {
+    Status fits = check_has_one_reply(command);
+    if (is_named(command, {"discard", "exec", "multi", "quit", "reset", "watch"}))
+      fits = Status::invalid_argument(command[0] + " can't be a part of a transaction");
+    if (!fits.ok()) return fits;
+  }
+  // Alone: after a refused MULTI, the commands would run one by one.
+  if (Result<CommandReply> begun = execute({"MULTI"}); !begun.ok()) return begun;
+  std::vector<CommandWords> rest = commands;
+  rest.push_back({"EXEC"});
+  return pipeline(rest);
+}
+
+// Returns the first error, or else the last reply.
+Result<CommandReply> NodeSession::pipeline(const std::vector<CommandWords>& commands) {
+  if (!connection_) return Status::unavailable("the session has ended");
+  if (Status fits = check_has_one_reply(commands.front()); !fits.ok()) return fits;
+  Result<std::vector<RespReply>> replies = connection_->pipeline(commands);
+  if (!replies.ok()) {
+    connection_.reset();
+    return Status::unavailable(
+        "the session has ended, because the node was closed or its primary has changed; the "
+        "command "
+        "may or may not have run");
+  }
+  for (const RespReply& reply : *replies) {
+    if (reply.is_error()) return Status(code_of_error(reply.text), reply.text);
+  }
+  return public_reply(std::move(replies->back()));
+}
+
+Result<NodeSession> SessionPool::open(bool readonly) {
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0)
+    return Status::unavailable(std::string("cannot open a session: ") + std::strerror(errno));
+  serve_(Descriptor(ends[1]), readonly);
+  return NodeSession(std::make_unique<NodeConnection>(ClientSocket(ends[0]), "", kWaitForEver));
+}
+
+Result<CommandReply> SessionPool::execute(const CommandWords& command) {
+  if (Status fits = check_is_stateless(command); !fits.ok()) return fits;
+  return borrow([&](NodeSession& session) { return session.execute(command); });
+}
+
+Result<CommandReply> SessionPool::transact(const std::vector<CommandWords>& commands) {
+  for (const CommandWords& command : commands) {
+    if (Status fits = check_is_stateless(command); !fits.ok()) return fits;
+  }
+  return borrow([&](NodeSession& session) { return session.transact(commands); });
+}
+
+Result<CommandReply> SessionPool::borrow(
+    const std::function<Result<CommandReply>(NodeSession&)>& use) {
+  std::unique_lock lock(mutex_);
+  Result<NodeSession> session = idle_.empty() ? open(reads_own_copy_) : std::move(idle_.back());
+  if (!session.ok()) return session.status();
+  if (!idle_.empty()) idle_.pop_back();
+  lock.unlock();
+  Result<CommandReply> reply = use(*session);
+  lock.lock();
+  if (session->connection_) idle_.push_back(std::move(*session));
+  return reply;
+}
+
+}  // namespace syntropy
