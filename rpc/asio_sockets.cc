@@ -305,6 +305,12 @@ void AsioSockets::set_patient(ConnectionId id) {
   set_option(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, kUnsentOfStream);
 }
 
+int AsioSockets::release(ConnectionId id) {
+  Connection& connection = *connections_.at(id);
+  error_code error;
+  return connection.tls ? -1 : connection.socket.release(error);
+}
+
 void AsioSockets::write(ConnectionId id, std::string bytes) {
   const ConnectionPtr connection = connections_.at(id);
   connection->output = std::move(bytes);

@@ -43,6 +43,7 @@ class AsioSockets final : public Wire {
   void dial(ConnectionId id, const PeerAddress& address) override;
   void write(ConnectionId id, std::string bytes) override;
   void set_patient(ConnectionId id) override;
+  int release(ConnectionId id) override;
   void set_reading(ConnectionId id, bool reading) override;
   void close(ConnectionId id) override;
 

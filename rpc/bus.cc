@@ -167,6 +167,17 @@ void Bus::set_reading(StreamId stream, bool reading) {
   if (link != nullptr && link->ready()) wire_.set_reading(link->id, reading);
 }
 
+std::optional<ReleasedStream> Bus::release_stream(StreamId stream) {
+  const Scope scope(*this);
+  Link* const link = find_stream(stream);
+  if (link == nullptr || !link->ready() || link->unsent() != 0) return std::nullopt;
+  const int socket = wire_.release(link->id);
+  if (socket < 0) return std::nullopt;
+  ReleasedStream released{socket, std::move(link->check), std::move(link->parser)};
+  drop(*link);
+  return released;
+}
+
 void Bus::close_stream(StreamId stream) {
   const Scope scope(*this);
   if (Link* const link = find_stream(stream)) drop(*link);

@@ -55,6 +55,7 @@ class Bus : public Transport {
   bool write(StreamId stream, uint8_t type, std::string_view payload) override;
   void set_reading(StreamId stream, bool reading) override;
   void close_stream(StreamId stream) override;
+  std::optional<ReleasedStream> release_stream(StreamId stream) override;
   std::vector<LinkInfo> links() const override;
   TransportStats stats() const override;
 

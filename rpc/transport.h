@@ -26,12 +26,14 @@
 #include <compare>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "membership/base/entry.h"
 #include "membership/base/node_id.h"
+#include "rpc/frame.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -119,6 +121,13 @@ struct TransportStats {
   uint64_t broken = 0;   // connections ended by what the peer sent
 };
 
+/// A stream that its transport has given up. The new owner goes on with its frames.
+struct ReleasedStream {
+  int socket = -1;  // doesn't block; the new owner closes it
+  FrameCheck check;  // of the frames that are sent
+  FrameParser parser;
+};
+
 class TransportHandler {
  public:
   virtual ~TransportHandler() = default;
@@ -203,6 +212,9 @@ class Transport {
   virtual void set_reading(StreamId stream, bool reading) = 0;
   /// Closes at once; what is queued is lost.
   virtual void close_stream(StreamId stream) = 0;
+  /// Gives an open stream to the caller, for use on other threads. Not within a call of the handler.
+  /// Nullopt: it stays, because it has no plain socket or has bytes to send.
+  virtual std::optional<ReleasedStream> release_stream(StreamId /*stream*/) { return std::nullopt; }
 
   /// In the order in which the connections were made. Any thread.
   virtual std::vector<LinkInfo> links() const = 0;

@@ -40,6 +40,8 @@ class Wire {
   /// No call for the connection follows. What was given to write() is still sent as far as that
   /// is possible without waiting long.
   virtual void close(ConnectionId connection) = 0;
+  /// Gives up the connection's socket; close() must follow. -1: it has none, or uses TLS.
+  virtual int release(ConnectionId /*connection*/) { return -1; }
 };
 
 }  // namespace syntropy

@@ -24,6 +24,7 @@ syntropy_library(
           write_fence.cc
           broadcasts.cc
           replication/witness.cc
+          sets/direct_link.cc
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc

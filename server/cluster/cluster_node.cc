@@ -131,6 +131,7 @@ Status ClusterNode::start() {
 
 void ClusterNode::stop() {
   transport_.stop();
+  relay_.stop();
   mover_.stop();
   replication_.stop();
 }

@@ -195,7 +195,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   QuorumWatch quorum_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
-  RelayLinks relay_{transport_, options_.relay};
+  RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
   SetAsideWatch set_aside_{keyspace_, work_};
   DuplicateNodeCheck duplicates_{transport_, options_.address.host, options_.listening};
 

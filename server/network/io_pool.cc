@@ -42,6 +42,7 @@ RelayLinks::Events IoPool::relay_events() {
   const auto received = [this](StreamId link, bool is_inbound, std::string batch) {
     uint16_t lane = 0;
     ByteReader(batch).read_fixed16_le(&lane);
+    const std::lock_guard lock(hosts_mutex_);
     IoThread*& thread = hosts_[link][lane];
     if (thread == nullptr) thread = is_inbound ? &next() : threads_[lane % size()].get();
     thread->post([thread, link, is_inbound, batch = std::move(batch)] {
@@ -49,12 +50,17 @@ RelayLinks::Events IoPool::relay_events() {
     });
   };
   const auto closed = [this](StreamId link) {
+    const std::lock_guard lock(hosts_mutex_);
     hosts_.erase(link);
     for (const auto& thread : threads_) {
       thread->post([&relay = thread->relay(), link] { relay.on_link_closed(link); });
     }
   };
-  return {received, closed};
+  // The first thread is always in use.
+  const auto watch = [&first = *threads_[0]](StreamId link, std::shared_ptr<DirectLink> direct) {
+    first.post([&first, link, direct = std::move(direct)] { first.relay().watch(link, direct); });
+  };
+  return {received, closed, watch};
 }
 
 std::optional<IoPool::Sample> IoPool::sample() const {

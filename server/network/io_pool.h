@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -61,8 +62,8 @@ class IoPool {
   std::atomic<size_t> active_;
   std::atomic<size_t> turn_{0};
   std::optional<Sample> last_;
-  std::map<StreamId, std::map<uint16_t, IoThread*>>
-      hosts_;  // by link and lane; of the cluster's loop
+  std::mutex hosts_mutex_;
+  std::map<StreamId, std::map<uint16_t, IoThread*>> hosts_;  // by link and lane
 };
 
 }  // namespace syntropy

@@ -48,7 +48,7 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
       dispatcher_(server),
       tick_(server.keyspace),
       loop_([this](void* tag, EventLoop::SocketEvent event) {
-        on_socket(*static_cast<Connection*>(tag), event);
+        if (!relay_.on_socket(tag, event)) on_socket(*static_cast<Connection*>(tag), event);
       }),
       sender_(server, durability, stats_, loop_,
               {.released = [this](const ConnectionPtr& c) { after_tick(c); },
@@ -60,7 +60,7 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
               {.ready = [this](const ConnectionPtr& c) { make_ready(c); },
                .unblocked = [this](const ConnectionPtr& c) { relist(c); },
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); }}),
-      relay_(static_cast<uint16_t>(index), server, sender_,
+      relay_(static_cast<uint16_t>(index), server, loop_, sender_,
              {.adopt =
                   [this](std::shared_ptr<Client> guest) {
                     ConnectionPtr connection = make_connection({}, std::move(guest));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "server/cluster/sets/batch_frames.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/config/config_store.h"
@@ -48,7 +49,26 @@ void RelayPort::on_batch(uint64_t link, bool is_inbound, std::string_view batch)
   }
 }
 
+void RelayPort::watch(uint64_t link, const std::shared_ptr<DirectLink>& direct) {
+  buffer_.resize(kRelayFrameBytes);
+  watched_[link] = direct;
+  if (loop_.add(direct->socket(), direct.get())) return;
+  direct->shut_down();
+  direct->receive(buffer_, /*has_ended=*/true);
+}
+
+bool RelayPort::on_socket(const void* tag, EventLoop::SocketEvent event) {
+  for (const auto& [link, direct] : watched_) {
+    if (direct.get() != tag) continue;
+    if (event.writable) direct->flush();
+    if (event.readable) direct->receive(buffer_, event.ended);
+    return true;
+  }
+  return false;
+}
+
 void RelayPort::on_link_closed(uint64_t link) {
+  if (const auto watched = watched_.extract(link)) loop_.remove(watched.mapped()->socket());
   const auto of_link = [link](const std::map<Channel, ConnectionPtr>& all) {
     return std::map(all.lower_bound({link, 0}), all.lower_bound({link + 1, 0}));
   };

@@ -14,10 +14,13 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "server/cluster/sets/direct_link.h"
 #include "server/dispatch/relay_message.h"
 #include "server/network/connection.h"
 #include "server/network/reply_sender.h"
+#include "server/system/event_loop.h"
 
 namespace syntropy {
 
@@ -32,11 +35,16 @@ class RelayPort {
   };
 
   /// `lane` is the thread's number. The references outlive this.
-  RelayPort(uint16_t lane, ServerContext& server, ReplySender& sender, Events events)
-      : lane_(lane), server_(server), sender_(sender), events_(std::move(events)) {}
+  RelayPort(uint16_t lane, ServerContext& server, EventLoop& loop, ReplySender& sender,
+            Events events)
+      : lane_(lane), server_(server), loop_(loop), sender_(sender), events_(std::move(events)) {}
 
   void on_batch(uint64_t link, bool is_inbound, std::string_view batch);
   void on_link_closed(uint64_t link);
+  /// This thread reads the link from now on.
+  void watch(uint64_t link, const std::shared_ptr<DirectLink>& direct);
+  /// False: the tag is not that of such a link.
+  bool on_socket(const void* tag, EventLoop::SocketEvent event);
 
   /// Takes what the connection's Relay has for the primary. Also during a tick.
   void pass_requests(const ConnectionPtr& connection);
@@ -63,8 +71,11 @@ class RelayPort {
 
   const uint16_t lane_;
   ServerContext& server_;
+  EventLoop& loop_;
   ReplySender& sender_;
   const Events events_;
+  std::map<uint64_t, std::shared_ptr<DirectLink>> watched_;
+  std::vector<char> buffer_;  // for reading those
   std::map<Channel, ConnectionPtr> guests_;
   std::map<Channel, ConnectionPtr> clients_;                      // that are passed on
   std::map<std::pair<uint64_t, uint16_t>, std::string> batches_;  // by link and lane

@@ -83,6 +83,10 @@ class Declared(E2ETest):
                 node.server.restart()
                 members.start()
                 node.text("INCR", "k")
+        # With TLS, a member's clients take the bus instead of a direct link.
+        large = bytes(range(256)) * 20_000
+        members.replicas()[0].text("SET", "large", large)
+        self.assertTrue(members.replicas()[1].call("GET", "large")[1] == large)
         own.renew()
 
         def count():

@@ -2,25 +2,31 @@
 
 #include <algorithm>
 
-#include "rpc/frame.h"
 #include "server/cluster/broadcasts.h"
+#include "server/cluster/sets/batch_frames.h"
 
 namespace syntropy {
 namespace {
 
-constexpr uint8_t kLastRelayFrame = kFirstMessageType;
-constexpr uint8_t kEarlierRelayFrame = kFirstMessageType + 1;
-constexpr size_t kRelayFrameBytes = size_t{256} << 10;
+// In so many turns of the loop, the handshake's last frame has left.
+constexpr int kReleaseTries = 4;
 constexpr TimeMs kRelayRedialMs = 100;
 
 }  // namespace
 
 void RelayLinks::send(StreamId link, std::string batch) {
+  if (const std::shared_ptr<DirectLink> direct = find_direct(link)) return direct->send(batch);
   transport_.post([this, link, batch = std::move(batch)]() mutable {
     if (!has(link)) return events_.closed(link);
     links_.at(link).unsent.push_back(std::move(batch));
     on_writable(link);
   });
+}
+
+std::shared_ptr<DirectLink> RelayLinks::find_direct(StreamId stream) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = direct_.find(stream);
+  return found == direct_.end() ? nullptr : found->second;
 }
 
 std::set<StreamId> RelayLinks::guests() const {
@@ -31,64 +37,111 @@ std::set<StreamId> RelayLinks::guests() const {
 bool RelayLinks::review(const Membership& membership) {
   if (!events_.received) return false;
   const auto is_alive = [&](const NodeId& node) {
-    return membership.members().find(node) != nullptr &&
+    return !membership.yields_to_twin() && membership.members().find(node) != nullptr &&
            membership.liveness(node) == Liveness::kAlive;
   };
   for (auto next = links_.begin(); next != links_.end();) {
     const auto& [stream, link] = *next++;
-    if (is_alive(link.node)) continue;
-    transport_.close_stream(stream);
-    on_closed(stream);
+    if (!is_alive(link.node)) close(stream);
   }
   const NodeId& primary = membership.primary();
   const auto found = std::ranges::find_if(links_, [&](const auto& entry) {
     return !entry.second.is_inbound && entry.second.node == primary;
   });
-  const StreamId open = found != links_.end() && found->second.is_open ? found->first : 0;
+  const StreamId usable =
+      found != links_.end() && found->second.state == State::kOpen ? found->first : 0;
   if (found == links_.end() && primary && is_alive(primary) &&
       transport_.now() >= dial_at_[primary]) {
     dial_at_ = {{primary, transport_.now() + kRelayRedialMs}};
     links_.emplace(transport_.open_stream(locate_member(membership, primary), kRelayStream),
                    PeerLink{primary});
   }
-  return std::exchange(upstream_, open) != open;
+  return std::exchange(upstream_, usable) != usable;
 }
 
 bool RelayLinks::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   if (purpose != kRelayStream || !events_.received) return false;
-  links_[stream] = {remote.id, !remote.outbound, /*is_open=*/true};
-  const std::lock_guard lock(mutex_);
-  if (!remote.outbound) guests_.insert(stream);
+  links_[stream] = {remote.id, !remote.outbound};
+  transport_.post([this, stream] { open(stream, kReleaseTries); });
   return true;
+}
+
+// No other thread knows the link before this, so all its batches take the same way.
+void RelayLinks::open(StreamId stream, int tries) {
+  if (!has(stream)) return;
+  std::optional<ReleasedStream> released = transport_.release_stream(stream);
+  if (!released && tries > 1) return transport_.post([=, this] { open(stream, tries - 1); });
+  PeerLink& link = links_.at(stream);
+  const auto received = [this, stream, is_inbound = link.is_inbound](std::string batch) {
+    events_.received(stream, is_inbound, std::move(batch));
+  };
+  const auto ended = [this, stream] {
+    transport_.post([this, stream] {
+      on_closed(stream);
+      changed_();
+    });
+  };
+  {
+    const std::lock_guard lock(mutex_);
+    if (link.is_inbound) guests_.insert(stream);
+    if (released) {
+      direct_[stream] = std::make_shared<DirectLink>(std::move(*released), std::move(link.arriving),
+                                                     DirectLink::Events{received, ended});
+    }
+  }
+  link.state = State::kOpen;
+  for (std::string& batch : std::exchange(link.early, {})) received(std::move(batch));
+  if (released) events_.watch(stream, find_direct(stream));
+  changed_();
+}
+
+void RelayLinks::stop() {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [stream, direct] : direct_) direct->shut_down();
+}
+
+void RelayLinks::close(StreamId stream) {
+  if (const std::shared_ptr<DirectLink> direct = find_direct(stream)) {
+    links_.at(stream).state = State::kEnding;
+    return direct->shut_down();
+  }
+  transport_.close_stream(stream);
+  on_closed(stream);
 }
 
 Status RelayLinks::on_frame(StreamId stream, uint8_t type, std::string_view payload) {
   PeerLink& link = links_.at(stream);
-  if (type > kEarlierRelayFrame || link.arriving.size() + payload.size() > kMaxBatchBytes) {
-    return Status::corruption("a batch of requests or replies is ill-formed, or longer than 4 GiB");
+  const Result<bool> is_whole = add_batch_frame({type, payload}, &link.arriving);
+  if (!is_whole.ok() || !*is_whole) return is_whole.status();
+  std::string batch = std::exchange(link.arriving, {});
+  if (link.state == State::kOpening) {
+    link.early.push_back(std::move(batch));
+  } else {
+    events_.received(stream, link.is_inbound, std::move(batch));
   }
-  link.arriving.append(payload);
-  if (type == kLastRelayFrame)
-    events_.received(stream, link.is_inbound, std::exchange(link.arriving, {}));
   return {};
 }
 
 void RelayLinks::on_writable(StreamId stream) {
   for (PeerLink& link = links_.at(stream); !link.unsent.empty();) {
-    const std::string_view rest = std::string_view(link.unsent.front()).substr(link.sent_bytes);
-    const bool is_last = rest.size() <= kRelayFrameBytes;
-    if (!transport_.write(stream, is_last ? kLastRelayFrame : kEarlierRelayFrame,
-                          rest.substr(0, kRelayFrameBytes)))
-      return;
-    link.sent_bytes = is_last ? 0 : link.sent_bytes + kRelayFrameBytes;
+    const FrameView frame =
+        next_batch_frame(std::string_view(link.unsent.front()).substr(link.sent_bytes));
+    if (!transport_.write(stream, frame.type, frame.payload)) return;
+    const bool is_last = frame.type == kLastRelayFrame;
+    link.sent_bytes = is_last ? 0 : link.sent_bytes + frame.payload.size();
     if (is_last) link.unsent.pop_front();
   }
 }
 
 void RelayLinks::on_closed(StreamId stream) {
-  if (links_.extract(stream).mapped().is_open) events_.closed(stream);
-  const std::lock_guard lock(mutex_);
-  guests_.erase(stream);
+  {
+    const std::lock_guard lock(mutex_);
+    guests_.erase(stream);
+    direct_.erase(stream);
+  }
+  if (links_.extract(stream).mapped().state == State::kOpening) return;
+  // After the next Routing, so that a client that connects again isn't given this link.
+  transport_.post([this, stream] { events_.closed(stream); });
 }
 
 }  // namespace syntropy

@@ -5,19 +5,23 @@
 // other end is suspected or forgotten. Its number is never used again.
 //
 // Thread safety: send() and guests() from any thread; the rest, and the events, on the cluster's loop.
+// The batches of a DirectLink are received on the thread that reads it.
 #pragma once
 
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "membership/membership.h"
 #include "rpc/transport.h"
+#include "server/cluster/sets/direct_link.h"
 
 namespace syntropy {
 
@@ -26,19 +30,19 @@ inline constexpr uint8_t kRelayStream = 3;
 
 class RelayLinks {
  public:
-  /// Of a batch that arrives. A longer one ends its link.
-  static constexpr size_t kMaxBatchBytes = size_t{4} << 30;
-
-  /// Both are empty outside of a replica set.
+  /// All are empty outside of a replica set.
   struct Events {
     /// `is_inbound`: the other node has opened the link.
     std::function<void(StreamId link, bool is_inbound, std::string batch)> received;
     /// Told again for each send() after the link's end.
     std::function<void(StreamId link)> closed;
+    /// A thread is to watch the socket until the link is closed.
+    std::function<void(StreamId link, std::shared_ptr<DirectLink> direct)> watch;
   };
 
-  RelayLinks(Transport& transport, Events events)
-      : transport_(transport), events_(std::move(events)) {}
+  /// `changed` is called when review() is due, though the transport has reported nothing.
+  RelayLinks(Transport& transport, Events events, std::function<void()> changed)
+      : transport_(transport), events_(std::move(events)), changed_(std::move(changed)) {}
 
   void send(StreamId link, std::string batch);
   /// The links that other members have opened.
@@ -47,6 +51,9 @@ class RelayLinks {
   StreamId upstream() const { return upstream_; }
   /// After each event of the loop. Returns whether upstream() has changed.
   bool review(const Membership& membership);
+
+  /// After the loop has ended, from any thread: ends the links that the transport has released.
+  void stop();
 
   bool has(StreamId stream) const { return links_.contains(stream); }
   /// False: the stream is for something else.
@@ -57,22 +64,31 @@ class RelayLinks {
   void on_closed(StreamId stream);
 
  private:
+  /// open() leads to kOpen. A DirectLink that was shut down is kEnding until its reader has seen that.
+  enum class State : uint8_t { kOpening, kOpen, kEnding };
   struct PeerLink {
     NodeId node;
     bool is_inbound = false;
-    bool is_open = false;
+    State state = State::kOpening;
+    std::vector<std::string> early = {};  // batches that have come before it was open
     std::deque<std::string> unsent = {};
     size_t sent_bytes = 0;      // of the first of those
     std::string arriving = {};  // the first frames of a batch
   };
 
+  void open(StreamId stream, int tries);
+  void close(StreamId stream);
+  std::shared_ptr<DirectLink> find_direct(StreamId stream) const;
+
   Transport& transport_;
   const Events events_;
+  const std::function<void()> changed_;
   std::map<StreamId, PeerLink> links_;
   StreamId upstream_ = 0;
   std::map<NodeId, TimeMs> dial_at_;  // not before; by primary
-  mutable std::mutex mutex_;          // guards guests_
+  mutable std::mutex mutex_;          // guards all below
   std::set<StreamId> guests_;
+  std::map<StreamId, std::shared_ptr<DirectLink>> direct_;
 };
 
 }  // namespace syntropy
