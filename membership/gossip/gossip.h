@@ -125,7 +125,7 @@ class Gossip {
   /// GossipState::listen and speak. One that listens doesn't call set_own, and is told by whoever
   /// answers to its Syn what that one knows of it. It asks at once, and more often than others.
   void listen(TimeMs now);
-  /// If the others remember more than `told`, versions are given out for a second time, and a peer that
+  /// After the loss of the disk, versions may be given out for a second time, and a peer that
   /// knows their first use skips them. So the entries then get new versions again, ever more rarely.
   void speak(EntryVersion told, TimeMs now);
 
@@ -245,8 +245,8 @@ class Gossip {
   uint32_t turn_ = 0;          // exchanges begun in this round
   TimeMs next_round_;
   TimeMs rumour_at_;
-  TimeMs restamp_at_ = UINT64_MAX;  // never, unless the disk has lost versions
-  TimeMs restamp_interval_ms_ = 1000;
+  TimeMs restamp_at_ = UINT64_MAX;
+  TimeMs restamp_interval_ms_ = 0;  // 0: the disk was not empty
   TimeMs deadline_;
 };
 

@@ -122,15 +122,22 @@ class StreamMerge {
     }
   }
 
+  // Whether the group's reader is sure to have had the entry. Its watermark says nothing of what this
+  // node has written while it was forgotten, or after the loss of its disk.
+  bool is_settled(const RowView& entry, const StreamGroup& group) const {
+    const VersionClock& versions = store_.shared().versions;
+    const bool is_unproved =
+        versions.unheard_up_to() != 0 && entry.version.writer == versions.writer() &&
+        entry.version.stamp > std::min(versions.unheard_up_to(), store_.databases().purged_up_to());
+    return entry.version.stamp <= group.settled && !is_unproved;
+  }
+
   void check_passed(std::string_view group, TaggedId id) {
     const Element row = read(group_name(group));
     const Element entry = read(entry_name(id));
     StreamGroup state = decode_stream_group(row.payload);
     if (!is_alive(entry) || !state.has_passed(id.id)) return;
-    // A node that had forgotten this one has settled what it never saw.
-    const HlcStamp unheard = store_.shared().versions.unheard_up_to();
-    const HlcStamp settled = unheard == 0 ? state.settled : std::min(state.settled, unheard);
-    if (entry.version.writer == state.reader || entry.version.stamp <= settled) return;
+    if (entry.version.writer == state.reader || is_settled(entry, state)) return;
     state.entries_read = kUnknownReads;
     merge(group_name(group), {RowKind::kString, row.version, 0, encode_stream_group(state)});
     if (!was_delivered(group, id)) mark_late(group, id, std::max(entry.version, row.version));

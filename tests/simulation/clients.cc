@@ -19,7 +19,6 @@ constexpr TimeMs kFlushMs = 4000;  // between two flushes, at most
 constexpr int kRequestsAtOnce = 40;
 constexpr TimeMs kTurnMs = 5;
 constexpr TimeMs kLongTurnMs = 400;
-constexpr int64_t kMaxSkewMs = 200;  // of a date that counts as right
 constexpr const char* kKinds[] = {"k", "m", "n"};
 constexpr RowKind kCollections[] = {RowKind::kHash,      RowKind::kHash, RowKind::kSet,
                                     RowKind::kSortedSet, RowKind::kList, RowKind::kSet};
@@ -212,8 +211,11 @@ Write Clients::write_at(SimNode& node, const std::string& key) {
       std::ranges::any_of(world_.nodes(), [&](const auto& other) {
         return other->up() && other->membership().members().find(node.id()) == nullptr;
       });
-  write.has_lost_clock = world_.past().lost_at[node.index()] != 0 && is_replaced &&
-                         node.clock().ahead_ms() < -kMaxSkewMs;
+  if (world_.past().lost_at[node.index()] == 0 || world_.network().is_whole()) return write;
+  for (const auto& other : world_.nodes()) {
+    if (other->up() && other->membership().shard() == node.membership().shard())
+      write.lost_watermark = std::max(write.lost_watermark, other->keyspace().purged_up_to());
+  }
   return write;
 }
 

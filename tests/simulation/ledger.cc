@@ -95,11 +95,6 @@ HlcStamp watermark_in(const std::string& value) {
   return stamp.ok() ? *stamp : 0;
 }
 
-bool is_below_watermark(Engine& engine, const Write& write) {
-  return std::max(write.version.stamp, write.entry.stamp) <=
-         watermark_in(row_of(engine, purged_record_key()).value_or(""));
-}
-
 // Whether the store may have purged the write: it has no such row.
 bool knows_purge(Engine& engine, const Write& write) {
   if (row_of(engine, write.row_key)) return false;
@@ -364,7 +359,7 @@ std::string Ledger::check_row(const std::string& row_key, Engine& engine,
     const Write& write = writes_[number];
     // The shard may purge up to a later time without asking an outsider.
     const bool is_given_up = (write.as_outsider && knows_purge(engine, write)) ||
-                             (write.has_lost_clock && is_below_watermark(engine, write));
+                             std::max(write.version.stamp, write.entry.stamp) <= write.lost_watermark;
     if (required(write) && !has_write(engine, write) && !superseded(write, engine) &&
         !is_given_up) {
       return "an acknowledged write is lost: " + describe(write) + state_of(row_key, engine);

@@ -62,8 +62,8 @@ struct Write {
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
   bool as_outsider = false;  // by a node that took over while another one had forgotten it
-  /// By a replaced primary whose disk is older and whose date is behind (docs/cluster.md).
-  bool has_lost_clock = false;
+  /// What its shard had purged already, if its node had lost a disk and was cut off (docs/cluster.md).
+  HlcStamp lost_watermark = 0;
   bool flushed = false;      // a flush has killed it
 };
 

@@ -128,6 +128,8 @@ void ReplicationDriver::change_role() {
     if (done.ok() && lineage) {
       done = applier_.begin_lineage(make_lineage(lineage, term, applier_.received()), lost_clock);
     }
+    // Nothing is handed over to a strict leader.
+    if (done.ok() && is_strict) (void)keyspace_.all_heard(UINT64_MAX);
     if (done.ok() && is_strict) done = keyspace_.engine().sync();
     transport_.post(
         [this, serial, done, offset = log().offset()] { role_changed(serial, done, offset); });
@@ -189,6 +191,7 @@ void ReplicationDriver::release() {
 }
 
 void ReplicationDriver::expect_unheard() {
+  if (lineage_term_ != 0) return;
   keyspace_.expect_unheard();
   work_.change([this] { keyspace_.date_unheard(); });
 }

@@ -57,6 +57,14 @@ TEST_F(StrictTest, PrimaryWithoutItsDiskDoesNotMergeWhileItsReplicasAreAway) {
   EXPECT_TRUE(leader != nullptr && has_row(*leader, key_));
 }
 
+TEST_F(StrictTest, NewLeaderWritesNothingForTheDeletionOfAMissingKey) {
+  form_shards(1);
+  node(0).kill();
+  testing::SimNode* const leader = await_leader();
+  ASSERT_TRUE(leader != nullptr && erase(*leader, key_).ok());
+  EXPECT_FALSE(has_row(*leader, key_));
+}
+
 TEST_F(StrictTest, CutOffPrimaryHasStoppedReadingWhenItsSuccessorWrites) {
   form_shards(3);
   cut_off(0);
