@@ -57,6 +57,8 @@ class Upkeep(E2ETest):
         wait_until(lambda: not replica.is_ok(), SETTLE_TIMEOUT_S, "it knows that it is alone")
         self.assertEqual(replica.text("CLUSTER", "FAILOVER", "TAKEOVER"), "OK")
         cluster.wait_ok([replica])
+        # It redirects until its log has begun.
+        wait_until(lambda: replica.call("GET", "key")[0] != "-", SETTLE_TIMEOUT_S, "it serves")
         self.assertEqual(replica.text("GET", "key"), "1")
         replica.text("SET", "key", "2")
         replica.kill()

@@ -27,6 +27,7 @@ class MajorityTest(E2ETest):
         pid = node.server.process.pid
         os.kill(pid, signal.SIGSTOP)
         self.addCleanup(self.resume, node)
+        os.waitpid(pid, os.WUNTRACED)  # its threads run on for a moment after the signal
 
     @staticmethod
     def resume(node):
