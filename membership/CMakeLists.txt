@@ -25,6 +25,7 @@ syntropy_library(
           base/member_list.cc
           membership.cc
           membership_commands.cc
+          membership_ready.cc
           membership_state.cc
           message.cc
           base/node_id.cc

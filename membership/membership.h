@@ -43,6 +43,7 @@
 #include "membership/lost_claims.h"
 #include "membership/lost_data.h"
 #include "membership/member_addresses.h"
+#include "membership/membership_ready.h"
 #include "membership/membership_state.h"
 #include "membership/message.h"
 #include "membership/shard/shard_group.h"
@@ -85,18 +86,6 @@ enum class ClusterHealth : uint8_t {
   kCutOff,     // this node isn't with the majority, or may have been declared dead
 };
 
-struct MembershipSend {
-  NodeId to;
-  Message message;
-};
-
-/// To an address whose node isn't known yet.
-struct MeetSend {
-  std::string host;
-  uint16_t bus_port = 0;
-  Meet message;
-};
-
 /// A node that was asked to introduce itself and hasn't answered.
 struct PendingMeet {
   std::string host;
@@ -105,47 +94,6 @@ struct PendingMeet {
   uint64_t token = 0;  // random
   TimeMs next_at = 0;  // asked again
   TimeMs until = 0;    // given up
-};
-
-struct MembershipReady {
-  /// First: MembershipOptions' owner stores state() durably before anything below happens. If it
-  /// can't, the sends are dropped (every message may be lost).
-  bool store = false;
-  std::vector<MembershipSend> sends;
-  std::vector<MeetSend> meets;
-  /// This node is a replica of it from now on; no node inside: it became a primary. Unset: no
-  /// change.
-  std::optional<NodeId> follow;
-  /// Became a primary by winning the slots of this one: begin a new lineage.
-  NodeId promoted_over;
-  /// With `promoted_over`: the members of the shard have elected it, without the primaries.
-  bool elected_by_shard = false;
-  bool shard_changed = false;  // promise() or leadership()
-  bool members_reset = false;  // ShardReady::reset
-  /// Claimed its own slots anew under this epoch (nothing else changes): others had voted to replace
-  /// it, and never heard how that ended. 0: no.
-  uint64_t kept_epoch = 0;
-  /// Slots that changed hands in this view, in the order in which they did.
-  std::vector<SlotMove> moves;
-  std::vector<NodeId> failed;   // newly FAIL
-  std::vector<NodeId> refuted;  // no longer FAIL
-  std::vector<NodeId> removed;  // forgotten
-  /// Something that clients are told (slots, addresses, roles, liveness, health) changed.
-  bool routing_changed = false;
-  TimeMs pause_writes_until = 0;  // Election: manual failover, this node being the primary
-  bool resume_writes = false;
-  bool manual_failed = false;  // the manual failover that this node had begun came to nothing
-  /// Others were told to forget this node.
-  bool forgotten = false;
-  /// A member sees this node come from this host, and was told another one. Empty: none.
-  std::string seen_host;
-  /// Others have heard that this node is there, and not from this process: one that has ended, or a
-  /// copy that runs. An empty host: no such news.
-  AddressFact elsewhere;
-
-  bool empty() const;
-  /// Keeps the capacity.
-  void clear();
 };
 
 class Membership final : private Roster, private ElectionView {
