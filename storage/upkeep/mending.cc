@@ -44,6 +44,26 @@ Status drop_expiries(TickStore& store, const std::vector<std::string>& records) 
   return {};
 }
 
+// Adds to the counts of a physical database. The numbers may be negative.
+Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t expiring) {
+  if (keys == 0 && expiring == 0) return {};
+  SharedState& shared = keyspace.shared();
+  const std::lock_guard lock(shared.lock);
+  CommittedDatabases::Database& database = shared.databases.at[db];
+  const auto sum = [](int64_t counted, int64_t more) {
+    return static_cast<uint64_t>(std::max<int64_t>(counted + more, 0));
+  };
+  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
+  batch->put(count_record_key(db), encode_counts({sum(database.keys.load(), keys),
+                                                  sum(database.expiring.load(), expiring)}));
+  const Status written = shared.engine.write(*batch);
+  if (!written.ok()) return written;
+  database.keys.fetch_add(keys);
+  database.expiring.fetch_add(expiring);
+  shared.sizes->count_again();
+  return {};
+}
+
 }  // namespace
 
 Status mend_row(Keyspace& keyspace, const std::string& row_key,
@@ -120,23 +140,26 @@ Status settle_lost_parts(Keyspace& keyspace, uint16_t slot) {
   return tick.error().ok() ? tick.commit() : tick.error();
 }
 
-Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t expiring) {
-  if (keys == 0 && expiring == 0) return {};
-  SharedState& shared = keyspace.shared();
-  const std::lock_guard lock(shared.lock);
-  CommittedDatabases::Database& database = shared.databases.at[db];
-  const auto sum = [](int64_t counted, int64_t more) {
-    return static_cast<uint64_t>(std::max<int64_t>(counted + more, 0));
-  };
-  const std::unique_ptr<EngineBatch> batch = shared.engine.new_batch();
-  batch->put(count_record_key(db), encode_counts({sum(database.keys.load(), keys),
-                                                  sum(database.expiring.load(), expiring)}));
-  const Status written = shared.engine.write(*batch);
-  if (!written.ok()) return written;
-  database.keys.fetch_add(keys);
-  database.expiring.fetch_add(expiring);
-  shared.sizes->count_again();
-  return {};
+Status recount_keys(Keyspace& keyspace) {
+  const SharedState& shared = keyspace.shared();
+  std::vector<int64_t> uncounted;  // by database
+  const FrozenRows frozen = keyspace.freeze([&](uint64_t) {
+    for (uint32_t db = 0; db < shared.databases.count; ++db)
+      uncounted.push_back(-shared.databases.at[db].keys.load());
+  });
+  const auto at = shared.engine.iterate({}, kRowKeysEnd, frozen.snapshot.get());
+  for (at->seek({}); at->valid(); at->next()) {
+    const Result<RowKeyView> key = decode_row_key(at->key());
+    const Result<RowView> row = decode_row(at->value());
+    if (!key.ok() || !row.ok()) return key.ok() ? row.status() : key.status();
+    if (key->db >= uncounted.size() || !frozen.coverage.covers(*key, *row, at->key())) continue;
+    if (frozen.coverage.counts(*row, at->key())) ++uncounted[key->db];
+  }
+  Status done = at->status();
+  for (size_t db = 0; db < uncounted.size() && done.ok(); ++db) {
+    done = correct_counts(keyspace, static_cast<uint16_t>(db), uncounted[db], 0);
+  }
+  return done;
 }
 
 }  // namespace syntropy

@@ -34,7 +34,7 @@ Status settle_lost_expiries(Keyspace& keyspace,
 /// Rebuilds the part records of a slot from its rows.
 Status settle_lost_parts(Keyspace& keyspace, uint16_t slot);
 
-/// Adds to the counts of a physical database. The numbers may be negative.
-Status correct_counts(Keyspace& keyspace, uint16_t db, int64_t keys, int64_t expiring);
+/// Corrects the number of keys of each database. Reads all rows, while writes go on.
+Status recount_keys(Keyspace& keyspace);
 
 }  // namespace syntropy

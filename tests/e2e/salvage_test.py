@@ -204,10 +204,12 @@ class NodeOfACluster(SalvageCase):
 class RunningNodeOfACluster(SalvageCase):
     """Of a table file a block is damaged: what it held comes back from the other node, unasked."""
 
-    def begin(self, index, options=()):
+    def begin(self, index, options=(), db=0):
         """Node `index` is down, and a block in the middle of its rows is damaged."""
         self.cluster = Cluster(self, 2, options=options).create(1)
         self.node, self.other = self.cluster.nodes[index], self.cluster.nodes[1 - index]
+        for node in self.cluster.nodes:
+            node.text("SELECT", db)
         for number in range(KEYS):
             self.cluster.nodes[0].text("SET", f"k{number}", f"value of {number} {'x' * 100}")
         wait_until(lambda: self.cluster.nodes[1].keys() == KEYS, SETTLE_TIMEOUT_S, "the replica has all keys")
@@ -222,9 +224,11 @@ class RunningNodeOfACluster(SalvageCase):
         self.assertEqual(self.node.fields("INFO", "storage")["storage_damaged_files"], "")
         sides = [address(node.server) for node in (self.node, self.other)]
         wait_until(lambda: cli("compare", *sides)[0] == 0, SETTLE_TIMEOUT_S, "both have the same rows")
+        def counts(node):
+            return node.fields("INFO", "keyspace")
+        wait_until(lambda: counts(self.node) == counts(self.other), SETTLE_TIMEOUT_S, "the keys are recounted")
         code, report, error = cli("verify", sides[0])
         self.assertEqual(code, 0, report + error)
-        self.assertEqual(self.node.keys(), self.other.keys())
 
     def assert_mends_itself(self, index):
         self.begin(index)
@@ -259,9 +263,12 @@ class RunningNodeOfACluster(SalvageCase):
     def test_replica_is_compared_meanwhile(self):
         self.replace_all_rows("--repl-backlog-size", "16384")
 
-    def replace_all_rows(self, *options):
+    def test_keys_of_another_database_are_recounted(self):
+        self.replace_all_rows("--cluster-databases", "16", db=3)
+
+    def replace_all_rows(self, *options, db=0):
         """Nobody has the rows any more that were in the block: all were replaced or deleted."""
-        self.begin(1, options)
+        self.begin(1, options, db)
         for number in range(KEYS):
             self.other.text(*(["DEL", f"k{number}"] if number % 3 == 0 else ["SET", f"k{number}", "newer"]))
         self.node.start()

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <numeric>
 
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/coding.h"
@@ -308,7 +307,7 @@ std::optional<SlotRange> RowTrees::next_to_read() {
   return SlotRange{static_cast<uint16_t>(first), static_cast<uint16_t>(last)};
 }
 
-Status RowTrees::read_slots(const SlotRange& range, int64_t* more_keys) {
+Status RowTrees::read_slots(const SlotRange& range) {
   const std::lock_guard one(read_mutex_);
   const FrozenRows rows = keyspace_.freeze([&](uint64_t) {
     const std::lock_guard lock(noted_mutex_);
@@ -327,15 +326,7 @@ Status RowTrees::read_slots(const SlotRange& range, int64_t* more_keys) {
   }
   catch_up(std::move(noted));
   if (!marks.ok()) return marks.status();
-  if (since.spoiled) return {};
-  const auto keys = [&] {
-    return std::accumulate(keys_.begin() + range.first, keys_.begin() + range.last + 1, int64_t{0});
-  };
-  const int64_t counted = keys();
-  const bool known = std::find(stale_.begin() + range.first, stale_.begin() + range.last + 1,
-                               true) == stale_.begin() + range.last + 1;
-  apply_marks(*marks, since);
-  if (more_keys != nullptr && known) *more_keys += keys() - counted;
+  if (!since.spoiled) apply_marks(*marks, since);
   return {};
 }
 

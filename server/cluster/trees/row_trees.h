@@ -154,9 +154,8 @@ class RowTrees final : private CommitListener {
   bool correct_leaf(const FrozenLeaf& frozen, uint64_t position, const Summary& difference);
   /// Has the slot rebuilt from its rows in the background.
   void rebuild_later(uint16_t slot);
-  /// Rebuilds the slots from their rows now. Adds to `more_keys`, if given, how many more keys they
-  /// have than were counted. Errors are the engine's.
-  Status read_slots(const SlotRange& range, int64_t* more_keys = nullptr);
+  /// Rebuilds the slots from their rows now. Errors are the engine's.
+  Status read_slots(const SlotRange& range);
 
  private:
   // What was committed and isn't in the tree yet.

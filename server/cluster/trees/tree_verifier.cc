@@ -209,13 +209,11 @@ Status TreeVerifier::settle_adopted() {
   });
   std::set<uint16_t> slots;
   for (const auto& [first, end] : adopted_) slots.insert(slot_of_position(first));
-  int64_t more_keys = 0;
   for (const uint16_t slot : slots) {
     if (settled.ok()) settled = settle_lost_parts(keyspace, slot);
-    if (settled.ok()) settled = trees_.read_slots({slot, slot}, &more_keys);
+    if (settled.ok()) settled = trees_.read_slots({slot, slot});
   }
-  // Only a node of a cluster follows by a log, and it has one database.
-  if (settled.ok()) settled = correct_counts(keyspace, 0, more_keys, 0);
+  if (settled.ok()) settled = recount_keys(keyspace);
   if (!settled.ok()) return settled;
   adopted_.clear();
   return trees_.save();
