@@ -38,6 +38,11 @@ Joining::Disk what_disk_knows(const MembershipState& state) {
                                                 : Joining::Disk::kEmpty;
 }
 
+// Whether the node holds requests from its start, though its disk may not know of a strict shard.
+bool awaits_strict(const MembershipOptions& options, const MembershipState& state) {
+  return options.wants_strict && !options.serves_until_strict && !state.ownership.slots.empty();
+}
+
 ElectionOptions election_options(const MembershipOptions& options) {
   ElectionOptions election = options.election;
   election.node_timeout_ms = static_cast<uint32_t>(options.detector.node_timeout);
@@ -73,7 +78,7 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
       detector_(options.detector, state.id, *this, random),
       ownership_(state.id, state.ownership, std::move(map)),
       election_(ownership_, *this, random, election_options(options)),
-      group_(state.id, state.shard, now),
+      group_(state.id, state.shard, now, awaits_strict(options, state)),
       joining_(state.id, options.detector.node_timeout, now),
       lost_data_(state.store, state.lost_clock),
       forgotten_(gossip_, [this](const NodeId& node) { return needed(node); }),
@@ -271,6 +276,10 @@ void Membership::tick(TimeMs now) {
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
   if (group_.next_deadline() <= now) group_due_ = true;
+  // A silence that was never published as a suspicion ends without any change in gossip.
+  for (const KnownShard::Node& node : group_.known().nodes) {
+    if (node.silent && !node.is_hollow && liveness(node.id) == Liveness::kAlive) shard_stale_ = true;
+  }
   send_meets(now);
   forgotten_.tick(now);
   check_lost_data(now);
@@ -364,6 +373,8 @@ void Membership::compare_with_past(const ReplicationFact& told, TimeMs now) {
 void Membership::lose_data(TimeMs now) {
   if (lost_data_.active()) return;
   lost_data_.begin(now, node_timeout_ms(), election_.longest_ask());
+  // An empty disk has learnt only now which store it replaces.
+  (void)lost_data_.detect_other_store(*gossip_.own());
   ready_.routing_changed = true;
   tell_replication(now);
 }

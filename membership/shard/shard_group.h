@@ -97,10 +97,11 @@ struct ShardWishes {
 
 class ShardGroup {
  public:
-  /// `stored` is what state() was when it was stored last.
-  ShardGroup(const NodeId& self, ShardState stored, TimeMs now)
+  /// `stored` is what state() was when it was stored last. `awaits_strict`: the node is a primary that
+  /// must not merge, also before the first tick().
+  ShardGroup(const NodeId& self, ShardState stored, TimeMs now, bool awaits_strict = false)
       : self_(self), state_(std::move(stored)), grant_(now + state_.config.lease_ms) {
-    leadership_.mode = state_.config.mode;
+    leadership_.mode = awaits_strict && !is_strict() ? Consistency::kSwitching : state_.config.mode;
   }
 
   // tick() must follow each of these.

@@ -70,7 +70,8 @@ void VersionClock::advance_past_last_writer() {
     const uint64_t passed_us =
         std::max(clock_.boottime_us() - newest_remote_at_us_,
                  1000 * (wall_ms - std::min(wall_ms, newest_remote_wall_ms_)));
-    const uint64_t by_now_ms = hlc_ms(newest_remote_) + passed_us / 1000 + 2;
+    constexpr uint64_t kTransitMs = 20;  // from the other node's clock to this store, across zones
+    const uint64_t by_now_ms = hlc_ms(newest_remote_) + passed_us / 1000 + kTransitMs;
     follow(hlc_stamp(std::min(by_now_ms, kHlcMaxMs), 0));
   }
   const HlcStamp now = stamp_above(0);

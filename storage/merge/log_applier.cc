@@ -164,7 +164,9 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, 
   if (item.kind != LogItem::Kind::kRow) return apply_item(tick, item);
   if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
   if (Status ready = late.before_row(item.row_key, item.row_value); !ready.ok()) return ready;
-  if (sender.slot_owner == RowSender::SlotOwner::kThisShard && !sender.purged_further) {
+  const bool may_be_outdated =
+      !sender.purged_further && sender.purged < tick.store().databases().purged_up_to();
+  if (sender.slot_owner == RowSender::SlotOwner::kThisShard && may_be_outdated) {
     return RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
   }
   return apply_item(tick, item);

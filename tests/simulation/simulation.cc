@@ -217,6 +217,9 @@ std::string Simulation::unrest() {
       return node->name() + " knows too few";
     if (!membership.slots().complete()) return node->name() + " sees slots without an owner";
     if (!node->cluster().settled()) return node->name() + " hasn't settled";
+    if (std::ranges::any_of(membership.group().known().nodes, &KnownShard::Node::silent)) {
+      return node->name() + " takes a member for silent";
+    }
     if (!node->is_member()) return node->name() + " doesn't count in its shard";
     if (!membership.primary() && !membership.group().leadership().has_all) {
       return node->name() + " lacks members";

@@ -51,8 +51,9 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     sender_.slot_owner = RowSender::SlotOwner::kStrictShard;
   } else if (!is_of_shard(position, message.position)) {
     sender_ = {.same_shard = false, .slot_owner = RowSender::SlotOwner::kUnknown};
-  } else if (message.purged > rows_.purged_for_sure()) {
-    sender_.purged_further = true;
+  } else {
+    sender_.purged = message.purged;
+    sender_.purged_further = message.purged > rows_.purged_for_sure();
   }
   if (plan_.hand_over == FollowPlan::HandOver::kNothing) return begin();
   if (plan_.common) {

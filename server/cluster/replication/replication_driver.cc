@@ -98,7 +98,7 @@ void ReplicationDriver::leave_role() {
   replicas_.clear();
   witnesses_.forget_acks();
   has_replicas_ = false;
-  lineage_term_ = sync_to_ = 0;
+  lineage_term_ = sync_to_ = handed_over_ = 0;
   syncs_log_ = is_syncing_ = false;
   sync_retry_at_ = Transport::kNoAlarm;
   acks_.tracker.fail_all();
@@ -348,6 +348,7 @@ void ReplicationDriver::pump(TimeMs now) {
 }
 
 void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
+  if (replica.session->state() == PrimarySession::State::kTakingOver) handed_over_ = log().offset();
   const TimeMs stuck = replica.pipe.deadline(UINT64_MAX, options_.primary.timeout_ms);
   if (now >= replica.close_at || now >= stuck) {
     closed_.push_back(replica.pipe.id());
@@ -400,6 +401,8 @@ void ReplicationDriver::prove_deaths(TimeMs now) {
       return replica.second.node == node && replica.second.session->proof().at != 0;
     });
     if (at == replicas_.end()) return purger_.put_off(now);
+    // Rows that were handed over since the proof have older stamps, and the proof doesn't cover them.
+    if (at->second.session->acknowledged() < handed_over_) return purger_.put_off(now);
     const HlcStamp clock = at->second.session->proof().clock;
     proved = proved ? std::min(*proved, clock) : clock;
   }

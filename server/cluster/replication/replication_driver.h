@@ -312,6 +312,7 @@ class ReplicationDriver final : private CommitListener {
   /// The primary that this node has replaced, and where its log ended then. Both nodes have that much.
   NodeId predecessor_;
   uint64_t inherited_ = 0;
+  uint64_t handed_over_ = 0;  // the log has all that replicas have handed over up to this offset
   // With a lineage_term_.
   uint64_t synced_ = 0;
   bool is_syncing_ = false;

@@ -52,6 +52,19 @@ TEST_F(PromotionClockTest, WritesWinOverALeadThatCameWithSlotsAndNeverReachedThe
   EXPECT_GT(stamp_of_a_write(replica(), key_), old_write);
 }
 
+TEST_F(PromotionClockTest, WritesWinOverAClockThatWasSeenThroughASlowLink) {
+  network_.set_link(primary().host(), replica().host(), 10, 0);
+  primary().clock().jump_to_ms(3000);
+  run(5000);
+  ASSERT_TRUE(put(primary(), key_).ok());
+  run(100);
+  primary().kill();
+  ASSERT_TRUE(run_until([&] { return replica().log().writer(); }, kLongMs));
+  const uint64_t former_ms = primary().clock().wall_ms();
+  ASSERT_TRUE(run_until([&] { return replica().serves(0); }, kLongMs));
+  EXPECT_GT(hlc_ms(stamp_of_a_write(replica(), key_)), former_ms);
+}
+
 TEST_F(PromotionClockTest, AWrongDateInAnotherShardIsNotFollowed) {
   constexpr int64_t kHourMs = 3'600'000;
   other().clock().jump_to_ms(kHourMs);

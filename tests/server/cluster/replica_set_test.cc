@@ -145,6 +145,71 @@ TEST_F(SeededNodes, APrimaryThatIsCutOffPurgesNothingPastANodeThatItHasForgotten
   EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), key_));
 }
 
+TEST_F(SeededNodes, APrimaryWithoutItsDiskServesNothingAfterAnotherRestart) {
+  form_set();
+  for (const auto& one : nodes_) one->kill();
+  node(0).empty_disk();
+  node(0).start();
+  node(1).start();
+  ASSERT_TRUE(run_until([&] { return node(0).membership().has_lost_data(); }, kFailoverMs));
+  node(1).kill();
+  node(0).kill();
+  node(0).start();
+  EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
+}
+
+TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
+  form(1, 3);
+  for (const auto& one : nodes_) one->kill();
+  settings_.strict = true;
+  node(0).start();
+  EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
+}
+
+// A node that hears nobody publishes no suspicion, so it has none to take back.
+TEST_F(SeededNodes, APrimaryThatWasDeafCallsAllMembersAgain) {
+  settings_.places[1].priority = settings_.places[2].priority = 0;
+  form_set();
+  for (TimeMs deaf_ms = 3000; deaf_ms < 4000; deaf_ms += 20) {
+    node(0).kill();
+    cut_off(0);
+    node(0).start();
+    run(deaf_ms);
+    heal(0);
+    const auto has_all = [&] { return node(0).membership().group().leadership().has_all; };
+    ASSERT_TRUE(run_until(has_all, 3000)) << deaf_ms;
+  }
+}
+
+TEST_F(SeededNodes, APrimaryPurgesNoHandedOverRowThatAReplicaLacks) {
+  settings_.places[1].priority = 1;
+  form(1, 5);
+  ASSERT_EQ(set_nx(node(0), key_, WriteAcks::kAll), Reply::kAbsent);
+  cut_off(0);
+  ASSERT_TRUE(erase(node(0), key_).ok());
+  ASSERT_EQ(await_heir(1, 1), &node(1));
+  run(2 * settings_.node_timeout);
+  heal(0);
+  cut_off(4);
+  run(5 * settings_.node_timeout);
+  EXPECT_TRUE(has_row(node(1), key_));
+}
+
+TEST_F(SeededNodes, ANodeThatIsPromotedWithoutItsDiscardedRowsGetsThemBack) {
+  form(1, 2);
+  ASSERT_TRUE(put(node(0), key_).ok() && put(node(0), other_key_).ok());
+  ASSERT_TRUE(erase(node(0), other_key_).ok());
+  run(10'000);
+  ASSERT_FALSE(has_row(node(1), other_key_));
+  node(0).kill();
+  LogApplier applier(node(1).keyspace());
+  ASSERT_TRUE(applier.begin_discard().ok() && applier.discard({{row_key_of(key_)}}).ok());
+  ASSERT_TRUE(node(1).membership().fail_over(FailoverMode::kTakeover, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  start_all();
+  EXPECT_TRUE(has_row(node(0), key_) && has_row(node(1), key_));
+}
+
 TEST_F(SeededNodes, AWitnessElectsNoReplicaThatLacksAWrite) {
   settings_.places[2].is_witness = true;
   form_set();
