@@ -25,6 +25,7 @@ syntropy_library(
           broadcasts.cc
           replication/witness.cc
           sets/direct_link.cc
+          sets/leader_mark.cc
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc

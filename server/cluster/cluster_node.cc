@@ -79,7 +79,8 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
                     .pumped = [this] { obey_membership(); },
-                    .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); }}),
+                    .committed = [this](const CommitPoint& to) { gate().set_commit_point(to); },
+                    .shipping = [this] { relay_.send_marks(log(), gate(), true); }}),
       mover_(
           parts.keyspace, parts.trees, parts.transport, parts.work, parts.clock, parts.random,
           options.mover,
@@ -345,6 +346,7 @@ void ClusterNode::obey_membership() {
   gate().set_lease_until(lease_end(unstored_ ? 0 : membership_->group().lease_until()));
   publish();
   publish_lease(at);
+  relay_.send_marks(log(), gate(), /*is_shipping=*/false);
   rearm();
 }
 

@@ -115,6 +115,9 @@ struct Routing {
   /// Whether this node is the primary of its replica set, as far as it knows.
   bool leads_set() const { return !primary && owner_of(0) != nullptr && owner_of(0)->id == self; }
 
+  /// Whether it is so in that strict term.
+  bool leads_set_in(Term term) const { return quorum.term == term && quorum.is_strict() && leads_set(); }
+
   /// The owner of `slot` in this view; null when it has none.
   const Node* owner_of(uint16_t slot) const {
     return owner[slot] == kNobody ? nullptr : &nodes[owner[slot]];

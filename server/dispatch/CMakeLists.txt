@@ -15,6 +15,8 @@ syntropy_library(
           unit_scope.cc
           relay.cc
           relay_message.cc
+          resumption.cc
+          ties.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
 # The first five files are the way of every request. In one lump, their calls are inlined.

@@ -34,6 +34,11 @@ bool BlockedClients::serve_one(const WaiterPtr& waiter, const std::string& key, 
   Tick& tick = turn.tick;
   tick.begin_command(turn.now_ms, ReadTier::kDisk);
   if (!waiter->has_answer(tick, waiter->db, key, waiter->wishes.at(key))) return false;
+  if (waiter->guest.term != 0 &&
+      !turn.routing(*server_.cluster)->leads_set_in(waiter->guest.term)) {
+    unserved_keys_.insert(key);
+    return false;
+  }
   Client stand_in;
   stand_in.id = waiter->client;
   stand_in.db = waiter->db;

@@ -77,6 +77,7 @@ bool try_large_reads(ServerContext& server, Client& client, Turn& turn) {
 
 bool has_changed(const std::vector<WatchedKey>& watched, Tick& tick) {
   return std::ranges::any_of(watched, [&](const WatchedKey& key) {
+    if (key.is_lost) return true;
     return key.entry ? key.entry->has_changed(tick)
                      : tick.fingerprint(key.db, key.key, key.since) != key.fingerprint;
   });

@@ -92,9 +92,13 @@ Session::Wait Dispatcher::execute(Session& session, Turn& turn) {
 
 std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
   const Routing& routing = *turn.routing(*server_.cluster);
-  if ((session.relay().link() == 0 && routing.leads_set()) || session.is_link())
-    return std::nullopt;
   Client& client = session.client();
+  const Relay& relay = session.relay();
+  if (const Term term = session.guest().term; term != 0 && !routing.leads_set_in(term)) {
+    return relay.is_stranded(client, routing) ? Wait::kPause : Wait::kRelease;
+  }
+  if ((relay.link() == 0 && !relay.is_suspended() && routing.leads_set()) || session.is_link())
+    return std::nullopt;
   const Pipeline& pipeline = session.pipeline();
   switch (session.relay().route(client, pipeline.args(), pipeline.bytes(), routing)) {
     case Relay::Route::kHere:
@@ -112,7 +116,7 @@ std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
           .error(Redirect{Redirect::Kind::kNoPrimary}.text());
       break;
     case Relay::Route::kStranded:
-      break;
+      return Wait::kPause;  // until the I/O thread's timer moves it on, or closes it
   }
   // The request may be a MULTI or a SELECT, without which those behind it must not run.
   client.close_after_reply = true;
@@ -244,6 +248,7 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (answer == Answer::kTooLong) return session.await_worker(request.args);
   if (client.waiter) {
     client.waiter->end = client.end_wait;
+    client.waiter->guest = session.guest();
     server_.watch->waiters().add(client.waiter);
     return Wait::kElements;
   }

@@ -88,9 +88,15 @@ void Pipeline::repeat(const std::vector<std::string>& args) {
   ReplyWriter writer(&request, 2);
   writer.array(args.size());
   for (const std::string& arg : args) writer.bulk(arg);
-  const size_t reused = std::min(executed_, request.size());
+  put_back(request);
+  is_repeating_ = true;
+}
+
+void Pipeline::put_back(std::string_view requests) {
+  const size_t reused = std::min(executed_, requests.size());
   executed_ -= reused;
-  input_.replace(executed_, reused, request);
+  input_.replace(executed_, reused, requests);
+  parser_.restart();
   needs_input_ = false;
 }
 

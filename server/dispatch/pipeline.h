@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -34,7 +35,10 @@ class Pipeline {
   /// The request at hand as it came.
   std::string_view bytes() const { return rest_.substr(0, rest_.size() - following_.size()); }
   /// The request at hand is done, with those that have joined it.
-  void consume() { rest_ = following_; }
+  void consume() {
+    rest_ = following_;
+    is_repeating_ = false;
+  }
   /// Keeps what is not consumed, unless `discard`.
   void end(bool discard);
 
@@ -43,6 +47,12 @@ class Pipeline {
   void append(std::string_view fresh);
   /// Puts a request that was consumed, but not executed, back in front.
   void repeat(const std::vector<std::string>& args);
+  /// Puts whole requests back in front, as they came.
+  void put_back(std::string_view requests);
+  /// How many of the received bytes are not consumed. Nullopt: repeat() has changed them.
+  std::optional<size_t> unconsumed_bytes() const {
+    return is_repeating_ ? std::nullopt : std::optional(kept().size());
+  }
   /// Tells the tick which rows the next requests are about (Tick::warm()): the requests that were
   /// kept, or, if there are none, the first of `fresh`.
   void warm(std::string_view fresh, uint16_t db, Tick& tick);
@@ -77,8 +87,9 @@ class Pipeline {
   std::string input_;
   size_t executed_ = 0;  // bytes at the front of input_; less than all, or 0
   bool needs_input_ = true;
-  size_t warmed_ = 0;  // of the next requests, those that warm() has seen
-  size_t alone_ = 0;   // see offer_no_series_for()
+  bool is_repeating_ = false;  // the request in front is from repeat()
+  size_t warmed_ = 0;          // of the next requests, those that warm() has seen
+  size_t alone_ = 0;           // see offer_no_series_for()
 
   // In a turn. The views point into input_, or, if that is empty, into the fresh bytes.
   std::vector<std::string_view> args_;

@@ -28,6 +28,15 @@ constexpr auto kDatalessCommands = std::to_array<std::string_view>(
     {"auth", "client|getname", "client|setinfo", "client|setname", "command", "echo", "hello",
      "ping", "quit", "reset", "select", "time"});
 
+// Beside those that read or write rows, these change nothing outside of their connection.
+constexpr auto kRepeatableCommands = std::to_array<std::string_view>(
+    {"discard", "echo", "exec", "multi", "ping", "select", "time", "unwatch", "watch"});
+
+bool is_repeatable(const CommandSpec& command) {
+  return (command.flags & (kReadOnly | kWrite | kRunsScript)) != 0 ||
+         std::ranges::count(kRepeatableCommands, full_name(command)) != 0;
+}
+
 // Applications set this option, and expect it where their keys are.
 bool is_about_notifications(const CommandSpec& spec, std::span<const std::string_view> args) {
   const size_t arity = full_name(spec) == "config|set" ? 4 : 3;
@@ -75,14 +84,16 @@ bool Relay::is_stranded(const Client& client, const Routing& routing) const {
 
 Relay::Route Relay::route(Client& client, std::span<const std::string_view> args,
                           std::string_view bytes, const Routing& routing) {
-  if (link_ != 0 && link_ != routing.relay_link && hold_ == Hold::kNone) {
+  if (is_suspended_) return Route::kAfterReplies;
+  if (link_ != 0 && link_ != routing.relay_link && hold() == Hold::kNone) {
     if (is_busy()) return Route::kAfterReplies;
     output_.left_link = link_;
     (void)lose_guest();
   }
   const CommandSpec* const command = find_command(args[0]);
   const std::string_view name = command != nullptr ? full_name(*command) : "";
-  if (name == "subscribe" && std::ranges::count(args, kSwitchMaster) != 0 && hold_ == Hold::kNone) {
+  if (name == "subscribe" && std::ranges::count(args, kSwitchMaster) != 0 &&
+      hold() == Hold::kNone) {
     if (is_busy()) return Route::kAfterReplies;
     hears_sentinel_ = true;
     return Route::kHere;
@@ -91,10 +102,10 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     return Route::kHere;
   if (link_ == 0 && routing.leads_set()) return Route::kHere;
   if (link_ == 0 && is_stranded(client, routing)) return Route::kStranded;
-  switch (venue_for(client, command, args, routing.has_copy && hold_ == Hold::kNone)) {
+  switch (venue_for(client, command, args, routing.has_copy && hold() == Hold::kNone)) {
     case Venue::kMember:
       if (is_busy()) return Route::kAfterReplies;
-      if (hold_ != Hold::kCaptive) return Route::kHere;
+      if (hold() != Hold::kCaptive) return Route::kHere;
       break;
     case Venue::kEither:
       // A health check must not depend on the primary.
@@ -104,25 +115,25 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     case Venue::kPrimary:
       break;
   }
-  return pass_on(client, bytes, routing);
+  return pass_on(client, command, bytes, routing);
 }
 
-Relay::Route Relay::pass_on(Client& client, std::string_view bytes, const Routing& routing) {
-  if (sent_bytes_ - answered_bytes_ >= kWindowBytes) return Route::kAfterReplies;
+Relay::Route Relay::pass_on(Client& client, const CommandSpec* command, std::string_view bytes,
+                            const Routing& routing) {
+  if (resumption_.open_bytes() >= kWindowBytes) return Route::kAfterReplies;
   if (link_ == 0) {
     if (routing.relay_link == 0 || hops_ >= kMaxHops) return Route::kNoPrimary;
-    link_ = routing.relay_link;
-    output_.origin = encode_origin(client);
+    open(client, routing.relay_link, {});
     if (client.transaction.is_queueing()) pass_transaction(client);
   }
   output_.requests.append(bytes);
-  sent_bytes_ += bytes.size();
+  resumption_.note_request(bytes, command == nullptr || is_repeatable(*command));
   return Route::kTaken;
 }
 
 // None of its commands has run.
 void Relay::pass_transaction(Client& client) {
-  assert(output_.requests.empty() && sent_bytes_ == 0);
+  assert(output_.requests.empty() && !is_busy());
   append_request(&output_.requests, {"MULTI"});
   repeated_ = "+OK\r\n";
   for (const QueuedCommand& queued : client.transaction.take().queue) {
@@ -130,7 +141,8 @@ void Relay::pass_transaction(Client& client) {
     repeated_ += "+QUEUED\r\n";
   }
   if (is_silent(client)) repeated_.clear();
-  sent_bytes_ = output_.requests.size();
+  resumption_.note_request(output_.requests, /*is_repeatable=*/false);
+  resumption_.release();
 }
 
 std::optional<std::string_view> Relay::take_replies(std::string_view bytes) {
@@ -140,17 +152,26 @@ std::optional<std::string_view> Relay::take_replies(std::string_view bytes) {
   return bytes.substr(known);
 }
 
-void Relay::take_idle(uint64_t answered_bytes, std::optional<Hold> hold) {
-  answered_bytes_ = std::min(answered_bytes, sent_bytes_);
-  hold_ = hold.value_or(hold_);
-}
-
 bool Relay::lose_guest() {
-  const bool can_go_on = !is_busy() && hold_ == Hold::kNone;
-  link_ = sent_bytes_ = answered_bytes_ = 0;
-  hold_ = Hold::kNone;
+  const bool can_go_on = !is_busy() && hold() == Hold::kNone;
+  link_ = 0;
+  resumption_ = {};
+  bond_ = {};
+  is_suspended_ = false;
   repeated_.clear();
   return can_go_on;
+}
+
+bool Relay::suspend() {
+  is_suspended_ = resumption_.open_bytes() != 0 ? resumption_.is_bound() : !bond_.ties.empty();
+  return is_suspended_;
+}
+
+void Relay::open(Client& client, uint64_t link, Bond bond) {
+  assert(link_ == 0 && link != 0);
+  link_ = link;
+  bond_ = std::move(bond);
+  output_.origin = encode_origin(client, bond_);
 }
 
 }  // namespace syntropy

@@ -11,9 +11,9 @@
 //   any other, and all in MULTI                    at the primary; it waits for one
 //
 // Invariants
-//   1. No request is sent twice.
-//   2. A client changes its primary only while nothing is open and nothing holds it. If its guest is lost
-//      at another time, its connection is closed.
+//   1. A request is sent again only if it is known to have had no effect (resumption.h).
+//   2. A client changes its primary only if the outcome of each open request is known, and the new primary
+//      can take up what holds it (ties.h). Otherwise its connection is closed.
 //
 // Thread safety: belongs to its session's thread. No I/O.
 #pragma once
@@ -23,6 +23,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/cluster/routing.h"
 #include "server/dispatch/relay_message.h"
@@ -59,29 +60,37 @@ class Relay {
 
   /// Returns what of the bytes the client gets. Nullopt: the guest is not as the client expects.
   std::optional<std::string_view> take_replies(std::string_view bytes);
-  /// Of RelayMessage::Kind::kIdle. `hold` is unset if the state is the same.
-  void take_idle(uint64_t answered_bytes, std::optional<Hold> hold);
-  /// The guest is gone. Returns whether the client can go on.
+  Resumption& resumption() { return resumption_; }
+  void set_bond(Bond bond) { bond_ = std::move(bond); }
+  /// The guest is gone. Returns whether the client can go on as it is.
   bool lose_guest();
+  /// Instead of that: the client waits for the next leader. False, and nothing is done, if it needn't, or
+  /// if that can't help.
+  bool suspend();
+  /// After lose_guest(): the client gets a guest at once, which takes up the bond.
+  void open(Client& client, uint64_t link, Bond bond);
 
   /// 0: the client has no guest.
   uint64_t link() const { return link_; }
-  /// Whether a request hasn't been answered yet.
-  bool is_busy() const { return answered_bytes_ != sent_bytes_; }
-  /// Of the guest, when it was idle last.
-  Hold hold() const { return hold_; }
+  bool is_suspended() const { return is_suspended_; }
+  /// Whether a request hasn't been answered yet, or the client is suspended.
+  bool is_busy() const { return resumption_.open_bytes() != 0 || is_suspended_; }
+  /// Of the guest, after its last answered request.
+  const Bond& bond() const { return bond_; }
+  Hold hold() const { return bond_.hold; }
   /// Whether the client is bound to this node, which has stopped being the primary.
   bool is_stranded(const Client& client, const Routing& routing) const;
 
  private:
-  Route pass_on(Client& client, std::string_view bytes, const Routing& routing);
+  Route pass_on(Client& client, const CommandSpec* command, std::string_view bytes,
+                const Routing& routing);
   void pass_transaction(Client& client);
 
   uint64_t hops_ = 0;
   uint64_t link_ = 0;
-  uint64_t sent_bytes_ = 0;
-  uint64_t answered_bytes_ = 0;
-  Hold hold_ = Hold::kNone;
+  Resumption resumption_;
+  Bond bond_;
+  bool is_suspended_ = false;
   bool hears_sentinel_ = false;  // it has subscribed to this node's news of failovers
   std::string repeated_;         // replies to come that the client has had from this node
   Output output_;

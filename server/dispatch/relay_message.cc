@@ -64,7 +64,7 @@ void append_message(uint16_t lane, const RelayMessage& message, std::string* bat
 bool read_message(ByteReader* reader, RelayMessage* message) {
   uint8_t kind = 0;
   uint64_t size = 0;
-  if (!reader->read_u8(&kind) || kind > static_cast<uint8_t>(RelayMessage::Kind::kScript))
+  if (!reader->read_u8(&kind) || kind > static_cast<uint8_t>(RelayMessage::Kind::kRelease))
     return false;
   message->kind = static_cast<RelayMessage::Kind>(kind);
   return reader->read_varint64(&message->channel) && reader->read_varint64(&message->number) &&
@@ -84,10 +84,10 @@ Hold hold_of(const Client& client) {
   return is_bound(client) ? Hold::kBound : Hold::kNone;
 }
 
-std::string encode_state(Client& client, Hold hold) {
+std::string encode_state(Client& client, const Bond& bond) {
   ClientShared& shared = client.shared;
   const StateFields fields = {
-      static_cast<uint8_t>(hold),
+      static_cast<uint8_t>(bond.hold),
       login_state(client),
       static_cast<uint8_t>(client.protocol),
       static_cast<uint8_t>(client.reply_mode),
@@ -101,10 +101,11 @@ std::string encode_state(Client& client, Hold hold) {
        {&shared.user, &shared.name, &shared.lib_name, &shared.lib_version}) {
     put_text(&out, *text);
   }
+  put_text(&out, bond.ties);
   return out;
 }
 
-std::optional<Hold> apply_state(const ServerContext& server, std::string_view bytes,
+std::optional<Bond> apply_state(const ServerContext& server, std::string_view bytes,
                                 bool is_from_primary, Client& client) {
   ClientShared& shared = client.shared;
   ByteReader reader(bytes);
@@ -118,6 +119,8 @@ std::optional<Hold> apply_state(const ServerContext& server, std::string_view by
       read_text(&reader, text);
     }
   }
+  Bond bond{static_cast<Hold>(fields[kHoldField])};
+  read_text(&reader, &bond.ties);
   if (!reader.at_end() || !are_known(fields) || db >= server.keyspace.databases())
     return std::nullopt;
   apply_login(server, shared.copy_user(), fields[kLoginField], is_from_primary, client);
@@ -128,22 +131,43 @@ std::optional<Hold> apply_state(const ServerContext& server, std::string_view by
   if (fields[kAcksField] != 0) client.write_acks = static_cast<WriteAcks>(fields[kAcksField] - 1);
   shared.no_evict = (fields[kFlagsField] & kNoEvictFlag) != 0;
   shared.no_touch = (fields[kFlagsField] & kNoTouchFlag) != 0;
-  return static_cast<Hold>(fields[kHoldField]);
+  return bond;
 }
 
-std::string encode_origin(Client& client) {
+std::string encode_origin(Client& client, const Bond& bond) {
   std::string out;
   put_fixed64_le(&out, client.network);
   put_text(&out, client.address);
   put_text(&out, client.local_address);
-  return out + encode_state(client, Hold::kNone);
+  return out + encode_state(client, bond);
 }
 
-bool apply_origin(const ServerContext& server, std::string_view bytes, Client& client) {
+std::optional<Bond> apply_origin(const ServerContext& server, std::string_view bytes,
+                                 Client& client) {
   ByteReader reader(bytes);
-  return reader.read_fixed64_le(&client.network) && read_text(&reader, &client.address) &&
-         read_text(&reader, &client.local_address) &&
-         apply_state(server, reader.rest(), /*is_from_primary=*/false, client);
+  if (!reader.read_fixed64_le(&client.network) || !read_text(&reader, &client.address) ||
+      !read_text(&reader, &client.local_address)) {
+    return std::nullopt;
+  }
+  return apply_state(server, reader.rest(), /*is_from_primary=*/false, client);
+}
+
+std::string encode_receipt(uint64_t answered_bytes, std::string_view state,
+                           std::string_view replies) {
+  std::string out;
+  put_varint64(&out, answered_bytes);
+  put_text(&out, state);
+  out.append(replies);
+  return out;
+}
+
+std::optional<Receipt> decode_receipt(const RelayMessage& message) {
+  ByteReader reader(message.bytes);
+  Receipt receipt{message.number};
+  if (!reader.read_varint64(&receipt.answered_bytes) || !read_text(&reader, &receipt.state))
+    return std::nullopt;
+  receipt.replies = reader.rest();
+  return receipt;
 }
 
 }  // namespace syntropy

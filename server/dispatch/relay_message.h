@@ -4,8 +4,9 @@
 //   batch   := lane:u16 message*                 lane: the member's I/O thread (little-endian)
 //   message := kind:u8 channel:varint number:varint bytes:text         text: as in storage/row/unit.h
 //
-//   state   := hold:u8 login:u8 protocol:u8 replies:u8 acks:u8 flags:u8 db:u16 text*4
+//   state   := hold:u8 login:u8 protocol:u8 replies:u8 acks:u8 flags:u8 db:u16 text*4 ties:text
 //   origin  := network:u64 address:text local_address:text state
+//   receipt := answered:varint state:text replies
 //
 // Thread safety: values; a function that takes a client runs on that client's thread.
 #pragma once
@@ -15,6 +16,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/dispatch/resumption.h"
 #include "server/execution/context.h"
 #include "server/services/clients/client.h"
 #include "storage/base/coding.h"
@@ -25,17 +27,20 @@ struct RelayMessage {
   /// The numbers are part of the wire format.
   enum class Kind : uint8_t {
     // From the member.
-    kOpen,      // `bytes` is an origin; `number` members have passed the client on before this one
-    kRequests,  // whole requests
-    kCredit,    // the client has read `number` more bytes
-    kEnd,       // the client sends no more, so it must not wait for elements
+    kOpen,  // `bytes` is an origin; `number` members have passed the client on before this one
+    kRequests,  // whole requests, or none; all open ones are bound to the term `number`, unless that is 0
+    kCredit,  // the client has read `number` more bytes
+    kEnd,     // the client sends no more, so it must not wait for elements
     // From either side.
     kClose,
     // From the primary.
     kReplies,  // whole replies and pushes
     kIdle,     // `number` bytes of requests are answered; `bytes` is the state if that has changed
-    kLost,     // the guest is gone, because the node stops
+    kLost,     // the guest is gone, because the node stops or is no longer the primary
     kScript,   // for the member's cache, without a channel; `number` 1: it is pinned
+    kReceipt,  // of the commit at the log offset `number`; without bytes if none can be given
+    kServed,   // the commit at that offset has served a waiting request, with the reply `bytes`
+    kRelease,  // the next request can't run in a tick of its term: the member is to send the term 0
   };
 
   Kind kind = Kind::kOpen;
@@ -60,14 +65,26 @@ enum class Hold : uint8_t {
 bool is_bound(const Client& client);
 Hold hold_of(const Client& client);
 
-std::string encode_state(Client& client, Hold hold);
+/// What a state says beside the fields of its client.
+struct Bond {
+  Hold hold = Hold::kNone;
+  std::string ties = {};  // as in ties.h
+};
+
+std::string encode_state(Client& client, const Bond& bond);
 /// Nullopt if the bytes are ill-formed. A login without a password counts only if the user needs none
 /// here, or if the state `is_from_primary`.
-std::optional<Hold> apply_state(const ServerContext& server, std::string_view bytes,
+std::optional<Bond> apply_state(const ServerContext& server, std::string_view bytes,
                                 bool is_from_primary, Client& client);
 
-std::string encode_origin(Client& client);
-/// False if the bytes are ill-formed.
-bool apply_origin(const ServerContext& server, std::string_view bytes, Client& client);
+std::string encode_origin(Client& client, const Bond& bond);
+/// Nullopt if the bytes are ill-formed.
+std::optional<Bond> apply_origin(const ServerContext& server, std::string_view bytes,
+                                 Client& client);
+
+std::string encode_receipt(uint64_t answered_bytes, std::string_view state,
+                           std::string_view replies);
+/// Of a message of kReceipt. Nullopt if it has none.
+std::optional<Receipt> decode_receipt(const RelayMessage& message);
 
 }  // namespace syntropy

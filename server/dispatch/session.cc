@@ -58,6 +58,7 @@ Session::Wait Session::await_rows(Turn& turn) {
 Session::Wait Session::await_worker(std::span<const std::string_view> args) {
   // A worker's reply can't wait for forwarded ones, so the request comes again behind them.
   if (!forwarder_.empty()) return Wait::kForward;
+  if (guest_.term != 0) return Wait::kRelease;  // a worker gives no receipt
   worker_args_.assign(args.begin(), args.end());
   return Wait::kWorker;
 }

@@ -18,6 +18,7 @@
 #include "server/dispatch/pipeline.h"
 #include "server/dispatch/relay.h"
 #include "server/services/clients/client.h"
+#include "server/services/clients/guest_channel.h"
 
 namespace syntropy {
 
@@ -36,6 +37,7 @@ class Session {
     kLogin,    // its address has been wrong too often (server/services/clients/login_throttle.h)
     kForward,  // other nodes execute the forwarder's batch
     kRelay,    // the primary of a replica set answers the requests before it
+    kRelease,  // the member of a guest releases the request from its term (resumption.h)
     // The request has left the pipeline, and ends elsewhere.
     kWorker,    // a worker executes worker_args()
     kReplicas,  // client().replica_wait says for how many
@@ -62,6 +64,7 @@ class Session {
   Pipeline& pipeline() { return pipeline_; }
   Forwarder& forwarder() { return forwarder_; }
   Relay& relay() { return relay_; }
+  GuestChannel& guest() { return guest_; }
   Tries& tries() { return tries_; }
   /// Replies for the socket. The I/O thread removes what the kernel took.
   std::string& output() { return output_; }
@@ -89,6 +92,10 @@ class Session {
   const std::vector<std::string>& worker_args() const { return worker_args_; }
   /// Whether the request that waits is a blocking command.
   bool waits_to_take() const;
+  /// Whether a request has left the pipeline, and has no reply yet.
+  bool runs_elsewhere() const {
+    return wait_ == Wait::kWorker || wait_ == Wait::kReplicas || wait_ == Wait::kElements;
+  }
   /// True when requests are left in the pipeline only because the turn was spent.
   bool has_more() const { return wait_ == Wait::kNone && !pipeline_.needs_input(); }
   /// Bytes held beside input and unsent replies: spare room of buffers, a worker's arguments.
@@ -121,6 +128,7 @@ class Session {
   Pipeline pipeline_;
   Forwarder forwarder_;
   Relay relay_;
+  GuestChannel guest_;
   std::string output_;
   bool is_link_ = false;
   Wait wait_ = Wait::kNone;

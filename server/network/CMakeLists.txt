@@ -9,6 +9,7 @@ syntropy_library(
     listener.cc
     reply_sender.cc
     relay_port.cc
+    guest_port.cc
   LINK syntropy_dispatch syntropy_cluster syntropy_system Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_network 6)

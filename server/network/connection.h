@@ -47,11 +47,8 @@ struct Connection : std::enable_shared_from_this<Connection> {
   size_t sent = 0;                  // bytes of the session's output that the kernel has taken
   uint64_t over_soft_since_ms = 0;  // the output is above its soft limit since then; 0: it isn't
 
-  /// A client of another member of the replica set, which has no socket here (relay_port.h).
+  /// A client of another member of the replica set, which has no socket here (guest_port.h).
   struct Guest {
-    uint64_t link = 0;
-    uint16_t lane = 0;
-    uint64_t channel = 0;
     uint64_t received_bytes = 0;
     uint64_t answered_bytes = 0;
     uint64_t unread_bytes = 0;  // of replies, as far as the member has told
@@ -61,7 +58,9 @@ struct Connection : std::enable_shared_from_this<Connection> {
   uint64_t uncredited_bytes = 0;  // of the primary's replies, if the client is passed on
 
   /// Whether the RelayPort knows it.
-  bool is_relayed() { return guest || session.relay().link() != 0; }
+  bool is_relayed() {
+    return guest || session.relay().link() != 0 || session.relay().is_suspended();
+  }
   size_t unsent() const { return session.sendable() - sent; }
   /// Whether it has too much to read. A replica's acknowledgements never wait for that.
   bool is_backed_up() {

@@ -38,23 +38,43 @@ void IoPool::serve_own(Descriptor socket, const std::shared_ptr<Client>& client)
   clients_.remove(client->id);
 }
 
+// Marks come with each commit. A thread is woken only for the first of a lineage, and gets the last one
+// with its next batch or the link's end.
+void IoPool::on_batch(StreamId link, bool is_inbound, std::string batch) {
+  const std::lock_guard lock(hosts_mutex_);
+  Hosts& hosts = hosts_[link];
+  if (const std::optional<LeaderMark> mark = decode_mark_batch(batch)) {
+    const std::optional<LeaderMark> before = std::exchange(hosts.mark, mark);
+    if (before && before->lineage == mark->lineage) return;
+    for (const auto& thread : threads_) {
+      thread->post([&relay = thread->relay(), link, mark] { relay.on_mark(link, *mark); });
+    }
+    return;
+  }
+  uint16_t lane = 0;
+  ByteReader(batch).read_fixed16_le(&lane);
+  IoThread*& thread = hosts.by_lane[lane];
+  if (thread == nullptr) thread = is_inbound ? &next() : threads_[lane % size()].get();
+  thread->post([thread, link, is_inbound, mark = hosts.mark, batch = std::move(batch)] {
+    if (is_inbound) return thread->relay().guests().on_batch(link, batch);
+    if (mark) thread->relay().on_mark(link, *mark);
+    thread->relay().on_batch(link, batch);
+  });
+}
+
 RelayLinks::Events IoPool::relay_events() {
   const auto received = [this](StreamId link, bool is_inbound, std::string batch) {
-    uint16_t lane = 0;
-    ByteReader(batch).read_fixed16_le(&lane);
-    const std::lock_guard lock(hosts_mutex_);
-    IoThread*& thread = hosts_[link][lane];
-    if (thread == nullptr) thread = is_inbound ? &next() : threads_[lane % size()].get();
-    thread->post([thread, link, is_inbound, batch = std::move(batch)] {
-      thread->relay().on_batch(link, is_inbound, batch);
-    });
+    on_batch(link, is_inbound, std::move(batch));
   };
   const auto closed = [this](StreamId link) {
     const std::lock_guard lock(hosts_mutex_);
-    hosts_.erase(link);
     for (const auto& thread : threads_) {
-      thread->post([&relay = thread->relay(), link] { relay.on_link_closed(link); });
+      thread->post([&relay = thread->relay(), link, mark = hosts_[link].mark] {
+        if (mark) relay.on_mark(link, *mark);
+        relay.on_link_closed(link);
+      });
     }
+    hosts_.erase(link);
   };
   // The first thread is always in use.
   const auto watch = [&first = *threads_[0]](StreamId link, std::shared_ptr<DirectLink> direct) {

@@ -52,6 +52,13 @@ class IoPool {
     double idle;
   };
 
+  /// The threads that a relay link's batches go to.
+  struct Hosts {
+    std::map<uint16_t, IoThread*> by_lane;
+    std::optional<LeaderMark> mark;  // the last one that has come
+  };
+
+  void on_batch(StreamId link, bool is_inbound, std::string batch);
   std::optional<Sample> sample() const;
   void share_connections();
 
@@ -63,7 +70,7 @@ class IoPool {
   std::atomic<size_t> turn_{0};
   std::optional<Sample> last_;
   std::mutex hosts_mutex_;
-  std::map<StreamId, std::map<uint16_t, IoThread*>> hosts_;  // by link and lane
+  std::map<StreamId, Hosts> hosts_;
 };
 
 }  // namespace syntropy

@@ -55,7 +55,9 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
                .served = [this](const Waiter& waiter,
                                 std::string reply) { parked_.deliver(waiter, std::move(reply)); },
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); },
-               .relay = [this](const ConnectionPtr& c) { relay_.on_flush(c); }}),
+               .relay = [this](const ConnectionPtr& c) { relay_.on_flush(c); },
+               .commit = [this](Turn& turn,
+                                const auto& all) { return relay_.guests().commit(turn, all); }}),
       parked_({server, workers, loop_, dispatcher_, sender_, stats_},
               {.ready = [this](const ConnectionPtr& c) { make_ready(c); },
                .unblocked = [this](const ConnectionPtr& c) { relist(c); },
@@ -324,6 +326,7 @@ void IoThread::on_relay(const ConnectionPtr& connection) {
   if (close_if_left(connection) || connection->held || connection->queued) return;
   Session& session = connection->session;
   if (session.wait() == Session::Wait::kRelay && !session.relay().is_busy()) session.resume();
+  if (session.wait() == Session::Wait::kRelease && session.guest().term == 0) session.resume();
   if (connection->guest || session.client().close_after_reply) sender_.flush(connection);
   connection->stalled = connection->stalled && connection->is_backed_up();
   const bool has_input =
@@ -502,7 +505,7 @@ void IoThread::start_timer() {
 void IoThread::on_timer() {
   refresh_config();
   parked_.on_timer();
-  if (server_.is_set && is_first_) relay_.share_scripts();
+  if (server_.is_set && is_first_) relay_.guests().share_scripts();
   const auto routing = server_.is_set ? server_.cluster->gate().routing() : nullptr;
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
   const uint64_t login_ms = login_time_ms();
@@ -514,7 +517,7 @@ void IoThread::on_timer() {
     if (connection->closed) continue;
     std::string_view why = reason_to_close(*connection, login_ms, now_ms);
     if (routing && session.wait() == Session::Wait::kNone && !connection->held &&
-        session.relay().is_stranded(session.client(), *routing)) {
+        session.relay().is_stranded(session.client(), *routing) && !relay_.move_on(connection)) {
       why = "this node is no longer the primary";
     }
     if (!why.empty()) {

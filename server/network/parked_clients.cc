@@ -25,9 +25,10 @@ bool may_serve(const ServerContext& server) {
   return server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
 }
 
-// Whether the node has become a replica at which the client may not wait.
+// Whether the node has become a replica at which the client may not wait, or has left the client's term.
 bool has_stepped_down(const ServerContext& server, const Routing* routing, const Waiter& waiter) {
   if (routing == nullptr) return waiter.writes && upstream_of(server) != NodeState::Upstream::kNone;
+  if (waiter.guest.term != 0 && !routing->leads_set_in(waiter.guest.term)) return true;
   return routing->primary && (waiter.writes || !waiter.readonly);
 }
 
@@ -105,6 +106,9 @@ void ParkedClients::park(const ConnectionPtr& connection) {
       return watch_pauses();
     case Session::Wait::kRelay:
       if (!connection->session.relay().is_busy()) resume(connection);
+      break;
+    case Session::Wait::kRelease:
+      if (connection->session.guest().term == 0) resume(connection);
       break;
     case Session::Wait::kForward:
     case Session::Wait::kNone:

@@ -1,18 +1,16 @@
 #include "server/network/relay_port.h"
 
-#include <algorithm>
-#include <set>
+#include <chrono>
 
 #include "server/cluster/sets/batch_frames.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/commands/scripting/script_loading.h"
 #include "server/config/config_store.h"
+#include "server/dispatch/ties.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
 namespace {
-
-using RelayKind = RelayMessage::Kind;
 
 // Few requests hold little memory for long.
 constexpr size_t kKeptRequestBytes = size_t{16} << 10;
@@ -21,29 +19,29 @@ constexpr size_t kClientsPerBatch = 16;
 
 }  // namespace
 
-void RelayPort::add(uint64_t link, uint16_t lane, const RelayMessage& message) {
-  append_message(lane, message, &batches_[{link, lane}]);
-}
-
 void RelayPort::send() {
-  for (auto& [to, batch] : batches_)
-    server_.cluster->relay_links()->send(to.first, std::move(batch));
-  batches_.clear();
+  outbox_.send();
   batched_clients_ = 0;
 }
 
-void RelayPort::on_batch(uint64_t link, bool is_inbound, std::string_view batch) {
+void RelayPort::begin_stop() {
+  is_stopping_ = true;
+  guests_.begin_stop();
+}
+
+std::optional<LeaderMark> RelayPort::mark_of(uint64_t link) const {
+  const auto found = marks_.find(link);
+  return found != marks_.end() ? std::optional(found->second) : std::nullopt;
+}
+
+void RelayPort::on_batch(uint64_t link, std::string_view batch) {
   ByteReader reader(batch);
   uint16_t lane = 0;
   reader.read_fixed16_le(&lane);
-  const std::map<Channel, ConnectionPtr>& known = is_inbound ? guests_ : clients_;
   for (RelayMessage message; read_message(&reader, &message);) {
-    if (const auto found = known.find({link, message.channel}); found != known.end()) {
-      const ConnectionPtr connection = found->second;
-      is_inbound ? to_guest(connection, message) : to_client(connection, message);
-    } else if (is_inbound && message.kind == RelayKind::kOpen) {
-      open_guest(link, lane, message);
-    } else if (!is_inbound && message.kind == RelayKind::kScript) {
+    if (const auto found = clients_.find({link, message.channel}); found != clients_.end()) {
+      on_message(ConnectionPtr(found->second), message);
+    } else if (message.kind == Kind::kScript) {
       (void)load_script(server_, message.bytes, /*pinned=*/message.number != 0);
     }
   }
@@ -69,71 +67,123 @@ bool RelayPort::on_socket(const void* tag, EventLoop::SocketEvent event) {
 
 void RelayPort::on_link_closed(uint64_t link) {
   if (const auto watched = watched_.extract(link)) loop_.remove(watched.mapped()->socket());
-  const auto of_link = [link](const std::map<Channel, ConnectionPtr>& all) {
-    return std::map(all.lower_bound({link, 0}), all.lower_bound({link + 1, 0}));
-  };
-  for (const auto& [channel, guest] : of_link(guests_)) to_guest(guest, {RelayKind::kClose});
-  for (const auto& [channel, client] : of_link(clients_)) lose_guest(client, /*closes=*/false);
+  guests_.on_link_closed(link);
+  for (const auto& [channel, client] : of_link(clients_, link)) on_lost(client);
+  marks_.erase(link);
 }
 
 void RelayPort::forget(Connection& connection) {
   const uint64_t link = connection.session.relay().link();
   const uint64_t id = connection.session.client().id;
-  if (clients_.erase({link, id}) != 0) add(link, lane_, {RelayKind::kClose, id});
-  const Connection::Guest* const guest = connection.guest.get();
-  if (guest == nullptr || guests_.erase({guest->link, guest->channel}) == 0) return;
-  add(guest->link, guest->lane,
-      {is_stopping_ ? RelayKind::kLost : RelayKind::kClose, guest->channel});
+  if (clients_.erase({link, id}) != 0) outbox_.add(link, lane_, {Kind::kClose, id});
+  guests_.forget(connection, /*is_lost=*/is_stopping_);
 }
 
-// --- at a member ---------------------------------------------------------------------------------
+// --- while the primary stays ---------------------------------------------------------------------
 
 void RelayPort::pass_requests(const ConnectionPtr& connection) {
   Relay& relay = connection->session.relay();
+  if (relay.is_suspended()) return;
   Relay::Output& output = relay.output();
   const Client& client = connection->session.client();
   if (const uint64_t left = std::exchange(output.left_link, 0); left != 0) {
     clients_.erase({left, client.id});
-    add(left, lane_, {RelayKind::kClose, client.id});
+    outbox_.add(left, lane_, {Kind::kClose, client.id});
   }
   if (!output.origin.empty()) {
-    clients_.emplace(Channel(relay.link(), client.id), connection);
+    clients_.emplace(std::pair(relay.link(), client.id), connection);
     connection->uncredited_bytes = 0;
-    add(relay.link(), lane_, {RelayKind::kOpen, client.id, relay.hops(), output.origin});
+    outbox_.add(relay.link(), lane_, {Kind::kOpen, client.id, relay.hops(), output.origin});
     output.origin.clear();
   }
   if (!output.requests.empty()) {
-    add(relay.link(), lane_, {RelayKind::kRequests, client.id, 0, output.requests});
+    const std::optional<LeaderMark> mark = mark_of(relay.link());
+    const Term term = relay.resumption().bind(mark ? mark->term() : 0);
+    outbox_.add(relay.link(), lane_, {Kind::kRequests, client.id, term, output.requests});
     output.requests.clear();
     if (output.requests.capacity() > kKeptRequestBytes) output.requests.shrink_to_fit();
     if (++batched_clients_ == kClientsPerBatch) send();
   }
   if (relay.is_busy() && (connection->ended || client.close_after_reply)) {
-    add(relay.link(), lane_, {RelayKind::kEnd, client.id});
+    outbox_.add(relay.link(), lane_, {Kind::kEnd, client.id});
   }
 }
 
-void RelayPort::to_client(const ConnectionPtr& connection, const RelayMessage& message) {
+void RelayPort::on_message(const ConnectionPtr& connection, const RelayMessage& message) {
   Session& session = connection->session;
+  Relay& relay = session.relay();
+  Resumption& resumption = relay.resumption();
+  switch (message.kind) {
+    case Kind::kReplies: {
+      const std::optional<std::string_view> replies = relay.take_replies(message.bytes);
+      if (!replies) return events_.close(connection, "the new primary has refused its transaction");
+      resumption.note_replies();
+      connection->uncredited_bytes += message.bytes.size();
+      return sender_.push(connection, *replies);
+    }
+    case Kind::kIdle:
+      if (!relay.is_busy()) return;  // a worker may be using the client
+      if (!take_state(session, message.bytes))
+        return events_.close(connection, "the primary has sent an ill-formed state");
+      resumption.note_answered(message.number);
+      return events_.changed(connection);
+    case Kind::kReceipt: {
+      std::optional<Receipt> receipt = decode_receipt(message);
+      return receipt ? resumption.note_receipt(std::move(*receipt))
+                     : resumption.note_unknown_write();
+    }
+    case Kind::kServed:
+      return resumption.note_served(message.number, message.bytes);
+    case Kind::kRelease:
+      resumption.release();
+      return outbox_.add(relay.link(), lane_, {Kind::kRequests, message.channel});
+    case Kind::kLost:
+      return on_lost(connection);
+    case Kind::kClose:
+    case Kind::kOpen:
+    case Kind::kRequests:
+    case Kind::kCredit:
+    case Kind::kEnd:
+    case Kind::kScript:
+      return lose_guest(connection, /*closes=*/true);
+  }
+}
+
+bool RelayPort::take_state(Session& session, std::string_view state) {
   Client& client = session.client();
-  if (message.kind == RelayKind::kReplies) {
-    const std::optional<std::string_view> replies = session.relay().take_replies(message.bytes);
-    if (!replies) return events_.close(connection, "the new primary has refused its transaction");
-    connection->uncredited_bytes += message.bytes.size();
-    return sender_.push(connection, *replies);
-  }
-  if (message.kind != RelayKind::kIdle)
-    return lose_guest(connection, message.kind != RelayKind::kLost);
-  if (!session.relay().is_busy()) return;  // a worker may be using the client
-  std::optional<Hold> hold;
-  if (!message.bytes.empty()) {
-    hold = apply_state(server_, message.bytes, /*is_from_primary=*/true, client);
-    if (!hold) return events_.close(connection, "the primary has sent an ill-formed state");
-    session.pipeline().parser().set_authenticated(client.authenticated);
-  }
   client.shared.last_active_ms = server_.clock.monotonic_us() / 1000;
-  session.relay().take_idle(message.number, hold);
-  events_.changed(connection);
+  if (state.empty()) return true;
+  std::optional<Bond> bond = apply_state(server_, state, /*is_from_primary=*/true, client);
+  if (!bond) return false;
+  session.pipeline().parser().set_authenticated(client.authenticated);
+  session.relay().set_bond(std::move(*bond));
+  return true;
+}
+
+void RelayPort::on_flush(const ConnectionPtr& connection) {
+  if (connection->guest) guests_.on_flush(*connection);
+  const uint64_t link = connection->session.relay().link();
+  if (link == 0) return;
+  pass_requests(connection);
+  if (connection->uncredited_bytes >= Relay::kWindowBytes / 4 &&
+      connection->unsent() < Relay::kWindowBytes) {
+    outbox_.add(link, lane_,
+                {Kind::kCredit, connection->session.client().id,
+                 std::exchange(connection->uncredited_bytes, 0)});
+  }
+}
+
+// --- when it changes -----------------------------------------------------------------------------
+
+// Later receipts lie beyond the mark, so the channel isn't needed any more.
+void RelayPort::on_lost(const ConnectionPtr& connection) {
+  Session& session = connection->session;
+  const uint64_t link = session.relay().link();
+  const std::optional<LeaderMark> former = mark_of(link);
+  if (!former || session.runs_elsewhere() || !session.relay().suspend())
+    return lose_guest(connection, /*closes=*/false);
+  clients_.erase({link, session.client().id});
+  suspend(connection, *former);
 }
 
 void RelayPort::lose_guest(const ConnectionPtr& connection, bool closes) {
@@ -146,91 +196,77 @@ void RelayPort::lose_guest(const ConnectionPtr& connection, bool closes) {
   sender_.flush(connection);
 }
 
-void RelayPort::on_flush(const ConnectionPtr& connection) {
-  if (connection->guest) answer_member(*connection);
-  const uint64_t link = connection->session.relay().link();
-  if (link == 0) return;
-  pass_requests(connection);
-  if (connection->uncredited_bytes >= Relay::kWindowBytes / 4 &&
-      connection->unsent() < Relay::kWindowBytes) {
-    add(link, lane_,
-        {RelayKind::kCredit, connection->session.client().id,
-         std::exchange(connection->uncredited_bytes, 0)});
+bool RelayPort::move_on(const ConnectionPtr& connection) {
+  if (connection->guest) {
+    guests_.forget(*connection, /*is_lost=*/connection->unsent() == 0);
+    return false;
   }
+  Client& client = connection->session.client();
+  Relay& relay = connection->session.relay();
+  const std::optional<LeaderMark> former = server_.cluster->relay_links()->marker().last();
+  if (!former || relay.link() != 0 || client.takes_redirects) return false;
+  relay.set_bond({hold_of(client), encode_ties(server_, client)});
+  if (!relay.suspend()) return false;
+  cut_ties(server_, client);
+  suspend(connection, *former);
+  return true;
 }
 
-// --- at the primary ------------------------------------------------------------------------------
-
-void RelayPort::open_guest(uint64_t link, uint16_t lane, const RelayMessage& message) {
-  auto client = std::make_shared<Client>();
-  const bool is_full = server_.clients.size() >= server_.config.current()->clients.max_clients;
-  if (is_full) add(link, lane, {RelayKind::kReplies, message.channel, 0, kTooManyClients});
-  if (is_full || is_stopping_ || !apply_origin(server_, message.bytes, *client)) {
-    return add(link, lane, {RelayKind::kClose, message.channel});
-  }
-  client->connected_ms = client->stranger_since_ms = server_.clock.monotonic_us() / 1000;
-  client->shared.last_active_ms = client->connected_ms;
-  const ConnectionPtr connection = events_.adopt(std::move(client));
-  connection->guest =
-      std::make_unique<Connection::Guest>(Connection::Guest{link, lane, message.channel});
-  connection->session.relay().set_hops(message.number + 1);
-  guests_.emplace(Channel(link, message.channel), connection);
+void RelayPort::suspend(const ConnectionPtr& connection, const LeaderMark& former) {
+  if (suspended_.empty()) watch_suspended();
+  const uint64_t timeout_ms = server_.config.current()->cluster.write_acks_timeout_ms;
+  suspended_.push_back({connection, former, server_.clock.monotonic_us() / 1000 + timeout_ms});
 }
 
-void RelayPort::to_guest(const ConnectionPtr& connection, const RelayMessage& message) {
-  Connection::Guest& guest = *connection->guest;
-  if (message.kind == RelayKind::kRequests) {
-    guest.received_bytes += message.bytes.size();
-    connection->session.client().shared.total_in += message.bytes.size();
-    connection->session.pipeline().append(message.bytes);
-  } else if (message.kind == RelayKind::kCredit) {
-    guest.unread_bytes -= std::min(guest.unread_bytes, message.number);
-  } else if (message.kind == RelayKind::kEnd) {
-    connection->ended = true;
-  } else {
-    guests_.erase({guest.link, guest.channel});
-    return events_.close(connection, kClientClosed);
-  }
-  events_.changed(connection);
+void RelayPort::watch_suspended() {
+  constexpr std::chrono::milliseconds kReviewInterval{5};
+  loop_.post_after(kReviewInterval, [this] { review_suspended(); });
 }
 
-void RelayPort::answer_member(Connection& connection) {
-  Connection::Guest& guest = *connection.guest;
-  Session& session = connection.session;
+void RelayPort::review_suspended() {
+  const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
+  const std::optional<LeaderMark> next = routing->leads_set()
+                                             ? server_.cluster->relay_links()->marker().last()
+                                             : mark_of(routing->relay_link);
+  const bool may_wait = !is_stopping_ && routing->quorum.is_strict();
+  const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  std::erase_if(suspended_, [&](const Suspended& one) {
+    if (one.connection->closed) return true;
+    Relay& relay = one.connection->session.relay();
+    // The same leader on another link has no successor to wait for.
+    const bool is_decided =
+        next && next->term() >= one.former.term() &&
+        (next->term() > one.former.term() || routing->relay_link != relay.link());
+    if (!is_decided && may_wait && now_ms < one.until_ms) return false;
+    const auto plan = is_decided ? relay.resumption().plan(one.former, *next) : std::nullopt;
+    if (!plan || !resume(one.connection, *plan, *routing))
+      lose_guest(one.connection, /*closes=*/true);
+    return true;
+  });
+  if (!suspended_.empty()) watch_suspended();
+}
+
+bool RelayPort::resume(const ConnectionPtr& connection, const Resumption::Plan& plan,
+                       const Routing& routing) {
+  Session& session = connection->session;
   Client& client = session.client();
-  if (const size_t bytes = connection.unsent(); bytes != 0) {
-    if (guest.unread_bytes >= Relay::kWindowBytes) return;
-    add(guest.link, guest.lane,
-        {RelayKind::kReplies, guest.channel, 0,
-         std::string_view(session.output()).substr(connection.sent, bytes)});
-    connection.sent += bytes;
-    guest.unread_bytes += bytes;
-    client.shared.total_out += bytes;
+  Relay& relay = session.relay();
+  // A write without a reply has no receipt.
+  if (!take_state(session, plan.state) || client.reply_mode != Client::ReplyMode::kOn) return false;
+  sender_.push(connection, plan.replies);
+  const Bond bond = relay.bond();
+  const bool has_left = connection->closed || connection->ended || client.close_after_reply;
+  if (has_left || (bond.hold != Hold::kNone && bond.ties.empty())) return false;
+  (void)relay.lose_guest();
+  if (!routing.leads_set()) {
+    relay.open(client, routing.relay_link, bond);
+    pass_requests(connection);
+  } else if (!take_up_ties(server_, bond.ties, session.shared_client())) {
+    return false;
   }
-  // A guest that closes has dropped the rest of its requests.
-  const bool is_idle = session.wait() == Session::Wait::kNone && !session.has_more() &&
-                       !session.relay().is_busy() && connection.pushed.empty() &&
-                       !client.close_after_reply;
-  if (!is_idle || std::exchange(guest.answered_bytes, guest.received_bytes) == guest.received_bytes)
-    return;
-  std::string state = encode_state(client, std::max(hold_of(client), session.relay().hold()));
-  add(guest.link, guest.lane,
-      {RelayKind::kIdle, guest.channel, guest.answered_bytes,
-       state == guest.state ? std::string_view() : state});
-  guest.state = std::move(state);
-}
-
-void RelayPort::share_scripts() {
-  const std::set<StreamId> links = server_.cluster->relay_links()->guests();
-  std::erase_if(shared_scripts_, [&](const auto& entry) { return !links.contains(entry.first); });
-  if (!server_.cluster->gate().routing()->leads_set()) return;
-  for (const StreamId link : links) {
-    uint64_t& serial = shared_scripts_[link];
-    for (const ScriptCache::Added& added : server_.scripting->cache.added_after(serial)) {
-      add(link, 0, {RelayKind::kScript, 0, added.pinned ? 1U : 0U, added.script->code});
-      serial = std::max(serial, added.serial);
-    }
-  }
+  if (!plan.requests.empty()) session.pipeline().put_back(plan.requests);
+  events_.changed(connection);
+  return true;
 }
 
 }  // namespace syntropy

@@ -49,7 +49,8 @@ void ReplySender::finish(Turn& turn, std::vector<ConnectionPtr>& connections) {
   const uint64_t started_us = server_.clock.monotonic_us();
   // An element that goes straight to a client that waited needn't touch the disk.
   if (!turn.served.empty() && server_.watch->watched().empty()) turn.tick.drop_transient_writes();
-  const Commit commit = commit_tick(turn.tick, durability_);
+  const Commit commit =
+      server_.is_set ? events_.commit(turn, connections) : commit_tick(turn.tick, durability_);
   if (commit.wrote) {
     server_.latency.record(kLatencyCommit, server_.clock.monotonic_us() - started_us,
                            turn.now_ms / 1000);

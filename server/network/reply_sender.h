@@ -42,6 +42,8 @@ class ReplySender {
     std::function<void(const ConnectionPtr&, std::string_view why)> close;
     /// RelayPort::on_flush().
     std::function<void(const ConnectionPtr&)> relay = {};
+    /// In a replica set: GuestPort::commit().
+    std::function<Commit(Turn&, const std::vector<ConnectionPtr>&)> commit = {};
   };
 
   /// `loop` is the I/O thread's. All references must outlive what was held.

@@ -182,6 +182,7 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
     fits = share_database_order(parts.keyspace, service->random_);
   if (!fits.ok()) return fits;
   service->has_brought_keys_ = config.cluster.is_set() && holds_keys(parts.keyspace);
+  if (config.cluster.is_set()) parts.pubsub.keep_messages();
   BusOptions bus;
   bus.self = stored->membership.id;
   Result<std::unique_ptr<AsioTransport>> transport = make_transport(config, &bus);
@@ -265,17 +266,17 @@ void ClusterService::rerouted(const Membership& membership, const Routing& routi
   for (const std::string& change : primaries_.changes(membership, name)) {
     parts_.pubsub.publish(kSwitchMaster, change);
   }
+  if (routing.is_set && routing.primary) parts_.pubsub.keep_messages();
   const bool demoted = std::exchange(was_primary_, !routing.primary) && routing.primary;
   if (demoted && (!name.empty() || routing.is_set)) close_clients(routing.is_set);
 }
 
 // In a cluster, a client of Sentinel stays with a primary until the connection ends. A set passes its
-// clients on, except for those that would miss messages from now on.
+// clients on, except for those that would miss invalidations from now on.
 void ClusterService::close_clients(bool is_set) const {
   for (const std::shared_ptr<Client>& client : parts_.clients.all()) {
-    const bool closes = is_set
-                            ? is_listening(*client) || client->shared.tracking != TrackingMode::kOff
-                            : !is_listening(*client);
+    const bool closes =
+        is_set ? client->shared.tracking != TrackingMode::kOff : !is_listening(*client);
     if (closes && client->request_close) client->request_close();
   }
 }

@@ -77,8 +77,8 @@ class Formed(E2ETest):
     def test_an_idle_client_outlives_the_primary_and_a_bound_one_is_closed(self):
         self.client.pipeline([("SELECT", 2), ("SET", "k", 1), ("SWAPDB", 2, 5), ("SELECT", 5)])
         bound = [self.connect(self.replica.server) for _ in range(2)]
-        bound[0].call("WATCH", "k")
-        bound[1].call("SUBSCRIBE", "c")
+        bound[0].call("CLIENT", "TRACKING", "ON")
+        bound[1].call("PSUBSCRIBE", "__keyspace*")
         sentinel = Sentinel([("127.0.0.1", node.port) for node in self.members.nodes])
         self.assertEqual(sentinel.discover_master(SET_NAME)[1], self.primary.port)
         self.primary.kill()
@@ -94,7 +94,7 @@ class Formed(E2ETest):
         wait_until(lambda: reader.text("GET", "k") == "1", 30, "the copy has it")
         os.kill(self.primary.server.pid(), signal.SIGSTOP)
         os.waitpid(self.primary.server.pid(), os.WUNTRACED)
-        self.client.send("INCR", "k")
+        self.client.send_raw(b"INCR k\r\nPUBLISH c m\r\n")
         self.assertEqual(reader.text("GET", "k"), "1")
         self.assertEqual(self.client.expect_close(), [])
         self.assertEqual(self.replica.text("INCRBY", "k", 10), "11")

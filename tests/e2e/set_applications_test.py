@@ -23,16 +23,16 @@ class OnAReplicaSet(ApplicationTest):
         self.check_failovers("queues.js", "rsmq")
 
     def test_node_resque(self):
-        self.check_failovers("queues.js", "resque", pops=True)
+        self.check_failovers("queues.js", "resque")
 
     def test_celery(self):
-        self.check_failovers("celery_queue.py", pops=True)
+        self.check_failovers("celery_queue.py")
 
     def test_rq(self):
-        self.check_failovers("rq_queue.py", pops=True)
+        self.check_failovers("rq_queue.py")
 
     def test_sidekiq(self):
-        self.check_failovers("sidekiq_queue.rb", pops=True)
+        self.check_failovers("sidekiq_queue.rb")
 
     def test_django_channels(self):
         self.check_across_a_failover("chat.py", "core.RedisChannelLayer")

@@ -19,6 +19,7 @@ syntropy_test(
     services/login_throttle_test.cc
     dispatch/pubsub_test.cc
     dispatch/relay_test.cc
+    dispatch/resumption_test.cc
     network/replica_wait_test.cc
     network/reply_sender_test.cc
     dispatch/sequential_model.cc

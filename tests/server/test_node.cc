@@ -145,6 +145,7 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
       case Session::Wait::kPause:
       case Session::Wait::kLogin:
       case Session::Wait::kRelay:
+      case Session::Wait::kRelease:
       case Session::Wait::kNone:
         break;
     }

@@ -357,6 +357,7 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
   while (replica.pipe.flush(now, &output_bytes_) && replica.close_at == Transport::kNoAlarm) {
     PrimarySession::Ready ready = replica.session->take_ready(now);
     for (const PrimaryMessage& message : ready.send) replica.pipe.push(message);
+    if (!ready.send.empty()) events_.shipping();
     if (ready.take_over) take_over(replica, std::move(*ready.take_over), ready.sender);
     if (ready.answer) answer(replica, std::move(*ready.answer), ready.answer_changes);
     if (ready.close) {

@@ -75,6 +75,8 @@ class ReplicationDriver final : private CommitListener {
     std::function<void()> pumped;
     /// The commit point has moved.
     std::function<void(const CommitPoint&)> committed = [](const CommitPoint&) {};
+    /// Messages to a replica are about to leave. They may hold the log up to its present end.
+    std::function<void()> shipping = [] {};
   };
 
   /// `keyspace` is replicated, `trees` are its. All references outlive this; no job of `work` may

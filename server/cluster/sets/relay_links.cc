@@ -59,6 +59,22 @@ bool RelayLinks::review(const Membership& membership) {
   return std::exchange(upstream_, usable) != usable;
 }
 
+void RelayLinks::send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping) {
+  if (!events_.received || !log.writer()) return;
+  const LogPosition position = log.position();
+  if (position.history.empty()) return;
+  const LineageId lineage = position.history.back().id;
+  const auto lacks_mark = [&](const auto& entry) {
+    return entry.second.is_inbound && entry.second.mark.lineage != lineage;
+  };
+  if (!is_shipping && std::ranges::none_of(links_, lacks_mark)) return;
+  const std::optional<LeaderMark> mark = marker_.mark(position, gate);
+  for (auto& [stream, link] : links_) {
+    if (!mark || !link.is_inbound || link.state != State::kOpen) continue;
+    if (std::exchange(link.mark, *mark) != *mark) send(stream, encode_mark_batch(*mark));
+  }
+}
+
 bool RelayLinks::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {
   if (purpose != kRelayStream || !events_.received) return false;
   links_[stream] = {remote.id, !remote.outbound};

@@ -4,7 +4,7 @@
 // A replica keeps one link to its primary. A link ends when its stream breaks, or when the node at its
 // other end is suspected or forgotten. Its number is never used again.
 //
-// Thread safety: send() and guests() from any thread; the rest, and the events, on the cluster's loop.
+// Thread safety: send(), guests() and marker() from any thread; the rest, and the events, on the cluster's loop.
 // The batches of a DirectLink are received on the thread that reads it.
 #pragma once
 
@@ -22,6 +22,8 @@
 #include "membership/membership.h"
 #include "rpc/transport.h"
 #include "server/cluster/sets/direct_link.h"
+#include "server/cluster/sets/leader_mark.h"
+#include "storage/log/replication_log.h"
 
 namespace syntropy {
 
@@ -51,6 +53,10 @@ class RelayLinks {
   StreamId upstream() const { return upstream_; }
   /// After each event of the loop. Returns whether upstream() has changed.
   bool review(const Membership& membership);
+  /// Sends this node's LeaderMark to the members that have none of its lineage. `is_shipping`: the log is
+  /// about to go to a replica, so the others get it too.
+  void send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping);
+  Marker& marker() { return marker_; }
 
   /// After the loop has ended, from any thread: ends the links that the transport has released.
   void stop();
@@ -74,6 +80,7 @@ class RelayLinks {
     std::deque<std::string> unsent = {};
     size_t sent_bytes = 0;      // of the first of those
     std::string arriving = {};  // the first frames of a batch
+    LeaderMark mark = {};       // that was sent last
   };
 
   void open(StreamId stream, int tries);
@@ -85,6 +92,7 @@ class RelayLinks {
   const std::function<void()> changed_;
   std::map<StreamId, PeerLink> links_;
   StreamId upstream_ = 0;
+  Marker marker_;
   std::map<NodeId, TimeMs> dial_at_;  // not before; by primary
   mutable std::mutex mutex_;          // guards all below
   std::set<StreamId> guests_;

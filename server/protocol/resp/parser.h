@@ -60,6 +60,13 @@ class RequestParser {
   /// the next parse(). True by default.
   void set_authenticated(bool authenticated) { authenticated_ = authenticated; }
 
+  /// Forgets the command in progress and any error: the next input begins with a command.
+  void restart() {
+    start_command();
+    spans_.clear();
+    failed_ = false;
+  }
+
   /// Reads at most one command from the front of `input`.
   ///
   /// kCommand: `*args` holds its arguments, valid until `input`'s bytes move or the next parse();

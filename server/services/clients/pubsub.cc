@@ -35,6 +35,10 @@ class Push {
 // with several listeners is held once, and counts for each: any of them may be the last.
 uint64_t cost_of(std::string_view name) { return name.size() + 256; }
 
+std::string_view message_word(Listening kind) {
+  return kind == Listening::kChannel ? "message" : "smessage";
+}
+
 std::atomic<uint32_t>& count_of(Client& client, Listening kind) {
   return client.shared.listening[static_cast<size_t>(kind)];
 }
@@ -56,6 +60,34 @@ std::string_view PubSub::verb(Listening kind, bool ends) {
 void PubSub::subscribe(const std::shared_ptr<Client>& client, Listening kind,
                        std::string_view name) {
   const std::lock_guard lock(mutex_);
+  add(client, kind, name);
+}
+
+void PubSub::keep_messages() {
+  const std::lock_guard lock(mutex_);
+  kept_.emplace();
+  kept_bytes_ = 0;
+}
+
+bool PubSub::resubscribe(const std::shared_ptr<Client>& client,
+                         const std::vector<Subscription>& all) {
+  const std::lock_guard lock(mutex_);
+  if (!kept_) return false;
+  for (const auto& [kind, name] : all) add(client, kind, name);
+  for (const auto& [channel, message] : *kept_) {
+    for (const auto& [kind, name] : all) {
+      if (kind == channel.kind && name == channel.name) {
+        Push({message_word(kind), name, message}).send_to(*client);
+      } else if (kind == Listening::kPattern && channel.kind == Listening::kChannel &&
+                 glob_match(name, channel.name)) {
+        Push({"pmessage", name, channel.name, message}).send_to(*client);
+      }
+    }
+  }
+  return true;
+}
+
+void PubSub::add(const std::shared_ptr<Client>& client, Listening kind, std::string_view name) {
   Names& all = names(kind);
   auto at = all.find(name);
   if (at == all.end()) at = all.emplace(name, Listeners()).first;
@@ -104,9 +136,13 @@ void PubSub::forget(Client& client) {
 
 // With the lock held, so that the messages of one publisher stay in order. Pushing only queues.
 size_t PubSub::deliver(Listening kind, std::string_view channel, std::string_view message) {
+  constexpr size_t kMaxKeptBytes = size_t{4} << 20;
+  kept_bytes_ += cost_of(channel) + message.size();
+  if (kept_bytes_ > kMaxKeptBytes) kept_.reset();
+  if (kept_) kept_->push_back({{kind, std::string(channel)}, std::string(message)});
   const auto at = names(kind).find(channel);
   if (at == names(kind).end()) return 0;
-  Push push({kind == Listening::kChannel ? "message" : "smessage", channel, message});
+  Push push({message_word(kind), channel, message});
   for (const auto& [id, client] : at->second) push.send_to(*client);
   return at->second.size();
 }

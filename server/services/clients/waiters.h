@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "server/config/write_acks.h"
+#include "server/services/clients/guest_channel.h"
 #include "storage/keyspace/commit/key_changes.h"
 
 namespace syntropy {
@@ -50,6 +51,7 @@ struct Waiter {
   uint64_t timeout_ms = 0;                          // 0: for ever
   std::function<void(std::string reply)> end = {};  // Client::end_wait
   uint64_t ticket = 0;                              // the lowest has waited longest
+  GuestChannel guest = {};
 
   /// The error as a reply; if it is empty, the reply to a timeout.
   std::string refusal(std::string_view error = {}) const;

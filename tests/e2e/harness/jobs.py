@@ -21,7 +21,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 
 from harness.case import E2ETest, wait_until
 from harness.cluster import Cluster
@@ -33,7 +32,6 @@ INTERPRETERS = {".js": "node", ".php": "php", ".py": sys.executable, ".rb": "rub
 TIMEOUT_S = 120
 CONCURRENCY = 2
 KILLS = 2
-BOOKKEEPING_S = 1  # after its last job; a worker of RQ quits if its connection closes in that time
 
 
 def kill_with_children(process):
@@ -170,25 +168,20 @@ class ApplicationTest(E2ETest):
         again = collections.Counter(self.noted("done")) - collections.Counter(range(100))
         self.assertLessEqual(set(again), set(self.noted("held")))
 
-    def check_failovers(self, *queue, pops=False):
+    def check_failovers(self, *queue):
         """The same worker goes on after the primary has died: first while it waits for jobs, then
-        while it works. For `pops`, see check_kill_within_jobs()."""
+        while it takes them as fast as it can."""
         fail_over = self.use_a_set()
-        if not pops:
-            self.environment["LEASE_MS"] = 5000
+        self.environment["LEASE_MS"] = 5000
         self.check_retries_and_delays(*queue)
-        if pops:
-            time.sleep(BOOKKEEPING_S)
         fail_over()
-        (self.folder / "hold").touch()
-        self.produce(queue, range(40, 200))
-        self.wait_for("held", CONCURRENCY)
-        if not pops:
+        for first in range(40, 40 + 100 * KILLS, 100):
+            (self.folder / "hold").touch()
+            self.produce(queue, range(first, first + 100))
             (self.folder / "hold").unlink()
-            self.wait_for("done", 80)
-        fail_over()
-        (self.folder / "hold").unlink(missing_ok=True)
-        self.wait_for("done", 200)
+            self.wait_for("done", first + 10)
+            fail_over()
+            self.wait_for("done", first + 100)
 
     def check_across_a_failover(self, *command):
         """With PAUSE set, the program prints a line halfway, and goes on when it reads one."""

@@ -27,7 +27,10 @@ class RelayTest : public ::testing::Test {
     append_request(&bytes, args);
     return relay_.route(client_, args, bytes, routing_);
   }
-  void answer(Hold hold) { relay_.take_idle(relay_.output().requests.size(), hold); }
+  void answer(Hold hold) {
+    relay_.resumption().note_answered(relay_.output().requests.size());
+    relay_.set_bond({hold});
+  }
 
   Routing routing_;
   Client client_;

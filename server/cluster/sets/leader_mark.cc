@@ -1,0 +1,82 @@
+#include "server/cluster/sets/leader_mark.h"
+
+#include <chrono>
+#include <functional>
+
+#include "storage/base/coding.h"
+
+namespace syntropy {
+namespace {
+
+constexpr uint16_t kMarkLane = UINT16_MAX;
+constexpr std::chrono::milliseconds kMaxReceiptWait{20};
+
+void read_lineage_id(ByteReader* reader, LineageId* id) {
+  std::string_view bytes;
+  reader->read_bytes(LineageId::kBytes, &bytes);
+  *id = LineageId::from_bytes(bytes).value_or(LineageId());
+}
+
+}  // namespace
+
+std::string encode_mark_batch(const LeaderMark& mark) {
+  std::string batch;
+  batch.reserve(sizeof(kMarkLane) + sizeof(mark));
+  put_fixed16_le(&batch, kMarkLane);
+  put_fixed64_le(&batch, mark.process);
+  batch.append(mark.lineage.bytes());
+  put_fixed64_le(&batch, mark.start);
+  batch.append(mark.previous.bytes());
+  put_fixed64_le(&batch, mark.reported);
+  return batch;
+}
+
+std::optional<LeaderMark> decode_mark_batch(std::string_view batch) {
+  ByteReader reader(batch);
+  uint16_t lane = 0;
+  if (!reader.read_fixed16_le(&lane) || lane != kMarkLane) return std::nullopt;
+  LeaderMark mark;
+  reader.read_fixed64_le(&mark.process);
+  read_lineage_id(&reader, &mark.lineage);
+  reader.read_fixed64_le(&mark.start);
+  read_lineage_id(&reader, &mark.previous);
+  reader.read_fixed64_le(&mark.reported);
+  return reader.at_end() ? std::optional(mark) : std::nullopt;
+}
+
+Marker::Unreported::Unreported(Marker& marker, uint64_t offset) : marker_(marker) {
+  const std::lock_guard lock(marker_.mutex_);
+  entry_ = marker_.unreported_.insert(offset);
+}
+
+Marker::Unreported::~Unreported() {
+  const std::lock_guard lock(marker_.mutex_);
+  marker_.unreported_.erase(entry_);
+  marker_.reported_.notify_all();
+}
+
+std::optional<LeaderMark> Marker::mark(const LogPosition& position, const ClusterGate& gate) {
+  const History& history = position.history;
+  if (history.empty()) return std::nullopt;
+  LeaderMark mark;
+  mark.lineage = history.back().id;
+  mark.start = history.back().start;
+  if (history.size() > 1) mark.previous = history[history.size() - 2].id;
+  if (mark.term() == 0 || !gate.has_committed(WriteAcks::kMajority, mark.term(), mark.start))
+    return std::nullopt;
+  std::unique_lock lock(mutex_);
+  // No other process has written the first lineage that this one marks.
+  mark.process = last_ ? last_->process : std::hash<std::string_view>()(mark.lineage.bytes());
+  const bool has_all = reported_.wait_for(lock, kMaxReceiptWait, [&] {
+    return unreported_.empty() || *unreported_.begin() >= position.offset;
+  });
+  mark.reported = has_all ? position.offset : *unreported_.begin();
+  return last_ = mark;
+}
+
+std::optional<LeaderMark> Marker::last() const {
+  const std::lock_guard lock(mutex_);
+  return last_;
+}
+
+}  // namespace syntropy

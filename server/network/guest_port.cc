@@ -1,0 +1,179 @@
+#include "server/network/guest_port.h"
+
+#include <algorithm>
+#include <cassert>
+#include <set>
+
+#include "server/config/config_store.h"
+#include "server/dispatch/ties.h"
+#include "server/execution/execution.h"
+#include "server/services/clients/waiters.h"
+#include "server/services/scripts/scripting.h"
+#include "storage/base/clock.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+namespace {
+
+// The bytes of a guest's requests to which its output has all replies, and no others. Nullopt: a request is
+// under way elsewhere.
+std::optional<uint64_t> answered_bytes_of(Connection& connection) {
+  Session& session = connection.session;
+  // A guest that closes has dropped the rest of its requests.
+  if (session.runs_elsewhere() || session.relay().is_busy() || !connection.pushed.empty() ||
+      session.client().close_after_reply) {
+    return std::nullopt;
+  }
+  const std::optional<size_t> left = session.pipeline().unconsumed_bytes();
+  return left ? std::optional(connection.guest->received_bytes - *left) : std::nullopt;
+}
+
+std::string_view unsent_output(Connection& connection) {
+  return std::string_view(connection.session.output()).substr(connection.sent, connection.unsent());
+}
+
+// The reply to a write always waits for copies.
+bool needs_receipt(const ConnectionPtr& connection) {
+  Session& session = connection->session;
+  return session.guest().term != 0 && session.awaited_acks() != WriteAcks::kOne;
+}
+
+}  // namespace
+
+RelayedConnections of_link(const RelayedConnections& all, uint64_t link) {
+  return {all.lower_bound({link, 0}), all.lower_bound({link + 1, 0})};
+}
+
+void GuestPort::add(const GuestChannel& to, Kind kind, uint64_t number, std::string_view bytes) {
+  outbox_.add(to.link, to.lane, {kind, to.channel, number, bytes});
+}
+
+void GuestPort::on_batch(uint64_t link, std::string_view batch) {
+  ByteReader reader(batch);
+  uint16_t lane = 0;
+  reader.read_fixed16_le(&lane);
+  for (RelayMessage message; read_message(&reader, &message);) {
+    if (const auto found = guests_.find({link, message.channel}); found != guests_.end()) {
+      on_message(ConnectionPtr(found->second), message);
+    } else if (message.kind == Kind::kOpen) {
+      open({link, lane, message.channel}, message);
+    }
+  }
+}
+
+void GuestPort::on_link_closed(uint64_t link) {
+  for (const auto& [channel, guest] : of_link(guests_, link)) on_message(guest, {Kind::kClose});
+}
+
+void GuestPort::open(const GuestChannel& channel, const RelayMessage& message) {
+  const auto client = std::make_shared<Client>();
+  const bool is_full = server_.clients.size() >= server_.config.current()->clients.max_clients;
+  if (is_full) add(channel, Kind::kReplies, 0, kTooManyClients);
+  const std::optional<Bond> bond = apply_origin(server_, message.bytes, *client);
+  if (is_full || !bond) return add(channel, Kind::kClose);
+  if (is_stopping_) return add(channel, Kind::kLost);
+  client->connected_ms = client->stranger_since_ms = server_.clock.monotonic_us() / 1000;
+  client->shared.last_active_ms = client->connected_ms;
+  const ConnectionPtr connection = events_.adopt(client);
+  connection->guest = std::make_unique<Connection::Guest>();
+  connection->session.guest() = channel;
+  connection->session.relay().set_hops(message.number + 1);
+  guests_.emplace(std::pair(channel.link, channel.channel), connection);
+  if (!take_up_ties(server_, bond->ties, client))
+    events_.close(connection, "its subscriptions can't go on");
+}
+
+void GuestPort::on_message(const ConnectionPtr& connection, const RelayMessage& message) {
+  Connection::Guest& guest = *connection->guest;
+  Session& session = connection->session;
+  if (message.kind == Kind::kRequests) {
+    guest.received_bytes += message.bytes.size();
+    session.guest().term = message.number;
+    session.client().shared.total_in += message.bytes.size();
+    session.pipeline().append(message.bytes);
+  } else if (message.kind == Kind::kCredit) {
+    guest.unread_bytes -= std::min(guest.unread_bytes, message.number);
+  } else if (message.kind == Kind::kEnd) {
+    connection->ended = true;
+  } else {
+    guests_.erase({session.guest().link, session.guest().channel});
+    return events_.close(connection, kClientClosed);
+  }
+  events_.changed(connection);
+}
+
+void GuestPort::forget(Connection& connection, bool is_lost) {
+  const GuestChannel& channel = connection.session.guest();
+  if (guests_.erase({channel.link, channel.channel}) == 0) return;
+  add(channel, is_lost ? Kind::kLost : Kind::kClose);
+}
+
+std::string GuestPort::changed_state(Connection& connection) const {
+  Client& client = connection.session.client();
+  const Hold hold = std::max(hold_of(client), connection.session.relay().hold());
+  std::string state = encode_state(client, {hold, encode_ties(server_, client)});
+  if (state == connection.guest->state) state.clear();
+  return state;
+}
+
+std::string GuestPort::receipt_of(Connection& connection) const {
+  const std::optional<uint64_t> answered = answered_bytes_of(connection);
+  if (!answered || connection.unsent() > Relay::kWindowBytes) return {};
+  return encode_receipt(*answered, changed_state(connection), unsent_output(connection));
+}
+
+Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connections) {
+  if (!turn.tick.has_writes() ||
+      (turn.served.empty() && std::ranges::none_of(connections, needs_receipt))) {
+    return commit_tick(turn.tick, server_.durability);
+  }
+  assert(turn.tick.holds_lock());
+  const uint64_t offset = server_.keyspace.replication_log()->offset();
+  const Marker::Unreported unreported(server_.cluster->relay_links()->marker(), offset);
+  Commit commit = commit_tick(turn.tick, server_.durability);
+  if (!commit.applied) return commit;
+  for (const ConnectionPtr& connection : connections) {
+    if (needs_receipt(connection))
+      add(connection->session.guest(), Kind::kReceipt, offset, receipt_of(*connection));
+  }
+  for (const Turn::Served& served : turn.served) {
+    if (served.waiter->guest.term != 0)
+      add(served.waiter->guest, Kind::kServed, offset, served.reply);
+  }
+  outbox_.send();
+  return commit;
+}
+
+void GuestPort::on_flush(Connection& connection) {
+  Connection::Guest& guest = *connection.guest;
+  Session& session = connection.session;
+  if (session.wait() == Session::Wait::kRelease) add(session.guest(), Kind::kRelease);
+  if (const size_t bytes = connection.unsent(); bytes != 0) {
+    if (guest.unread_bytes >= Relay::kWindowBytes) return;
+    add(session.guest(), Kind::kReplies, 0, unsent_output(connection));
+    connection.sent += bytes;
+    guest.unread_bytes += bytes;
+    session.client().shared.total_out += bytes;
+  }
+  const std::optional<uint64_t> answered = answered_bytes_of(connection);
+  if (!answered || *answered <= guest.answered_bytes) return;
+  guest.answered_bytes = *answered;
+  std::string state = changed_state(connection);
+  add(session.guest(), Kind::kIdle, *answered, state);
+  if (!state.empty()) guest.state = std::move(state);
+}
+
+void GuestPort::share_scripts() {
+  const std::set<StreamId> links = server_.cluster->relay_links()->guests();
+  std::erase_if(shared_scripts_, [&](const auto& entry) { return !links.contains(entry.first); });
+  if (!server_.cluster->gate().routing()->leads_set()) return;
+  for (const StreamId link : links) {
+    uint64_t& serial = shared_scripts_[link];
+    for (const ScriptCache::Added& added : server_.scripting->cache.added_after(serial)) {
+      outbox_.add(link, 0, {Kind::kScript, 0, added.pinned ? 1U : 0U, added.script->code});
+      serial = std::max(serial, added.serial);
+    }
+  }
+}
+
+}  // namespace syntropy

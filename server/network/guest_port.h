@@ -1,0 +1,78 @@
+// GuestPort: serves, on one I/O thread of a primary, the clients that other members of its replica set pass
+// on (relay_port.h). Such a *guest* is a Connection without a socket.
+//
+// Thread safety: everything on the I/O thread, between its ticks unless a function says otherwise.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/dispatch/turn.h"
+#include "server/execution/reply_gate.h"
+#include "server/network/connection.h"
+#include "server/network/relay_outbox.h"
+
+namespace syntropy {
+
+/// By link and channel.
+using RelayedConnections = std::map<std::pair<uint64_t, uint64_t>, ConnectionPtr>;
+
+/// A copy of those of one link.
+RelayedConnections of_link(const RelayedConnections& all, uint64_t link);
+
+struct RelayEvents {
+  /// Makes a guest one of the thread's connections.
+  std::function<ConnectionPtr(std::shared_ptr<Client>)> adopt;
+  /// The connection has new input, an end, or room for output, or its relay isn't busy any more.
+  std::function<void(const ConnectionPtr&)> changed;
+  std::function<void(const ConnectionPtr&, std::string_view why)> close;
+};
+
+class GuestPort {
+ public:
+  /// The references outlive this.
+  GuestPort(ServerContext& server, RelayOutbox& outbox, const RelayEvents& events)
+      : server_(server), outbox_(outbox), events_(events) {}
+
+  void on_batch(uint64_t link, std::string_view batch);
+  void on_link_closed(uint64_t link);
+
+  /// Commits the turn of these connections, and sends the guests' receipts
+  /// (server/dispatch/resumption.h).
+  Commit commit(Turn& turn, const std::vector<ConnectionPtr>& connections);
+  /// Takes the replies of a guest.
+  void on_flush(Connection& connection);
+  /// Tells the member that the guest has ended. `is_lost`: its client may go on elsewhere. Also during a tick.
+  void forget(Connection& connection, bool is_lost);
+  /// No more guests are taken.
+  void begin_stop() { is_stopping_ = true; }
+  /// Sends the members the scripts that they lack, so that EVALSHA goes on after a failover.
+  void share_scripts();
+
+ private:
+  using Kind = RelayMessage::Kind;
+
+  void add(const GuestChannel& to, Kind kind, uint64_t number = 0, std::string_view bytes = {});
+  void open(const GuestChannel& channel, const RelayMessage& message);
+  void on_message(const ConnectionPtr& connection, const RelayMessage& message);
+  /// Empty: the member has the guest's state.
+  std::string changed_state(Connection& connection) const;
+  /// Empty: none can be given.
+  std::string receipt_of(Connection& connection) const;
+
+  ServerContext& server_;
+  RelayOutbox& outbox_;
+  const RelayEvents& events_;
+  RelayedConnections guests_;
+  std::map<uint64_t, uint64_t> shared_scripts_;  // ScriptCache::Added::serial, by link
+  bool is_stopping_ = false;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""The clients of a member keep their connections when a strict set changes its primary, and each
+request happens once."""
+
+import concurrent.futures
+import os
+import signal
+import threading
+
+from anomalies.client import plain
+from harness.case import E2ETest, main, wait_until
+from harness.resp import ConnectionClosed
+
+ROUNDS = 40 if os.environ.get("SYNTROPY_SOAK") else 3
+
+
+def count_up(connection, key):
+    return connection.integer("INCR", key)
+
+
+def count_up_in_a_transaction(connection, key):
+    replies = connection.pipeline([("MULTI",), ("INCRBY", key, 3), ("DECRBY", key, 2), ("EXEC",)])
+    return int(plain(replies[-1])[1])
+
+
+def count_up_by_script(connection, key):
+    return connection.integer("EVAL", "return redis.call('INCR', KEYS[1])", 1, key)
+
+
+def count_up_under_watch(connection, key):
+    while True:
+        connection.text("WATCH", key)
+        count = int(plain(connection.call("GET", key)) or 0) + 1
+        if plain(connection.pipeline([("MULTI",), ("SET", key, count), ("EXEC",)])[-1]):
+            return count
+
+
+def count_up_and_push(connection, key):
+    script = "local n = redis.call('INCR', KEYS[1]) redis.call('LPUSH', KEYS[2], n) return n"
+    return connection.integer("EVAL", script, 2, key, "queue")
+
+
+def pop(connection, _key):
+    popped = plain(connection.call("BRPOP", "queue", 1))
+    return int(popped[1]) if popped else None
+
+
+STEPS = (count_up, count_up_in_a_transaction, count_up_by_script, count_up_under_watch,
+         count_up_and_push, pop)
+
+
+class Resumption(E2ETest):
+    def setUp(self):
+        self.members = self.new_set("--io-threads", 2).start()
+        self.primary = self.members.primary()
+        self.entry, self.other = self.members.replicas()
+        # The primary's first mark has come before this reply.
+        self.entry.text("SET", "k", 1)
+
+    def client(self):
+        return self.connect(self.entry.server)
+
+    def check_counts_through(self, fault):
+        """A closed connection leaves one count open. A busy machine may cause a few."""
+        counts, closes, stop = dict.fromkeys(STEPS, 0), [], threading.Event()
+
+        def repeat(step):
+            connection, unknown = self.client(), 0
+            while not stop.is_set():
+                try:
+                    count = step(connection, step.__name__)
+                except (ConnectionClosed, ConnectionError):
+                    closes.append(step.__name__)
+                    connection, unknown = self.client(), unknown + 1
+                    continue
+                if count is not None:
+                    self.assertIn(count - counts[step], range(1, 2 + unknown), step.__name__)
+                    counts[step], unknown = count, 0
+
+        with concurrent.futures.ThreadPoolExecutor(len(STEPS)) as pool:
+            runs = [pool.submit(repeat, step) for step in STEPS]
+            try:
+                for _ in range(ROUNDS):
+                    fault()
+                    self.members.demote(self.entry)
+                    before = dict(counts)
+                    wait_until(lambda b=before: any(run.done() for run in runs) or all(
+                        counts[step] > b[step] + 20 for step in STEPS), 60, "all clients go on")
+            finally:
+                stop.set()
+            for run in runs:
+                run.result()
+        print(f"{sum(counts.values())} counts, {ROUNDS} faults, closed: {closes}")
+        self.assertLess(len(closes), ROUNDS * len(STEPS) * 3 // 4)
+
+    def test_busy_clients_go_through_kills(self):
+        self.check_counts_through(self.members.kill_primary_and_return)
+
+    def test_busy_clients_go_through_restarts(self):
+        self.check_counts_through(lambda: self.members.primary().server.stop())
+
+    def test_a_primary_that_wakes_up_runs_no_request_again(self):
+        writer, publisher = self.client(), self.client()
+        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
+        writer.send_raw(b"INCR k\r\n*2\r\n$4\r\nINCR\r\n$1")
+        publisher.send("PUBLISH", "c", "no log says whether this was sent")
+        self.assertEqual(publisher.expect_close(), [])
+        self.assertEqual(int(plain(writer.read())), 2)
+        writer.send_raw(b"\r\nk\r\n")
+        self.assertEqual(int(plain(writer.read())), 3)
+        os.kill(self.primary.server.pid(), signal.SIGCONT)
+        self.members.start()
+        self.assertEqual(self.primary.text("GET", "k"), "3")
+
+    def test_subscribers_miss_no_message_of_the_next_primary_and_watches_break(self):
+        nodes = (self.entry, self.other)
+        listeners, watchers = ([self.connect(node.server) for node in nodes] for _ in range(2))
+        listeners[0].call("SUBSCRIBE", "news")
+        listeners[1].call("PSUBSCRIBE", "n*")
+        for watcher in watchers:
+            watcher.text("WATCH", "k")
+        self.primary.kill()
+        self.members.primary().text("PUBLISH", "news", "first")
+        for listener, watcher in zip(listeners, watchers):
+            self.assertEqual(listener.read()[1][-1][1], b"first")
+            transaction = [("MULTI",), ("INCR", "k"), ("EXEC",)]
+            self.assertIsNone(plain(watcher.pipeline(transaction)[-1]))
+            self.assertIsNotNone(plain(watcher.pipeline(transaction)[-1]))
+        self.members.start().demote(self.members.primary())
+        self.entry.text("PUBLISH", "news", "second")
+        self.assertEqual([listener.read()[1][-1][1] for listener in listeners], [b"second"] * 2)
+
+
+if __name__ == "__main__":
+    main()
