@@ -95,7 +95,8 @@ std::optional<Session::Wait> Dispatcher::relay(Session& session, Turn& turn) {
   Client& client = session.client();
   const Relay& relay = session.relay();
   if (const Term term = session.guest().term; term != 0 && !routing.leads_set_in(term)) {
-    return relay.is_stranded(client, routing) ? Wait::kPause : Wait::kRelease;
+    const bool is_electing = !routing.primary && routing.quorum.reads == Quorum::State::kAwaited;
+    return is_electing || relay.is_stranded(client, routing) ? Wait::kPause : Wait::kRelease;
   }
   if ((relay.link() == 0 && !relay.is_suspended() && routing.leads_set()) || session.is_link())
     return std::nullopt;

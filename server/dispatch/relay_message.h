@@ -40,7 +40,9 @@ struct RelayMessage {
     kScript,   // for the member's cache, without a channel; `number` 1: it is pinned
     kReceipt,  // of the commit at the log offset `number`; without bytes if none can be given
     kServed,   // the commit at that offset has served a waiting request, with the reply `bytes`
-    kRelease,  // the next request can't run in a tick of its term: the member is to send the term 0
+    /// The next request can't run in a tick of its term, so the member is to send the term 0. `number` 1:
+    /// this node is a replica, and the member may close the channel instead.
+    kRelease,
   };
 
   Kind kind = Kind::kOpen;

@@ -66,6 +66,10 @@ class Resumption {
 
   uint64_t open_bytes() const { return sent_bytes_ - answered_bytes_; }
   bool is_bound() const { return term_.value_or(0) != 0; }
+  /// Whether all open requests could run again, as far as the primary has told.
+  bool may_repeat_all() const {
+    return is_bound() && !receipt_ && !has_moved_on_ && kept_.size() == open_bytes();
+  }
   /// `former` is the last mark on the guest's link. Nullopt: an outcome is unknown, or messages to a
   /// subscriber may have gone to another leader meanwhile.
   std::optional<Plan> plan(const LeaderMark& former, const LeaderMark& next) const;

@@ -145,9 +145,15 @@ Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connectio
 }
 
 void GuestPort::on_flush(Connection& connection) {
+  send_replies(connection);
+  if (connection.session.wait() != Session::Wait::kRelease) return;
+  const bool is_replaced = static_cast<bool>(server_.cluster->gate().routing()->primary);
+  add(connection.session.guest(), Kind::kRelease, is_replaced ? 1 : 0);
+}
+
+void GuestPort::send_replies(Connection& connection) {
   Connection::Guest& guest = *connection.guest;
   Session& session = connection.session;
-  if (session.wait() == Session::Wait::kRelease) add(session.guest(), Kind::kRelease);
   if (const size_t bytes = connection.unsent(); bytes != 0) {
     if (guest.unread_bytes >= Relay::kWindowBytes) return;
     add(session.guest(), Kind::kReplies, 0, unsent_output(connection));

@@ -135,8 +135,7 @@ void RelayPort::on_message(const ConnectionPtr& connection, const RelayMessage& 
     case Kind::kServed:
       return resumption.note_served(message.number, message.bytes);
     case Kind::kRelease:
-      resumption.release();
-      return outbox_.add(relay.link(), lane_, {Kind::kRequests, message.channel});
+      return on_release(connection, /*is_replaced=*/message.number != 0);
     case Kind::kLost:
       return on_lost(connection);
     case Kind::kClose:
@@ -174,6 +173,19 @@ void RelayPort::on_flush(const ConnectionPtr& connection) {
 }
 
 // --- when it changes -----------------------------------------------------------------------------
+
+// A replaced primary would pass the requests on, but it may be about to stop.
+void RelayPort::on_release(const ConnectionPtr& connection, bool is_replaced) {
+  Relay& relay = connection->session.relay();
+  const Client& client = connection->session.client();
+  if (is_replaced && relay.resumption().may_repeat_all() && relay.hold() == Hold::kNone &&
+      !is_silent(client) && !connection->ended) {
+    outbox_.add(relay.link(), lane_, {Kind::kClose, client.id});
+    return on_lost(connection);
+  }
+  relay.resumption().release();
+  outbox_.add(relay.link(), lane_, {Kind::kRequests, client.id});
+}
 
 // Later receipts lie beyond the mark, so the channel isn't needed any more.
 void RelayPort::on_lost(const ConnectionPtr& connection) {

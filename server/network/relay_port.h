@@ -68,6 +68,7 @@ class RelayPort {
   void on_message(const ConnectionPtr& connection, const RelayMessage& message);
   /// False if the state is ill-formed.
   bool take_state(Session& session, std::string_view state);
+  void on_release(const ConnectionPtr& connection, bool is_replaced);
   void on_lost(const ConnectionPtr& connection);
   void lose_guest(const ConnectionPtr& connection, bool closes);
   void suspend(const ConnectionPtr& connection, const LeaderMark& former);
