@@ -1,6 +1,6 @@
 #include "server/cluster/sets/leader_mark.h"
 
-#include <chrono>
+#include <algorithm>
 #include <functional>
 
 #include "storage/base/coding.h"
@@ -9,7 +9,6 @@ namespace syntropy {
 namespace {
 
 constexpr uint16_t kMarkLane = UINT16_MAX;
-constexpr std::chrono::milliseconds kMaxReceiptWait{20};
 
 void read_lineage_id(ByteReader* reader, LineageId* id) {
   std::string_view bytes;
@@ -55,6 +54,11 @@ Marker::Unreported::~Unreported() {
   marker_.reported_.notify_all();
 }
 
+void Marker::await_receipts(uint64_t offset, std::chrono::milliseconds timeout) {
+  std::unique_lock lock(mutex_);
+  reported_.wait_for(lock, timeout, [&] { return first_unreported() >= offset; });
+}
+
 std::optional<LeaderMark> Marker::mark(const LogPosition& position, const ClusterGate& gate) {
   const History& history = position.history;
   if (history.empty()) return std::nullopt;
@@ -64,13 +68,10 @@ std::optional<LeaderMark> Marker::mark(const LogPosition& position, const Cluste
   if (history.size() > 1) mark.previous = history[history.size() - 2].id;
   if (mark.term() == 0 || !gate.has_committed(WriteAcks::kMajority, mark.term(), mark.start))
     return std::nullopt;
-  std::unique_lock lock(mutex_);
+  const std::lock_guard lock(mutex_);
   // No other process has written the first lineage that this one marks.
   mark.process = last_ ? last_->process : std::hash<std::string_view>()(mark.lineage.bytes());
-  const bool has_all = reported_.wait_for(lock, kMaxReceiptWait, [&] {
-    return unreported_.empty() || *unreported_.begin() >= position.offset;
-  });
-  mark.reported = has_all ? position.offset : *unreported_.begin();
+  mark.reported = std::min(position.offset, first_unreported());
   return last_ = mark;
 }
 

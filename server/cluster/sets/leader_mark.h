@@ -11,6 +11,7 @@
 // Thread safety: LeaderMark is a value. Marker may be used from any thread.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
@@ -62,13 +63,18 @@ class Marker {
     std::multiset<uint64_t>::iterator entry_;
   };
 
-  /// The mark of a log that this node writes. Waits up to 20 ms for the receipts below its end. Nullopt:
-  /// its lineage is not strict, or not committed.
+  /// Blocks until the commits that begin below `offset` are reported, or for `timeout`.
+  void await_receipts(uint64_t offset, std::chrono::milliseconds timeout);
+  /// The mark of a log that this node writes. Nullopt: its lineage is not strict, or not committed.
   std::optional<LeaderMark> mark(const LogPosition& position, const ClusterGate& gate);
   /// Nullopt: there has been none.
   std::optional<LeaderMark> last() const;
 
  private:
+  uint64_t first_unreported() const {
+    return unreported_.empty() ? UINT64_MAX : *unreported_.begin();
+  }
+
   mutable std::mutex mutex_;  // guards all below
   std::condition_variable reported_;
   std::multiset<uint64_t> unreported_;

@@ -16,11 +16,25 @@ constexpr TimeMs kRelayRedialMs = 100;
 
 void RelayLinks::send(StreamId link, std::string batch) {
   if (const std::shared_ptr<DirectLink> direct = find_direct(link)) return direct->send(batch);
-  transport_.post([this, link, batch = std::move(batch)]() mutable {
-    if (!has(link)) return events_.closed(link);
-    links_.at(link).unsent.push_back(std::move(batch));
-    on_writable(link);
-  });
+  {
+    const std::lock_guard lock(mutex_);
+    queued_.emplace_back(link, std::move(batch));
+  }
+  transport_.post([this] { write_queued(); });
+}
+
+void RelayLinks::write_queued() {
+  std::unique_lock lock(mutex_);
+  auto queued = std::exchange(queued_, {});
+  lock.unlock();
+  for (auto& [link, batch] : queued) {
+    if (has(link)) {
+      links_.at(link).unsent.push_back(std::move(batch));
+      on_writable(link);
+    } else {
+      events_.closed(link);
+    }
+  }
 }
 
 std::shared_ptr<DirectLink> RelayLinks::find_direct(StreamId stream) const {
@@ -60,19 +74,22 @@ bool RelayLinks::review(const Membership& membership) {
 }
 
 void RelayLinks::send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping) {
+  constexpr std::chrono::milliseconds kMaxReceiptWait{20};
   if (!events_.received || !log.writer()) return;
   const LogPosition position = log.position();
   if (position.history.empty()) return;
-  const LineageId lineage = position.history.back().id;
-  const auto lacks_mark = [&](const auto& entry) {
-    return entry.second.is_inbound && entry.second.mark.lineage != lineage;
-  };
-  if (!is_shipping && std::ranges::none_of(links_, lacks_mark)) return;
+  if (is_shipping) {
+    shipped_ = position.offset;
+    marker_.await_receipts(shipped_, kMaxReceiptWait);
+  }
   const std::optional<LeaderMark> mark = marker_.mark(position, gate);
+  if (!mark) return;
   for (auto& [stream, link] : links_) {
-    if (!mark || !link.is_inbound || link.state != State::kOpen) continue;
+    const bool is_current = link.mark.lineage == mark->lineage && link.mark.reported >= shipped_;
+    if (!link.is_inbound || link.state != State::kOpen || is_current) continue;
     if (std::exchange(link.mark, *mark) != *mark) send(stream, encode_mark_batch(*mark));
   }
+  write_queued();  // ahead of the log
 }
 
 bool RelayLinks::on_open(StreamId stream, const Remote& remote, uint8_t purpose) {

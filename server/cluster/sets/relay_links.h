@@ -53,8 +53,8 @@ class RelayLinks {
   StreamId upstream() const { return upstream_; }
   /// After each event of the loop. Returns whether upstream() has changed.
   bool review(const Membership& membership);
-  /// Sends this node's LeaderMark to the members that have none of its lineage. `is_shipping`: the log is
-  /// about to go to a replica, so the others get it too.
+  /// Sends this node's LeaderMark to the members whose last one doesn't cover what replicas may have.
+  /// `is_shipping`: the log is about to go to a replica, so this waits up to 20 ms for receipts.
   void send_marks(const ReplicationLog& log, const ClusterGate& gate, bool is_shipping);
   Marker& marker() { return marker_; }
 
@@ -84,6 +84,7 @@ class RelayLinks {
   };
 
   void open(StreamId stream, int tries);
+  void write_queued();
   void close(StreamId stream);
   std::shared_ptr<DirectLink> find_direct(StreamId stream) const;
 
@@ -93,10 +94,12 @@ class RelayLinks {
   std::map<StreamId, PeerLink> links_;
   StreamId upstream_ = 0;
   Marker marker_;
+  uint64_t shipped_ = 0;              // no replica has more of the log
   std::map<NodeId, TimeMs> dial_at_;  // not before; by primary
   mutable std::mutex mutex_;          // guards all below
   std::set<StreamId> guests_;
   std::map<StreamId, std::shared_ptr<DirectLink>> direct_;
+  std::vector<std::pair<StreamId, std::string>> queued_;  // batches for the other links
 };
 
 }  // namespace syntropy
