@@ -1,5 +1,7 @@
 #include "server/network/relay_port.h"
 
+#include <spdlog/spdlog.h>
+
 #include <chrono>
 
 #include "server/cluster/sets/batch_frames.h"
@@ -16,6 +18,13 @@ namespace {
 constexpr size_t kKeptRequestBytes = size_t{16} << 10;
 // The primary works on the first clients of a tick while this thread reads the others.
 constexpr size_t kClientsPerBatch = 16;
+
+std::string_view reason_to_close(const LeaderMark& former, const std::optional<LeaderMark>& next) {
+  if (!next || next->term() <= former.term()) return "no other primary has taken over";
+  if (!next->succeeds(former)) return "the new primary is not the direct successor of theirs";
+  if (next->start > former.reported) return "the last messages of their primary are lost";
+  return "their requests or subscriptions can't go on at the new primary";
+}
 
 }  // namespace
 
@@ -242,6 +251,7 @@ void RelayPort::review_suspended() {
                                              : mark_of(routing->relay_link);
   const bool may_wait = !is_stopping_ && routing->quorum.is_strict();
   const uint64_t now_ms = server_.clock.monotonic_us() / 1000;
+  std::map<std::string_view, size_t> closed;  // by reason
   std::erase_if(suspended_, [&](const Suspended& one) {
     if (one.connection->closed) return true;
     Relay& relay = one.connection->session.relay();
@@ -251,10 +261,12 @@ void RelayPort::review_suspended() {
         (next->term() > one.former.term() || routing->relay_link != relay.link());
     if (!is_decided && may_wait && now_ms < one.until_ms) return false;
     const auto plan = is_decided ? relay.resumption().plan(one.former, *next) : std::nullopt;
-    if (!plan || !resume(one.connection, *plan, *routing))
-      lose_guest(one.connection, /*closes=*/true);
+    if (plan && resume(one.connection, *plan, *routing)) return true;
+    ++closed[reason_to_close(one.former, next)];
+    lose_guest(one.connection, /*closes=*/true);
     return true;
   });
+  for (const auto& [why, count] : closed) spdlog::warn("closing {} client(s): {}", count, why);
   if (!suspended_.empty()) watch_suspended();
 }
 
