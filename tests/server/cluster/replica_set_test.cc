@@ -152,9 +152,11 @@ TEST_F(SeededNodes, APrimaryWithoutItsDiskServesNothingAfterAnotherRestart) {
   node(0).start();
   node(1).start();
   ASSERT_TRUE(run_until([&] { return node(0).membership().has_lost_data(); }, kFailoverMs));
+  run(settings_.node_timeout);
   node(1).kill();
   node(0).kill();
   node(0).start();
+  EXPECT_TRUE(node(0).membership().has_lost_data());
   EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
 }
 
@@ -170,14 +172,18 @@ TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
 TEST_F(SeededNodes, APrimaryThatWasDeafCallsAllMembersAgain) {
   settings_.places[1].priority = settings_.places[2].priority = 0;
   form_set();
-  for (TimeMs deaf_ms = 3000; deaf_ms < 4000; deaf_ms += 20) {
-    node(0).kill();
+  for (int round = 0; round < 10; ++round) {
     cut_off(0);
-    node(0).start();
-    run(deaf_ms);
+    cut_off(1);
+    run(2 * settings_.node_timeout);
+    // Any change of its record makes it look at its shard.
+    settings_.places[0].zone = std::to_string(round);
+    node(0).configure();
+    run(100);
     heal(0);
-    const auto has_all = [&] { return node(0).membership().group().leadership().has_all; };
-    ASSERT_TRUE(run_until(has_all, 3000)) << deaf_ms;
+    heal(1);
+    ASSERT_TRUE(run_until([&] { return admits(node(0)); }, settings_.node_timeout)) << round;
+    run(settings_.node_timeout);
   }
 }
 
