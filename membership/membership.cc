@@ -276,7 +276,7 @@ void Membership::tick(TimeMs now) {
   if (ownership_.next_deadline() <= now) ownership_.tick(now);
   if (election_.next_deadline() <= now) election_due_ = true;
   if (group_.next_deadline() <= now) group_due_ = true;
-  // A silence that was never published as a suspicion ends without any change in gossip.
+  // A silence that began while this node listened was never published, so gossip misses its end.
   for (const KnownShard::Node& node : group_.known().nodes) {
     if (node.silent && !node.is_hollow && liveness(node.id) == Liveness::kAlive) shard_stale_ = true;
   }

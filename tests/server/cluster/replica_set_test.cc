@@ -168,22 +168,27 @@ TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
   EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
 }
 
-// A node that hears nobody publishes no suspicion, so it has none to take back.
+// A node that listens after its start publishes no suspicion, so it has none to take back.
 TEST_F(SeededNodes, APrimaryThatWasDeafCallsAllMembersAgain) {
   settings_.places[1].priority = settings_.places[2].priority = 0;
   form_set();
-  for (int round = 0; round < 10; ++round) {
-    cut_off(0);
-    cut_off(1);
+  network_.set_link(node(2).host(), node(0).host(), 10, 20);
+  const auto hears = [&](size_t other) {
+    return node(0).membership().liveness(node(other).id()) == Liveness::kAlive;
+  };
+  for (TimeMs deaf_ms = 1200; deaf_ms < 1800; deaf_ms += 20) {
+    node(0).kill();
+    node(1).stop();
+    node(2).stop();
+    node(0).start();
+    run(deaf_ms);
+    node(1).resume();
+    node(2).resume();
+    ASSERT_TRUE(run_until([&] { return hears(1) && hears(2); }, kFailoverMs));
+    run(settings_.node_timeout / 4);
+    const std::vector<KnownShard::Node>& known = node(0).membership().group().known().nodes;
+    ASSERT_TRUE(std::ranges::none_of(known, &KnownShard::Node::silent)) << deaf_ms;
     run(2 * settings_.node_timeout);
-    // Any change of its record makes it look at its shard.
-    settings_.places[0].zone = std::to_string(round);
-    node(0).configure();
-    run(100);
-    heal(0);
-    heal(1);
-    ASSERT_TRUE(run_until([&] { return admits(node(0)); }, settings_.node_timeout)) << round;
-    run(settings_.node_timeout);
   }
 }
 
