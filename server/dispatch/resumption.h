@@ -5,7 +5,7 @@
 //      at all. For anything else, the primary first asks the member to release them.
 //   2. For each tick in which they write, the primary sends a *receipt*: the offset of the commit, and the
 //      replies. The replies themselves follow when a majority has the commit.
-//   3. Before its log goes to a replica, the primary sends a mark (server/cluster/sets/leader_mark.h). That
+//   3. With them, and before its log goes to a replica, the primary sends a mark (server/cluster/sets/leader_mark.h). That
 //      says up to where the member has all receipts.
 //   4. The mark of the next leader says where the former log ends for good. A commit below that has
 //      happened, so the client gets the receipt's replies. Later requests have had no effect, and never

@@ -135,7 +135,7 @@ std::string tick_error(const Status& why) {
   return "ERR reading from disk failed: " + std::string(why.message());
 }
 
-Commit commit_tick(Tick& tick, Durability& durability) {
+Commit commit_tick(Tick& tick, Durability& durability, const std::function<void()>& applied) {
   const bool saw_expiry = tick.bury_expired_keys();
   const bool has_writes = tick.has_writes();
   const Durability::Committing committing(durability, has_writes);
@@ -145,6 +145,7 @@ Commit commit_tick(Tick& tick, Durability& durability) {
   if (!commit.status.ok()) return commit;
   commit.applied = true;
   commit.wrote = has_writes;
+  if (applied) applied();
   const Result<Durability::Point> point = durability.end_tick(has_writes);
   if (point.ok()) {
     commit.point = *point;

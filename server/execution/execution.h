@@ -114,7 +114,8 @@ template <class Body>
 // --- commit and wait -----------------------------------------------------------------------------
 
 /// Makes the tick's writes visible and releases its lock. Does not wait for a sync.
-Commit commit_tick(Tick& tick, Durability& durability);
+/// `applied`, if given, is called once the writes are applied, before this thread stores them.
+Commit commit_tick(Tick& tick, Durability& durability, const std::function<void()>& applied = {});
 
 /// What a gate waits for in the server. `replies`: how many clients a sync lets go on.
 GateWaits gate_waits(const ServerContext& server, Durability& durability, size_t replies);

@@ -32,6 +32,9 @@ std::string_view unsent_output(Connection& connection) {
   return std::string_view(connection.session.output()).substr(connection.sent, connection.unsent());
 }
 
+// The next leader vouches for a majority, and for no more.
+bool may_have_receipt(WriteAcks acks) { return acks <= WriteAcks::kMajority; }
+
 // The reply to a write always waits for copies.
 bool needs_receipt(const ConnectionPtr& connection) {
   Session& session = connection->session;
@@ -118,30 +121,52 @@ std::string GuestPort::changed_state(Connection& connection) const {
 
 std::string GuestPort::receipt_of(Connection& connection) const {
   const std::optional<uint64_t> answered = answered_bytes_of(connection);
-  if (!answered || connection.unsent() > Relay::kWindowBytes) return {};
+  if (!answered || connection.unsent() > Relay::kWindowBytes ||
+      !may_have_receipt(connection.session.awaited_acks())) {
+    return {};
+  }
   return encode_receipt(*answered, changed_state(connection), unsent_output(connection));
 }
 
+// The report leaves before the commit is stored, so it also covers the log that this node has after a restart.
 Commit GuestPort::commit(Turn& turn, const std::vector<ConnectionPtr>& connections) {
-  if (!turn.tick.has_writes() ||
-      (turn.served.empty() && std::ranges::none_of(connections, needs_receipt))) {
+  if (!turn.tick.has_writes() || (guests_.empty() && turn.served.empty() &&
+                                  std::ranges::none_of(connections, needs_receipt))) {
     return commit_tick(turn.tick, server_.durability);
   }
   assert(turn.tick.holds_lock());
-  const uint64_t offset = server_.keyspace.replication_log()->offset();
-  const Marker::Unreported unreported(server_.cluster->relay_links()->marker(), offset);
-  Commit commit = commit_tick(turn.tick, server_.durability);
-  if (!commit.applied) return commit;
+  const ReplicationLog& log = *server_.keyspace.replication_log();
+  Marker& marker = server_.cluster->relay_links()->marker();
+  const uint64_t offset = log.offset();
+  std::optional<Marker::Unreported> unreported(std::in_place, marker, offset);
+  return commit_tick(turn.tick, server_.durability, [&] {
+    add_receipts(turn, connections, offset);
+    if (const auto mark = marker.mark(log.position(), server_.cluster->gate(), &*unreported)) {
+      for (auto at = guests_.begin(); at != guests_.end();) {
+        const uint64_t link = at->first.first;
+        outbox_.add_mark(link, *mark);
+        at = guests_.lower_bound({link + 1, 0});
+      }
+    }
+    outbox_.send();
+    unreported.reset();
+  });
+}
+
+void GuestPort::add_receipts(const Turn& turn, const std::vector<ConnectionPtr>& connections,
+                             uint64_t offset) {
   for (const ConnectionPtr& connection : connections) {
     if (needs_receipt(connection))
       add(connection->session.guest(), Kind::kReceipt, offset, receipt_of(*connection));
   }
-  for (const Turn::Served& served : turn.served) {
-    if (served.waiter->guest.term != 0)
-      add(served.waiter->guest, Kind::kServed, offset, served.reply);
+  for (const auto& [waiter, reply, acks] : turn.served) {
+    if (waiter->guest.term == 0) continue;
+    if (may_have_receipt(acks)) {
+      add(waiter->guest, Kind::kServed, offset, reply);
+    } else {
+      add(waiter->guest, Kind::kReceipt, offset);
+    }
   }
-  outbox_.send();
-  return commit;
 }
 
 void GuestPort::on_flush(Connection& connection) {

@@ -62,6 +62,8 @@ class GuestPort {
   void add(const GuestChannel& to, Kind kind, uint64_t number = 0, std::string_view bytes = {});
   void open(const GuestChannel& channel, const RelayMessage& message);
   void on_message(const ConnectionPtr& connection, const RelayMessage& message);
+  void add_receipts(const Turn& turn, const std::vector<ConnectionPtr>& connections,
+                    uint64_t offset);
   void send_replies(Connection& connection);
   /// Empty: the member has the guest's state.
   std::string changed_state(Connection& connection) const;

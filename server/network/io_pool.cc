@@ -39,18 +39,23 @@ void IoPool::serve_own(Descriptor socket, const std::shared_ptr<Client>& client)
 }
 
 // Marks come with each commit. A thread is woken only for the first of a lineage, and gets the last one
-// with its next batch or the link's end.
+// with its next batch or the link's end. The marks of different threads may overtake each other.
+void IoPool::on_mark(StreamId link, const LeaderMark& mark) {
+  const std::lock_guard lock(hosts_mutex_);
+  std::optional<LeaderMark>& known = hosts_[link].mark;
+  if (known && known->lineage == mark.lineage) {
+    known->reported = std::max(known->reported, mark.reported);
+  } else if (!known || known->term() <= mark.term()) {
+    known = mark;
+    for (const auto& thread : threads_) {
+      thread->post([&relay = thread->relay(), link, mark] { relay.on_mark(link, mark); });
+    }
+  }
+}
+
 void IoPool::on_batch(StreamId link, bool is_inbound, std::string batch) {
   const std::lock_guard lock(hosts_mutex_);
   Hosts& hosts = hosts_[link];
-  if (const std::optional<LeaderMark> mark = decode_mark_batch(batch)) {
-    const std::optional<LeaderMark> before = std::exchange(hosts.mark, mark);
-    if (before && before->lineage == mark->lineage) return;
-    for (const auto& thread : threads_) {
-      thread->post([&relay = thread->relay(), link, mark] { relay.on_mark(link, *mark); });
-    }
-    return;
-  }
   uint16_t lane = 0;
   ByteReader(batch).read_fixed16_le(&lane);
   IoThread*& thread = hosts.by_lane[lane];
@@ -64,7 +69,9 @@ void IoPool::on_batch(StreamId link, bool is_inbound, std::string batch) {
 
 RelayLinks::Events IoPool::relay_events() {
   const auto received = [this](StreamId link, bool is_inbound, std::string batch) {
-    on_batch(link, is_inbound, std::move(batch));
+    const std::optional<LeaderMark> mark = take_mark(&batch);
+    if (!batch.empty()) on_batch(link, is_inbound, std::move(batch));
+    if (mark) on_mark(link, *mark);
   };
   const auto closed = [this](StreamId link) {
     const std::lock_guard lock(hosts_mutex_);

@@ -58,6 +58,7 @@ class IoPool {
     std::optional<LeaderMark> mark;  // the last one that has come
   };
 
+  void on_mark(StreamId link, const LeaderMark& mark);
   void on_batch(StreamId link, bool is_inbound, std::string batch);
   std::optional<Sample> sample() const;
   void share_connections();

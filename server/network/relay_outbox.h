@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <string>
 #include <utility>
@@ -22,6 +23,12 @@ class RelayOutbox {
 
   void add(uint64_t link, uint16_t lane, const RelayMessage& message) {
     append_message(lane, message, &batches_[{link, lane}]);
+  }
+  /// The mark follows all that the link has here. Only send() or another link's mark may come next.
+  void add_mark(uint64_t link, const LeaderMark& mark) {
+    const auto end = batches_.lower_bound({link + 1, 0});
+    const bool has_batch = end != batches_.lower_bound({link, 0});
+    (has_batch ? std::prev(end)->second : batches_[{link, 0}]).insert(0, encode_mark(mark));
   }
   /// Hands the batches to the links.
   void send() {

@@ -96,6 +96,9 @@ class Resumption(E2ETest):
     def test_busy_clients_go_through_kills(self):
         self.check_counts_through(self.members.kill_primary_and_return)
 
+    def test_busy_clients_go_through_kills_of_a_primary_that_returns_at_once(self):
+        self.check_counts_through(lambda: self.members.primary().kill())
+
     def test_busy_clients_go_through_restarts(self):
         self.check_counts_through(lambda: self.members.primary().server.stop())
 

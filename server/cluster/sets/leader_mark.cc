@@ -18,7 +18,7 @@ void read_lineage_id(ByteReader* reader, LineageId* id) {
 
 }  // namespace
 
-std::string encode_mark_batch(const LeaderMark& mark) {
+std::string encode_mark(const LeaderMark& mark) {
   std::string batch;
   batch.reserve(sizeof(kMarkLane) + sizeof(mark));
   put_fixed16_le(&batch, kMarkLane);
@@ -30,8 +30,8 @@ std::string encode_mark_batch(const LeaderMark& mark) {
   return batch;
 }
 
-std::optional<LeaderMark> decode_mark_batch(std::string_view batch) {
-  ByteReader reader(batch);
+std::optional<LeaderMark> take_mark(std::string* bytes) {
+  ByteReader reader(*bytes);
   uint16_t lane = 0;
   if (!reader.read_fixed16_le(&lane) || lane != kMarkLane) return std::nullopt;
   LeaderMark mark;
@@ -39,8 +39,9 @@ std::optional<LeaderMark> decode_mark_batch(std::string_view batch) {
   read_lineage_id(&reader, &mark.lineage);
   reader.read_fixed64_le(&mark.start);
   read_lineage_id(&reader, &mark.previous);
-  reader.read_fixed64_le(&mark.reported);
-  return reader.at_end() ? std::optional(mark) : std::nullopt;
+  if (!reader.read_fixed64_le(&mark.reported)) return std::nullopt;
+  bytes->erase(0, bytes->size() - reader.rest().size());
+  return mark;
 }
 
 Marker::Unreported::Unreported(Marker& marker, uint64_t offset) : marker_(marker) {
@@ -54,12 +55,19 @@ Marker::Unreported::~Unreported() {
   marker_.reported_.notify_all();
 }
 
-void Marker::await_receipts(uint64_t offset, std::chrono::milliseconds timeout) {
-  std::unique_lock lock(mutex_);
-  reported_.wait_for(lock, timeout, [&] { return first_unreported() >= offset; });
+uint64_t Marker::first_unreported(const Unreported* except) const {
+  auto first = unreported_.begin();
+  if (except != nullptr && first == except->entry_) ++first;
+  return first == unreported_.end() ? UINT64_MAX : *first;
 }
 
-std::optional<LeaderMark> Marker::mark(const LogPosition& position, const ClusterGate& gate) {
+void Marker::await_receipts(uint64_t offset, std::chrono::milliseconds timeout) {
+  std::unique_lock lock(mutex_);
+  reported_.wait_for(lock, timeout, [&] { return first_unreported(nullptr) >= offset; });
+}
+
+std::optional<LeaderMark> Marker::mark(const LogPosition& position, const ClusterGate& gate,
+                                       const Unreported* own) {
   const History& history = position.history;
   if (history.empty()) return std::nullopt;
   LeaderMark mark;
@@ -71,7 +79,7 @@ std::optional<LeaderMark> Marker::mark(const LogPosition& position, const Cluste
   const std::lock_guard lock(mutex_);
   // No other process has written the first lineage that this one marks.
   mark.process = last_ ? last_->process : std::hash<std::string_view>()(mark.lineage.bytes());
-  mark.reported = std::min(position.offset, first_unreported());
+  mark.reported = std::min(position.offset, first_unreported(own));
   return last_ = mark;
 }
 

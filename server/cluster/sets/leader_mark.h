@@ -2,7 +2,9 @@
 // last mark of one leader and a mark of the next, a member finds out what has become of the requests
 // that it had passed on (server/dispatch/resumption.h).
 //
-//   batch := FFFF process:u64 lineage:20 start:u64 previous:20 reported:u64         (little-endian)
+//   marked := FFFF process:u64 lineage:20 start:u64 previous:20 reported:u64 batch?     (little-endian)
+//
+// The mark counts as sent after the batch that it carries.
 //
 // Invariants
 //   1. A leader has a mark only once a majority has reached its lineage. So `start` is final.
@@ -42,9 +44,9 @@ struct LeaderMark {
   bool operator==(const LeaderMark&) const = default;
 };
 
-std::string encode_mark_batch(const LeaderMark& mark);
-/// Nullopt: the batch is no mark.
-std::optional<LeaderMark> decode_mark_batch(std::string_view batch);
+std::string encode_mark(const LeaderMark& mark);
+/// Removes the mark from the front of the bytes. Nullopt, and they stay: they are not marked.
+std::optional<LeaderMark> take_mark(std::string* bytes);
 
 /// Makes the marks of this node.
 class Marker {
@@ -59,6 +61,7 @@ class Marker {
     Unreported& operator=(const Unreported&) = delete;
 
    private:
+    friend class Marker;
     Marker& marker_;
     std::multiset<uint64_t>::iterator entry_;
   };
@@ -66,14 +69,14 @@ class Marker {
   /// Blocks until the commits that begin below `offset` are reported, or for `timeout`.
   void await_receipts(uint64_t offset, std::chrono::milliseconds timeout);
   /// The mark of a log that this node writes. Nullopt: its lineage is not strict, or not committed.
-  std::optional<LeaderMark> mark(const LogPosition& position, const ClusterGate& gate);
+  /// `own`, if given, doesn't hold it back: the caller sends those receipts ahead of the mark.
+  std::optional<LeaderMark> mark(const LogPosition& position, const ClusterGate& gate,
+                                 const Unreported* own = nullptr);
   /// Nullopt: there has been none.
   std::optional<LeaderMark> last() const;
 
  private:
-  uint64_t first_unreported() const {
-    return unreported_.empty() ? UINT64_MAX : *unreported_.begin();
-  }
+  uint64_t first_unreported(const Unreported* except) const;
 
   mutable std::mutex mutex_;  // guards all below
   std::condition_variable reported_;

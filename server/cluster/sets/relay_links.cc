@@ -87,7 +87,7 @@ void RelayLinks::send_marks(const ReplicationLog& log, const ClusterGate& gate, 
   for (auto& [stream, link] : links_) {
     const bool is_current = link.mark.lineage == mark->lineage && link.mark.reported >= shipped_;
     if (!link.is_inbound || link.state != State::kOpen || is_current) continue;
-    if (std::exchange(link.mark, *mark) != *mark) send(stream, encode_mark_batch(*mark));
+    if (std::exchange(link.mark, *mark) != *mark) send(stream, encode_mark(*mark));
   }
   write_queued();  // ahead of the log
 }

@@ -164,11 +164,19 @@ TEST_F(ResumptionTest, AMarkWaitsForItsMajorityAndStopsAtAnUnreportedCommit) {
   {
     const Marker::Unreported commit(marker, 20);
     EXPECT_EQ(marker.mark(log, gate).value().reported, 20U);
+    const Marker::Unreported later(marker, 25);
+    EXPECT_EQ(marker.mark(log, gate, &commit).value().reported, 25U);
+    EXPECT_EQ(marker.mark(log, gate, &later).value().reported, 20U);
   }
   const LeaderMark mark = marker.mark(log, gate).value();
   EXPECT_TRUE(mark.reported == 30 && mark.succeeds(former_));
-  EXPECT_EQ(decode_mark_batch(encode_mark_batch(mark)), mark);
-  EXPECT_FALSE(decode_mark_batch(encode_mark_batch(mark).substr(0, 58)));
+  std::string bytes = encode_mark(mark) + "batch";
+  EXPECT_EQ(take_mark(&bytes), mark);
+  EXPECT_EQ(bytes, "batch");
+  for (bytes = encode_mark(mark); !bytes.empty();) {
+    bytes.pop_back();
+    EXPECT_FALSE(take_mark(&bytes));
+  }
 }
 
 }  // namespace
