@@ -122,8 +122,7 @@ class Tls(E2ETest):
         client = self.secure(server)
         for reload in (lambda: client.text("CONFIG", "SET", "tls-cert-file", self.own.cert),
                        lambda: server.process.send_signal(signal.SIGHUP)):
-            self.own.renew()
-            self.assertFalse(server.answers())
+            self.own.renew()  # the node may also notice that by itself, at any moment
             reload()
             wait_until(server.answers, 30, "it shows the new certificate")
         other = Certificate(self.folder, "other")
