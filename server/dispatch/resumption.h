@@ -5,14 +5,14 @@
 //      at all. For anything else, the primary first asks the member to release them.
 //   2. For each tick in which they write, the primary sends a *receipt*: the offset of the commit, and the
 //      replies. The replies themselves follow when a majority has the commit.
-//   3. With them, and before its log goes to a replica, the primary sends a mark (server/cluster/sets/leader_mark.h). That
-//      says up to where the member has all receipts.
+//   3. With the receipts, and before its log goes to a replica, the primary sends a mark
+//      (server/cluster/sets/leader_mark.h). The mark says up to where the member has all receipts.
 //   4. The mark of the next leader says where the former log ends for good. A commit below that has
 //      happened, so the client gets the receipt's replies. Later requests have had no effect, and never
 //      will, so they run at the new leader.
 //
 // If the log ends beyond the last mark, a receipt may be lost, and the outcome stays unknown. A process that
-// is killed has sent its marks. A machine or a network that fails may not deliver them.
+// is killed has nearly always sent its marks. A machine or a network that fails may not deliver them.
 //
 // Invariant: plan() repeats no request whose writes are in the next leader's log, and answers none whose
 // writes aren't.

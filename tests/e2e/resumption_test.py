@@ -61,7 +61,7 @@ class Resumption(E2ETest):
         return self.connect(self.entry.server)
 
     def check_counts_through(self, fault):
-        """A closed connection leaves one count open. A busy machine may cause a few."""
+        """A closed connection leaves one count open. Most may close on a busy machine."""
         counts, closes, stop = dict.fromkeys(STEPS, 0), [], threading.Event()
 
         def repeat(step):
