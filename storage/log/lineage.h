@@ -30,17 +30,10 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/lineage_id.h"
+#include "storage/base/log_point.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
-
-/// A point of a history: everything that its lineage, and those before it, hold up to the offset.
-struct LogPoint {
-  LineageId lineage;
-  uint64_t offset = 0;
-
-  bool operator==(const LogPoint&) const = default;
-};
 
 struct Lineage {
   LineageId id;

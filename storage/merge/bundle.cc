@@ -78,9 +78,11 @@ class BundleMerge {
     for (const auto& [origin, unit] : bundle_.units) {
       if (own.contains({origin.lineage, origin.offset + 1})) continue;
       is_beyond_log = true;
-      const Result<uint64_t> resolved = read_resolved_offset(tick_, origin.lineage);
-      if (!resolved.ok()) return resolved.status();
-      if (origin.offset < *resolved) continue;
+      Result<bool> is_known = knows(own, origin);
+      if (is_known.ok() && !*is_known && unit.first_origin)
+        is_known = knows(own, *unit.first_origin);
+      if (!is_known.ok()) return is_known;
+      if (*is_known) continue;
       entry_.units.push_back(unit);
       entry_.origins.push_back(origin);
     }
@@ -112,7 +114,11 @@ class BundleMerge {
       if (Status merged = merge_row(row); !merged.ok()) return merged;
     }
     // This node may be replaced too, and hand them over in its turn.
-    for (const Unit& unit : entry_.units) tick_.add_unit(unit);
+    for (size_t i = 0; i < entry_.units.size(); ++i) {
+      Unit& unit = entry_.units[i];
+      if (!unit.first_origin) unit.first_origin = entry_.origins[i];
+      tick_.add_unit(unit);
+    }
     return BundleOutcome::kMerged;
   }
 
@@ -131,6 +137,14 @@ class BundleMerge {
   }
 
  private:
+  // Whether the unit that was logged there is in this node's log, or was merged or set aside here.
+  Result<bool> knows(const LogPosition& own, const LogPoint& origin) {
+    if (own.contains({origin.lineage, origin.offset + 1})) return true;
+    const Result<uint64_t> resolved = read_resolved_offset(tick_, origin.lineage);
+    if (!resolved.ok()) return resolved.status();
+    return origin.offset < *resolved;
+  }
+
   // Checked. Empty: there is none, or a flush has killed it.
   Result<std::string> stored(std::string_view row_key) {
     TickStore& store = tick_.store_to_write();

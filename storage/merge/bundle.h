@@ -13,6 +13,9 @@
 //   5. The node may bring entries that it has set aside as a primary. If this primary has some of their
 //      units, it sets only the others aside, and the node discards the entry.
 //
+// A primary logs the units that it merges, because it may be replaced too. Such a unit names its first
+// origin, so a later primary knows it by either log.
+//
 //   batch  := k:varint flushed:u64*k purged:u64 n:varint point*n m:varint bundle*m      (little-endian)
 //   bundle := n:varint (point unit)*n first_rows:rows rows            point, rows: as in set_aside.h
 //

@@ -83,18 +83,6 @@ Result<SetAsideEntry> decode_set_aside(std::string_view bytes) {
   return ill_formed_entry();
 }
 
-void put_log_point(const LogPoint& point, std::string* out) {
-  out->append(point.lineage.bytes());
-  put_varint64(out, point.offset);
-}
-
-bool read_log_point(ByteReader* reader, LogPoint* point) {
-  std::string_view lineage;
-  if (!reader->read_bytes(LineageId::kBytes, &lineage)) return false;
-  point->lineage = *LineageId::from_bytes(lineage);
-  return reader->read_varint64(&point->offset);
-}
-
 void encode_rows(const std::vector<EncodedRow>& rows, std::string* out) {
   put_varint64(out, rows.size());
   for (const auto& [key, row] : rows) {

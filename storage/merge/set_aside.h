@@ -5,9 +5,8 @@
 //
 //   name  := 00 "entry/" id          id: 16 hex digits, a hash of the units and rows
 //   entry := format:u8=1 time_ms:u64 n:varint m:varint first_key:text unit*n rows (point*n)?
-//   point := lineage:20 offset:varint
 //   rows  := m:varint (row_key:text row:text)*m
-//   unit, text := as in storage/row/unit.h
+//   unit, point, text := as in storage/row/unit.h
 //
 // Setting units aside is itself logged as a unit, which writes only the entry. So a primary that is
 // replaced hands the entry over as a bundle (bundle.h), and its successor can decline it.
@@ -81,9 +80,6 @@ bool is_set_aside_key(const UnitKey& key);
 /// `bytes` are the payload of an entry's row. kCorruption if they are ill-formed.
 Result<SetAsideEntry> decode_set_aside(std::string_view bytes);
 
-/// A point as in an entry. False if the bytes are none.
-void put_log_point(const LogPoint& point, std::string* out);
-bool read_log_point(ByteReader* reader, LogPoint* point);
 /// Rows as in an entry. False if the bytes are none, or a row is ill-formed.
 void encode_rows(const std::vector<EncodedRow>& rows, std::string* out);
 bool decode_rows(ByteReader* reader, std::vector<EncodedRow>* rows);

@@ -3,6 +3,11 @@
 #include "storage/row/row.h"
 
 namespace syntropy {
+namespace {
+
+constexpr uint16_t kFirstOriginMark = UINT16_MAX;  // no database has this number
+
+}  // namespace
 
 std::string UnitKey::row_key() const {
   std::string encoded;
@@ -25,6 +30,10 @@ bool read_text(ByteReader* reader, std::string* text) {
 
 void encode_unit(const Unit& unit, std::string* out) {
   put_varint64(out, unit.time_ms);
+  if (unit.first_origin) {
+    put_fixed16_le(out, kFirstOriginMark);
+    put_log_point(*unit.first_origin, out);
+  }
   put_fixed16_le(out, unit.db);
   put_varint64(out, unit.keys.size());
   for (const auto& [key, is_written] : unit.keys) {
@@ -43,9 +52,12 @@ void encode_unit(const Unit& unit, std::string* out) {
 bool decode_unit(ByteReader* reader, Unit* unit) {
   *unit = {};
   uint64_t count = 0;
-  if (!reader->read_varint64(&unit->time_ms) || !reader->read_fixed16_le(&unit->db) ||
-      !reader->read_varint64(&count))
+  if (!reader->read_varint64(&unit->time_ms) || !reader->read_fixed16_le(&unit->db)) return false;
+  if (unit->db == kFirstOriginMark &&
+      (!read_log_point(reader, &unit->first_origin.emplace()) ||
+       !reader->read_fixed16_le(&unit->db) || unit->db == kFirstOriginMark))
     return false;
+  if (!reader->read_varint64(&count)) return false;
   for (UnitKey key; count != 0; --count) {
     uint8_t is_written = 0;
     if (!reader->read_u8(&is_written) || is_written > 1 || !reader->read_fixed16_le(&key.db) ||

@@ -3,7 +3,9 @@
 // knows which rows belong together (storage/merge/bundle.h).
 //
 //   units := unit*
-//   unit  := time_ms:varint db:u16 n:varint (written:u8 db:u16 key:text)*n m:varint request*m reply:text
+//   unit  := time_ms:varint (FFFF point)? db:u16 n:varint key*n m:varint request*m reply:text
+//   key   := written:u8 db:u16 text
+//   point := as in storage/base/log_point.h
 //   request := n:varint text*n
 //   text  := bytes:varint bytes
 //   Check: the unit at time 1 that wrote the key "k", without requests or reply, is
@@ -14,12 +16,14 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/log_point.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -48,6 +52,9 @@ struct Unit {
   /// Empty: a batch of the embedded node.
   std::vector<std::vector<std::string>> requests = {};
   std::string reply = {};  // RESP
+  /// Where its log record began at the primary that ran it. Unset: no other primary has merged the
+  /// unit and logged it again.
+  std::optional<LogPoint> first_origin = {};
 
   void note_key(UnitKey key, bool is_written) { keys[std::move(key)] |= is_written; }
   bool operator==(const Unit&) const = default;

@@ -177,6 +177,28 @@ TEST_F(SetAsideTest, NodeThatIsPromotedWithItsTransactionDeclinesTheEntryForIt) 
   }
 }
 
+TEST_F(SetAsideTest, TransactionThatComesBackThroughAnotherPrimaryIsNotSetAside) {
+  cut_off(0);
+  transact(node(0), {"{b}a", "{b}b"});
+  fail_over();
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}b"); }, kLongMs));
+  cut_off(3);
+  transact(node(3), {"{b}a", "{b}c"});
+  node(3).kill();
+  ASSERT_TRUE(node(0).membership().fail_over(FailoverMode::kTakeover, node(0).now()).ok());
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0); }, kLongMs));
+  ASSERT_TRUE(put(node(0), "{b}a").ok());
+  heal(3);
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return node(3).membership().primary() && at_rest(); }, kLongMs));
+  EXPECT_TRUE(has_row(node(0), "{b}b"));
+  const std::vector<SetAsideEntry> entries = node(0).set_aside();
+  ASSERT_EQ(entries.size(), 1u);
+  ASSERT_EQ(entries[0].units.size(), 1u);
+  EXPECT_TRUE(entries[0].units[0].keys.contains({0, "{b}c"}));
+}
+
 TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
   make_conflict();
   node(0).start();

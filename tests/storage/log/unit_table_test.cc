@@ -53,5 +53,20 @@ TEST_F(UnitTableTest, UnitsEndWithTheLogAndSurviveARestart) {
   EXPECT_EQ(loaded.end(), 16u);
 }
 
+TEST(Unit, KeepsItsFirstOrigin) {
+  Unit unit;
+  unit.db = 3;
+  unit.first_origin = LogPoint{*LineageId::from_bytes(std::string(LineageId::kBytes, 'l')), 5};
+  std::string bytes;
+  encode_unit(unit, &bytes);
+  EXPECT_EQ(bytes, std::string("\0\xFF\xFF", 3) + std::string(LineageId::kBytes, 'l') +
+                       std::string("\5\3\0\0\0\0", 6));
+  for (size_t size = 0; size <= bytes.size(); ++size) {
+    ByteReader reader(std::string_view(bytes).substr(0, size));
+    Unit decoded;
+    EXPECT_EQ(decode_unit(&reader, &decoded) && decoded == unit, size == bytes.size());
+  }
+}
+
 }  // namespace
 }  // namespace syntropy
