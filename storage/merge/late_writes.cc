@@ -15,6 +15,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
+#include "storage/row/merge.h"
 
 namespace syntropy {
 namespace {
@@ -87,22 +88,74 @@ std::optional<Version> deletion_by_expiry(const RowView& expired, const RowView&
   return deletion < last_write(other) ? std::optional(deletion) : std::nullopt;
 }
 
+// Whether `own` has every write of `late`, or a greater one.
+bool includes(const std::optional<RowView>& own, const RowView& late) {
+  if (!own) return false;
+  std::string alone, joined;
+  encode_row(*own, &alone);
+  merge(*own, late, &joined);
+  return joined == alone;
+}
+
 }  // namespace
 
-Status LateWrites::before_row(std::string_view row_key, std::string_view row_value) {
+// Unset: the row is ill-formed, flushed, or of no database that clients have.
+std::optional<std::pair<RowKeyView, RowView>> LateWrites::decode_late(std::string_view row_key,
+                                                                      std::string_view row_value) {
   const Result<RowKeyView> key = decode_row_key(row_key);
   const Result<RowView> late = decode_row(row_value);
   if (!key.ok() || !late.ok() || key->db >= store_.shared().databases.count ||
       late->version.stamp <= store_.databases().flush_stamp(key->db) ||
       !check_row(*key, *late).ok()) {
-    return {};
+    return std::nullopt;
   }
-  if (!key->subkey.empty()) return before_element(owner_of(*key), name_of(*key), *late);
-  const std::optional<RowView> own = stored(key->db, row_key);
+  return std::pair(*key, *late);
+}
+
+Status LateWrites::before_row(std::string_view row_key, std::string_view row_value) {
+  earlier_losers_ = losers_.rows.size();
+  const auto decoded = decode_late(row_key, row_value);
+  if (!decoded) return {};
+  const auto& [key, late] = *decoded;
+  if (!key.subkey.empty()) return before_element(owner_of(key), name_of(key), late);
+  const std::optional<RowView> own = stored(key.db, row_key);
   if (!own) return store_.rows().outcome();
-  if (own->kind != late->kind || !is_collection(own->kind))
-    return before_value(*key, row_key, *own, *late);
-  return has_all_rules_ ? before_collection({key->db, key->key, own->kind}, *own, *late) : Status();
+  if (own->kind != late.kind || !is_collection(own->kind))
+    return before_value(key, row_key, *own, late);
+  return has_all_rules_ ? before_collection({key.db, key.key, own->kind}, *own, late) : Status();
+}
+
+void LateWrites::after_row(std::string_view row_key, std::string_view row_value,
+                           HlcStamp restarted_at) {
+  const HlcStamp watermark = store_.databases().purged_up_to();
+  if (!has_all_rules_ || restarted_at == 0 || restarted_at >= watermark) return;
+  const auto decoded = decode_late(row_key, row_value);
+  if (!decoded || has_lost(row_key)) return;
+  const auto& [key, late] = *decoded;
+  const auto looks_purged = [&](const RowView& row) {
+    const HlcStamp stamp = last_write(row).stamp;
+    return restarted_at < stamp && stamp <= watermark && row.kind != RowKind::kTombstone &&
+           !row.expired(now_ms_);
+  };
+  if (!key.subkey.empty() || !is_collection(late.kind)) {
+    if (looks_purged(late) && !stored(key.db, row_key)) note_loser(row_key, late);
+    return;
+  }
+  const PartOwner owner{key.db, key.key, late.kind};
+  ElementReader reader(parse_collection(late)->elements);
+  for (ElementView element; reader.next(&element);) {
+    const RowView row = element.row();
+    if (!looks_purged(row) || includes(stored_element(owner, element.name), row)) continue;
+    if (const std::string part = owner.part_key(element.name); !has_lost(part))
+      note_loser(part, row);
+  }
+}
+
+// Whether another rule has set this row aside since before_row() began.
+bool LateWrites::has_lost(std::string_view row_key) const {
+  return std::any_of(losers_.rows.begin() + static_cast<ptrdiff_t>(earlier_losers_),
+                     losers_.rows.end(),
+                     [&](const EncodedRow& loser) { return loser.first == row_key; });
 }
 
 Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
@@ -236,6 +289,7 @@ void LateWrites::note_loser(std::string_view row_key, const RowView& row) {
 }
 
 Status LateWrites::set_aside_losers() {
+  earlier_losers_ = 0;
   return losers_.rows.empty() ? Status() : write_set_aside(tick_, std::exchange(losers_, {}));
 }
 

@@ -11,8 +11,9 @@
 //   4. An expiry that was set after the other side's SET applies to the value of that SET.
 //   5. A write that loses against one which hasn't seen it is set aside (set_aside.h). That includes
 //      a deletion, which may have moved the value elsewhere.
+//   6. So is a write that this shard has never seen, and takes for one that it has purged.
 //
-// Rules 2 to 5 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
+// Rules 2 to 6 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
 //
 // Thread safety: as the tick.
@@ -21,6 +22,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "storage/base/status.h"
 #include "storage/keyspace/tick.h"
@@ -37,6 +39,9 @@ class LateWrites {
 
   /// Passes over an ill-formed row, which the merge reports.
   Status before_row(std::string_view row_key, std::string_view row_value);
+  /// Rule 6, after before_row() and RowMerger::merge_unless_purged() of the same row.
+  /// `restarted_at` as in RowSender. Errors stay in the tick.
+  void after_row(std::string_view row_key, std::string_view row_value, HlcStamp restarted_at);
   /// Reads all first rows of the database, unless the flush is known or nothing here is newer.
   Status before_flush(uint16_t physical_db, HlcStamp stamp);
   /// Writes one entry for all rows that have lost.
@@ -53,7 +58,10 @@ class LateWrites {
   bool is_apart(Version write, Version other) const;
   void note_conflict(std::string_view row_key, const RowView& a, const RowView& b);
   void note_loser(std::string_view row_key, const RowView& row);
+  bool has_lost(std::string_view row_key) const;
 
+  std::optional<std::pair<RowKeyView, RowView>> decode_late(std::string_view row_key,
+                                                            std::string_view row_value);
   std::optional<RowView> stored(uint16_t physical_db, std::string_view row_key);
   std::optional<RowView> stored_element(const PartOwner& owner, std::string_view name);
   Status merge(std::string_view row_key, const RowView& row);
@@ -64,6 +72,7 @@ class LateWrites {
   const uint64_t now_ms_ = store_.shared().clock.wall_ms();
   const bool has_all_rules_ = store_.shared().formats.allows(FormatLevel::kTerms);
   SetAsideEntry losers_;
+  size_t earlier_losers_ = 0;  // of the rows before the last one given to before_row()
 };
 
 }  // namespace syntropy

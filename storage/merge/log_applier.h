@@ -69,6 +69,9 @@ struct RowSender {
   bool purged_further = false;
   /// Writes with greater stamps were made after its log and this one had parted. 0: not known.
   HlcStamp parted_at = 0;
+  /// It has made its writes with greater stamps after a restart, and this log has none of them. They
+  /// may be below this node's watermark, if it has lost its clock with its disk. 0: there are none.
+  HlcStamp restarted_at = 0;
   /// Its watermark. If this node's is no greater, the sender has no row that a purged one had deleted,
   /// so every row is taken. This node may lack an old row because it was promoted during a copy.
   HlcStamp purged = 0;

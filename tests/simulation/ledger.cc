@@ -340,33 +340,39 @@ size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine
   return lost;
 }
 
-std::string Ledger::check(const std::function<Engine*(const std::string&)>& store_of) const {
+std::string Ledger::check(const std::function<Engine*(const std::string&)>& store_of,
+                          const std::set<std::string>& set_aside) const {
   std::map<std::string, std::vector<Number>> rows;
   for (Number i = 0; i < writes_.size(); ++i) rows[writes_[i].row_key].push_back(i);
   for (const auto& [row_key, numbers] : rows) {
     Engine* engine = store_of(writes_[numbers.front()].key);
     if (engine == nullptr) return "nobody owns the slot of " + writes_[numbers.front()].key;
-    std::string violation = check_row(row_key, *engine, numbers);
+    const bool is_set_aside = set_aside.contains(std::string(whole_key(writes_[numbers.front()])));
+    std::string violation = check_row(row_key, *engine, numbers, is_set_aside);
     if (!violation.empty()) return violation;
   }
   return {};
 }
 
 std::string Ledger::check_row(const std::string& row_key, Engine& engine,
-                              const std::vector<Number>& numbers) const {
+                              const std::vector<Number>& numbers, bool is_set_aside) const {
+  const std::optional<std::string> value = row_of(engine, row_key);
   bool increments_only = true;
   for (const Number number : numbers) {
     const Write& write = writes_[number];
+    const bool looks_purged =
+        std::max(write.version.stamp, write.entry.stamp) <= write.lost_watermark;
+    // A deletion that looks purged has had its effect: there is no row.
+    const bool is_kept = is_set_aside || (write.kind == Write::Kind::kErase && !value);
     // The shard may purge up to a later time without asking an outsider.
-    const bool is_given_up = (write.as_outsider && knows_purge(engine, write)) ||
-                             std::max(write.version.stamp, write.entry.stamp) <= write.lost_watermark;
+    const bool is_given_up =
+        (write.as_outsider && knows_purge(engine, write)) || (looks_purged && is_kept);
     if (required(write) && !has_write(engine, write) && !superseded(write, engine) &&
         !is_given_up) {
       return "an acknowledged write is lost: " + describe(write) + state_of(row_key, engine);
     }
     increments_only = increments_only && write.kind == Write::Kind::kIncrement;
   }
-  const std::optional<std::string> value = row_of(engine, row_key);
   if (!value) return {};  // nothing of it was required
   const Result<RowView> row = decode_row(*value);
   if (!row.ok()) return "a row is ill-formed";

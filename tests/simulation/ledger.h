@@ -62,7 +62,8 @@ struct Write {
   bool rowless =
       false;  // a deletion that left no row: there was nothing to delete, or all was flushed
   bool as_outsider = false;  // by a node that took over while another one had forgotten it
-  /// What its shard had purged already, if its node had lost a disk and was cut off (docs/cluster.md).
+  /// What its shard had purged already, if its node had lost a disk and was cut off. A write up to
+  /// this stamp may be set aside.
   HlcStamp lost_watermark = 0;
   bool flushed = false;      // a flush has killed it
 };
@@ -93,8 +94,10 @@ class Ledger {
   /// The node that has `held` is no member any more. Returns how many of these `others` don't have.
   size_t give_up(const std::vector<Number>& held, const std::vector<Engine*>& others);
 
-  /// After everything: `store_of` gives the store of a key's owner. The first violation in words.
-  std::string check(const std::function<Engine*(const std::string& key)>& store_of) const;
+  /// After everything: `store_of` gives the store of a key's owner, and `set_aside` has the keys of
+  /// all rows that are set aside. The first violation in words.
+  std::string check(const std::function<Engine*(const std::string& key)>& store_of,
+                    const std::set<std::string>& set_aside) const;
   /// After check(): an acknowledged increment that an older write has erased, and whose key is not among
   /// those that are set aside. The first in words.
   std::string find_erased_increment(const std::function<Engine*(const std::string& key)>& store_of,
@@ -121,7 +124,7 @@ class Ledger {
  private:
   bool superseded(const Write& write, Engine& engine) const;
   std::string check_row(const std::string& row_key, Engine& engine,
-                        const std::vector<Number>& numbers) const;
+                        const std::vector<Number>& numbers, bool is_set_aside) const;
   bool is_shielded(const RowView& row, const std::vector<Number>& numbers) const;
   bool sums_are_right(const RowView& row, const std::vector<Number>& numbers) const;
   std::string check_order(const RowView& row, const std::vector<Number>& numbers) const;

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 
 #include "storage/row/local_keys.h"
@@ -17,10 +18,9 @@ constexpr Version kWriteVersion{1000, 1};
 
 /// The ledger's verdict on one acknowledged write, if the owner of its slot lacks the row in the end
 /// and has this purge watermark.
-std::string verdict_on_missing_write(bool as_outsider, HlcStamp watermark) {
-  Write write;
+std::string verdict_on_missing_write(Write write, HlcStamp watermark,
+                                     const std::set<std::string>& set_aside = {}) {
   write.key = "k";
-  write.as_outsider = as_outsider;
   std::string row_key;
   std::string row;
   encode_row_key(0, write.key, {}, &row_key);
@@ -34,18 +34,32 @@ std::string verdict_on_missing_write(bool as_outsider, HlcStamp watermark) {
 
   MemoryEngine owner;
   EXPECT_TRUE(put(owner, purged_record_key(), encode_u64(watermark)).ok());
-  return ledger.check([&owner](const std::string&) { return &owner; });
+  return ledger.check([&owner](const std::string&) { return &owner; }, set_aside);
+}
+
+Write of_outsider() {
+  Write write;
+  write.as_outsider = true;
+  return write;
 }
 
 // A shard purges without asking a node that it has forgotten.
 TEST(Ledger, WriteOfAForgottenNodeThatTookOverMayBeGivenUpBelowTheWatermark) {
-  EXPECT_EQ(verdict_on_missing_write(/*as_outsider=*/true, kWriteVersion.stamp), "");
+  EXPECT_EQ(verdict_on_missing_write(of_outsider(), kWriteVersion.stamp), "");
 }
 
 TEST(Ledger, NoOtherMissingWriteIsGivenUp) {
   const auto is_lost = ::testing::HasSubstr("an acknowledged write is lost");
-  EXPECT_THAT(verdict_on_missing_write(/*as_outsider=*/true, kWriteVersion.stamp - 1), is_lost);
-  EXPECT_THAT(verdict_on_missing_write(/*as_outsider=*/false, kWriteVersion.stamp), is_lost);
+  EXPECT_THAT(verdict_on_missing_write(of_outsider(), kWriteVersion.stamp - 1), is_lost);
+  EXPECT_THAT(verdict_on_missing_write({}, kWriteVersion.stamp), is_lost);
+}
+
+TEST(Ledger, WriteThatLooksPurgedAfterALostDiskMustBeSetAside) {
+  Write write;
+  write.lost_watermark = kWriteVersion.stamp;
+  EXPECT_EQ(verdict_on_missing_write(write, kWriteVersion.stamp, {"k"}), "");
+  EXPECT_NE(verdict_on_missing_write(write, kWriteVersion.stamp), "");
+  EXPECT_NE(verdict_on_missing_write({}, kWriteVersion.stamp, {"k"}), "");
 }
 
 TEST(Ledger, APutThatIsBackAfterALaterDeletionIsFound) {

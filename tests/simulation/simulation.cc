@@ -351,9 +351,10 @@ void Simulation::check() {
     SimNode* owner = world_.find(world_.nodes().front()->membership().slots().owner(slot_of(key)));
     return owner == nullptr ? nullptr : &owner->engine();
   };
-  std::string violation = world_.ledger().check(store_of);
+  const std::set<std::string> set_aside = keys_set_aside(world_);
+  std::string violation = world_.ledger().check(store_of, set_aside);
   if (violation.empty() && !world_.past().may_have_lost) {
-    violation = world_.ledger().find_erased_increment(store_of, keys_set_aside(world_));
+    violation = world_.ledger().find_erased_increment(store_of, set_aside);
   }
   if (!violation.empty()) world_.fail(violation);
   world_.figures().purged += world_.ledger().purged();

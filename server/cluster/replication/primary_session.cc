@@ -61,6 +61,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     sender_.parted_at = std::max(stamp_of_parting(position.history, *plan_.common),
                                  stamp_of_parting(message.position.history, *plan_.common));
   }
+  sender_.restarted_at = stamp_of_restart(message.position.history, plan_.common);
   state_ = State::kTakingOver;
   control_due_ = now;
   if (plan_.hand_over == FollowPlan::HandOver::kLog) {

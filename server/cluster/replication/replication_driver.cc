@@ -126,7 +126,9 @@ void ReplicationDriver::change_role() {
     const bool is_strict = lineage && term != 0;
     if (is_strict && log().position().owed) done = Status::unavailable("rows are missing");
     if (done.ok() && lineage) {
-      done = applier_.begin_lineage(make_lineage(lineage, term, applier_.received()), lost_clock);
+      const HlcStamp clock = keyspace_.latest_stamp();
+      done = applier_.begin_lineage(make_lineage(lineage, term, applier_.received(), clock),
+                                    lost_clock);
     }
     // Nothing is handed over to a strict leader.
     if (done.ok() && is_strict) (void)keyspace_.all_heard(UINT64_MAX);

@@ -3,6 +3,8 @@
 // Thread safety: pure functions.
 #pragma once
 
+#include <optional>
+
 #include "membership/shard/lineage_mark.h"
 #include "storage/log/lineage.h"
 
@@ -13,6 +15,16 @@ inline HlcStamp stamp_of_parting(const History& history, uint64_t common) {
   for (const Lineage& lineage : history) {
     const HlcStamp stamp = marked_number(lineage.id, kMergingLineageMark);
     if (lineage.start == common && stamp != 0) return stamp;
+  }
+  return 0;
+}
+
+/// RowSender::restarted_at of a node with this history. `common` as in FollowPlan. Without it, the
+/// primary may have had all lineages but the last one, and have dropped its history.
+inline HlcStamp stamp_of_restart(const History& history, std::optional<uint64_t> common) {
+  for (const Lineage& lineage : history) {
+    const HlcStamp stamp = marked_number(lineage.id, kRestartLineageMark);
+    if (stamp != 0 && (common ? lineage.start >= *common : lineage == history.back())) return stamp;
   }
   return 0;
 }

@@ -199,6 +199,32 @@ TEST_F(SetAsideTest, TransactionThatComesBackThroughAnotherPrimaryIsNotSetAside)
   EXPECT_TRUE(entries[0].units[0].keys.contains({0, "{b}c"}));
 }
 
+// The primary has lost its clock with its disk, and nobody who knows that clock is within reach.
+TEST_F(SetAsideTest, WriteBelowTheWatermarkIsSetAside) {
+  auto older = node(0).copy_disk();
+  run(30'000);
+  ASSERT_TRUE(put(node(0), "{b}deleted").ok() && erase(node(0), "{b}deleted").ok());
+  run(100);
+  ASSERT_TRUE(run_until([&] { return !has_row(node(3), "{b}deleted"); }, kLongMs));
+  for (const auto& one : nodes_) one->kill();
+  node(0).replace_disk(std::move(older));
+  for (const size_t index : {0u, 1u, 2u}) {
+    node(index).clock().jump_to_ms(-3'600'000);
+    node(index).start();
+  }
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0) && node(0).cluster().settled(); }, kLongMs));
+  ASSERT_TRUE(put(node(0), "{b}late").ok());
+  node(0).kill();
+  node(3).start();
+  ASSERT_TRUE(node(3).membership().fail_over(FailoverMode::kTakeover, node(3).now()).ok());
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kLongMs));
+  rejoin();
+  EXPECT_FALSE(has_row(node(3), "{b}late"));
+  const std::vector<SetAsideEntry> entries = node(3).set_aside();
+  ASSERT_EQ(entries.size(), 1u);
+  EXPECT_EQ(entries[0].rows.at(0).first, row_key_of("{b}late"));
+}
+
 TEST_F(SetAsideTest, EntryIsDurableBeforeTheRowsAreRemoved) {
   make_conflict();
   node(0).start();
