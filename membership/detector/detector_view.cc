@@ -287,6 +287,8 @@ TimeMs FailureDetector::leases_until(TimeMs since) const {
   const TimeMs length = config_.node_timeout - config_.node_timeout / 64;  // for clocks that drift
   std::vector<TimeMs> ends;
   std::vector<TimeMs> voter_ends;
+  ends.reserve(watches_.size());
+  voter_ends.reserve(watches_.size());
   bool doubted = false;
   size_t unsure_voters = 0;  // that are FAIL, or withhold their lease
   TimeMs withheld_end = kNever;
