@@ -40,7 +40,7 @@ Joining::Disk what_disk_knows(const MembershipState& state) {
 
 // Whether the node holds requests from its start, though its disk may not know of a strict shard.
 bool awaits_strict(const MembershipOptions& options, const MembershipState& state) {
-  return options.wants_strict && !options.serves_until_strict && !state.ownership.slots.empty();
+  return options.wants_strict && !state.ownership.slots.empty();
 }
 
 ElectionOptions election_options(const MembershipOptions& options) {

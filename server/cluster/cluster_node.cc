@@ -38,8 +38,16 @@ StateStore::Keep joining_after_load(const StateStore::Stored& stored, const Memb
   return moved ? StateStore::Keep::kForeignRows : stored.joining;
 }
 
-MembershipOptions announcing(const ClusterNodeOptions& options) {
+// Only a standalone node does. Any disk of a member may be an old copy, whose set is strict by now.
+bool brings_keys(const ClusterNodeOptions& options, const MembershipState& stored,
+                 Keyspace& keyspace) {
+  return options.formation.shape.is_set() && stored.others.empty() &&
+         stored.ownership.slots.empty() && holds_keys(keyspace);
+}
+
+MembershipOptions announcing(const ClusterNodeOptions& options, bool has_brought_keys) {
   MembershipOptions membership = options.membership;
+  membership.serves_until_strict = has_brought_keys;
   membership.software = announce_formats(membership.software, options.formats);
   return membership;
 }
@@ -65,8 +73,9 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
       random_(parts.random),
       options_(options),
       states_(parts.keyspace.engine()),
-      membership_(std::make_unique<Membership>(announcing(options), stored.membership, parts.random,
-                                               parts.transport.now())),
+      has_brought_keys_(brings_keys(options, stored.membership, parts.keyspace)),
+      membership_(std::make_unique<Membership>(announcing(options, has_brought_keys_),
+                                               stored.membership, random_, transport_.now())),
       replication_(parts.keyspace, parts.trees, parts.transport, parts.work, parts.random,
                    options.replication,
                    {.locate = [this](const NodeId& node) { return locate(node); },
@@ -143,7 +152,7 @@ void ClusterNode::set_options(const ClusterNodeOptions& options) {
     replication_.set_options(options.replication);
     mover_.set_options(options.mover);
     seeding_.formation().set_options(options.formation);
-    membership_->set_options(announcing(options), now());
+    membership_->set_options(announcing(options, has_brought_keys_), now());
     membership_->set_address(options.address, now());
     routing_due_ = true;
     obey_membership();
@@ -670,8 +679,8 @@ Status ClusterNode::reset(bool hard) {
   const Status stored = states_.save(fresh.membership, joining_);
   if (!stored.ok()) return stored;
   if (fresh.membership.id != membership_->self()) transport_.set_self(fresh.membership.id);
-  membership_ =
-      std::make_unique<Membership>(announcing(options_), fresh.membership, random_, now());
+  membership_ = std::make_unique<Membership>(announcing(options_, has_brought_keys_),
+                                             fresh.membership, random_, now());
   membership_->set_wall_ms(clock_.wall_ms());
   membership_->set_address(options_.address, now());
   seeding_.begin(*membership_, options_.formation);

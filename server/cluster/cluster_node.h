@@ -188,6 +188,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   Random& random_;
   ClusterNodeOptions options_;
   StateStore states_;
+  const bool has_brought_keys_;  // into a replica set, with this start
   std::unique_ptr<Membership> membership_;
   ReplicationDriver replication_;
   SlotMover mover_;

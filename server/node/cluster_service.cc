@@ -181,7 +181,6 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
   if (fits.ok() && config.cluster.is_set())
     fits = share_database_order(parts.keyspace, service->random_);
   if (!fits.ok()) return fits;
-  service->has_brought_keys_ = config.cluster.is_set() && holds_keys(parts.keyspace);
   if (config.cluster.is_set()) parts.pubsub.keep_messages();
   BusOptions bus;
   bus.self = stored->membership.id;
@@ -218,7 +217,6 @@ Status ClusterService::check_databases(const Config& config, const Keyspace& key
 ClusterNodeOptions ClusterService::options(const Config& config) {
   ClusterNodeOptions options;
   options.membership = membership_options(config);
-  options.membership.serves_until_strict = has_brought_keys_;
   options.formation = formation_options(config);
   options.prefers_hostnames = config.cluster.prefers_hostnames;
   options.replication = replication_options(config);

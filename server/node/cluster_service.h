@@ -82,7 +82,6 @@ class ClusterService {
   uint16_t client_port_ = 0;
   std::vector<std::string> listening_;  // ClusterNodeOptions
   bool started_ = false;
-  bool has_brought_keys_ = false;  // at its start, as a member of a replica set
   // On the loop.
   PrimaryWatch primaries_;
   bool was_primary_ = false;

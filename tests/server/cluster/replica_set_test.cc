@@ -168,6 +168,18 @@ TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
   EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
 }
 
+// Only a standalone node that brings its keys into a set serves before the set is strict.
+TEST_F(SeededNodes, APrimaryWithKeysFromBeforeItsSetWasStrictServesNothingAlone) {
+  settings_.places[0].priority = 1;
+  declare({"shop", 1, 2}, 3);
+  start_all();
+  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
+  for (const auto& one : nodes_) one->kill();
+  settings_.strict = true;
+  node(0).start();
+  EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
+}
+
 // A node that listens after its start publishes no suspicion, so it has none to take back.
 TEST_F(SeededNodes, APrimaryThatWasDeafCallsAllMembersAgain) {
   settings_.places[1].priority = settings_.places[2].priority = 0;
