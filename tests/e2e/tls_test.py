@@ -131,6 +131,21 @@ class Tls(E2ETest):
         client.text("CONFIG", "SET", "tls-port", server.tls_port)
         self.assertEqual(self.secure(server).text("PING"), "PONG")
 
+    def test_each_request_to_reload_reads_the_files(self):
+        """The node reads a changed file only once by itself, so it complains once of a bad one."""
+        server = self.start()
+        client = self.secure(server)
+
+        def await_complaints(count):
+            wait_until(lambda: server.log_tail().count("old certificates stay in use") == count,
+                       30, f"complaint {count} is in the log")
+
+        os.replace(Certificate(self.folder, "other").key, self.own.key)
+        await_complaints(1)
+        server.process.send_signal(signal.SIGHUP)
+        await_complaints(2)
+        self.assertEqual(client.call("CONFIG", "SET", "tls-cert-file", self.own.cert)[0], "-")
+
     def test_replicaof_and_migrate_with_redis(self):
         server = self.start("--tls-only", "yes")
         other = self.start("--tls-replication", "yes", "--repl-diskless-sync-delay", 0,
