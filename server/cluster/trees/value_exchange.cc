@@ -4,6 +4,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/slot.h"
+#include "storage/row/unit.h"
 
 namespace syntropy {
 namespace {
@@ -16,11 +17,6 @@ constexpr uint64_t kReplyRows = 20'000;
 constexpr uint64_t kKeysPerPage = 1000;
 constexpr uint64_t kMaxListItems = uint64_t{1}
                                    << 22;  // the longest string has a quarter as many pieces
-
-void put_text(std::string* out, std::string_view text) {
-  put_varint64(out, text.size());
-  out->append(text);
-}
 
 void put_flags(std::string* out, std::initializer_list<bool> flags) {
   uint64_t bits = 0;
