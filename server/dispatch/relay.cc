@@ -32,9 +32,13 @@ constexpr auto kDatalessCommands = std::to_array<std::string_view>(
 constexpr auto kRepeatableCommands = std::to_array<std::string_view>(
     {"discard", "echo", "exec", "multi", "ping", "select", "time", "unwatch", "watch"});
 
-bool is_repeatable(const CommandSpec& command) {
+// Job queues publish their events in the transaction that stores them. As with a script, the log
+// says whether that has happened.
+bool is_repeatable(const CommandSpec& command, bool follows_queued_write) {
+  const std::string_view name = full_name(command);
+  if (name == "publish" || name == "spublish") return follows_queued_write;
   return (command.flags & (kReadOnly | kWrite | kRunsScript)) != 0 ||
-         std::ranges::count(kRepeatableCommands, full_name(command)) != 0;
+         std::ranges::count(kRepeatableCommands, name) != 0;
 }
 
 // Applications set this option, and expect it where their keys are.
@@ -127,8 +131,21 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command, std::str
     if (client.transaction.is_queueing()) pass_transaction(client);
   }
   output_.requests.append(bytes);
-  resumption_.note_request(bytes, command == nullptr || is_repeatable(*command));
+  if (command != nullptr) follow_transaction(*command);
+  resumption_.note_request(
+      bytes, command == nullptr || is_repeatable(*command, queued_ == Queued::kWrite));
   return Route::kTaken;
+}
+
+void Relay::follow_transaction(const CommandSpec& command) {
+  const std::string_view name = full_name(command);
+  if (name == "exec" || name == "discard" || name == "reset") {
+    queued_ = Queued::kNoTransaction;
+  } else if (queued_ == Queued::kNoTransaction) {
+    if (name == "multi") queued_ = Queued::kNoWrite;
+  } else if ((command.flags & kWrite) != 0) {
+    queued_ = Queued::kWrite;
+  }
 }
 
 // None of its commands has run.
@@ -157,6 +174,7 @@ bool Relay::lose_guest() {
   link_ = 0;
   resumption_ = {};
   bond_ = {};
+  queued_ = Queued::kNoTransaction;
   is_suspended_ = false;
   repeated_.clear();
   return can_go_on;

@@ -85,11 +85,16 @@ class Relay {
   Route pass_on(Client& client, const CommandSpec* command, std::string_view bytes,
                 const Routing& routing);
   void pass_transaction(Client& client);
+  void follow_transaction(const CommandSpec& command);
+
+  /// What has been passed on since the last MULTI, up to its end.
+  enum class Queued : uint8_t { kNoTransaction, kNoWrite, kWrite };
 
   uint64_t hops_ = 0;
   uint64_t link_ = 0;
   Resumption resumption_;
   Bond bond_;
+  Queued queued_ = Queued::kNoTransaction;
   bool is_suspended_ = false;
   bool hears_sentinel_ = false;  // it has subscribed to this node's news of failovers
   std::string repeated_;         // replies to come that the client has had from this node

@@ -11,7 +11,9 @@ from anomalies.client import plain
 from harness.case import E2ETest, main, wait_until
 from harness.resp import ConnectionClosed
 
-ROUNDS = 40 if os.environ.get("SYNTROPY_SOAK") else 3
+# The faults of a test, and the share of its connections that may close in them. A few faults on a
+# busy machine prove little.
+ROUNDS, MAY_CLOSE = (40, 0.1) if os.environ.get("SYNTROPY_SOAK") else (3, 0.7)
 
 
 def count_up(connection, key):
@@ -40,13 +42,18 @@ def count_up_and_push(connection, key):
     return connection.integer("EVAL", script, 2, key, "queue")
 
 
+def count_up_and_publish(connection, key):
+    replies = connection.pipeline([("MULTI",), ("INCR", key), ("PUBLISH", "c", "m"), ("EXEC",)])
+    return int(plain(replies[-1])[0])
+
+
 def pop(connection, _key):
     popped = plain(connection.call("BRPOP", "queue", 1))
     return int(popped[1]) if popped else None
 
 
 STEPS = (count_up, count_up_in_a_transaction, count_up_by_script, count_up_under_watch,
-         count_up_and_push, pop)
+         count_up_and_push, count_up_and_publish, pop)
 
 
 class Resumption(E2ETest):
@@ -61,7 +68,7 @@ class Resumption(E2ETest):
         return self.connect(self.entry.server)
 
     def check_counts_through(self, fault):
-        """A closed connection leaves one count open. Most may close on a busy machine."""
+        """A closed connection leaves one count open."""
         counts, closes, stop = dict.fromkeys(STEPS, 0), [], threading.Event()
 
         def repeat(step):
@@ -91,7 +98,7 @@ class Resumption(E2ETest):
             for run in runs:
                 run.result()
         print(f"{sum(counts.values())} counts, {ROUNDS} faults, closed: {closes}")
-        self.assertLess(len(closes), ROUNDS * len(STEPS) * 3 // 4)
+        self.assertLess(len(closes), ROUNDS * len(STEPS) * MAY_CLOSE)
 
     def test_busy_clients_go_through_kills(self):
         self.check_counts_through(self.members.kill_primary_and_return)
@@ -115,6 +122,19 @@ class Resumption(E2ETest):
         os.kill(self.primary.server.pid(), signal.SIGCONT)
         self.members.start()
         self.assertEqual(self.primary.text("GET", "k"), "3")
+
+    def test_a_transaction_may_publish_what_it_has_written(self):
+        writer, publisher = self.client(), self.client()
+        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
+        writer.send_raw(b"MULTI\r\nINCR k\r\nPUBLISH c m\r\nEXEC\r\n")
+        publisher.send_raw(b"MULTI\r\nINCR n\r\nEXEC\r\nMULTI\r\nPUBLISH c m\r\nEXEC\r\n")
+        self.assertEqual(publisher.expect_close(), [])
+        replies = [writer.read() for _ in range(4)]
+        self.assertEqual([int(count) for count in plain(replies[-1])], [2, 0])
+        os.kill(self.primary.server.pid(), signal.SIGCONT)
+        self.members.start()
+        self.assertEqual(self.primary.text("GET", "k"), "2")
 
     def test_subscribers_miss_no_message_of_the_next_primary_and_watches_break(self):
         nodes = (self.entry, self.other)

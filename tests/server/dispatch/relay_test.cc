@@ -68,6 +68,19 @@ TEST_F(RelayTest, WithoutAPrimaryOnlyRequestsForDataWait) {
   EXPECT_EQ(send({"GET", "k"}), Route::kNoPrimary);
 }
 
+TEST_F(RelayTest, APublishMayRunAgainOnlyBehindAWriteOfItsTransaction) {
+  const auto may_repeat = [&](const std::vector<std::vector<std::string_view>>& requests) {
+    for (const auto& request : requests) EXPECT_EQ(send(request), Route::kTaken);
+    relay_.resumption().bind(1);
+    const bool may = relay_.resumption().may_repeat_all();
+    answer(Hold::kNone);
+    return may;
+  };
+  EXPECT_TRUE(may_repeat({{"MULTI"}, {"INCR", "k"}, {"PUBLISH", "c", "m"}, {"EXEC"}}));
+  EXPECT_FALSE(may_repeat({{"INCR", "k"}, {"PUBLISH", "c", "m"}}));
+  EXPECT_FALSE(may_repeat({{"MULTI"}, {"GET", "k"}, {"PUBLISH", "c", "m"}, {"EXEC"}}));
+}
+
 TEST_F(RelayTest, AFullWindowHoldsRequestsBack) {
   ASSERT_EQ(send({"SET", "k", std::string(Relay::kWindowBytes, 'v')}), Route::kTaken);
   EXPECT_EQ(send({"GET", "k"}), Route::kAfterReplies);
