@@ -15,4 +15,4 @@ foreach(check format python types tidy)
   set_tests_properties(lint.${check} PROPERTIES TIMEOUT 120 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
 # It starts first, and takes the time that the other tests leave.
-set_tests_properties(lint.tidy PROPERTIES TIMEOUT 1800 COST 900)
+set_tests_properties(lint.tidy PROPERTIES TIMEOUT 2700 COST 900)

@@ -18,7 +18,7 @@ import tempfile
 
 from source import blank
 
-LUMP = 80
+LUMP = 170
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.

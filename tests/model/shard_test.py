@@ -1,6 +1,6 @@
 """Checks shard.pml with spin: no setting has a counterexample, and each deliberate bug has one.
 
-SYNTROPY_SOAK=1 adds larger settings, which take some minutes.
+SYNTROPY_SOAK=1 adds larger settings and most of the bugs, which take some minutes.
 """
 
 import itertools
@@ -14,6 +14,7 @@ import unittest
 
 MODEL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "shard.pml")
 SKIPPED = 77
+SOAK = bool(os.environ.get("SYNTROPY_SOAK"))
 
 # Nodes, the first members as a bit set, terms, changes of the members, lost disks.
 QUICK = ((3, 0b111, 2, 2, 0), (3, 0b111, 3, 0, 1))
@@ -35,6 +36,7 @@ STRICT_BUGS = {
     11: ("a vote doesn't compare logs", (3, 0b111, 2, 0, 0)),
     12: ("a follower counts before it has reached the leader's lineage", (3, 0b111, 4, 0, 0)),
 }
+QUICK_BUGS = (1, 11)  # they show for each mode that a search can fail
 
 
 def search(setting, is_strict, bug=0):
@@ -55,7 +57,7 @@ def search(setting, is_strict, bug=0):
 
 class Shard(unittest.TestCase):
     def test_no_leader_lacks_a_committed_write(self):
-        settings = QUICK + (LARGE if os.environ.get("SYNTROPY_SOAK") else ())
+        settings = QUICK + (LARGE if SOAK else ())
         for setting, is_strict in itertools.product(settings, (False, True)):
             with self.subTest(setting, is_strict=is_strict):
                 errors, states = search(setting, is_strict)
@@ -64,6 +66,8 @@ class Shard(unittest.TestCase):
 
     def test_each_deliberate_bug_is_found(self):
         for bug, (name, setting) in {**BUGS, **STRICT_BUGS}.items():
+            if not SOAK and bug not in QUICK_BUGS:
+                continue
             with self.subTest(name):
                 self.assertEqual(search(setting, bug in STRICT_BUGS, bug)[0], 1)
 

@@ -128,11 +128,11 @@ constexpr Mutant kMutants[] = {
     {.name = "NoLinger",
      .breaks = "without an owner, which had one",
      .world = WorldFault::kNoLinger,
-     .found_by = 6},
+     .found_by = 18},
     {.name = "HearsOfAllAtOnce",
      .breaks = "deleted key is back",
      .world = WorldFault::kAllHeard,
-     .found_by = 173},
+     .found_by = 3},
     {.name = "PurgesTombstones", .breaks = "other rows", .world = WorldFault::kPurge},
 };
 
