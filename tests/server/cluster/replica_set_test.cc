@@ -168,16 +168,23 @@ TEST_F(SeededNodes, APrimaryWithADiskFromBeforeStrictModeServesNothingAlone) {
   EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
 }
 
-// Only a standalone node that brings its keys into a set serves before the set is strict.
-TEST_F(SeededNodes, APrimaryWithKeysFromBeforeItsSetWasStrictServesNothingAlone) {
-  settings_.places[0].priority = 1;
-  declare({"shop", 1, 2}, 3);
-  start_all();
-  ASSERT_EQ(set_nx(node(0), other_key_), Reply::kAbsent);
-  for (const auto& one : nodes_) one->kill();
+// After a restart, its disk may be an old copy, and the set strict by now.
+TEST_F(SeededNodes, ANodeThatBringsKeysServesBeforeItsSetIsStrictOnlyUntilItRestarts) {
   settings_.strict = true;
+  declare({"shop", 1, 2}, 3);
   node(0).start();
-  EXPECT_FALSE(run_until([&] { return admit_at(node(0), key_).has_value(); }, kFailoverMs));
+  run(500);
+  ASSERT_TRUE(put(node(0), other_key_).ok());
+  node(0).kill();
+  for (const auto& one : nodes_) one->start();
+  const auto serves = [&] { return admit_at(node(0), key_).has_value(); };
+  ASSERT_TRUE(run_until(serves, kFailoverMs));
+  ASSERT_FALSE(node(0).cluster().gate().routing()->quorum.is_strict());
+  for (const auto& one : nodes_) one->kill();
+  node(0).start();
+  EXPECT_FALSE(run_until(serves, kFailoverMs));
+  start_all();
+  EXPECT_TRUE(admits(node(0)) && has_row(node(1), other_key_));
 }
 
 // A node that listens after its start publishes no suspicion, so it has none to take back.
