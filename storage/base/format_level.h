@@ -14,7 +14,9 @@ enum class FormatLevel : uint32_t {
   kStrings = 1,   // strings in one row, counters, tombstones, flushes and purges
   kAllTypes = 2,  // collections, streams, HyperLogLogs, values in parts, libraries of functions
   kSpools = 3,    // spool records in the replication log
-  kTerms = 4,     // terms and members, units, set-aside rows, expiry versions of strings
+  /// Terms and members, units, set-aside rows, expiry versions of strings. Of streams, the producers
+  /// and a consumer's active time.
+  kTerms = 4,
 };
 
 /// What this version reads.

@@ -7,7 +7,9 @@
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/row/part.h"
 #include "storage/row/row.h"
+#include "storage/row/stream_elements.h"
 
 namespace syntropy {
 namespace {
@@ -36,15 +38,17 @@ FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) 
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
   const RowView decoded = *decode_row(row);
   if (has_expiry_versions(decoded)) return FormatLevel::kTerms;
-  if (has_subkey(row_key)) return kind_entry(kind_of_owner(row_key)).level;
-  return kind_entry(decoded.kind).level;
+  if (!has_subkey(row_key)) return kind_entry(decoded.kind).level;
+  const RowKind owner = kind_of_owner(row_key);
+  if (owner != RowKind::kStream) return kind_entry(owner).level;
+  return stream_element_level(name_of(*decode_row_key(row_key)), decoded);
 }
 
-Status FormatGate::load(Engine& engine, bool has_parts) {
+Status FormatGate::load(Engine& engine, FormatLevel min_level) {
   std::string record;
   Status read = engine.get(format_level_record_key(), ReadTier::kDisk, &record);
   if (read.is(StatusCode::kNotFound)) {
-    held_ = has_parts ? FormatLevel::kAllTypes : FormatLevel::kStrings;
+    held_ = min_level;
     return {};
   }
   if (!read.ok()) return read;
@@ -55,7 +59,7 @@ Status FormatGate::load(Engine& engine, bool has_parts) {
                                     std::to_string(*level) +
                                     ", which a newer version wrote: start that version");
   }
-  held_ = static_cast<FormatLevel>(*level);
+  held_ = std::max(min_level, static_cast<FormatLevel>(*level));
   return {};
 }
 

@@ -8,7 +8,8 @@
 // Invariants
 //   1. The record of the held level is written before the first row of that level.
 //   2. The held level falls only when the store discards all rows.
-//   3. A store that isn't replicated may write all formats.
+//   3. A store that isn't replicated may write all formats. It records only those parts that the
+//      versions before FormatLevel::kTerms can't read.
 //
 // Thread safety: any thread, but hold() and forget() need the keyspace's lock, held exclusively.
 #pragma once
@@ -30,9 +31,9 @@ FormatLevel format_level_of_row(std::string_view row_key, std::string_view row);
 
 class FormatGate {
  public:
-  /// Called once, for a replicated store. `has_parts`: it has held a value in parts. Errors are the
-  /// engine's, or kCorruption.
-  Status load(Engine& engine, bool has_parts);
+  /// Called once. The store counts as having held `min_level`, whatever it has recorded. Errors are
+  /// the engine's, or kCorruption.
+  Status load(Engine& engine, FormatLevel min_level);
 
   /// `reader` names a node that reads no more than `level`, for the error of check().
   void set_limit(FormatLevel level, std::string reader);

@@ -103,10 +103,11 @@ Result<std::unique_ptr<Keyspace>> Keyspace::open(Engine& engine, Clock& clock, P
     keyspace->log_ = std::move(*log);
     keyspace->shared_.log = keyspace->log_.get();
     keyspace->shared_.expiry.role = ExpiryRole::kUnknown;
-    const Status gated = keyspace->shared_.formats.load(engine, keyspace->shared_.parts.any);
-    if (!gated.ok()) return gated;
   }
-  Status loaded = keyspace->load_databases();
+  FormatLevel held = keyspace->shared_.parts.any ? FormatLevel::kAllTypes : FormatLevel::kStrings;
+  if (!replicated) held = FormatLevel::kSpools;
+  Status loaded = keyspace->shared_.formats.load(engine, held);
+  if (loaded.ok()) loaded = keyspace->load_databases();
   if (loaded.ok()) loaded = keyspace->load_watermark();
   if (loaded.ok()) loaded = keyspace->spools().load(engine);
   if (loaded.ok()) loaded = keyspace->units().load(engine, clock.monotonic_us() / 1000);

@@ -18,6 +18,7 @@ namespace {
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
   if (formats.held() >= kNewestFormatLevel) return;
+  if (!shared.has_copies() && !has_subkey(at.row_key)) return;
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
   const bool is_stored = at.row && !at.written && decode_row(at.row->value()).ok() &&

@@ -36,6 +36,9 @@ class StreamMerge {
         review_late(element, is_alive(ours));
         break;
       case StreamSection::kConsumer:
+      case StreamSection::kMessage:
+      case StreamSection::kSettings:
+      case StreamSection::kProduced:
         break;
     }
     parts_.save();

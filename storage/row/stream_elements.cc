@@ -62,6 +62,10 @@ std::string consumer_name(std::string_view group, std::string_view consumer) {
   return section_prefix(StreamSection::kConsumer, group).append(consumer);
 }
 
+std::string message_name(std::string_view producer, std::string_view name) {
+  return section_prefix(StreamSection::kMessage, producer).append(name);
+}
+
 StreamName::StreamName(std::string_view name) {
   if (name.empty()) return;
   section = static_cast<StreamSection>(name.front());
@@ -76,6 +80,7 @@ StreamName::StreamName(std::string_view name) {
   };
   switch (section) {
     case StreamSection::kConsumer:
+    case StreamSection::kMessage:
       is_well_formed = read_group();
       consumer = reader.rest();
       break;
@@ -85,9 +90,11 @@ StreamName::StreamName(std::string_view name) {
       break;
     case StreamSection::kLate:
     case StreamSection::kPending:
+    case StreamSection::kProduced:
       is_well_formed = read_group() && read_entry();
       break;
     case StreamSection::kMeta:
+    case StreamSection::kSettings:
       is_well_formed = reader.at_end();
       break;
     case StreamSection::kEntry:
@@ -123,22 +130,53 @@ StreamGroup decode_stream_group(std::string_view value) {
 std::string encode_delivery(const StreamDelivery& delivery) {
   std::string value;
   put_words(&value, {delivery.time_ms, delivery.count, delivery.since});
-  value.append(delivery.consumer);
+  if (delivery.released == 0) return value.append(delivery.consumer);
+  value.push_back('\0');
+  put_words(&value, {delivery.released});
   return value;
 }
 
 StreamDelivery decode_delivery(std::string_view value) {
-  return {std::string(value.substr(std::min(3 * kWordBytes, value.size()))), word_at(value, 0),
-          word_at(value, 1), word_at(value, 2)};
+  const std::string_view consumer = value.substr(std::min(3 * kWordBytes, value.size()));
+  StreamDelivery delivery{{}, word_at(value, 0), word_at(value, 1), word_at(value, 2)};
+  const bool has_order = consumer.size() == 1 + kWordBytes && consumer.front() == '\0';
+  if (delivery.time_ms == 0 && (consumer.empty() || has_order)) {
+    delivery.released = has_order ? std::max<uint64_t>(word_at(consumer.substr(1), 0), 1) : 1;
+  } else {
+    delivery.consumer = consumer;
+  }
+  return delivery;
 }
 
-std::string encode_seen_time(uint64_t seen_ms) {
+std::string encode_consumer_times(ConsumerTimes times) {
   std::string value;
-  put_words(&value, {seen_ms});
+  put_words(&value, {times.seen_ms});
+  if (times.active_ms != times.seen_ms) put_words(&value, {times.active_ms});
   return value;
 }
 
-uint64_t decode_seen_time(std::string_view value) { return word_at(value, 0); }
+ConsumerTimes decode_consumer_times(std::string_view value) {
+  return {word_at(value, 0), word_at(value, value.size() > kWordBytes ? 1 : 0)};
+}
+
+std::string encode_deduplication(const Deduplication& settings) {
+  std::string value;
+  put_words(&value,
+            {settings.duration_s, settings.max_messages, settings.added, settings.duplicates});
+  return value;
+}
+
+Deduplication decode_deduplication(std::string_view value) {
+  return {word_at(value, 0), word_at(value, 1), word_at(value, 2), word_at(value, 3)};
+}
+
+std::string encode_message_id(EntryId id) {
+  std::string value;
+  put_words(&value, {id.ms, id.sequence});
+  return value;
+}
+
+EntryId decode_message_id(std::string_view value) { return id_at(value, 0); }
 
 std::string encode_entry_fields(std::span<const std::string_view> fields) {
   size_t bytes = 0;
@@ -158,7 +196,13 @@ bool is_stream_element(std::string_view name, const RowView& row) {
   const size_t bytes = row.payload.size();
   switch (decoded.section) {
     case StreamSection::kConsumer:
-      return bytes == kWordBytes;
+      return bytes == kWordBytes || bytes == 2 * kWordBytes;
+    case StreamSection::kMessage:
+      return bytes == 2 * kWordBytes;
+    case StreamSection::kSettings:
+      return bytes == 4 * kWordBytes;
+    case StreamSection::kProduced:
+      return bytes != 0;
     case StreamSection::kGroup:
       return bytes == 8 * kWordBytes;
     case StreamSection::kLate:
@@ -173,6 +217,24 @@ bool is_stream_element(std::string_view name, const RowView& row) {
   size_t texts = 0;
   return for_each_entry_field(row.payload, [&](std::string_view) { ++texts; }) && texts != 0 &&
          texts % 2 == 0;
+}
+
+FormatLevel stream_element_level(std::string_view name, const RowView& row) {
+  switch (static_cast<StreamSection>(name.front())) {
+    case StreamSection::kConsumer:
+      return row.payload.size() > kWordBytes ? FormatLevel::kTerms : FormatLevel::kAllTypes;
+    case StreamSection::kMessage:
+    case StreamSection::kSettings:
+    case StreamSection::kProduced:
+      return FormatLevel::kTerms;
+    case StreamSection::kGroup:
+    case StreamSection::kLate:
+    case StreamSection::kMeta:
+    case StreamSection::kPending:
+    case StreamSection::kEntry:
+      break;
+  }
+  return FormatLevel::kAllTypes;
 }
 
 std::string_view stream_event(std::string_view name, bool is_new, bool is_removed) {

@@ -2,14 +2,20 @@
 // the names of its elements. Each element is a string or a tombstone.
 //
 //   element   name                   value                                          (big-endian)
-//   consumer  'c' group consumer     seen_ms:u64
+//   consumer  'c' group consumer     seen_ms:u64 [active_ms:u64]      without it, the same as seen_ms
 //   group     'g' group_name         base:u64 last:id entries_read:i64 start:id reader:u64 settled:u64
 //   late      'l' group entry        none
 //   meta      'm'                    base:u64 last:id removed:u64 max_deleted:id
 //   pending   'p' group entry        time_ms:u64 count:u64 since:u64 consumer
+//   message   'r' producer name      id                             name: the idempotent id
+//   settings  's'                    duration_s:u64 max_messages:u64 added:u64 duplicates:u64
+//   produced  't' producer entry     name                           a producer's messages by age
 //   entry     'x' entry              (bytes:varint32 text)+      names and values in turn
 //
 //   group := bytes:varint32 group_name        entry := id tag:u64        id := ms:u64 sequence:u64
+//
+// A producer is written as a group is. A pending entry is released if its time is 0, and its consumer
+// is empty or `00 order:u64`.
 //
 // Of two values of a group, or of the meta element, the one with the greater bytes is ahead.
 //
@@ -26,6 +32,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
+#include "storage/base/format_level.h"
 #include "storage/base/stream_content.h"
 #include "storage/row/row.h"
 
@@ -38,6 +45,9 @@ enum class StreamSection : char {
   kLate = 'l',
   kMeta = 'm',
   kPending = 'p',
+  kMessage = 'r',
+  kSettings = 's',
+  kProduced = 't',
   kEntry = 'x'
 };
 
@@ -70,7 +80,14 @@ struct StreamGroup {
   bool has_passed(EntryId id) const { return start < id && id <= last_id; }
 };
 
+/// Unix milliseconds.
+struct ConsumerTimes {
+  uint64_t seen_ms = 0;    // when it last tried to read or claim
+  uint64_t active_ms = 0;  // when it last got an entry, or kNeverActive
+};
+
 inline constexpr std::string_view kStreamMetaName = "m";
+inline constexpr std::string_view kStreamSettingsName = "s";
 std::string entry_name(TaggedId entry);
 std::string group_name(std::string_view group);
 /// What the names of a group's consumers, late entries or pending entries begin with.
@@ -78,14 +95,15 @@ std::string section_prefix(StreamSection section, std::string_view group);
 /// Of a late or pending entry.
 std::string entry_name(StreamSection section, std::string_view group, TaggedId entry);
 std::string consumer_name(std::string_view group, std::string_view consumer);
+std::string message_name(std::string_view producer, std::string_view name);
 
 /// A decoded name, which it points into. What its section doesn't have is empty.
 struct StreamName {
   explicit StreamName(std::string_view name);
 
   StreamSection section = {};
-  std::string_view group;
-  std::string_view consumer;
+  std::string_view group;     // or producer
+  std::string_view consumer;  // or the name of a message
   TaggedId entry;
   bool is_well_formed = false;
 };
@@ -96,9 +114,16 @@ std::string encode_stream_group(const StreamGroup& group);
 StreamGroup decode_stream_group(std::string_view value);
 std::string encode_delivery(const StreamDelivery& delivery);
 StreamDelivery decode_delivery(std::string_view value);
-std::string encode_seen_time(uint64_t seen_ms);
-uint64_t decode_seen_time(std::string_view value);
+std::string encode_consumer_times(ConsumerTimes times);
+ConsumerTimes decode_consumer_times(std::string_view value);
+std::string encode_deduplication(const Deduplication& settings);
+Deduplication decode_deduplication(std::string_view value);
+std::string encode_message_id(EntryId id);
+EntryId decode_message_id(std::string_view value);
 std::string encode_entry_fields(std::span<const std::string_view> fields);
+
+/// The lowest level that reads this element, which is well-formed.
+FormatLevel stream_element_level(std::string_view name, const RowView& row);
 
 /// Calls `visit` with the names and values of an entry in turn. False: it is cut short.
 template <class Visit>

@@ -16,6 +16,8 @@ syntropy_library(
           stored_value.cc
           stream.cc
           stream_groups.cc
+          stream_nodes.cc
+          stream_producers.cc
           stream_reader.cc
           string_reader.cc
           string_value.cc

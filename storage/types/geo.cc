@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <numbers>
 #include <set>
+#include <utility>
 
 namespace syntropy {
 namespace {
@@ -43,6 +44,38 @@ double reach_east(const GeoArea& area, double latitude) {
   return sine >= 1 ? kMostLongitude : 2 * std::asin(sine) / kDegree;
 }
 
+// In degrees.
+struct GeoBounds {
+  double west, east, south, north;
+};
+
+GeoBounds bounds_of(const GeoArea& area) {
+  if (!area.vertices.empty()) {
+    const auto [west, east] = std::ranges::minmax(area.vertices, {}, &GeoPoint::longitude);
+    const auto [south, north] = std::ranges::minmax(area.vertices, {}, &GeoPoint::latitude);
+    return {west.longitude, east.longitude, south.latitude, north.latitude};
+  }
+  const double reach = area.half_height / kEarthRadius / kDegree;
+  const double south = std::max(area.center.latitude - reach, -kMostLatitude);
+  const double north = std::min(area.center.latitude + reach, kMostLatitude);
+  const double east = reach_east(area, std::max(-south, north));
+  return {area.center.longitude - east, area.center.longitude + east, south, north};
+}
+
+// A ray from a point inside crosses an odd number of edges.
+bool encloses(const std::vector<GeoPoint>& vertices, GeoPoint point) {
+  bool is_inside = false;
+  GeoPoint from = vertices.back();
+  for (const GeoPoint to : vertices) {
+    if ((from.latitude > point.latitude) != (to.latitude > point.latitude)) {
+      const double share = (point.latitude - to.latitude) / (from.latitude - to.latitude);
+      is_inside ^= point.longitude < to.longitude + share * (from.longitude - to.longitude);
+    }
+    from = to;
+  }
+  return is_inside;
+}
+
 }  // namespace
 
 bool GeoPoint::is_valid() const {
@@ -79,7 +112,23 @@ double geo_distance(GeoPoint a, GeoPoint b) {
   return 2 * kEarthRadius * std::asin(std::sqrt(std::min(haversine, 1.0)));
 }
 
+// Its center is the mean of the vertices in space, as in Valkey.
+GeoArea GeoArea::polygon(std::vector<GeoPoint> vertices) {
+  double x = 0;
+  double y = 0;
+  double z = 0;
+  for (const auto [longitude, latitude] : vertices) {
+    x += std::cos(latitude * kDegree) * std::cos(longitude * kDegree);
+    y += std::cos(latitude * kDegree) * std::sin(longitude * kDegree);
+    z += std::sin(latitude * kDegree);
+  }
+  return {.center = {std::atan2(y, x) / kDegree, std::atan2(z, std::hypot(x, y)) / kDegree},
+          .vertices = std::move(vertices)};
+}
+
 std::optional<double> GeoArea::distance_to(GeoPoint point) const {
+  if (!vertices.empty())
+    return encloses(vertices, point) ? std::optional(geo_distance(center, point)) : std::nullopt;
   const GeoPoint corner{center.longitude, point.latitude};
   if (is_box &&
       (geo_distance(center, corner) > half_height || geo_distance(point, corner) > half_width))
@@ -90,12 +139,9 @@ std::optional<double> GeoArea::distance_to(GeoPoint point) const {
 
 std::vector<std::pair<double, double>> GeoArea::cover() const {
   constexpr int64_t kMostCells = 12;
-  const double reach = half_height / kEarthRadius / kDegree;
-  const double south = std::max(center.latitude - reach, -kMostLatitude);
-  const double north = std::min(center.latitude + reach, kMostLatitude);
-  const double east = reach_east(*this, std::max(-south, north));
-  int64_t left = cell_of(center.longitude - east, kMostLongitude);
-  int64_t right = cell_of(center.longitude + east, kMostLongitude);
+  const auto [west, east, south, north] = bounds_of(*this);
+  int64_t left = cell_of(west, kMostLongitude);
+  int64_t right = cell_of(east, kMostLongitude);
   int64_t bottom = cell_of(south, kMostLatitude);
   int64_t top = cell_of(north, kMostLatitude);
   int coarser = 0;

@@ -29,12 +29,16 @@ std::string geohash_text(GeoPoint point);
 /// Metres on a sphere.
 double geo_distance(GeoPoint a, GeoPoint b);
 
-/// A circle or a box.
+/// A circle, a box or a polygon.
 struct GeoArea {
+  /// Its edges are straight on a map of longitudes and latitudes. There are at least three vertices.
+  static GeoArea polygon(std::vector<GeoPoint> vertices);
+
   GeoPoint center;
   bool is_box = false;
   double half_width = 0;  // metres; of a circle both are the radius
   double half_height = 0;
+  std::vector<GeoPoint> vertices = {};  // empty unless it is a polygon
 
   /// From the center; nullopt: the point is outside.
   std::optional<double> distance_to(GeoPoint point) const;

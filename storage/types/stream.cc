@@ -5,6 +5,7 @@
 
 #include "storage/keyspace/large/parts.h"
 #include "storage/types/element_writer.h"
+#include "storage/types/stream_nodes.h"
 
 namespace syntropy {
 namespace {
@@ -23,7 +24,16 @@ bool comes_from_elsewhere(const StreamGroup& group, TickStore& store, uint16_t d
   return group.base <= parts.summary().floor.stamp;
 }
 
+void add_rank(uint64_t rank, std::vector<RankRange>* ranges) {
+  if (ranges->empty() || ranges->back().to != rank) ranges->push_back({rank, rank});
+  ++ranges->back().to;
+}
+
 }  // namespace
+
+bool Stream::allows_newer_elements() const {
+  return tick_.store().shared().formats.allows(FormatLevel::kTerms);
+}
 
 const OrderedReader& Stream::elements() const {
   if (!elements_) elements_.emplace(tick_, db_, key_, RowKind::kStream);
@@ -97,20 +107,103 @@ void Stream::add(std::span<const NewEntry> entries) {
   write();
 }
 
+// The greatest number of the oldest entries, up to `count`, that fills whole nodes.
+uint64_t Stream::whole_nodes(RankRange all, uint64_t count, uint64_t min_step) const {
+  constexpr uint64_t kMaxRead = 100 * StreamNodes::kMaxEntries;
+  if (min_step == 0 && count != 0) {
+    elements().walk(all.part(0, 1), false, [&](std::string_view, std::string_view fields) {
+      min_step = StreamNodes::entries_like(fields) / 2;
+      return true;
+    });
+  }
+  if (count == 0 || count < min_step) return 0;
+  if (count > kMaxRead) return count - count % StreamNodes::kMaxEntries;
+  StreamNodes nodes;
+  uint64_t passed = 0;
+  uint64_t whole = 0;
+  elements().walk(all.part(0, count + 1), false,
+                  [&](std::string_view name, std::string_view fields) {
+                    if (nodes.add(StreamName(name).entry.id, fields)) whole = passed;
+                    ++passed;
+                    return true;
+                  });
+  return whole;
+}
+
+// The first `count` entries at these ranks that no group needs.
+std::vector<RankRange> Stream::unreferenced(RankRange ranks, uint64_t count) const {
+  const std::map<std::string, StreamGroup> all_groups = groups();
+  IdRange read;
+  for (const auto& [name, group] : all_groups) read.last = std::min(read.last, group.last_id);
+  ranks.to = std::min(ranks.to, entry_ranks(read).to);
+  std::vector<RankRange> found;
+  uint64_t rank = ranks.from;
+  elements().walk_names(ranks, [&](std::string_view name, std::string_view) {
+    const TaggedId entry = StreamName(name).entry;
+    const bool is_needed = std::ranges::any_of(all_groups, [&](const auto& group) {
+      return elements().find(entry_name(StreamSection::kPending, group.first, entry)) ||
+             elements().find(entry_name(StreamSection::kLate, group.first, entry));
+    });
+    if (!is_needed) add_rank(rank, &found);
+    ++rank;
+    return is_needed || --count != 0;
+  });
+  return found;
+}
+
+// The ranks of the pending entries of all groups for the entries at these ranks, ascending.
+std::vector<RankRange> Stream::references_to(RankRange ranks) const {
+  const IdRange ids{id_at(ranks.from), id_at(ranks.to - 1)};
+  std::vector<RankRange> found;
+  for (const auto& [group, state] : groups()) {
+    const RankRange pending = pending_ranks(group, ids);
+    uint64_t rank = pending.from;
+    elements().walk_names(pending, [&](std::string_view name, std::string_view) {
+      const EntryId id = StreamName(name).entry.id;
+      if (length({id, id}) != 0) add_rank(rank, &found);
+      ++rank;
+      return true;
+    });
+  }
+  std::ranges::sort(found, {}, &RankRange::from);
+  return found;
+}
+
 uint64_t Stream::trim(const StreamTrim& trim) {
+  const bool by_nodes = trim.is_approximate && trim.references == StreamReferences::kKeep;
   // Most XADDs trim nothing. The number of all elements shows that without a look into the index.
-  const uint64_t step = trim.is_approximate && trim.max_length != 0 ? StreamTrim::kStep : 1;
+  const uint64_t step = by_nodes && trim.max_length != 0 ? std::max<uint64_t>(trim.min_step, 1) : 1;
   const uint64_t excess = elements().size() - std::min(elements().size(), trim.max_length);
   if (trim.min_id == EntryId{} && excess < step) return 0;
   const RankRange all = entry_ranks();
   const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
   uint64_t count =
       std::min(all.size() - std::min({all.size(), recent, trim.max_length}), trim.limit);
-  if (trim.is_approximate && count < all.size()) count -= count % StreamTrim::kStep;
-  const RankRange oldest = all.part(0, count);
+  if (by_nodes && count < all.size()) count = whole_nodes(all, count, trim.min_step);
+  if (count == 0) return 0;
+  std::vector<RankRange> removed;
+  if (trim.references == StreamReferences::kAcknowledged) {
+    removed =
+        unreferenced(trim.min_id == EntryId{} ? all : all.part(0, all.size() - recent), count);
+    count = 0;
+    for (const RankRange ranks : removed) count += ranks.size();
+    if (count == 0) return 0;
+  } else {
+    if (trim.references == StreamReferences::kDelete) removed = references_to(all.part(0, count));
+    removed.push_back(all.part(0, count));
+  }
   stage_removed_entries(count, {});
-  if (count != 0) write_without({&oldest, 1});
+  write_without(removed);
   return count;
+}
+
+Stream::Removal Stream::remove(EntryId id, StreamReferences references) {
+  if (references == StreamReferences::kAcknowledged && is_referenced(id))
+    return Removal::kReferenced;
+  if (references == StreamReferences::kDelete) {
+    for (const auto& [name, group] : groups()) acknowledge(name, {&id, 1});
+  }
+  return remove(std::span(&id, 1)) != 0 ? Removal::kRemoved : Removal::kAbsent;
 }
 
 uint64_t Stream::remove(std::span<const EntryId> ids) {
@@ -136,8 +229,13 @@ void Stream::stage_content_group(std::string_view name, const StreamContent::Gro
                                  std::span<const TaggedId> entries) {
   stage_group(name, {now().stamp, group.last_id, group.entries_read, group.last_id});
   for (const auto& [consumer, seen] : group.consumers) {
-    if (consumer != StreamContent::kLateConsumer || seen != 0)
-      staged_.push_back({consumer_name(name, consumer), encode_seen_time(seen)});
+    const bool stands_in = seen == 0 && (consumer == StreamContent::kLateConsumer ||
+                                         consumer == StreamContent::kNoConsumer);
+    if (stands_in) continue;
+    const auto active = group.active_ms.find(consumer);
+    const bool differs = active != group.active_ms.end() && allows_newer_elements();
+    staged_.push_back({consumer_name(name, consumer),
+                       encode_consumer_times({seen, differs ? active->second : seen})});
   }
   for (const auto& [id, delivery] : group.pending) {
     const bool is_late = delivery.consumer == StreamContent::kLateConsumer && delivery.count == 0;
@@ -165,9 +263,20 @@ std::vector<TaggedId> Stream::stage_content_entries(const StreamContent& content
   return entries;
 }
 
+void Stream::stage_content_messages(const StreamContent& content) {
+  if (!content.deduplication) return;
+  staged_.push_back(
+      {std::string(kStreamSettingsName), encode_deduplication(*content.deduplication)});
+  for (const auto& [producer, name, id] : content.messages) {
+    staged_.push_back({message_name(producer, name), encode_message_id(id)});
+    staged_.push_back({entry_name(StreamSection::kProduced, producer, {id}), name});
+  }
+}
+
 void Stream::append(const StreamContent& piece) {
   stage_creation();
   stage_content_entries(piece);
+  stage_content_messages(piece);
   write();
   const StreamCounts before = counts();
   set_counts(std::max(before.last_id, piece.last_id), std::max(before.length, piece.entries_added),
@@ -213,6 +322,7 @@ void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
                                          content.max_deleted_id})});
   const std::vector<TaggedId> entries = stage_content_entries(content);
   for (const auto& [name, group] : content.groups) stage_content_group(name, group, entries);
+  stage_content_messages(content);
   std::vector<ElementChange> changes = staged_changes();
   tick_.put_elements(db_, key_, RowKind::kStream, changes, expires_at_ms);
   staged_.clear();

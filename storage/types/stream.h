@@ -16,22 +16,43 @@
 
 namespace syntropy {
 
+/// What becomes of an entry that is to be removed while a group has yet to read or acknowledge it.
+enum class StreamReferences : uint8_t {
+  kKeep,          // it goes, and stays pending
+  kDelete,        // it goes, and is pending no more
+  kAcknowledged,  // it stays
+};
+
 /// Which of the oldest entries go.
 struct StreamTrim {
-  /// Redis trims whole nodes of so many entries if it may be approximate.
-  static constexpr uint64_t kStep = 100;
-
   uint64_t max_length = UINT64_MAX;
   EntryId min_id = {};
-  bool is_approximate = false;
+  bool is_approximate = false;  // with kKeep, only whole nodes go (stream_nodes.h)
   uint64_t limit = UINT64_MAX;  // no more are removed
+  StreamReferences references = StreamReferences::kKeep;
+  /// Finding the end of a node reads its entries. An approximate trim doesn't try that for fewer
+  /// entries than this. 0: the oldest entry gives an estimate.
+  uint64_t min_step = 0;
 };
 
 /// Who reads or claims, and when.
 struct StreamConsumer {
   std::string_view group;
   std::string_view name;
-  uint64_t now_ms = 0;  // Unix time
+  uint64_t now_ms = 0;           // Unix time
+  bool has_active_time = false;  // otherwise it counts as active whenever it is seen
+};
+
+/// The options of XNACK.
+struct StreamRelease {
+  enum class Mode : uint8_t {
+    kSilent,  // the last delivery doesn't count
+    kFail,
+    kFatal,  // the count of deliveries becomes the greatest
+  };
+  Mode mode = Mode::kFail;
+  std::optional<uint64_t> count = {};  // of deliveries, whatever the mode
+  bool force = false;                  // even if it isn't pending
 };
 
 /// The options of XCLAIM.
@@ -61,6 +82,8 @@ class Stream final : public StreamReader {
   // These two return how many entries were removed.
   uint64_t trim(const StreamTrim& trim);
   uint64_t remove(std::span<const EntryId> ids);
+  enum class Removal : uint8_t { kAbsent, kRemoved, kReferenced };
+  Removal remove(EntryId id, StreamReferences references);
   /// XSETID. `last_id` isn't below top_id(), nor `added` below length().
   void set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id);
   /// Replaces whatever is at the key. `expires_at_ms` as Tick::put()'s.
@@ -77,9 +100,9 @@ class Stream final : public StreamReader {
   void advance_group(std::string_view name, EntryId last_id, bool is_read);
   void remove_group(std::string_view name);
 
-  bool has_consumer(const StreamConsumer& consumer) const { return seen_ms(consumer).has_value(); }
-  /// Makes it, or notes that it was seen. True if it is new.
-  bool touch_consumer(const StreamConsumer& consumer);
+  bool has_consumer(const StreamConsumer& consumer) const { return times(consumer).has_value(); }
+  /// Makes it, or notes that it was seen. `is_active`: it has got an entry. True if it is new.
+  bool touch_consumer(const StreamConsumer& consumer, bool is_active = false);
   /// Returns how many entries were pending at it; nullopt: there was no such consumer.
   std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
 
@@ -90,6 +113,15 @@ class Stream final : public StreamReader {
   /// The same with those that are pending at the consumer.
   uint64_t deliver_again(const StreamConsumer& consumer, IdRange ids, uint64_t count,
                          const EntryVisitor& visit);
+  /// Gets an entry, and its delivery before this one.
+  using ReclaimVisitor =
+      std::function<void(TaggedId entry, std::string_view fields, const StreamDelivery& last)>;
+  /// Gives the consumer at most `count` entries that has_idle() would find, and returns how many.
+  /// Released ones come first, and then those that have waited longest.
+  uint64_t reclaim(const StreamConsumer& consumer, uint64_t delivered_by_ms, uint64_t count,
+                   const ReclaimVisitor& visit);
+  /// Takes pending entries with that id from their consumer. False: there is none.
+  bool release(std::string_view group, EntryId id, const StreamRelease& release);
   /// Returns how many entries were pending.
   uint64_t acknowledge(std::string_view group, std::span<const EntryId> ids);
   /// Visits the entry if the consumer has it now, or if it was deleted and is pending no more.
@@ -110,16 +142,22 @@ class Stream final : public StreamReader {
   const OrderedReader& elements() const override;
   /// Newer than all that is in the stream.
   Version now() const;
-  std::optional<uint64_t> seen_ms(const StreamConsumer& consumer) const;
+  std::optional<ConsumerTimes> times(const StreamConsumer& consumer) const;
+  bool allows_newer_elements() const;
+  uint64_t whole_nodes(RankRange all, uint64_t count, uint64_t min_step) const;
+  std::vector<RankRange> unreferenced(RankRange ranks, uint64_t count) const;
+  std::vector<RankRange> references_to(RankRange ranks) const;
 
   void stage_creation();
-  void stage_seen(const StreamConsumer& consumer, std::optional<uint64_t> last_seen_ms);
+  void stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTimes> last,
+                  bool is_active);
   void stage_removal(RankRange ranks);
   void stage_removed_entries(uint64_t count, EntryId max_deleted_id);
   void stage_group(std::string_view name, StreamGroup group);
   std::vector<TaggedId> stage_content_entries(const StreamContent& content);
   void stage_content_group(std::string_view name, const StreamContent::Group& group,
                            std::span<const TaggedId> entries);
+  void stage_content_messages(const StreamContent& content);
   bool stage_claim(const StreamConsumer& consumer, TaggedId entry,
                    const std::optional<StreamDelivery>& last, const StreamClaim& claim,
                    const EntryVisitor& visit);

@@ -1,5 +1,7 @@
 // Stream (stream.h): groups, consumers and pending entries.
 #include <algorithm>
+#include <map>
+#include <tuple>
 
 #include "storage/keyspace/large/parts.h"
 #include "storage/types/element_writer.h"
@@ -14,6 +16,27 @@ bool is_acknowledged_elsewhere(const Parts& parts, std::string_view pending, Hlc
   const RowPlace at = parts.find(pending);
   const RowView row = parts.row_at(at).value_or(RowView{});
   return row.kind == RowKind::kTombstone && row.version.stamp >= base && row.version.writer != self;
+}
+
+bool is_pending_at(const StreamDelivery& delivery, const StreamConsumer& consumer) {
+  return delivery.released == 0 && delivery.consumer == consumer.name;
+}
+
+// Of deliveries. Clients read the count as a signed number.
+uint64_t one_more(uint64_t count) { return count < INT64_MAX ? count + 1 : count; }
+
+uint64_t count_after(const StreamRelease& release, uint64_t count) {
+  switch (release.mode) {
+    case StreamRelease::Mode::kSilent:
+      count -= count == 0 ? 0 : 1;
+      break;
+    case StreamRelease::Mode::kFail:
+      break;
+    case StreamRelease::Mode::kFatal:
+      count = INT64_MAX;
+      break;
+  }
+  return release.count.value_or(count);
 }
 
 }  // namespace
@@ -54,30 +77,36 @@ void Stream::remove_group(std::string_view name) {
   write_without(sections);
 }
 
-std::optional<uint64_t> Stream::seen_ms(const StreamConsumer& consumer) const {
+std::optional<ConsumerTimes> Stream::times(const StreamConsumer& consumer) const {
   const std::optional<std::string_view> value =
       elements().find(consumer_name(consumer.group, consumer.name));
-  return value ? std::optional(decode_seen_time(*value)) : std::nullopt;
+  return value ? std::optional(decode_consumer_times(*value)) : std::nullopt;
 }
 
-void Stream::stage_seen(const StreamConsumer& consumer, std::optional<uint64_t> last_seen_ms) {
-  constexpr uint64_t kResolutionMs = 20;  // so that a busy one isn't written each time
-  if (last_seen_ms && consumer.now_ms - *last_seen_ms < kResolutionMs) return;
-  staged_.push_back(
-      {consumer_name(consumer.group, consumer.name), encode_seen_time(consumer.now_ms)});
+void Stream::stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTimes> last,
+                        bool is_active) {
+  const auto is_recent = [&](uint64_t time_ms) {
+    constexpr uint64_t kResolutionMs = 20;  // so that a busy consumer isn't written each time
+    return time_ms <= consumer.now_ms && consumer.now_ms - time_ms < kResolutionMs;
+  };
+  is_active = is_active || !consumer.has_active_time || !allows_newer_elements();
+  if (last && is_recent(is_active ? last->active_ms : last->seen_ms)) return;
+  ConsumerTimes now{consumer.now_ms, last ? last->active_ms : kNeverActive};
+  if (is_active) now.active_ms = consumer.now_ms;
+  staged_.push_back({consumer_name(consumer.group, consumer.name), encode_consumer_times(now)});
 }
 
-bool Stream::touch_consumer(const StreamConsumer& consumer) {
-  const std::optional<uint64_t> seen = seen_ms(consumer);
-  stage_seen(consumer, seen);
+bool Stream::touch_consumer(const StreamConsumer& consumer, bool is_active) {
+  const std::optional<ConsumerTimes> last = times(consumer);
+  stage_seen(consumer, last, is_active);
   write();
-  return !seen;
+  return !last;
 }
 
 std::optional<uint64_t> Stream::remove_consumer(const StreamConsumer& consumer) {
   ElementWriter writer(tick_, {db_, key_, RowKind::kStream});
   walk_pending(consumer.group, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
-    return delivery.consumer != consumer.name ||
+    return !is_pending_at(delivery, consumer) ||
            writer.remove(entry_name(StreamSection::kPending, consumer.group, entry));
   });
   const uint64_t pending = writer.count();
@@ -122,10 +151,12 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   const IdRange ahead = IdRange::after(state.last_id);
   is_new = needs_ack && !parts && !elements().has_dead_parts() &&
            pending_ranks(consumer.group, ahead).size() == 0;
-  // The counts cost reads at both ends of the stream. Without deletions, a known number just grows.
+  // The counts cost reads at both ends of the stream. If no entry was deleted, and none was
+  // trimmed before the group got it, a known number just grows.
   const bool is_known = state.entries_read >= 0 && state.entries_read < INT64_MAX / 2;
-  const StreamCounts counted =
-      is_known && meta().max_deleted_id == EntryId{} ? StreamCounts{} : counts();
+  const bool has_missed_none =
+      meta().max_deleted_id == EntryId{} && entry_ranks({{}, state.last_id}).size() != 0;
+  const StreamCounts counted = is_known && has_missed_none ? StreamCounts{} : counts();
   const auto advance = [&](TaggedId entry, std::string_view fields) {
     state.entries_read = counted.reads_after(state, entry.id);
     state.last_id = entry.id;
@@ -133,8 +164,8 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   };
   if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
-  if (const auto seen = delivered != 0 ? seen_ms(consumer) : std::nullopt)
-    stage_seen(consumer, seen);
+  if (const auto last = delivered != 0 ? times(consumer) : std::nullopt)
+    stage_seen(consumer, last, needs_ack);
   write();
   return delivered;
 }
@@ -145,12 +176,12 @@ uint64_t Stream::deliver_again(const StreamConsumer& consumer, IdRange ids, uint
   EntryId last_id;
   walk_pending(consumer.group, ids, [&](TaggedId entry, const StreamDelivery& last) {
     if (delivered >= count && entry.id != last_id) return false;
-    if (last.consumer != consumer.name) return true;
+    if (!is_pending_at(last, consumer)) return true;
     const std::string_view found = fields(entry);
     if (!found.empty()) {
       staged_.push_back(
           {entry_name(StreamSection::kPending, consumer.group, entry),
-           encode_delivery({last.consumer, consumer.now_ms, last.count + 1, last.since})});
+           encode_delivery({last.consumer, consumer.now_ms, one_more(last.count), last.since})});
     }
     visit(entry, found);
     last_id = entry.id;
@@ -159,6 +190,44 @@ uint64_t Stream::deliver_again(const StreamConsumer& consumer, IdRange ids, uint
   });
   write();
   return delivered;
+}
+
+uint64_t Stream::reclaim(const StreamConsumer& consumer, uint64_t delivered_by_ms, uint64_t count,
+                         const ReclaimVisitor& visit) {
+  using Turn = std::tuple<uint64_t, uint64_t, TaggedId>;
+  std::map<Turn, StreamDelivery> first;
+  walk_pending(consumer.group, {}, [&](TaggedId entry, const StreamDelivery& last) {
+    const Turn turn{last.time_ms, last.released, entry};
+    const bool has_place = first.size() < count || turn < first.rbegin()->first;
+    if (last.time_ms > delivered_by_ms || !has_place || fields(entry).empty()) return true;
+    first.emplace(turn, last);
+    if (first.size() > count) first.erase(std::prev(first.end()));
+    return true;
+  });
+  for (const auto& [turn, last] : first) {
+    const StreamDelivery& before = last;
+    stage_claim(consumer, std::get<TaggedId>(turn), last, {.time_ms = consumer.now_ms},
+                [&](TaggedId entry, std::string_view found) { visit(entry, found, before); });
+  }
+  write();
+  return first.size();
+}
+
+bool Stream::release(std::string_view group, EntryId id, const StreamRelease& release) {
+  const HlcStamp stamp = now().stamp;
+  const auto stage = [&](TaggedId entry, const StreamDelivery& last) {
+    staged_.push_back(
+        {entry_name(StreamSection::kPending, group, entry),
+         encode_delivery({{}, 0, count_after(release, last.count), last.since, stamp})});
+    return true;
+  };
+  walk_pending(group, {id, id}, stage);
+  if (staged_.empty() && release.force) {
+    for (const TaggedId entry : entries({id, id})) stage(entry, {{}, 0, 0, stamp});
+  }
+  const bool is_released = !staged_.empty();
+  write();
+  return is_released;
 }
 
 uint64_t Stream::acknowledge(std::string_view group, std::span<const EntryId> ids) {
@@ -190,8 +259,10 @@ bool Stream::stage_claim(const StreamConsumer& consumer, TaggedId entry,
   const std::string_view found = fields(entry);
   Staged change{entry_name(StreamSection::kPending, consumer.group, entry)};
   if (!found.empty()) {
-    if (last && idle_ms(last->time_ms, consumer.now_ms) < claim.min_idle_ms) return false;
-    const uint64_t count = (last ? last->count : 1) + (claim.just_id ? 0 : 1);
+    const bool is_held = last && last->released == 0;
+    if (is_held && idle_ms(last->time_ms, consumer.now_ms) < claim.min_idle_ms) return false;
+    uint64_t count = last ? last->count : 1;
+    if (!claim.just_id) count = one_more(count);
     change.value = encode_delivery({std::string(consumer.name), claim.time_ms,
                                     claim.count.value_or(count), last ? last->since : now().stamp});
   }

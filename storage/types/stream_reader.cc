@@ -5,23 +5,27 @@
 namespace syntropy {
 
 bool StreamCounts::has_gaps_from(EntryId id) const {
-  return length != 0 && max_deleted_id != EntryId{} && std::max(id, first_id) <= max_deleted_id;
+  return length != 0 && max_deleted_id != EntryId{} && id <= max_deleted_id;
 }
 
 // As in Redis, it is known only at the ends.
 int64_t StreamCounts::added_up_to(EntryId id) const {
   if (added == 0 || id == last_id || (length == 0 && id < last_id))
     return static_cast<int64_t>(added);
-  if (id > first_id || has_gaps_from({})) return kUnknownReads;
+  if (id != EntryId{} && id < max_deleted_id) return kUnknownReads;
+  if (id > first_id || has_gaps_from(first_id)) return kUnknownReads;
   return static_cast<int64_t>(added - length + (id == first_id ? 1 : 0));
 }
 
 int64_t StreamCounts::reads_after(const StreamGroup& group, EntryId id) const {
   const bool is_known = group.entries_read >= 0 && group.entries_read < INT64_MAX;
-  return is_known && !has_gaps_from(id) ? group.entries_read + 1 : added_up_to(id);
+  const bool has_missed_none = group.last_id >= first_id && !has_gaps_from(group.last_id);
+  return is_known && has_missed_none ? group.entries_read + 1 : added_up_to(id);
 }
 
 std::optional<int64_t> StreamCounts::lag(const StreamGroup& group) const {
+  if (length == 0 || std::max(group.last_id, max_deleted_id) < first_id)
+    return static_cast<int64_t>(length);
   const bool is_known = added != 0 && group.entries_read >= 0 && !has_gaps_from(group.last_id);
   const int64_t read = is_known ? group.entries_read : added_up_to(group.last_id);
   if (read == kUnknownReads) return std::nullopt;
@@ -46,10 +50,9 @@ RankRange StreamReader::ranks(StreamSection section, std::string_view group) con
   return prefix_ranks(section_prefix(section, group));
 }
 
-RankRange StreamReader::pending_ranks(std::string_view group, IdRange ids) const {
-  return {elements().rank(entry_name(StreamSection::kPending, group, {ids.first})),
-          elements().rank(
-              entry_name(StreamSection::kPending, group, {ids.last, TaggedId::kAboveTags}))};
+RankRange StreamReader::ranks(StreamSection section, std::string_view group, IdRange ids) const {
+  return {elements().rank(entry_name(section, group, {ids.first})),
+          elements().rank(entry_name(section, group, {ids.last, TaggedId::kAboveTags}))};
 }
 
 std::vector<TaggedId> StreamReader::entries_at(RankRange ranks) const {
@@ -138,11 +141,14 @@ std::map<std::string, StreamReader::Consumer> StreamReader::consumers(
   std::map<std::string, Consumer> consumers;
   elements().walk(ranks(StreamSection::kConsumer, group), false,
                   [&](std::string_view name, std::string_view value) {
-                    consumers.emplace(StreamName(name).consumer, Consumer{decode_seen_time(value)});
+                    consumers.emplace(StreamName(name).consumer,
+                                      Consumer{decode_consumer_times(value)});
                     return true;
                   });
   walk_pending(group, {}, [&](TaggedId, const StreamDelivery& delivery) {
-    ++consumers.try_emplace(delivery.consumer, Consumer{delivery.time_ms}).first->second.pending;
+    if (delivery.released != 0) return true;
+    const Consumer deleted{{delivery.time_ms, delivery.time_ms}};
+    ++consumers.try_emplace(delivery.consumer, deleted).first->second.pending;
     return true;
   });
   return consumers;
@@ -154,6 +160,40 @@ void StreamReader::walk_pending(std::string_view group, IdRange ids,
                   [&](std::string_view name, std::string_view value) {
                     return visit(StreamName(name).entry, decode_delivery(value));
                   });
+}
+
+bool StreamReader::has_idle(std::string_view group, uint64_t delivered_by_ms) const {
+  bool found = false;
+  walk_pending(group, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
+    found = delivery.time_ms <= delivered_by_ms && !fields(entry).empty();
+    return !found;
+  });
+  return found;
+}
+
+bool StreamReader::is_referenced(EntryId id) const {
+  return std::ranges::any_of(groups(), [&](const auto& named) {
+    const auto& [name, group] = named;
+    return group.last_id < id || pending_ranks(name, {id, id}).size() != 0 ||
+           ranks(StreamSection::kLate, name, {id, id}).size() != 0;
+  });
+}
+
+std::optional<Deduplication> StreamReader::deduplication() const {
+  const std::optional<std::string_view> value = elements().find(kStreamSettingsName);
+  return value ? std::optional(decode_deduplication(*value)) : std::nullopt;
+}
+
+std::vector<StreamContent::Message> StreamReader::messages() const {
+  std::vector<StreamContent::Message> messages;
+  elements().walk(
+      ranks(StreamSection::kMessage), false, [&](std::string_view name, std::string_view id) {
+        const StreamName message(name);
+        messages.push_back(
+            {std::string(message.group), std::string(message.consumer), decode_message_id(id)});
+        return true;
+      });
+  return messages;
 }
 
 StreamContent StreamReader::content() const {
@@ -173,16 +213,23 @@ StreamContent StreamReader::counts_and_groups() const {
     StreamContent::Group& group = content.groups[name];
     group.last_id = state.last_id;
     group.entries_read = state.entries_read;
-    for (const auto& [consumer, known] : consumers(name)) group.consumers[consumer] = known.seen_ms;
+    for (const auto& [consumer, known] : consumers(name)) {
+      const auto [seen_ms, active_ms] = known.times;
+      group.consumers[consumer] = seen_ms;
+      if (active_ms != seen_ms) group.active_ms[consumer] = active_ms;
+    }
     for (const TaggedId late : entries_at(ranks(StreamSection::kLate, name))) {
       group.consumers.emplace(StreamContent::kLateConsumer, 0);
       group.pending[late.id] = {StreamContent::kLateConsumer, 0, 0};
     }
     walk_pending(name, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
+      if (delivery.released != 0) group.consumers.emplace(StreamContent::kNoConsumer, 0);
       group.pending.emplace(entry.id, delivery);
       return true;
     });
   }
+  content.deduplication = deduplication();
+  if (content.deduplication) content.messages = messages();
   return content;
 }
 

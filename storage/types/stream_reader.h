@@ -50,7 +50,7 @@ class StreamReader {
   /// False stops the walk.
   using PendingVisitor = std::function<bool(TaggedId entry, const StreamDelivery& delivery)>;
   struct Consumer {
-    uint64_t seen_ms = 0;  // Unix time
+    ConsumerTimes times;
     uint64_t pending = 0;
   };
 
@@ -102,6 +102,17 @@ class StreamReader {
   std::map<std::string, Consumer> consumers(std::string_view group) const;
   void walk_pending(std::string_view group, IdRange ids, const PendingVisitor& visit) const;
 
+  /// Whether XREADGROUP with CLAIM would find an entry: one that was released, or delivered no later
+  /// than at that Unix time. Walks the pending entries of the group.
+  bool has_idle(std::string_view group, uint64_t delivered_by_ms) const;
+  /// Whether a group has yet to read or to acknowledge an entry with that id.
+  bool is_referenced(EntryId id) const;
+
+  /// nullopt: the stream has never had an idempotent producer, nor settings for one.
+  std::optional<Deduplication> deduplication() const;
+  /// What it has stored of such producers, by producer. Some may be too old to count.
+  std::vector<StreamContent::Message> messages() const;
+
   StreamContent content() const;
   /// The same without the entries.
   StreamContent counts_and_groups() const;
@@ -111,14 +122,21 @@ class StreamReader {
 
   RankRange entry_ranks(IdRange ids = {}) const;
   RankRange ranks(StreamSection section, std::string_view group) const;
-  RankRange pending_ranks(std::string_view group, IdRange ids) const;
+  RankRange ranks(StreamSection section) const {
+    return prefix_ranks({static_cast<char>(section)});
+  }
+  /// Of late or pending entries.
+  RankRange ranks(StreamSection section, std::string_view group, IdRange ids) const;
+  RankRange pending_ranks(std::string_view group, IdRange ids) const {
+    return ranks(StreamSection::kPending, group, ids);
+  }
   std::vector<TaggedId> entries_at(RankRange ranks) const;
+  EntryId id_at(uint64_t rank) const;
 
   mutable std::optional<OrderedReader> elements_;
 
  private:
   RankRange prefix_ranks(std::string prefix) const;
-  EntryId id_at(uint64_t rank) const;
 };
 
 }  // namespace syntropy

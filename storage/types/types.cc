@@ -18,7 +18,7 @@
 namespace syntropy {
 namespace {
 
-// --- Encodings. The limits are those of redis-server 7.0 without options. -------------------------
+// --- Encodings. The limits are those of redis-server 7.4 without options. -------------------------
 
 std::string_view string_encoding(Tick&, const StoredValue& value) {
   constexpr size_t kMaxEmbeddedBytes = 44;  // in one allocation with Redis' object
@@ -43,18 +43,23 @@ std::string_view hash_encoding(Tick& tick, const StoredValue& value) {
                 string_value(field, &digits).size() <= kMaxPackedBytes;
   });
   if (!is_packed) return "hashtable";
-  return expires ? "listpackex" : "listpack";  // of Redis 7.4
+  return expires ? "listpackex" : "listpack";
 }
 
 std::string_view set_encoding(Tick& tick, const StoredValue& value) {
   constexpr size_t kMaxIntsetMembers = 512;
   const CollectionReader members(tick, value);
   if (members.size() > kMaxIntsetMembers) return "hashtable";
+  constexpr size_t kMaxPackedMembers = 128;
+  constexpr size_t kMaxPackedBytes = 64;
   bool is_intset = true;
+  bool is_packed = members.size() <= kMaxPackedMembers;
   members.for_each([&](std::string_view name, const RowView&) {
     is_intset = is_intset && parse_integer(name).has_value();
+    is_packed = is_packed && name.size() <= kMaxPackedBytes;
   });
-  return is_intset ? "intset" : "hashtable";
+  if (is_intset) return "intset";
+  return is_packed ? "listpack" : "hashtable";
 }
 
 std::string_view sorted_set_encoding(Tick& tick, const StoredValue& value) {
@@ -63,7 +68,19 @@ std::string_view sorted_set_encoding(Tick& tick, const StoredValue& value) {
   return is_small && hash_encoding(tick, value) == "listpack" ? "listpack" : "skiplist";
 }
 
-std::string_view list_encoding(Tick&, const StoredValue&) { return "quicklist"; }
+std::string_view list_encoding(Tick& tick, const StoredValue& value) {
+  constexpr size_t kMaxPackedBytes = 8192;
+  constexpr size_t kFrameBytes = 2;  // around a short element
+  const OrderedReader list(tick, value);
+  size_t bytes = 7;  // of an empty listpack
+  list.walk(list.all().part(0, kMaxPackedBytes / kFrameBytes), false,
+            [&](std::string_view, std::string_view element) {
+              bytes += element.size() + kFrameBytes;
+              return bytes <= kMaxPackedBytes;
+            });
+  return bytes <= kMaxPackedBytes ? "listpack" : "quicklist";
+}
+
 std::string_view stream_encoding(Tick&, const StoredValue&) { return "stream"; }
 
 // --- Exports ---------------------------------------------------------------------------------------

@@ -21,9 +21,14 @@ std::string encoded_name(const StreamName& name) {
       return group_name(name.group);
     case StreamSection::kLate:
     case StreamSection::kPending:
+    case StreamSection::kProduced:
       return entry_name(name.section, name.group, name.entry);
     case StreamSection::kMeta:
       return std::string(kStreamMetaName);
+    case StreamSection::kSettings:
+      return std::string(kStreamSettingsName);
+    case StreamSection::kMessage:
+      return message_name(name.group, name.consumer);
     case StreamSection::kEntry:
       break;
   }
@@ -33,7 +38,13 @@ std::string encoded_name(const StreamName& name) {
 std::string encoded_again(StreamSection section, std::string_view value) {
   switch (section) {
     case StreamSection::kConsumer:
-      return encode_seen_time(decode_seen_time(value));
+      return encode_consumer_times(decode_consumer_times(value));
+    case StreamSection::kMessage:
+      return encode_message_id(decode_message_id(value));
+    case StreamSection::kSettings:
+      return encode_deduplication(decode_deduplication(value));
+    case StreamSection::kProduced:
+      return std::string(value);
     case StreamSection::kGroup:
       return encode_stream_group(decode_stream_group(value));
     case StreamSection::kLate:
@@ -57,7 +68,12 @@ void check_element(std::string_view name, std::string_view value) {
   if (!is_stream_element(name, {RowKind::kString, {}, 0, value})) return;
   // A delivery may end before its last number.
   const bool is_short = decoded.section == StreamSection::kPending && value.size() < again.size();
-  SYNTROPY_CHECK(is_short || again == value);
+  // A consumer's times and a released entry have two forms.
+  const bool has_two_forms =
+      decoded.section == StreamSection::kConsumer ||
+      (decoded.section == StreamSection::kPending && decode_delivery(value).released != 0);
+  SYNTROPY_CHECK(is_short || again == value ||
+                 (has_two_forms && encoded_again(decoded.section, again) == again));
 }
 
 }  // namespace

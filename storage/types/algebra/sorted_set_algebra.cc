@@ -17,17 +17,26 @@ using ScoreVisitor = std::function<void(std::string_view member, double score)>;
 double or_zero(double number) { return std::isnan(number) ? 0 : number; }
 
 double aggregate(Combination::Aggregate how, double a, double b) {
-  if (how == Combination::Aggregate::kSum) return or_zero(a + b);
-  return how == Combination::Aggregate::kMin ? std::min(a, b) : std::max(a, b);
+  switch (how) {
+    case Combination::Aggregate::kMin:
+      return std::min(a, b);
+    case Combination::Aggregate::kMax:
+      return std::max(a, b);
+    case Combination::Aggregate::kSum:
+    case Combination::Aggregate::kCount:
+      break;
+  }
+  return or_zero(a + b);
 }
 
 // An input, with weighted scores.
 class Operand {
  public:
-  Operand(Tick& tick, const Combination::Input& input) : weight_(input.weight) {
+  Operand(Tick& tick, const Combination::Input& input, Combination::Aggregate how)
+      : weight_(input.weight), counts_(how == Combination::Aggregate::kCount) {
     if (!input.value) return;
     size_ = members_.emplace(tick, *input.value).size();
-    if (has_scores(input.value->row.kind)) sorted_.emplace(tick, *input.value);
+    if (has_scores(input.value->row.kind) && !counts_) sorted_.emplace(tick, *input.value);
   }
 
   uint64_t size() const { return size_; }
@@ -38,7 +47,7 @@ class Operand {
   }
   std::optional<double> score_of(std::string_view member) {
     const std::optional<double> score = lookup_ ? lookup_->score_of(member) : std::nullopt;
-    return score ? std::optional(weight_ * *score) : std::nullopt;
+    return score ? std::optional(counts_ ? weight_ : weight_ * *score) : std::nullopt;
   }
 
   /// While `visit` returns true.
@@ -54,9 +63,10 @@ class Operand {
 
  private:
   double weight_;
+  bool counts_;  // each score counts as 1
   uint64_t size_ = 0;
   std::optional<CollectionReader> members_;
-  std::optional<OrderedReader> sorted_;  // unless it is a set
+  std::optional<OrderedReader> sorted_;  // if its scores count
   std::optional<MemberLookup> lookup_;
 };
 
@@ -128,7 +138,8 @@ void filter(std::list<Operand>& operands, const Combination& combination,
 void visit_combination(Tick& tick, const Combination& combination, const ScoreVisitor& visit) {
   using Operation = Combination::Operation;
   std::list<Operand> operands;
-  for (const Combination::Input& input : combination.inputs) operands.emplace_back(tick, input);
+  for (const Combination::Input& input : combination.inputs)
+    operands.emplace_back(tick, input, combination.aggregate);
   // The smallest first. Sums depend on their order, and this is Redis'.
   if (combination.operation != Operation::kDifference)
     operands.sort([](const Operand& a, const Operand& b) { return a.size() < b.size(); });

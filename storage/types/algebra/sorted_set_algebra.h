@@ -14,7 +14,7 @@ namespace syntropy {
 
 struct Combination {
   enum class Operation : uint8_t { kUnion, kIntersection, kDifference };
-  enum class Aggregate : uint8_t { kSum, kMin, kMax };
+  enum class Aggregate : uint8_t { kSum, kMin, kMax, kCount };  // kCount sums the weights
   struct Input {
     std::optional<StoredValue> value;  // a set or a sorted set; nullopt: empty
     double weight = 1;
