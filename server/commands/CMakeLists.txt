@@ -91,9 +91,14 @@ syntropy_library(
     server/store_dump.cc
     server/health_facts.cc
     server/memory_report.cc
+    server/hotkeys.cc
+    connection/client_filter.cc
+    strings/increx.cc
+    streams/idempotence.cc
+    streams/stream_removals.cc
   LINK syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
-       OpenSSL::Crypto
+       OpenSSL::Crypto syntropy::xxhash
   PRECOMPILED precompiled_logging)
 syntropy_lump(
   syntropy_commands 12

@@ -25,6 +25,7 @@
 #include "rpc/tls_context.h"
 #include "server/config/eviction_policy.h"
 #include "server/config/write_acks.h"
+#include "server/protocol/resp/dialect.h"
 #include "storage/engine/rocks/rocks_options.h"  // WalRecovery
 
 namespace syntropy {
@@ -149,6 +150,9 @@ struct GeneralConfig {
   std::string pid_file;         // empty = none, or kDaemonPidFile for a daemon
   Supervision supervised = Supervision::kNone;
   bool daemonize = false;  // has no effect under a supervisor
+  Dialect dialect = Dialect::kRedis74;
+  std::uint64_t stream_idmp_duration_s = 100;  // for streams without XCFGSET
+  std::uint64_t stream_idmp_max_size = 100;    // messages of each producer
 
   /// `io_threads`, or `cores` (at least 1) when it is auto.
   int effective_io_threads(unsigned cores) const;
@@ -225,6 +229,11 @@ struct EvictionConfig {
 struct MonitorConfig {
   std::int64_t slowlog_log_slower_than_us = 10000;    // 0 = log all, -1 = log none
   std::uint64_t slowlog_max_len = 128;                // entries
+  std::int64_t large_request_bytes = kMiB;            // 0 = log all, -1 = log none
+  std::int64_t large_reply_bytes = kMiB;              // 0 = log all, -1 = log none
+  std::uint64_t large_request_max_len = 128;          // entries
+  std::uint64_t large_reply_max_len = 128;            // entries
+  std::uint64_t backup_max_age_s = 93'600;            // 0 = no age is a problem
   std::uint64_t latency_monitor_threshold_ms = 0;     // 0 = off
   std::uint32_t keyspace_events = 0;                  // bits of EventClass
   std::uint64_t tracking_table_max_keys = 1'000'000;  // 0: no limit

@@ -158,6 +158,21 @@ void add_general(TableBuilder& table) {
                          {"upstart", number(Supervision::kUpstart)}}));
 }
 
+void add_compatibility(TableBuilder& table) {
+  table.add("redis-compatibility", kAtStart,
+            "The Redis version that the node reports, and whose forms of replies it gives.",
+            enum_option(SYNTROPY_FIELD(int, general.dialect),
+                        {{"7.4", number(Dialect::kRedis74)}, {"7.0", number(Dialect::kRedis70)}}));
+  table.add("stream-idmp-duration", kChangeable,
+            "How long a stream remembers a message of XADD with IDMP, unless XCFGSET has set that.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, general.stream_idmp_duration_s), "seconds",
+                           1, 86400));
+  table.add("stream-idmp-maxsize", kChangeable,
+            "How many such messages a stream remembers of each producer.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, general.stream_idmp_max_size), "messages",
+                           1, 10000));
+}
+
 void add_scripts(TableBuilder& table) {
   table.begin(OptionGroup::kScripts);
   Option threshold = integer_option(SYNTROPY_FIELD(std::int64_t, scripts.busy_reply_threshold_ms),
@@ -352,6 +367,35 @@ void add_files(TableBuilder& table) {
       integer_option(SYNTROPY_FIELD(std::int64_t, storage.snapshots_to_keep), "count", 0, kMaxInt));
 }
 
+void add_command_logs(TableBuilder& table) {
+  Option slower = integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),
+                                 "microseconds", -1, kMaxInt64);
+  slower.alias = "commandlog-execution-slower-than";
+  table.add("slowlog-log-slower-than", kChangeable,
+            "Slower commands are recorded in SLOWLOG; 0 records all, -1 none.", std::move(slower));
+  Option length = integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_max_len), "entries",
+                                 0, kMaxInt64);
+  length.alias = "commandlog-slow-execution-max-len";
+  table.add("slowlog-max-len", kChangeable, "Maximum number of SLOWLOG entries.",
+            std::move(length));
+  table.add("commandlog-request-larger-than", kChangeable,
+            "Larger requests are recorded in COMMANDLOG; 0 records all, -1 none.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_request_bytes), "bytes", -1,
+                           kMaxInt64));
+  table.add("commandlog-large-request-max-len", kChangeable,
+            "Maximum number of large requests in COMMANDLOG.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_request_max_len), "entries",
+                           0, kMaxInt64));
+  table.add("commandlog-reply-larger-than", kChangeable,
+            "Commands with larger replies are recorded in COMMANDLOG; 0 records all, -1 none.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_reply_bytes), "bytes", -1,
+                           kMaxInt64));
+  table.add("commandlog-large-reply-max-len", kChangeable,
+            "Maximum number of commands with large replies in COMMANDLOG.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.large_reply_max_len), "entries", 0,
+                           kMaxInt64));
+}
+
 void add_monitoring(TableBuilder& table) {
   table.begin(OptionGroup::kMonitoring);
   table.add("probe-port", kAtStart,
@@ -365,13 +409,11 @@ void add_monitoring(TableBuilder& table) {
             string_option(SYNTROPY_FIELD(std::string, monitor.dashboard_bind), "<address>"));
   table.add("dashboard-read-only", kChangeable, "Refuse all actions on the dashboard.",
             bool_option(SYNTROPY_FIELD(bool, monitor.dashboard_read_only)));
-  table.add("slowlog-log-slower-than", kChangeable,
-            "Slower commands are recorded in SLOWLOG; 0 records all, -1 none.",
-            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_log_slower_than_us),
-                           "microseconds", -1, kMaxInt64));
-  table.add("slowlog-max-len", kChangeable, "Maximum number of SLOWLOG entries.",
-            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.slowlog_max_len), "entries", 0,
-                           kMaxInt64));
+  table.add("backup-max-age", kChangeable,
+            "Once a backup was taken, it is a problem if the last one is older; 0 is off.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, monitor.backup_max_age_s), "seconds", 0,
+                           kMaxInt));
+  add_command_logs(table);
   table.add("latency-monitor-threshold", kChangeable,
             "Events that take at least this long are recorded in LATENCY; 0 is off.",
             integer_option(SYNTROPY_FIELD(std::int64_t, monitor.latency_monitor_threshold_ms),
@@ -400,6 +442,7 @@ std::vector<Option> build_option_table() {
   add_security(table);
   add_clients(table);
   add_general(table);
+  add_compatibility(table);
   add_scripts(table);
   add_logging(table);
   add_durability(table);

@@ -12,7 +12,7 @@
 #include "server/services/scripts/script_attempt.h"
 #include "server/services/stats/latency.h"
 #include "server/services/stats/redaction.h"
-#include "server/services/stats/slowlog.h"
+#include "server/services/stats/traffic.h"
 #include "storage/base/clock.h"
 #include "storage/types/stored_value.h"
 
@@ -196,9 +196,8 @@ void CommandRunner::account(Client& client, const Command& command, std::string_
       static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
   server_.latency.record((spec.flags & kFast) != 0 ? kLatencyFastCommand : kLatencyCommand, micros,
                          turn.now_ms / 1000);
-  if (server_.slowlog.wants(micros) && (spec.flags & kSkipSlowlog) == 0) {
-    log_slow(client, command, micros, turn.now_ms / 1000);
-  }
+  if (server_.slowlog.wants(micros)) log(server_.slowlog, client, command, micros, turn);
+  note_traffic(client, command, reply.size(), elapsed, turn);
   if (server_.clients.has_monitors() && (spec.flags & (kSkipMonitor | kAdmin)) == 0) {
     feed_monitors(server_.clients, server_.clock.wall_us(), client, full_name(spec), command.args);
   }
@@ -235,18 +234,41 @@ void CommandRunner::count(Client& client, const CommandSpec& spec, std::string_v
   }
 }
 
-void CommandRunner::log_slow(Client& client, const Command& command, uint64_t micros,
-                             uint64_t now_s) const {
+void CommandRunner::note_traffic(Client& client, const Command& command, size_t reply_bytes,
+                                 std::chrono::nanoseconds elapsed, const Turn& turn) const {
+  // The commands of a script don't come over the network, and the script has their time.
+  if (client.attempt != nullptr && client.attempt->in_script) return;
+  constexpr size_t kMaxFrameBytes = 16;  // around an argument
+  Traffic& traffic = *server_.traffic;
+  size_t max_bytes = kMaxFrameBytes;
+  for (const std::string_view arg : command.args) max_bytes += kMaxFrameBytes + arg.size();
+  if (traffic.large_requests.wants(max_bytes)) {
+    const size_t bytes = request_bytes(command.args);
+    if (traffic.large_requests.wants(bytes))
+      log(traffic.large_requests, client, command, bytes, turn);
+  }
+  if (traffic.large_replies.wants(reply_bytes))
+    log(traffic.large_replies, client, command, reply_bytes, turn);
+  if (!traffic.hot_keys.is_active() || (command.spec.flags & kExec) != 0) return;
+  std::vector<std::string_view> keys;
+  for_each_key(command.spec, command.args, [&](std::string_view key) { keys.push_back(key); });
+  const auto nanos = static_cast<uint64_t>(std::max<int64_t>(elapsed.count(), 0));
+  traffic.hot_keys.record(keys, {nanos, request_bytes(command.args) + reply_bytes}, turn.now_ms);
+}
+
+void CommandRunner::log(SlowLog& to, Client& client, const Command& command, uint64_t amount,
+                        const Turn& turn) {
+  if ((command.spec.flags & kSkipSlowlog) != 0) return;
   std::vector<std::string_view> storage;
   const std::span<const std::string_view> shown =
       redact_arguments(full_name(command.spec), command.args, &storage);
-  const auto log = [&slowlog = server_.slowlog, &client, micros, now_s](const auto& words) {
-    slowlog.add(words, micros, now_s, client.address, client.shared.copy_name());
+  const auto add = [&to, &client, amount, now_s = turn.now_ms / 1000](const auto& words) {
+    to.add(words, amount, now_s, client.address, client.shared.copy_name());
   };
-  if (client.attempt == nullptr) return log(shown);
+  if (client.attempt == nullptr) return add(shown);
   client.attempt->once(
-      [log, copy = std::vector<std::string>(shown.begin(), shown.end())] {
-        log(std::vector<std::string_view>(copy.begin(), copy.end()));
+      [add, copy = std::vector<std::string>(shown.begin(), shown.end())] {
+        add(std::vector<std::string_view>(copy.begin(), copy.end()));
       },
       request_bytes(shown));
 }

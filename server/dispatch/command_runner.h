@@ -45,8 +45,8 @@ class CommandRunner {
 
   /// Calls the handler. The caller has begun a command of the tick.
   void call(Client& client, const Command& command, ReplyWriter& reply, Turn& turn) const;
-  /// Statistics, the slow log, the latency monitor and MONITOR. Within a ScriptAttempt, the first two
-  /// count only if that try is the last one.
+  /// Statistics, the command logs, hot keys, the latency monitor and MONITOR. Within a ScriptAttempt,
+  /// the first two count only if that try is the last one.
   void account(Client& client, const Command& command, std::string_view reply,
                std::chrono::nanoseconds elapsed, Turn& turn) const;
 
@@ -55,7 +55,10 @@ class CommandRunner {
                         Turn& turn) const;
   void count(Client& client, const CommandSpec& spec, std::string_view reply,
              std::chrono::nanoseconds elapsed, Turn& turn) const;
-  void log_slow(Client& client, const Command& command, uint64_t micros, uint64_t now_s) const;
+  void note_traffic(Client& client, const Command& command, size_t reply_bytes,
+                    std::chrono::nanoseconds elapsed, const Turn& turn) const;
+  static void log(SlowLog& to, Client& client, const Command& command, uint64_t amount,
+                  const Turn& turn);
 
   ServerContext& server_;
 };

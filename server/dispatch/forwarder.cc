@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <cassert>
 
+#include "server/dispatch/resolve.h"
 #include "server/execution/access_checks.h"
+#include "server/proxy/proxy_pool.h"
+#include "server/services/clients/key_watch.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -36,7 +40,9 @@ ProxyPlan plan_request(const ServerContext& server, const Client& client, const 
   if (request.is_exec()) return plan_exec(server, client, routing);
   plan = plan_proxy(routing, *request.spec, request.args, even_here);
   plan.waits = (request.flags & kBlocking) != 0;
-  if (client.shared.readonly && (request.flags & kReadOnly) != 0 && request.spec->keys.step != 0)
+  // A replica's old value could come after the owner's report of the change.
+  const bool may_lag = client.shared.readonly && client.shared.tracking == TrackingMode::kOff;
+  if (may_lag && (request.flags & kReadOnly) != 0 && request.spec->keys.step != 0)
     prefer_own_zone(routing, &plan);
   return plan;
 }
@@ -53,6 +59,25 @@ void add_client_terms(const ServerContext& server, const Client& client, const R
   }
 }
 
+// A script's keys count as read. In broadcast mode too, a change may overtake the reply.
+std::vector<std::string> remember_reads(const ServerContext& server, const Client& client,
+                                        const Request& request) {
+  std::vector<std::string> keys;
+  if (!tracks_reads(client) && client.shared.tracking != TrackingMode::kBroadcast) return keys;
+  for_each_command(request, client, [&](const CommandSpec& spec, const auto& args) {
+    if ((spec.flags & (kReadOnly | kRunsScript)) == 0) return;
+    for_each_key(spec, args, [&](std::string_view key) { keys.emplace_back(key); });
+  });
+  for (const std::string& key : keys) server.watch->tracking().remember(client.id, key);
+  return keys;
+}
+
+bool begins_tracking(const Client& client, const Request& request) {
+  return client.authenticated && !request.denial && request.args.size() > 2 &&
+         request.spec != nullptr && full_name(*request.spec) == "client|tracking" &&
+         equals_ignoring_case(request.args[2], "on");
+}
+
 }  // namespace
 
 Forwarder::Route Forwarder::route(const ServerContext& server, Client& client,
@@ -62,6 +87,9 @@ Forwarder::Route Forwarder::route(const ServerContext& server, Client& client,
   // A request that may wait travels alone: it holds up no earlier reply, and no later one passes it.
   if (!empty() && (plan.waits || plan.unserved)) return Route::kAfterBatch;
   if (plan.local) {
+    if (empty() && begins_tracking(client, request) && !server.proxy->follow_changes() &&
+        terms.may_wait)
+      return Route::kNoOwner;
     // Requests for different slots don't wait for each other; only their replies do.
     const bool is_independent = plan.one_slot && (request.flags & kWorker) == 0;
     return empty() || is_independent ? Route::kHere : Route::kAfterBatch;
@@ -70,6 +98,7 @@ Forwarder::Route Forwarder::route(const ServerContext& server, Client& client,
 
   server.stats.record_command(turn.stats, command_index(*request.spec), {}, Outcome::kOk);
   client.shared.last_command.store(request.spec, std::memory_order_relaxed);
+  std::vector<std::string> tracked = remember_reads(server, client, request);
   if (request.is_exec()) client.transaction.take();
   if (!plan.error.empty()) {
     server.stats.record_error(turn.stats, plan.error.substr(1, plan.error.size() - 3));
@@ -79,8 +108,8 @@ Forwarder::Route Forwarder::route(const ServerContext& server, Client& client,
   add_client_terms(server, client, request, &plan);
   is_elsewhere_ = is_elsewhere_ && plan.one_slot;
   std::vector<std::string> watched = std::move(plan.watched);
-  batch_.push_back(
-      {output->size(), std::move(plan), is_silent(client), std::move(watched), request.spec});
+  batch_.push_back({output->size(), std::move(plan), is_silent(client), std::move(watched),
+                    request.spec, std::move(tracked)});
   return Route::kTaken;
 }
 

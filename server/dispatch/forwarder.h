@@ -27,6 +27,7 @@ class Forwarder {
     bool silent;                       // its reply isn't wanted
     std::vector<std::string> watched;  // if it is WATCH: the keys
     const CommandSpec* spec;
+    std::vector<std::string> tracked = {};  // the keys whose values the client may cache
     std::string reply = {};
   };
   struct Batch {
@@ -39,7 +40,7 @@ class Forwarder {
     kHere,        // it is for this node, now
     kTaken,       // it is in the batch, or its error is in the output
     kAfterBatch,  // ask again when the batch is answered
-    kNoOwner,     // ask again in a moment
+    kNoOwner,     // or no owner reports its changes yet: ask again in a moment
   };
   struct Terms {
     bool even_here = false;  // forward it to this node as well, where it waits until it is served

@@ -18,12 +18,12 @@ constexpr uint64_t kMaxHops = 2;
 enum class Venue : uint8_t { kMember, kEither, kPrimary };
 
 constexpr auto kMemberCommands = std::to_array<std::string_view>(
-    {"backup",         "bgrewriteaof", "bgsave",    "client|capa", "client|node-login",
-     "client|routing", "cluster",      "config",    "debug",       "failover",
-     "info",           "lastsave",     "latency",   "memory",      "psync",
-     "readonly",       "readwrite",    "reconcile", "replconf",    "replicaof",
-     "role",           "save",         "sentinel",  "shutdown",    "slaveof",
-     "slowlog",        "sync"});
+    {"backup",         "bgrewriteaof", "bgsave",     "client|capa", "client|node-login",
+     "client|routing", "cluster",      "config",     "debug",       "failover",
+     "info",           "lastsave",     "latency",    "memory",      "psync",
+     "readonly",       "readwrite",    "reconcile",  "replconf",    "replicaof",
+     "role",           "save",         "sentinel",   "shutdown",    "slaveof",
+     "slowlog",        "sync",         "commandlog", "hotkeys"});
 constexpr auto kDatalessCommands = std::to_array<std::string_view>(
     {"auth", "client|getname", "client|setinfo", "client|setname", "command", "echo", "hello",
      "ping", "quit", "reset", "select", "time"});
@@ -65,7 +65,7 @@ Venue venue_for(const Client& client, const CommandSpec* command,
   // Such a request is refused anywhere.
   if (command == nullptr || (!client.authenticated && (command->flags & kNoAuth) == 0))
     return Venue::kMember;
-  if (client.takes_redirects &&
+  if (client.shared.takes_redirects &&
       ((command->flags & kPubSub) == 0 || client.transaction.is_queueing())) {
     const bool is_of_connection =
         command->group == "connection" && !client.transaction.is_queueing();
@@ -82,7 +82,7 @@ Venue venue_for(const Client& client, const CommandSpec* command,
 
 bool Relay::is_stranded(const Client& client, const Routing& routing) const {
   const bool is_doomed = client.transaction.contents().state == Transaction::State::kAborted &&
-                         !client.takes_redirects;
+                         !client.shared.takes_redirects;
   return routing.primary && !hears_sentinel_ && (is_bound(client) || is_doomed);
 }
 

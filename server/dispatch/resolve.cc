@@ -131,7 +131,8 @@ Admission admit_now(const ServerContext& server, Client& client, Request& reques
   }
   if (admission.refusal == RefusalCode::kNoPermission) log_denial(server, client, request.denial);
   if (admission.refusal != RefusalCode::kNone || admission.redirect) {
-    *error = admission_error(admission, request, node);
+    *error = admission_error(admission, request, node,
+                             client.user ? std::string_view(client.user->name()) : "");
   }
   return admission;
 }

@@ -96,6 +96,8 @@ Denial check_access(const User& user, const CommandSpec& spec,
   request.channels = {};
   if ((spec.flags & kPubSub) != 0) {
     find_channels(full_name(spec), args, &request);
+  } else if (spec.keys.flags == "not_key") {
+    // A cursor, which only says where the request goes.
   } else if (access) {
     for_each_key(spec, args, [&](std::string_view key) { request.keys.push_back({key, *access}); });
   } else {
@@ -128,13 +130,20 @@ Denial check_access(const ServerContext& server, const Client& client, const Com
              : check_access(*user, spec, args, reads_any_key);
 }
 
-std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path) {
+std::string denial_error(Denial::Reason reason, std::string_view user, std::string_view command,
+                         AccessPath path) {
   const auto by_reason = [&](std::string_view of_command, std::string_view of_key,
                              std::string_view of_channel) {
     if (reason == Denial::Reason::kCommand) return std::string(of_command);
     return std::string(reason == Denial::Reason::kKey ? of_key : of_channel);
   };
   constexpr std::string_view kOfChannels = "access one of the channels used as arguments";
+  if (!answers_as_redis_7_0() && path != AccessPath::kExec) {
+    return (path == AccessPath::kScript ? "ERR ACL failure in script: " : "NOPERM ") +
+           by_reason(
+               fmt::format("User {} has no permissions to run the '{}' command", user, command),
+               "No permissions to access a key", "No permissions to access a channel");
+  }
   if (path == AccessPath::kScript) {
     return "ERR The user executing the script can't " +
            by_reason("run this command or subcommand",
@@ -161,10 +170,9 @@ std::string access_refusal(const ServerContext& server, Client& client, const Co
   const Denial denial = check_access(server, client, spec, args);
   if (!denial) return {};
   const bool in_script = path == AccessPath::kScript;
-  note_denial(server, client, denial,
-              (in_script && client.script_user ? client.script_user : client.user)->name(),
-              in_script);
-  return denial_error(denial.reason, full_name(spec), path);
+  const UserPtr user = in_script && client.script_user ? client.script_user : client.user;
+  note_denial(server, client, denial, user->name(), in_script);
+  return denial_error(denial.reason, user->name(), full_name(spec), path);
 }
 
 bool log_in(const ServerContext& server, Client& client, std::string_view name,

@@ -36,7 +36,8 @@ inline const User* restricted_user(const ServerContext& server, const Client& cl
 }
 
 /// Redis' error for a denial. `command` is its full_name().
-std::string denial_error(Denial::Reason reason, std::string_view command, AccessPath path);
+std::string denial_error(Denial::Reason reason, std::string_view user, std::string_view command,
+                         AccessPath path);
 /// Notes for ACL LOG that a request of the client was denied.
 void log_denial(const ServerContext& server, Client& client, const Denial& denial);
 /// All three steps: the error, which is noted for ACL LOG; empty if the request is allowed.

@@ -38,7 +38,7 @@ bool runs_beside_script(const Request& request) {
 
 Admission route(const Request& request, const Client& client, const NodeState& node) {
   const bool is_set = node.routing != nullptr && node.routing->is_set;
-  if (request.keys.empty() && !request.may_write && !(is_set && client.takes_redirects))
+  if (request.keys.empty() && !request.may_write && !(is_set && client.shared.takes_redirects))
     return {Action::kRun};
   Redirect to{Redirect::Kind::kClusterDown};
   if (node.routing != nullptr) {
@@ -60,7 +60,7 @@ Admission route(const Request& request, const Client& client, const NodeState& n
   if (!to) return {Action::kRun};
   // In a replica set, the request then goes to the new primary (server/dispatch/relay.h).
   const bool awaits_primary =
-      is_set && (to.kind == Redirect::Kind::kNoPrimary || !client.takes_redirects);
+      is_set && (to.kind == Redirect::Kind::kNoPrimary || !client.shared.takes_redirects);
   if ((to.kind == Redirect::Kind::kSlotInTransit || awaits_primary) && !request.waited_for_slot) {
     return {Action::kWaitForSlot, RefusalCode::kNone, to};
   }

@@ -5,9 +5,7 @@
 #include "server/execution/command.h"
 
 namespace syntropy {
-namespace {
 
-/// Redis' letters, in Redis' order.
 std::string flag_letters(const Client& client) {
   const ClientShared& shared = client.shared;
   const auto is_set = [](const std::atomic<bool>& flag) {
@@ -33,8 +31,6 @@ std::string flag_letters(const Client& client) {
 uint64_t seconds_since(uint64_t then_ms, uint64_t now_ms) {
   return now_ms > then_ms ? (now_ms - then_ms) / 1000 : 0;
 }
-
-}  // namespace
 
 std::string describe_client(Client& client, uint64_t monotonic_ms) {
   ClientShared& shared = client.shared;

@@ -14,6 +14,7 @@
 #include <span>
 #include <string_view>
 
+#include "server/protocol/resp/dialect.h"
 #include "server/protocol/resp/reply.h"
 #include "server/services/clients/client.h"
 #include "storage/keyspace/tick.h"
@@ -194,6 +195,7 @@ inline constexpr std::string_view kOverflow = "ERR increment or decrement would 
 std::span<const CommandSpec> string_commands();  // whole values
 std::span<const CommandSpec> string_part_commands();
 std::span<const CommandSpec> number_commands();
+std::span<const CommandSpec> increx_commands();
 std::span<const CommandSpec> lcs_commands();
 std::span<const CommandSpec> hash_commands();
 std::span<const CommandSpec> hash_expiry_commands();
@@ -212,6 +214,8 @@ std::span<const CommandSpec> stream_read_commands();
 std::span<const CommandSpec> stream_group_commands();
 std::span<const CommandSpec> stream_pending_commands();
 std::span<const CommandSpec> stream_info_commands();
+std::span<const CommandSpec> stream_removal_commands();
+std::span<const CommandSpec> stream_producer_commands();
 std::span<const CommandSpec> bitmap_commands();
 std::span<const CommandSpec> bitfield_commands();
 std::span<const CommandSpec> key_commands();

@@ -9,6 +9,7 @@
 #include "server/services/follower.h"
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/stats/traffic.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/services/upkeep/store_rewriter.h"
 #include "storage/base/clock.h"
@@ -62,6 +63,8 @@ std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& c
 std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock) {
   return std::make_shared<StoreRewriter>(engine, clock);
 }
+
+std::shared_ptr<Traffic> make_traffic() { return std::make_shared<Traffic>(); }
 
 std::shared_ptr<HealthBoard> make_health_board() { return std::make_shared<HealthBoard>(); }
 

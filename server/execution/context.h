@@ -41,6 +41,7 @@ class SlowLog;
 class Snapshots;
 class ServerStats;
 class StoreRewriter;
+struct Traffic;
 
 /// CLIENT PAUSE, and the pause of writes in which a replica takes a primary's place.
 class PauseState {
@@ -87,6 +88,8 @@ std::shared_ptr<StoreRewriter> make_store_rewriter(Engine& engine, Clock& clock)
 std::shared_ptr<AccessControl> make_access_control(ConfigStore& config, Clock& clock);
 /// See server/services/health/health_board.h.
 std::shared_ptr<HealthBoard> make_health_board();
+/// See server/services/stats/traffic.h.
+std::shared_ptr<Traffic> make_traffic();
 
 /// An atomic that can be copied while the context is being made.
 template <class T>
@@ -157,6 +160,8 @@ struct ServerContext {
   std::shared_ptr<StoreRewriter> rewriter = make_store_rewriter(engine, clock);
   /// Never null.
   std::shared_ptr<HealthBoard> health = make_health_board();
+  /// Never null.
+  std::shared_ptr<Traffic> traffic = make_traffic();
   /// Whether the timer takes expired keys out of the counts (DEBUG SET-ACTIVE-EXPIRE).
   ContextAtomic<bool> expires_actively = true;
   /// The node is about to stop, and takes no new work.

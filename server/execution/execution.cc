@@ -86,7 +86,7 @@ NodeState::Upstream upstream_of(const ServerContext& server) {
 }
 
 std::string admission_error(const Admission& admission, const Request& request,
-                            const NodeState& node) {
+                            const NodeState& node, std::string_view user) {
   const std::string name(request.spec != nullptr ? full_name(*request.spec) : "");
   switch (admission.refusal) {
     case RefusalCode::kNone:
@@ -100,7 +100,7 @@ std::string admission_error(const Admission& admission, const Request& request,
     case RefusalCode::kNotAuthenticated:
       return "NOAUTH Authentication required.";
     case RefusalCode::kNoPermission:
-      return denial_error(request.denial.reason, name, AccessPath::kRequest);
+      return denial_error(request.denial.reason, user, name, AccessPath::kRequest);
     case RefusalCode::kTooManyClients:
       return "ERR max number of clients reached";
     case RefusalCode::kOnlyListens:

@@ -55,8 +55,9 @@ void add_routing(const ServerContext& server, const Config& config, const Reques
 NodeState::Upstream upstream_of(const ServerContext& server);
 
 /// The error reply, without its '-', for a request that admit() has refused or redirected.
+/// `user` is the name of the client's user.
 std::string admission_error(const Admission& admission, const Request& request,
-                            const NodeState& node);
+                            const NodeState& node, std::string_view user = {});
 
 /// The reply to a command that Tick::error() has failed.
 std::string tick_error(const Status& why);

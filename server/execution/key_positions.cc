@@ -32,9 +32,13 @@ bool bitfield_only_reads(std::span<const std::string_view> args) {
 /// What a request does to a key, where that depends on its arguments ("variable_flags").
 std::string_view flags_in_request(const CommandSpec& spec, std::span<const std::string_view> args,
                                   std::string_view flags) {
-  if (spec.name == "set")
-    return has_argument(args, 3, "get") || has_argument(args, 3, "ifeq") ? "RW access update"
-                                                                         : "OW update";
+  if (spec.name == "set") {
+    for (const std::string_view reading : {"get", "ifeq", "ifne", "ifdeq", "ifdne"}) {
+      if (has_argument(args, 3, reading)) return "RW access update";
+    }
+    return "OW update";
+  }
+  if (spec.name == "delex") return args.size() > 2 ? "RW access delete" : "RM delete";
   if (spec.name == "bitfield") return bitfield_only_reads(args) ? "RO access" : "RW access update";
   return flags;
 }

@@ -13,7 +13,7 @@ constexpr size_t kLongestName = 64;     // more than any command's with its subc
 
 struct Lack {
   std::string_view what;
-  std::string_view commands;  // with a blank around each
+  std::string_view commands;  // with a blank around each; "json." stands for all that begin so
 };
 
 constexpr std::array kLacks = {
@@ -33,6 +33,20 @@ constexpr std::array kLacks = {
     Lack{"'syntropy compare' instead", " debug|digest "},
     Lack{"no generator of keys; use redis-benchmark or a script", " debug|populate "},
     Lack{"no modules", " module|load module|loadex module|unload "},
+    Lack{"no JSON documents", " json. "},
+    Lack{"no search engine", " ft. "},
+    Lack{"no Bloom filters or other sketches, except HyperLogLogs",
+         " bf. cf. cms. tdigest. topk. "},
+    Lack{"no time series", " ts. "},
+    Lack{"no arrays",
+         " arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
+         "armget armset arnext arop arring arscan arseek arset "},
+    Lack{"no vector sets",
+         " vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr "
+         "vsim "},
+    Lack{"CLUSTER MIGRATESLOTS instead",
+         " cluster|flushslot cluster|migration cluster|syncslots trimslots "},
+    Lack{"no import mode; use 'syntropy follow' or REPLICAOF", " client|import-source "},
 };
 
 // What an error quotes ends at a NUL, as in Redis.
@@ -51,6 +65,7 @@ std::string with_lack(std::string error, std::string_view name) {
 
 std::string_view lacking(std::string_view name) {
   if (name.size() > kLongestName || name.find(' ') != std::string_view::npos) return {};
+  if (const size_t dot = name.find('.'); dot != name.npos) name = name.substr(0, dot + 1);
   const std::string word = " " + to_lower(name) + " ";
   const auto* const found = std::find_if(kLacks.begin(), kLacks.end(), [&](const Lack& lack) {
     return lack.commands.find(word) != std::string_view::npos;

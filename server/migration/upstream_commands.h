@@ -3,10 +3,6 @@
 //
 //   SET ... IFEQ|IFNE|IFDEQ|IFDNE   is sent only if it has set the key, so the condition is dropped
 //   HSETEX, HPEXPIREAT              may have their options behind the fields
-//   XADD, XTRIM ... KEEPREF|DELREF|ACKED; XDELEX, XACKDEL      are carried out
-//   XADD ... IDMP|IDMPAUTO          adds the entry, unless its id is still `*`: that was a duplicate
-//   XCFGSET, XIDMPRECORD            concern only the search for duplicates, which we lack: no effect
-//   XNACK                           hands the entries to kNobodyConsumer (server/protocol/rdb/rdb_stream.h)
 //
 // Any other unknown option makes the command's handler reply with an error.
 //
@@ -21,7 +17,7 @@
 
 namespace syntropy {
 
-/// The command or subcommand, also if it is only in the table above. Null: there is none.
+/// The command or subcommand. Null: there is none.
 const CommandSpec* find_upstream_command(std::span<const std::string_view> command);
 
 /// As call_handler(), with the table above. The arity is right.

@@ -119,6 +119,7 @@ void ParkedClients::park(const ConnectionPtr& connection) {
 void ParkedClients::on_timer() {
   resume_logins();
   expire_blocked();
+  poll_blocked();
   review_blocked();
   resume_paused();
 }
@@ -212,6 +213,8 @@ void ParkedClients::forward(const ConnectionPtr& connection) {
         }
         session.forwarder().append(*batch, Session::kMaxUnreadBytes, session.client(),
                                    &session.output());
+        for (const Forwarder::Forward& one : batch->requests)
+          parts_.server.watch->tracking().confirm(session.client().id, one.tracked);
         resume(connection);
       });
     };
@@ -369,6 +372,8 @@ void ParkedClients::block(const ConnectionPtr& connection) {
     const std::chrono::milliseconds delay(timeout_ms + 1);
     if (delay <= kTimerInterval) parts_.loop.post_after(delay, [this] { expire_blocked(); });
   }
+  if (client.waiter->poll_ms != 0)
+    polls_[client.id] = parts_.server.clock.monotonic_us() / 1000 + client.waiter->poll_ms;
   review(connection);
 }
 
@@ -403,6 +408,7 @@ void ParkedClients::unblock(const ConnectionPtr& connection, std::string reply) 
 void ParkedClients::unlist_blocked(Connection& connection) {
   const uint64_t id = connection.session.client().id;
   deadlines_.erase({std::exchange(connection.wait_ends_ms, 0), id});
+  polls_.erase(id);
   blocked_.erase(id);
 }
 
@@ -412,6 +418,17 @@ void ParkedClients::expire_blocked() {
     const ConnectionPtr connection = blocked_.at(deadlines_.begin()->second);
     deadlines_.erase(deadlines_.begin());
     if (withdraw(*connection)) unblock(connection, connection->session.client().waiter->refusal());
+  }
+}
+
+void ParkedClients::poll_blocked() {
+  const uint64_t now_ms = parts_.server.clock.monotonic_us() / 1000;
+  for (auto& [id, due_ms] : polls_) {
+    if (due_ms > now_ms) continue;
+    const Waiter& waiter = *blocked_.at(id)->session.client().waiter;
+    due_ms = now_ms + waiter.poll_ms;
+    for (const auto& [key, wish] : waiter.wishes)
+      parts_.server.watch->waiters().signal({&key, 1}, /*wakes=*/true);
   }
 }
 

@@ -93,6 +93,7 @@ class ParkedClients {
   void block(const ConnectionPtr& connection);
   void unlist_blocked(Connection& connection);
   void expire_blocked();
+  void poll_blocked();
   void review_blocked();
   void review(const ConnectionPtr& connection);
 
@@ -111,6 +112,7 @@ class ParkedClients {
 
   std::unordered_map<uint64_t, ConnectionPtr> blocked_;  // by client id
   std::set<std::pair<uint64_t, uint64_t>> deadlines_;    // monotonic ms, client id
+  std::unordered_map<uint64_t, uint64_t> polls_;         // client id, monotonic ms of its next one
   std::weak_ptr<const Routing> reviewed_routing_;        // by which they may wait here
 };
 

@@ -225,7 +225,7 @@ bool RelayPort::move_on(const ConnectionPtr& connection) {
   Client& client = connection->session.client();
   Relay& relay = connection->session.relay();
   const std::optional<LeaderMark> former = server_.cluster->relay_links()->marker().last();
-  if (!former || relay.link() != 0 || client.takes_redirects) return false;
+  if (!former || relay.link() != 0 || client.shared.takes_redirects) return false;
   relay.set_bond({hold_of(client), encode_ties(server_, client)});
   if (!relay.suspend()) return false;
   cut_ties(server_, client);

@@ -18,6 +18,7 @@
 #include "server/node/peer_rows.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/scripts/scripting.h"
+#include "server/services/stats/traffic.h"
 #include "server/services/upkeep/background_pace.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/system/process_limits.h"
@@ -121,6 +122,7 @@ Server::~Server() { stop(); }
 Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::string& config_file) {
   const Status renamed = rename_commands(config.security.rename_command);
   if (!renamed.ok()) return renamed;
+  set_dialect(config.general.dialect);
   Config settled = config;
   const DescriptorShares descriptors = settle_descriptors(&settled);
   std::unique_ptr<Server> server(new Server(settled, config_file));
@@ -269,6 +271,10 @@ Status Server::apply(const Config& previous, const Config& next) {
   if (const Status moved = apply_access(previous, next); !moved.ok()) return moved;
   durability_->set_policy(sync_policy(next.storage.append_fsync));
   slowlog_.configure(next.monitor.slowlog_log_slower_than_us, next.monitor.slowlog_max_len);
+  context_->traffic->large_requests.configure(next.monitor.large_request_bytes,
+                                              next.monitor.large_request_max_len);
+  context_->traffic->large_replies.configure(next.monitor.large_reply_bytes,
+                                             next.monitor.large_reply_max_len);
   if (previous.log.level != next.log.level) set_log_level(next.log.level);
   if (previous.without_effect != next.without_effect) log_without_effect(previous, next);
   latency_.set_threshold_ms(next.monitor.latency_monitor_threshold_ms);

@@ -2,5 +2,6 @@ syntropy_library(
   syntropy_protocol
   SOURCES rdb/packed_lists.cc resp/parser.cc resp/quoting.cc rdb/rdb_functions.cc rdb/rdb_reader.cc rdb/rdb_stream.cc
           rdb/rdb_shapes.cc rdb/rdb_string.cc rdb/rdb_value.cc rdb/rdb_writer.cc resp/reply_scanner.cc
-          client/node_connection.cc client/client_socket.cc resp/reply_reader.cc
+          client/node_connection.cc client/client_socket.cc resp/reply_reader.cc resp/dialect.cc
+          resp/double_text.cc
   LINK syntropy_system syntropy::lzf Boost::headers)

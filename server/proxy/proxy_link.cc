@@ -148,6 +148,10 @@ void ProxyLink::greet(const std::string& password) {
     output_ += encode_request({"READONLY"});
     ++greetings_left_;
   }
+  if (session.reports_changes) {
+    output_ += encode_request({"CLIENT", "TRACKING", "ON", "BCAST"});
+    ++greetings_left_;
+  }
   matcher_.greet(&output_);
 }
 
@@ -164,6 +168,7 @@ void ProxyLink::receive_greeting(const std::string& reply) {
     return close(std::string(taken.message()));
   state_ = State::kReady;
   for (ProxyPool::Errand& errand : std::exchange(unsent_, {})) send(std::move(errand));
+  if (std::get<3>(key_).reports_changes) pool_.note_change_link(std::get<0>(key_), true);
 }
 
 void ProxyLink::send(ProxyPool::Errand errand) {
@@ -188,6 +193,7 @@ void ProxyLink::close(const std::string& why, ProxyPool::Loss loss) {
   (void)socket_.close(ignored);
   const auto self = shared_from_this();
   pool_.links_.erase(key_);
+  if (std::get<3>(key_).reports_changes) pool_.note_change_link(std::get<0>(key_), false);
   std::optional<ProxyAnswer> refusal = matcher_.last_refusal();
   for (Sent& sent : std::exchange(sent_, {})) {
     if (refusal) {
@@ -248,6 +254,7 @@ void ProxyLink::read() {
 }
 
 void ProxyLink::receive(std::string reply) {
+  if (std::get<3>(key_).reports_changes && reply.starts_with('>')) return pool_.changed(reply);
   if (state_ == State::kLoggingIn) return receive_login(reply);
   if (state_ == State::kGreeting) return receive_greeting(reply);
   std::vector<ProxyAnswer> answers;

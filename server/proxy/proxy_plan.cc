@@ -317,7 +317,8 @@ bool leaves_connection_unchanged(const CommandSpec& spec) {
                                        "script",       "select",   "sentinel",
                                        "slowlog",      "spublish", "time",
                                        "unwatch",      "wait",     "waitaof",
-                                       "xgroup",       "xinfo"});
+                                       "xgroup",       "xinfo",    "commandlog",
+                                       "hotkeys"});
   const std::string_view name = full_name(spec);
   return std::ranges::any_of(kOthers, [name](std::string_view other) {
     return other == name || other == name.substr(0, name.find('|'));

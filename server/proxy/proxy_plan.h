@@ -60,6 +60,7 @@ struct ProxyPart {
 struct ProxySession {
   uint16_t db = 0;
   bool readonly = false;
+  bool reports_changes = false;  // it carries no requests, only the names of the keys that change
   auto operator<=>(const ProxySession&) const = default;
 };
 

@@ -10,7 +10,9 @@
 #include "server/cluster/cluster.h"
 #include "server/config/config_store.h"
 #include "server/protocol/resp/reply_reader.h"
+#include "server/protocol/resp/reply_scanner.h"
 #include "server/proxy/proxy_link.h"
+#include "server/services/clients/key_watch.h"
 
 namespace syntropy {
 namespace {
@@ -129,8 +131,58 @@ void ProxyPool::watch() {
       if (member_at(*routing, address) != &node) continue;  // another node has the address now
       close_links({address, 0, 0, {}}, {address, UINT64_MAX, 0, {}}, "the node has failed");
     }
+    update_change_links();
     watch();
   });
+}
+
+bool ProxyPool::follow_changes() {
+  constexpr uint64_t kLingerMs = 10'000;
+  changes_wanted_ms_ = now_ms() + kLingerMs;
+  if (are_all_reporting_) return true;
+  asio::post(loop_, [this] { update_change_links(); });
+  return false;
+}
+
+void ProxyPool::update_change_links() {
+  const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
+  const bool is_wanted = now_ms() < changes_wanted_ms_ || server_.watch->tracking().has_proxied();
+  const auto key_of = [](const std::string& address) {
+    return LinkKey{address, 0, 3, {.reports_changes = true}};
+  };
+  std::map<std::string, NodeId> primaries;
+  for (const Routing::Node& node : routing->nodes) {
+    if (is_wanted && !node.primary && !node.failed && node.id != routing->self)
+      primaries.emplace(address_of(node), node.id);
+  }
+  for (const std::string& address : std::set(reporting_)) {
+    if (!primaries.contains(address)) links_.at(key_of(address))->close("its changes aren't needed");
+  }
+  for (const auto& [address, id] : primaries) {
+    if (links_.contains(key_of(address))) continue;
+    const auto link = std::make_shared<ProxyLink>(*this, key_of(address));
+    links_.emplace(key_of(address), link);
+    link->open(id);
+  }
+  are_all_reporting_ = is_wanted && reporting_.size() == primaries.size();
+}
+
+void ProxyPool::note_change_link(const std::string& address, bool is_ready) {
+  if (is_ready ? !reporting_.insert(address).second : reporting_.erase(address) == 0) return;
+  are_all_reporting_ = false;
+  server_.watch->tracking().invalidate_proxied({});
+  if (is_ready) update_change_links();
+}
+
+// `push` is "invalidate" and the keys, or null for all.
+void ProxyPool::changed(std::string_view push) {
+  constexpr std::string_view kHead = ">2\r\n$10\r\ninvalidate\r\n";
+  std::vector<std::string_view> keys;
+  if (const auto elements = push.starts_with(kHead) ? elements_of(push.substr(kHead.size()))
+                                                    : std::nullopt) {
+    for (const std::string_view key : *elements) keys.push_back(bulk_of(key).value_or(""));
+  }
+  server_.watch->tracking().invalidate_proxied(keys);
 }
 
 uint64_t ProxyPool::now_ms() const { return server_.clock.monotonic_us() / 1000; }

@@ -15,9 +15,14 @@
 // node can't be reached; else the reply says that it may have been done. All within a time that a
 // failover takes.
 //
-// Thread safety: forward() from any thread; `done` is called on the pool's thread.
+// While a client of the proxy is tracked, one more connection to each other primary brings the names of
+// all keys that change there (server/services/clients/tracking.h). Changes may be missed when such a
+// connection begins or ends, so then these clients drop their whole caches.
+//
+// Thread safety: the public functions from any thread; `done` is called on the pool's thread.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -25,6 +30,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <tuple>
@@ -56,6 +62,8 @@ class ProxyPool {
   void forward(std::vector<ProxyRequest> requests);
   /// The client is closing: ends the connections on which it has waited.
   void leave(uint64_t client);
+  /// A client wants to be tracked. Returns whether all primaries report their changes by now.
+  bool follow_changes();
 
  private:
   friend class ProxyLink;
@@ -92,6 +100,9 @@ class ProxyPool {
   void start(ProxyRequest request);
   void probe_and_start(ProxyRequest request);
   void watch();
+  void update_change_links();
+  void note_change_link(const std::string& address, bool is_ready);
+  void changed(std::string_view push);
   void close_links(const LinkKey& from, const LinkKey& to, const std::string& why);
   void renew_patience(const Errand& errand) const;
   void send(Errand errand);
@@ -108,6 +119,10 @@ class ProxyPool {
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   boost::asio::steady_timer watch_;
   std::map<LinkKey, std::shared_ptr<ProxyLink>> links_;
+  std::set<std::string> reporting_;  // addresses of the nodes that report their changes
+  std::atomic<uint64_t> changes_wanted_ms_{
+      0};  // monotonic; until then, also without a tracked client
+  std::atomic<bool> are_all_reporting_{false};
   std::thread thread_;
 };
 

@@ -8,6 +8,7 @@ syntropy_library(
     upkeep/evictor.cc
     scripts/interpreter_pool.cc
     clients/key_watch.cc
+    stats/hot_keys.cc
     stats/latency.cc
     stats/latency_report.cc
     scripts/library_set.cc

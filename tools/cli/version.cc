@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <string>
 
+#include "server/protocol/resp/dialect.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "tools/cli/commands.h"
 
@@ -15,7 +16,7 @@ void add_version_command(CLI::App& app, int* exit_code) {
   command->callback([exit_code] {
     std::printf("syntropy %s (reads stores up to format %u, speaks the protocol of Redis %s)\n",
                 std::string(server_version()).c_str(), kStoreFormat,
-                std::string(kRedisVersion).c_str());
+                std::string(redis_version()).c_str());
     *exit_code = kExitOk;
   });
 }

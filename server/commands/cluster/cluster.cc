@@ -198,7 +198,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     keyless_spec("setslot", -4, kChange, with_slots<cluster_setslot_command>, "3.0.0",
                  "Sets the migration state or the owner of a slot.", "O(1)",
                  "slot <IMPORTING node-id|MIGRATING node-id|NODE node-id|STABLE>"),
-    varying(keyless_spec("shards", 2, kAsk, with_slots<cluster_shards_command>, "7.0.0",
+    varying(keyless_spec("shards", 2, kAsk | kLoading, with_slots<cluster_shards_command>, "7.0.0",
                          "Describes the shards: their slots and nodes.", kPerNode)),
     deprecated(varying(keyless_spec(
                    "slaves", 3, kAdmin | kAsk, in_cluster<cluster_replicas_command>, "3.0.0",
@@ -210,10 +210,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
         "8.0.0", "Returns size and usage statistics for this shard's slots.",
         "O(N) where N is the number of slots, O(N*log(N)) with ORDERBY",
         "<SLOTSRANGE start-slot end-slot [RECENT]|ORDERBY metric [LIMIT limit] [ASC|DESC]>"),
-    deprecated(
-        varying(keyless_spec("slots", 2, kAsk, with_slots<cluster_slots_command>, "3.0.0",
-                             "Lists ranges of slots with the nodes that serve them.", kPerNode)),
-        "7.0.0", "`CLUSTER SHARDS`"),
+    deprecated(varying(keyless_spec(
+                   "slots", 2, kAsk | kLoading, with_slots<cluster_slots_command>, "3.0.0",
+                   "Lists ranges of slots with the nodes that serve them.", kPerNode)),
+               "7.0.0", "`CLUSTER SHARDS`"),
 };
 
 constexpr CommandSpec kClusterSpecs[] = {

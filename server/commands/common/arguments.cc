@@ -68,6 +68,10 @@ bool to_unix_ms(int64_t number, TimeUnit unit, TimeBase base, uint64_t now_ms, i
 
 constexpr std::string_view kBadBitOffset = "ERR bit offset is not an integer or out of range";
 
+bool is_same_kind(const StringCondition& a, const StringCondition& b) {
+  return a.is_negated == b.is_negated && a.is_of_digest == b.is_of_digest;
+}
+
 }  // namespace
 
 const ExpiryOption* find_expiry_option(std::string_view name) {
@@ -147,21 +151,34 @@ std::optional<uint64_t> parse_expire_time(Call& call, std::string_view text, Tim
   return static_cast<uint64_t>(unix_ms < 1 ? 1 : unix_ms);
 }
 
+std::optional<StringCondition> StringCondition::named(std::string_view name,
+                                                      std::string_view argument) {
+  if (equals_ignoring_case(name, "ifeq")) return StringCondition{false, false, argument};
+  if (equals_ignoring_case(name, "ifne")) return StringCondition{true, false, argument};
+  if (equals_ignoring_case(name, "ifdeq")) return StringCondition{false, true, argument};
+  if (equals_ignoring_case(name, "ifdne")) return StringCondition{true, true, argument};
+  return std::nullopt;
+}
+
 bool parse_string_options(Call& call, size_t first, StringOptionSet allowed,
                           StringOptions* options) {
   const bool is_set = allowed != StringOptionSet::kGetEx;
   const bool of_one_key = allowed == StringOptionSet::kSet;
   for (size_t i = first; i < call.argc(); ++i) {
     const std::string_view name = call.args[i];
-    const bool takes_nx = is_set && !options->only_if_equal && !options->only_if_present;
-    const bool takes_xx = is_set && !options->only_if_equal && !options->only_if_absent;
-    const bool takes_ifeq = of_one_key && takes_nx && takes_xx && i + 1 < call.argc();
+    const bool takes_nx = is_set && !options->condition && !options->only_if_present;
+    const bool takes_xx = is_set && !options->condition && !options->only_if_absent;
+    const bool takes_condition =
+        of_one_key && !options->only_if_present && !options->only_if_absent && i + 1 < call.argc();
+    const std::optional<StringCondition> condition =
+        takes_condition ? StringCondition::named(name, call.args[i + 1]) : std::nullopt;
     if (takes_nx && equals_ignoring_case(name, "nx")) {
       options->only_if_absent = true;
     } else if (takes_xx && equals_ignoring_case(name, "xx")) {
       options->only_if_present = true;
-    } else if (takes_ifeq && equals_ignoring_case(name, "ifeq")) {
-      options->only_if_equal = call.args[++i];
+    } else if (condition && is_same_kind(*condition, options->condition.value_or(*condition))) {
+      options->condition = condition;
+      ++i;
     } else if (of_one_key && equals_ignoring_case(name, "get")) {
       options->get = true;
     } else if (is_set && !options->has_expiry() && equals_ignoring_case(name, "keepttl")) {

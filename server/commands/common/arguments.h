@@ -82,14 +82,24 @@ std::optional<uint64_t> parse_expiry(Call& call, std::string_view text, TimeUnit
 std::optional<uint64_t> parse_expire_time(Call& call, std::string_view text, TimeUnit unit,
                                           TimeBase base);
 
+/// A condition on the string at a key: IFEQ, IFNE, IFDEQ or IFDNE with its argument.
+struct StringCondition {
+  bool is_negated = false;
+  bool is_of_digest = false;
+  std::string_view argument;
+
+  /// nullopt: `name` is none of them.
+  static std::optional<StringCondition> named(std::string_view name, std::string_view argument);
+};
+
 /// The options that SET, MSETEX and GETEX have in common.
 struct StringOptions {
-  bool only_if_absent = false;                    // NX
-  bool only_if_present = false;                   // XX
-  bool get = false;                               // GET
-  bool keep_expiry = false;                       // KEEPTTL
-  bool persist = false;                           // PERSIST
-  std::optional<std::string_view> only_if_equal;  // IFEQ
+  bool only_if_absent = false;   // NX
+  bool only_if_present = false;  // XX
+  bool get = false;              // GET
+  bool keep_expiry = false;      // KEEPTTL
+  bool persist = false;          // PERSIST
+  std::optional<StringCondition> condition;
   std::string_view expiry_name;  // "ex", "px", "exat" or "pxat"; empty: none was given
   std::string_view expiry;       // its argument, not yet parsed
   TimeUnit expiry_unit = TimeUnit::kSeconds;

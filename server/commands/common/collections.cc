@@ -43,6 +43,25 @@ std::optional<std::vector<NamedValue>> draw_elements(Call& call, const Collectio
 
 }  // namespace
 
+void MemberWriter::add(std::string_view member) {
+  const bool may_hold = held_.size() == count_++ && count_ <= kMaxSorted;
+  if (const std::optional<int64_t> number = may_hold ? parse_int64(member) : std::nullopt)
+    return held_.push_back(*number);
+  write_held();
+  reply_.bulk(member);
+}
+
+size_t MemberWriter::finish() {
+  std::ranges::sort(held_);
+  write_held();
+  return count_;
+}
+
+void MemberWriter::write_held() {
+  for (const int64_t number : held_) reply_.bulk(std::to_string(number));
+  held_.clear();
+}
+
 Random& random_numbers() {
   thread_local SeededRandom random(system_seed());
   return random;
@@ -108,10 +127,11 @@ void scan_elements(Call& call, RowKind kind) {
   if (elements->exists() && !parse_scan_arguments(call, 3, kind, &arguments)) return;
   std::string found;
   ReplyWriter list(&found, call.client.protocol);
+  MemberWriter members(list);
   size_t told = 0;
   const auto tell = [&](std::string_view name, std::string_view value) {
     if (!arguments.matches(name)) return true;
-    list.bulk(name);
+    kind == RowKind::kSet ? members.add(name) : list.bulk(name);
     ++told;
     if (!kind_entry(kind).has_values || arguments.without_values) return true;
     DoubleText text;
@@ -128,6 +148,7 @@ void scan_elements(Call& call, RowKind kind) {
       tell(name, string_value(row, &digits));
     });
   }
+  members.finish();
   call.reply.array(2);
   call.reply.bulk(std::to_string(next));
   call.reply.array(told);

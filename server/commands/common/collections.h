@@ -42,4 +42,24 @@ std::optional<std::vector<NamedValue>> choose_elements(Call& call, const Collect
 /// The count of HRANDFIELD and SRANDMEMBER; nothing after replying with an error.
 std::optional<int64_t> random_count(Call& call, size_t index);
 
+/// Writes the members of a set as bulks. If they are a few integers they come in numeric order, as
+/// they do from Redis, which keeps such a set sorted.
+class MemberWriter {
+ public:
+  static constexpr size_t kMaxSorted = 512;  // Redis' set-max-intset-entries
+
+  explicit MemberWriter(ReplyWriter& reply) : reply_(reply) {}
+
+  void add(std::string_view member);
+  /// Call it after the last member. Returns how many there were.
+  size_t finish();
+
+ private:
+  void write_held();
+
+  ReplyWriter& reply_;
+  size_t count_ = 0;
+  std::vector<int64_t> held_;  // all members, as long as they are few and integers
+};
+
 }  // namespace syntropy

@@ -16,6 +16,10 @@ constexpr CommandSpec keyless_spec(std::string_view name, int arity, uint32_t fl
           .summary = summary, .complexity = complexity, .syntax = syntax};
 }
 
+/// The tips of a command that a client of a cluster should send to every node.
+inline constexpr std::string_view kToAllNodes =
+    "request_policy:all_nodes response_policy:all_succeeded";
+
 /// Handler of HELP: lists the container's subcommands with syntax and summary from the table, in
 /// the form that Redis has for it (an array of simple strings).
 void help_command(Call& call);

@@ -8,7 +8,11 @@ namespace syntropy {
 
 std::optional<uint64_t> parse_cursor(std::string_view text) {
   text = text.substr(0, text.find('\0'));  // Redis reads it as a C string
-  if (text.empty()) return 0;
+  const bool is_old = answers_as_redis_7_0();
+  if (text.empty() && is_old) return 0;
+  if (!is_old && parse_int64(text).value_or(0) < 0) return std::nullopt;
+  while (!is_old && text.starts_with(' ')) text.remove_prefix(1);
+  if (text.empty()) return std::nullopt;
   const bool negative = text.front() == '-';
   if (negative || text.front() == '+') text.remove_prefix(1);
   const std::optional<uint64_t> value = parse_number<uint64_t>(text);
@@ -22,9 +26,13 @@ bool ScanArguments::matches(std::string_view name) const {
 bool parse_scan_arguments(Call& call, size_t first, RowKind of, ScanArguments* arguments) {
   for (size_t i = first; i < call.argc(); ++i) {
     const std::string_view name = call.args[i];
-    if (of == RowKind::kHash && equals_ignoring_case(name, "novalues")) {
+    const bool of_hash = equals_ignoring_case(name, "novalues");
+    if (of_hash || equals_ignoring_case(name, "noscores")) {
       arguments->without_values = true;
-      continue;
+      if (of == (of_hash ? RowKind::kHash : RowKind::kSortedSet)) continue;
+      call.reply.error(of_hash ? "ERR NOVALUES option can only be used in HSCAN"
+                               : "ERR NOSCORES option can only be used in ZSCAN");
+      return false;
     }
     if (i + 1 == call.argc()) {
       reply_syntax_error(call);

@@ -13,15 +13,15 @@
 
 namespace syntropy {
 
-/// Reads what C's strtoul takes without blanks in front, as Redis does: an empty text is 0, and a
-/// minus sign negates modulo 2^64.
+/// A number of 64 bits, as leniently as Redis reads it. For Redis 7.0 an empty text is 0, and a minus
+/// sign negates modulo 2^64. Later versions refuse both, and allow blanks in front.
 std::optional<uint64_t> parse_cursor(std::string_view text);
 
 struct ScanArguments {
   uint64_t count = 10;
   std::optional<std::string_view> pattern;  // nothing: all match
   std::optional<std::string_view> type;     // of SCAN
-  bool without_values = false;              // of HSCAN
+  bool without_values = false;              // of HSCAN and ZSCAN
 
   bool matches(std::string_view name) const;
 };

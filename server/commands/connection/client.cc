@@ -123,6 +123,15 @@ constexpr CommandSpec client_admin_spec(std::string_view name, int arity, Comman
                       syntax);
 }
 
+constexpr std::string_view kKillSyntax =
+    "ip:port | [ID client-id [client-id ...]] [TYPE <NORMAL|MASTER|PRIMARY|SLAVE|REPLICA|PUBSUB>] "
+    "[USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME <YES|NO>] [MAXAGE seconds] "
+    "[IDLE seconds] [NAME name] [FLAGS flags] [LIB-NAME name] [LIB-VER version] [DB index] "
+    "[CAPA capa] [IP ip] [NOT-ID client-id [client-id ...]] [NOT-TYPE type] [NOT-USER username] "
+    "[NOT-ADDR ip:port] [NOT-LADDR ip:port] [NOT-NAME name] [NOT-FLAGS flags] [NOT-LIB-NAME name] "
+    "[NOT-LIB-VER version] [NOT-DB index] [NOT-CAPA capa] [NOT-IP ip]";
+constexpr std::string_view kFilterSyntax = kKillSyntax.substr(kKillSyntax.find('['));
+
 const CommandSpec kClientSubcommands[] = {
     own_connection_spec("caching", 3, client_caching_command, "6.0.0",
                         "Sets whether the keys of the next command are tracked.", "YES|NO"),
@@ -139,14 +148,11 @@ const CommandSpec kClientSubcommands[] = {
     tipped(own_connection_spec("info", 2, client_info_command, "6.2.0",
                                "Describes the connection in the form of CLIENT LIST."),
            "nondeterministic_output"),
-    client_admin_spec(
-        "kill", -3, client_kill_command, "2.4.0", "Closes connections.", kPerClient,
-        "<ip:port|[ID client-id] [TYPE <NORMAL|MASTER|SLAVE|REPLICA|PUBSUB>] [USER username] "
-        "[ADDR ip:port] [LADDR ip:port] [SKIPME yes/no]>"),
+    client_admin_spec("kill", -3, client_kill_command, "2.4.0", "Closes connections.", kPerClient,
+                      kKillSyntax),
     tipped(
         client_admin_spec("list", -2, client_list_command, "2.4.0",
-                          "Lists the open connections, one per line.", kPerClient,
-                          "[TYPE <NORMAL|MASTER|REPLICA|PUBSUB>] [ID client-id [client-id ...]]"),
+                          "Lists the open connections, one per line.", kPerClient, kFilterSyntax),
         "nondeterministic_output"),
     client_admin_spec("no-evict", 3, client_no_evict_command, "7.0.0",
                       "Exempts the connection from client eviction.", "O(1)", "ON|OFF"),
@@ -180,8 +186,9 @@ const CommandSpec kClientSubcommands[] = {
     own_connection_spec("setinfo", 4, client_setinfo_command, "7.2.0",
                         "Sets the name or version of the connection's client library.",
                         "<LIB-NAME libname|LIB-VER libver>"),
-    own_connection_spec("setname", 3, client_setname_command, "2.6.9", "Names the connection.",
-                        "connection-name"),
+    tipped(own_connection_spec("setname", 3, client_setname_command, "2.6.9",
+                               "Names the connection.", "connection-name"),
+           kToAllNodes),
     own_connection_spec(
         "tracking", -3, client_tracking_command, "6.0.0",
         "Turns invalidation messages for client-side caching on or off.",

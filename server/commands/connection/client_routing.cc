@@ -15,8 +15,8 @@ void client_routing_command(Call& call) {
   if (!proxied && !equals_ignoring_case(call.args[2], "redirect")) {
     return call.reply.error("ERR the routing must be REDIRECT or PROXY");
   }
-  if (proxied && call.client.shared.tracking != TrackingMode::kOff)
-    return call.reply.error(kNoTrackingByProxy);
+  if (proxied && !call.client.proxied && call.client.shared.tracking != TrackingMode::kOff)
+    return call.reply.error("ERR choose the proxy first, and then turn tracking on");
   call.client.proxied = proxied && !call.server.is_set;  // a member forwards anyway
   call.reply.ok();
 }
@@ -24,7 +24,7 @@ void client_routing_command(Call& call) {
 // As in Valkey, a capability that isn't known is ignored.
 void client_capa_command(Call& call) {
   for (const std::string_view name : call.args.subspan(2)) {
-    if (equals_ignoring_case(name, "redirect")) call.client.takes_redirects = true;
+    if (equals_ignoring_case(name, "redirect")) call.client.shared.takes_redirects = true;
   }
   call.reply.ok();
 }

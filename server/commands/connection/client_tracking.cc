@@ -104,7 +104,7 @@ void client_tracking_command(Call& call) {
     return call.reply.ok();
   }
   if (!equals_ignoring_case(call.args[2], "on")) return reply_syntax_error(call);
-  if (call.client.proxied) return call.reply.error(kNoTrackingByProxy);
+  request->options.is_proxied = call.client.proxied;
   std::set<std::string>& prefixes = request->options.prefixes;
   prefixes = tracking.options_of(call.client).prefixes;
   std::string error = mode_error(*request, call.client.shared.tracking);

@@ -13,6 +13,7 @@
 #include "server/execution/access_checks.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
+#include "server/protocol/resp/dialect.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/version.h"
@@ -78,7 +79,7 @@ void reply_hello(Call& call) {
   const std::string zone = call.server.config.current()->cluster.zone;
   reply.map(zone.empty() ? 7 : 8);
   reply.field("server", "redis");
-  reply.field("version", kRedisVersion);
+  reply.field("version", redis_version());
   reply.field("proto", call.client.protocol);
   reply.field("id", call.client.id);
   reply.field("mode", call.server.has_slots() ? "cluster" : "standalone");

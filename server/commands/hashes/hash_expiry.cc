@@ -287,6 +287,8 @@ void hgetex_command(Call& call) {
 }
 
 struct SetOptions {
+  bool needs_key = false;     // XX
+  bool needs_no_key = false;  // NX
   bool only_if_all = false;   // FXX
   bool only_if_none = false;  // FNX
   bool keep_expiry = false;   // KEEPTTL
@@ -311,6 +313,10 @@ bool parse_set_options(Call& call, SetOptions* options) {
       options->pairs = call.args.subspan(i + 2);
       if (options->pairs.size() != 2 * static_cast<uint64_t>(*count)) break;
       return true;
+    }
+    if (set_flag(name, {{"nx", &options->needs_no_key}, {"xx", &options->needs_key}})) {
+      if (options->needs_key && options->needs_no_key) return refuse(kSyntaxError);
+      continue;
     }
     const ExpiryOption* const expiry = find_expiry_option(name);
     const bool keeps = equals_ignoring_case(name, "keepttl");
@@ -342,6 +348,7 @@ void hsetex_command(Call& call) {
   if (!parse_set_options(call, &options)) return;
   const auto hash = elements_at(call, call.args[1], RowKind::kHash);
   if (!hash) return;
+  if (hash->exists() ? options.needs_no_key : options.needs_key) return call.reply.integer(0);
   std::vector<ElementChange> changes;
   for (size_t i = 0; i < options.pairs.size(); i += 2) {
     const std::string_view name = options.pairs[i];
@@ -443,7 +450,7 @@ constexpr CommandSpec kHashExpirySpecs[] = {
      .since = "8.0.0",
      .summary = "Sets fields atomically, with an optional expiry.",
      .complexity = kCost,
-     .syntax = "key [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
+     .syntax = "key [NX|XX] [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|"
                "PXAT unix-time-milliseconds|KEEPTTL] FIELDS numfields field value "
                "[field value ...]"},
     telling("httl", httl_command, "Returns the time to live of fields in seconds."),

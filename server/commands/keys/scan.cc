@@ -1,12 +1,16 @@
-// Walking a database: SCAN, KEYS, RANDOMKEY, and its exact size.
+// Walking a database: SCAN, CLUSTERSCAN, KEYS, RANDOMKEY, and its exact size.
 //
 // These read the disk as far as they must, so they run on a worker thread with a tick of its own.
 // Within a transaction they run where EXEC runs.
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "server/cluster/cluster.h"
+#include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/counting.h"
 #include "server/commands/common/scan_arguments.h"
@@ -51,33 +55,112 @@ bool accepts(const ScanArguments& arguments, std::string_view key, const RowView
          (!arguments.type || equals_ignoring_case(*arguments.type, type_name(row.kind)));
 }
 
+// Replies with a page of keys from `next` on, before `end_slot`. `cursor_of` makes the cursor of where
+// the page ends: a position, or nullopt at the end.
+template <class CursorOf>
+void reply_page(Call& call, const ScanArguments& arguments, std::optional<ScanPosition> next,
+                uint16_t end_slot, const CursorOf& cursor_of) {
+  if (is_empty(call)) next.reset();
+  std::string keys;
+  size_t found = 0;
+  if (next) {
+    ReplyWriter writer(&keys, call.reply.protocol());
+    const auto visit = [&](std::string_view key, const RowView& row) {
+      if (accepts(arguments, key, row)) {
+        writer.bulk(key);
+        ++found;
+      }
+      return true;
+    };
+    auto scanned = call.tick.scan(call.db(), *next, arguments.count, visit, end_slot);
+    if (!scanned.ok()) return reply_scan_error(call, scanned.status());
+    next = *scanned;
+  }
+  call.reply.array(2);
+  call.reply.bulk(cursor_of(next));
+  call.reply.array(found);
+  call.reply.raw(keys);
+}
+
 void scan_command(Call& call) {
   const std::optional<uint64_t> cursor = parse_cursor(call.args[1]);
   if (!cursor) return call.reply.error("ERR invalid cursor");
   ScanArguments arguments;
   if (!parse_scan_arguments(call, 2, RowKind::kTombstone, &arguments)) return;
+  reply_page(call, arguments, decode_cursor(*cursor), kSlotCount,
+             [](std::optional<ScanPosition> next) {
+               return std::to_string(next ? encode_cursor(*next) : 0);
+             });
+}
 
-  std::optional<ScanPosition> next;
-  if (!is_empty(call)) next = decode_cursor(*cursor);
-  std::string keys;
-  size_t found = 0;
-  if (next) {
-    ReplyWriter writer(&keys, call.reply.protocol());
-    auto scanned = call.tick.scan(call.db(), *next, arguments.count,
-                                  [&](std::string_view key, const RowView& row) {
-                                    if (accepts(arguments, key, row)) {
-                                      writer.bulk(key);
-                                      ++found;
-                                    }
-                                    return true;
-                                  });
-    if (!scanned.ok()) return reply_scan_error(call, scanned.status());
-    next = *scanned;
+// --- CLUSTERSCAN ---------------------------------------------------------------------------------
+
+// A cursor is "0-{tag}-hash". Clients route it as a key, so it reaches the owner of its slot. It is
+// valid at any node, so a failover or a slot move repeats no key.
+std::string cluster_cursor(ScanPosition position) {
+  static const std::vector<uint32_t> kTags = [] {
+    std::vector<uint32_t> tags(kSlotCount);
+    for (uint32_t tag = 1, missing = kSlotCount; missing != 0; ++tag) {
+      uint32_t& of_slot = tags[slot_of(std::to_string(tag))];
+      if (of_slot != 0) continue;
+      of_slot = tag;
+      --missing;
+    }
+    return tags;
+  }();
+  return "0-{" + std::to_string(kTags[position.slot]) + "}-" + std::to_string(position.hash);
+}
+
+std::optional<ScanPosition> parse_cluster_cursor(std::string_view text) {
+  const size_t end = text.find("}-");
+  if (end == text.npos || text.find("-{") >= end) return std::nullopt;
+  const std::optional<uint32_t> hash = parse_number<uint32_t>(text.substr(end + 2));
+  return hash ? std::optional(ScanPosition{slot_of(text), *hash}) : std::nullopt;
+}
+
+bool find_cursor(std::span<const std::string_view> args, std::vector<size_t>* indexes) {
+  if (args.size() > 1 && parse_cluster_cursor(args[1])) indexes->push_back(1);
+  return true;
+}
+
+// The end of the run of slots from `slot` on that have one owner.
+uint16_t end_of_owner(const Call& call, uint16_t slot) {
+  const std::shared_ptr<const Routing> routing = call.server.cluster->gate().routing();
+  uint16_t end = slot + 1;
+  while (end < kSlotCount && routing->owner[end] == routing->owner[slot]) ++end;
+  return end;
+}
+
+void clusterscan_command(Call& call) {
+  if (!call.server.has_slots()) return call.reply.error(kClusterDisabled);
+  std::optional<uint16_t> only_slot;
+  std::vector<std::string_view> others(call.args.begin(), call.args.begin() + 2);
+  for (size_t i = 2; i < call.argc(); i += 2) {
+    const auto option = call.args.subspan(i, std::min<size_t>(2, call.argc() - i));
+    if (option.size() == 1 || !equals_ignoring_case(option[0], "slot")) {
+      others.insert(others.end(), option.begin(), option.end());
+      continue;
+    }
+    if (only_slot) return call.reply.error("ERR SLOT option can only be specified once");
+    only_slot = slot_argument(call, option[1]);
+    if (!only_slot) return;
   }
-  call.reply.array(2);
-  call.reply.bulk(std::to_string(next ? encode_cursor(*next) : 0));
-  call.reply.array(found);
-  call.reply.raw(keys);
+  Call as_scan = call;
+  as_scan.args = others;
+  ScanArguments arguments;
+  if (!parse_scan_arguments(as_scan, 2, RowKind::kTombstone, &arguments)) return;
+  const bool begins = call.args[1] == "0";
+  const std::optional<ScanPosition> from = parse_cluster_cursor(call.args[1]);
+  if (!from && !begins) return call.reply.error("ERR Invalid cursor");
+  if (from && only_slot && from->slot != *only_slot)
+    return call.reply.error("ERR Cursor slot mismatch with SLOT argument");
+  // The first page is empty, because any node may get that request.
+  uint16_t end = only_slot.value_or(0);
+  if (from) end = only_slot ? from->slot + 1 : end_of_owner(call, from->slot);
+  reply_page(call, arguments, from, end, [&](std::optional<ScanPosition> next) {
+    const bool is_last = from && (only_slot || end == kSlotCount);
+    return next || !is_last ? cluster_cursor(next.value_or(ScanPosition{end, 0})) : "0";
+  });
 }
 
 // --- KEYS ----------------------------------------------------------------------------------------
@@ -167,6 +250,19 @@ void dbsize_command(Call& call) {
 }
 
 const CommandSpec kScanSpecs[] = {
+    {.name = "clusterscan",
+     .arity = -2,
+     .flags = kReadOnly | kWorker,
+     .keys = {1, 1, 1, "not_key"},
+     .handler = clusterscan_command,
+     .group = "cluster",
+     .since = "9.1.0",
+     .summary = "Iterates over the keys of a whole cluster with a cursor.",
+     .complexity = "O(COUNT) for a step, O(N) for all N keys of the database",
+     .syntax = "cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
+     .categories = "@keyspace @read @slow",
+     .tips = "nondeterministic_output request_policy:special response_policy:special",
+     .find_keys = find_cursor},
     {.name = "dbsize",
      .arity = 1,
      .flags = kReadOnly | kFast | kWorker,
@@ -196,7 +292,7 @@ const CommandSpec kScanSpecs[] = {
      .since = "1.0.0",
      .summary = "Returns a random key of the selected database.",
      .complexity = "O(1)",
-     .tips = "request_policy:all_shards nondeterministic_output",
+     .tips = "request_policy:all_shards response_policy:special nondeterministic_output",
      .join = ReplyJoin::kAny},
     {.name = "scan",
      .arity = -2,
@@ -206,7 +302,7 @@ const CommandSpec kScanSpecs[] = {
      .summary = "Iterates over the keys of the selected database with a cursor.",
      .complexity = "O(COUNT) for a step, O(N) for all N keys of the database",
      .syntax = "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-     .tips = "nondeterministic_output request_policy:special",
+     .tips = "nondeterministic_output request_policy:special response_policy:special",
      .join = ReplyJoin::kScan},
 };
 

@@ -31,9 +31,23 @@ struct SortQuery {
   uint64_t count = UINT64_MAX;
 };
 
+// A pattern stays in the slot of the key if its hash tag comes before its star.
+bool may_leave_slot(const Call& call, std::string_view pattern) {
+  if (!call.server.has_slots() || pattern == "#") return false;
+  const std::string_view fixed = pattern.substr(0, pattern.find('*'));
+  const size_t open = fixed.find('{');
+  const size_t close = fixed.find('}', open);
+  return close == fixed.npos || close == open + 1 || slot_of(fixed) != slot_of(call.args[1]);
+}
+
+std::string slot_error(std::string_view option) {
+  return "ERR " + std::string(option) + " option of SORT denied in Cluster mode" +
+         (answers_as_redis_7_0() ? "."
+                                 : " when keys formed by the pattern may be in different slots.");
+}
+
 std::optional<SortQuery> parse_sort_query(Call& call) {
   SortQuery query;
-  const bool in_cluster = call.server.has_slots();
   const bool reads_all =
       !check_access(call.server, call.client, call.spec, call.args, /*reads_any_key=*/true);
   for (size_t i = 2; i < call.argc(); ++i) {
@@ -55,13 +69,12 @@ std::optional<SortQuery> parse_sort_query(Call& call) {
     } else if (is("by", 1)) {
       query.by = call.args[++i];
       const bool has_star = query.by->find('*') != std::string_view::npos;
-      if (has_star && in_cluster)
-        return refuse(call, "ERR BY option of SORT denied in Cluster mode.");
+      if (has_star && may_leave_slot(call, *query.by)) return refuse(call, slot_error("BY"));
       if (has_star && !reads_all)
         return refuse(call, "ERR BY option of SORT denied due to insufficient ACL permissions.");
       query.sorts &= has_star;
     } else if (is("get", 1)) {
-      if (in_cluster) return refuse(call, "ERR GET option of SORT denied in Cluster mode.");
+      if (may_leave_slot(call, call.args[i + 1])) return refuse(call, slot_error("GET"));
       if (!reads_all)
         return refuse(call, "ERR GET option of SORT denied due to insufficient ACL permissions.");
       query.gets.push_back(call.args[++i]);

@@ -77,6 +77,12 @@ void script_exists_command(Call& call) {
   }
 }
 
+void script_show_command(Call& call) {
+  const std::optional<ScriptSha> sha = parse_sha(call.args[2]);
+  const auto script = sha ? call.server.scripting->cache.find(*sha) : nullptr;
+  script ? call.reply.bulk(script->code) : call.reply.error("NOSCRIPT No matching script.");
+}
+
 void script_flush_command(Call& call) {
   if (!has_flush_syntax(call)) {
     return call.reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -95,7 +101,6 @@ void script_debug_command(Call& call) {
 }
 
 constexpr uint32_t kCacheFlags = kNoScript | kNoRows;
-constexpr std::string_view kAllNodes = "request_policy:all_nodes response_policy:all_succeeded";
 
 constexpr CommandSpec kScriptsSubcommands[] = {
     keyless_spec("debug", 3, kCacheFlags, script_debug_command, "3.2.0",
@@ -107,7 +112,7 @@ constexpr CommandSpec kScriptsSubcommands[] = {
     to_all(keyless_spec("flush", -2, kCacheFlags, script_flush_command, "2.6.0",
                         "Empties the cache of scripts.", "O(N) where N is the number of scripts",
                         "[ASYNC|SYNC]"),
-           ReplyJoin::kAllOk, kAllNodes),
+           ReplyJoin::kAllOk, kToAllNodes),
     help_spec("5.0.0"),
     tipped(keyless_spec("kill", 2, kCacheFlags | kAllowBusy, kill_script_command<false>, "2.6.0",
                         "Stops the running script, unless it has written.", "O(1)", ""),
@@ -115,7 +120,9 @@ constexpr CommandSpec kScriptsSubcommands[] = {
     to_all(keyless_spec("load", 3, kCacheFlags | kStale, script_load_command, "2.6.0",
                         "Puts a script into the cache and returns its SHA-1.",
                         "O(N) where N is the length of the script", "script"),
-           ReplyJoin::kAny, kAllNodes),
+           ReplyJoin::kAny, kToAllNodes),
+    keyless_spec("show", 3, kCacheFlags | kStale, script_show_command, "8.0.0",
+                 "Returns the text of a cached script.", "O(1)", "sha1"),
 };
 
 constexpr CommandSpec runner(std::string_view name, CommandHandler handler, std::string_view since,

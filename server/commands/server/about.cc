@@ -3,6 +3,7 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
+#include "server/protocol/resp/dialect.h"
 #include "server/services/version.h"
 
 namespace syntropy {
@@ -13,7 +14,7 @@ void lolwut_command(Call& call) {
   const bool has_version = call.argc() >= 3 && equals_ignoring_case(call.args[1], "version");
   if (has_version && !int64_argument(call, 2)) return;
   call.reply.verbatim("txt", fmt::format("Syntropy {}, compatible with Redis ver. {}\n",
-                                         server_version(), kRedisVersion));
+                                         server_version(), redis_version()));
 }
 
 void module_list_command(Call& call) { call.reply.array(0); }

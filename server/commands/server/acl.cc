@@ -69,7 +69,8 @@ void acl_dryrun_command(Call& call) {
         fmt::format("ERR wrong number of arguments for '{}' command", full_name(*spec)));
   const Denial denial = check_access(*user, *spec, call.args.subspan(3));
   if (!denial) return call.reply.ok();
-  call.reply.bulk(fmt::format("This user has no permissions to {} the '{}' {}",
+  const std::string who = answers_as_redis_7_0() ? "This user" : "User " + user->name();
+  call.reply.bulk(fmt::format("{} has no permissions to {} the '{}' {}", who,
                               denial.reason == Denial::Reason::kCommand ? "run" : "access",
                               denial.object, reason_name(denial.reason)));
 }
@@ -92,9 +93,18 @@ void reply_selector(ReplyWriter& reply, const Selector& selector) {
   reply.field("channels", selector.channels_text());
 }
 
+// Every payload is checked. Redis 7.2 and later say so of each user.
+UserPtr as_shown(const UserPtr& user) {
+  constexpr std::string_view kRule[] = {"sanitize-payload"};
+  if (answers_as_redis_7_0() || user->flags().back().ends_with(kRule[0])) return user;
+  const Result<User> shown = user->with(kRule, {});
+  return shown.ok() ? std::make_shared<const User>(*shown) : user;
+}
+
 void acl_getuser_command(Call& call) {
-  const UserPtr user = call.server.access->find(call.args[2]);
-  if (!user) return call.reply.null();
+  const UserPtr found = call.server.access->find(call.args[2]);
+  if (!found) return call.reply.null();
+  const UserPtr user = as_shown(found);
   call.reply.map(6);
   call.reply.bulk("flags");
   call.reply.set(user->flags().size());
@@ -113,7 +123,7 @@ void acl_getuser_command(Call& call) {
 void acl_list_command(Call& call) {
   const Users users = call.server.access->users();
   call.reply.array(users.size());
-  for (const auto& [name, user] : users) call.reply.bulk(user_line(*user));
+  for (const auto& [name, user] : users) call.reply.bulk(user_line(*as_shown(user)));
 }
 
 void acl_users_command(Call& call) {
@@ -135,7 +145,7 @@ void acl_log_command(Call& call) {
       log.newest(static_cast<size_t>(std::max<int64_t>(*count, 0)));
   call.reply.array(entries.size());
   for (const DenialLog::Entry& entry : entries) {
-    call.reply.map(7);
+    call.reply.map(answers_as_redis_7_0() ? 7 : 10);
     call.reply.field("count", entry.count);
     call.reply.field("reason", reason_name(entry.reason));
     call.reply.field("context", entry.context);
@@ -145,6 +155,10 @@ void acl_log_command(Call& call) {
     call.reply.double_value(static_cast<double>(std::max(call.now_ms, entry.at_ms) - entry.at_ms) /
                             1000);
     call.reply.field("client-info", entry.client);
+    if (answers_as_redis_7_0()) continue;
+    call.reply.field("entry-id", entry.id);
+    call.reply.field("timestamp-created", entry.created_ms);
+    call.reply.field("timestamp-last-updated", entry.at_ms);
   }
 }
 
@@ -158,8 +172,10 @@ void acl_whoami_command(Call& call) { call.reply.bulk(call.client.shared.copy_us
 constexpr CommandSpec acl_spec(std::string_view name, int arity, uint32_t flags,
                                CommandHandler handler, std::string_view syntax,
                                std::string_view summary) {
-  return keyless_spec(name, arity, flags | kLoading | kStale | kNoRows, handler,
-                      name == "dryrun" ? "7.0.0" : "6.0.0", summary, "O(1)", syntax);
+  const bool changes = name == "deluser" || name == "save" || name == "setuser";
+  return tipped(keyless_spec(name, arity, flags | kLoading | kStale | kNoRows, handler,
+                             name == "dryrun" ? "7.0.0" : "6.0.0", summary, "O(1)", syntax),
+                changes ? kToAllNodes : "");
 }
 
 constexpr CommandSpec kAclSubcommands[] = {

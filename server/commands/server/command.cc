@@ -132,7 +132,7 @@ const CommandSpec* requested_command(Call& call, std::span<const std::string_vie
   }
   if (spec == nullptr) {
     call.reply.error("ERR Invalid command specified");
-  } else if (!takes_keys(*spec)) {
+  } else if (!takes_keys(*spec) || (spec->find_keys != nullptr && spec->keys.flags == "not_key")) {
     call.reply.error("ERR The command has no key arguments");
   } else if (!arity_allows(*spec, args.size())) {
     call.reply.error("ERR Invalid number of arguments specified for command");
@@ -184,9 +184,9 @@ const CommandSpec kCommandSubcommands[] = {
     tipped(command_subcommand("docs", -2, docs_command, "7.0.0", "Documents some or all commands.",
                               kPerCommand, "[command-name [command-name ...]]"),
            kAnyOrder),
-    command_subcommand("getkeys", -4, getkeys_command, "2.8.13", "Returns the keys of a request.",
+    command_subcommand("getkeys", -3, getkeys_command, "2.8.13", "Returns the keys of a request.",
                        kPerArgument, "command [arg [arg ...]]"),
-    command_subcommand("getkeysandflags", -4, getkeysandflags_command, "7.0.0",
+    command_subcommand("getkeysandflags", -3, getkeysandflags_command, "7.0.0",
                        "Returns the keys of a request with their access flags.", kPerArgument,
                        "command [arg [arg ...]]"),
     command_subcommand("help", 2, help_command, "5.0.0", "Lists the subcommands.", "O(1)"),

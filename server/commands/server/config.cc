@@ -12,6 +12,7 @@
 #include "server/execution/access_checks.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
+#include "server/services/access/access_control.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
 #include "storage/keyspace/keyspace.h"
@@ -67,6 +68,7 @@ void config_rewrite_command(Call& call) {
 void config_resetstat_command(Call& call) {
   call.server.stats.reset(call.server.keyspace.stats().expired_keys);
   call.server.evictor->reset_stats();
+  call.server.access->denials().reset_totals();
   call.reply.ok();
 }
 
@@ -86,14 +88,16 @@ const CommandSpec kConfigSubcommands[] = {
      .handler = config_resetstat_command,
      .since = "2.0.0",
      .summary = "Resets the statistics of INFO.",
-     .complexity = "O(1)"},
+     .complexity = "O(1)",
+     .tips = kToAllNodes},
     {.name = "rewrite",
      .arity = 2,
      .flags = kAdminFlags | kWorker,
      .handler = config_rewrite_command,
      .since = "2.8.0",
      .summary = "Writes the current options to the configuration file.",
-     .complexity = "O(1)"},
+     .complexity = "O(1)",
+     .tips = kToAllNodes},
     {.name = "set",
      .arity = -4,
      .flags = kAdminFlags,
@@ -102,7 +106,7 @@ const CommandSpec kConfigSubcommands[] = {
      .summary = "Changes one or more options atomically.",
      .complexity = "O(N) when N is the number of configuration parameters provided",
      .syntax = "parameter value [parameter value ...]",
-     .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+     .tips = kToAllNodes},
 };
 
 const CommandSpec kConfigSpecs[] = {

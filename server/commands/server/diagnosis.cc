@@ -1,5 +1,4 @@
-// The commands for watching the server. DEBUG, INFO, LATENCY, MEMORY and SLOWLOG have files of
-// their own; MONITOR is here.
+// The commands for watching the server. MONITOR is here, and the others have files of their own.
 
 #include "server/commands/server/diagnosis.h"
 
@@ -56,8 +55,9 @@ void reply_bad_subcommand(Call& call) {
 }
 
 std::span<const CommandSpec> diagnosis_commands() {
-  static const CommandSpec specs[] = {debug_spec(),  info_spec(),    latency_spec(),
-                                      memory_spec(), monitor_spec(), slowlog_spec()};
+  static const CommandSpec specs[] = {commandlog_spec(), debug_spec(),   hotkeys_spec(),
+                                      info_spec(),       latency_spec(), memory_spec(),
+                                      monitor_spec(),    slowlog_spec()};
   return specs;
 }
 

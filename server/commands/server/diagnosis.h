@@ -8,6 +8,8 @@
 
 namespace syntropy {
 
+CommandSpec commandlog_spec();
+CommandSpec hotkeys_spec();
 CommandSpec info_spec();
 CommandSpec latency_spec();
 CommandSpec memory_spec();

@@ -15,6 +15,7 @@
 #include "server/commands/table.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
+#include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/health/health_board.h"
 #include "server/services/scripts/scripting.h"
@@ -141,6 +142,11 @@ void info_stats(const Call& call, InfoSection& out) {
   out.field("total_writes_processed", totals[kWrites]);
   out.field("client_query_buffer_limit_disconnections", totals[kQueryLimitClosed]);
   out.field("client_output_buffer_limit_disconnections", totals[kOutputLimitClosed]);
+  const DenialLog& denials = call.server.access->denials();
+  out.field("acl_access_denied_auth", denials.total(Denial::Reason::kAuth));
+  out.field("acl_access_denied_cmd", denials.total(Denial::Reason::kCommand));
+  out.field("acl_access_denied_key", denials.total(Denial::Reason::kKey));
+  out.field("acl_access_denied_channel", denials.total(Denial::Reason::kChannel));
   out.field("total_disk_fetches", totals[kFetches]);
   out.field("total_script_retries", totals[kScriptRetries]);
   out.field("total_long_scripts", totals[kLongScripts]);

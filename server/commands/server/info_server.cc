@@ -12,6 +12,7 @@
 #include "server/commands/server/memory_report.h"
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
+#include "server/protocol/resp/dialect.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/stats/stats.h"
 #include "server/services/version.h"
@@ -76,6 +77,18 @@ void info_limits(const Call& call, InfoSection& out) {
   out.field("mem_key_uses", keyspace.uses().bytes());
 }
 
+void info_listeners(const Call& call, const Config& config, InfoSection& out) {
+  std::string addresses;
+  for (const BindAddress& bind : config.network.bind)
+    addresses += fmt::format(",bind={}{}", bind.optional ? "-" : "", bind.address);
+  if (const uint16_t port = call.server.port; port != 0)
+    out.text("listener0", fmt::format("name=tcp{},port={}", addresses, port));
+  if (!config.network.unix_socket.empty())
+    out.text("listener1", "name=unix,bind=" + config.network.unix_socket);
+  if (config.tls.port != 0)
+    out.text("listener2", fmt::format("name=tls{},port={}", addresses, config.tls.port));
+}
+
 }  // namespace
 
 void info_server(const Call& call, InfoSection& out) {
@@ -84,7 +97,7 @@ void info_server(const Call& call, InfoSection& out) {
   const uint64_t now_ms = now_us / 1000;
   const uint64_t uptime_s =
       now_ms > call.server.started_ms ? (now_ms - call.server.started_ms) / 1000 : 0;
-  out.field("redis_version", kRedisVersion);
+  out.field("redis_version", redis_version());
   out.field("redis_git_sha1", "00000000");
   out.field("redis_git_dirty", 0);
   if (const std::string zone = call.server.config.current()->cluster.zone; !zone.empty())
@@ -111,6 +124,7 @@ void info_server(const Call& call, InfoSection& out) {
   out.field("config_file", call.server.config_file);
   out.flag("io_threads_active", call.server.active_io_threads() > 1);
   out.field("io_threads", call.server.io_threads);
+  info_listeners(call, *config, out);
   out.field("dashboard_port", config->monitor.dashboard_port);
 }
 
@@ -118,10 +132,14 @@ void info_clients(const Call& call, InfoSection& out) {
   const auto config = call.server.config.current();
   uint64_t longest_input = 0;
   uint64_t longest_output = 0;
+  uint64_t listening = 0;
+  uint64_t watching = 0;
   for (const auto& client : call.server.clients.all()) {
     const ClientShared& shared = client->shared;
     longest_input = std::max(longest_input, shared.query_bytes.load(std::memory_order_relaxed));
     longest_output = std::max(longest_output, shared.output_bytes.load(std::memory_order_relaxed));
+    listening += is_listening(*client) ? 1 : 0;
+    watching += client->transaction.watched_count() != 0 ? 1 : 0;
   }
   out.field("connected_clients", call.server.clients.size());
   out.field("cluster_connections",
@@ -131,7 +149,11 @@ void info_clients(const Call& call, InfoSection& out) {
   out.field("client_recent_max_output_buffer", longest_output);
   out.field("blocked_clients", call.server.clients.blocked());
   out.field("tracking_clients", call.server.watch->tracking().counts().clients);
+  out.field("pubsub_clients", listening);
+  out.field("watching_clients", watching);
   out.field("clients_in_timeout_table", call.server.watch->waiters().with_timeout());
+  out.field("total_watched_keys", call.server.watch->watched().key_count());
+  out.field("total_blocking_keys", call.server.watch->waiters().keys().size());
 }
 
 void info_memory(const Call& call, InfoSection& out) {

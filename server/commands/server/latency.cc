@@ -145,7 +145,7 @@ const CommandSpec kLatencySubcommands[] = {
      .summary = "Clears the samples of some or all events, and counts those events.",
      .complexity = "O(1)",
      .syntax = "[event ...]",
-     .tips = "request_policy:all_nodes response_policy:all_succeeded"},
+     .tips = "request_policy:all_nodes response_policy:agg_sum"},
 };
 
 }  // namespace

@@ -32,15 +32,12 @@ template <SetOperation kOperation>
 void reply_members(Call& call) {
   const auto sets = sets_at(call, call.args.subspan(1));
   if (!sets) return;
-  std::string members;
-  ReplyWriter list(&members, call.client.protocol);
-  uint64_t count = 0;
-  combine_sets(call.tick, kOperation, *sets, [&](std::string_view member) {
-    list.bulk(member);
-    ++count;
-  });
-  call.reply.set(count);
-  call.reply.raw(members);
+  std::string bulks;
+  ReplyWriter list(&bulks, call.client.protocol);
+  MemberWriter members(list);
+  combine_sets(call.tick, kOperation, *sets, [&](std::string_view member) { members.add(member); });
+  call.reply.set(members.finish());
+  call.reply.raw(bulks);
 }
 
 template <SetOperation kOperation>
@@ -92,12 +89,11 @@ constexpr CommandSpec telling(std::string_view name, CommandHandler handler,
 }
 
 constexpr CommandSpec storing(std::string_view name, CommandHandler handler,
-                              std::string_view summary,
-                              std::string_view key_flags = "OW update|RO access") {
+                              std::string_view summary) {
   return {.name = name,
           .arity = -3,
           .flags = kWrite | kDenyOom | kSpools,
-          .keys = {1, -1, 1, key_flags},
+          .keys = {1, -1, 1, "OW update|RO access"},
           .handler = handler,
           .since = "1.0.0",
           .summary = summary,
@@ -122,7 +118,7 @@ constexpr CommandSpec kSetAlgebraSpecs[] = {
      .complexity = kCost,
      .syntax = "numkeys key [key ...] [LIMIT limit]"},
     storing("sinterstore", store_members<SetOperation::kIntersection>,
-            "Stores the members that all sets have.", "RW update|RO access"),
+            "Stores the members that all sets have."),
     telling("sunion", reply_members<SetOperation::kUnion>,
             "Returns the members that any of the sets has."),
     storing("sunionstore", store_members<SetOperation::kUnion>,

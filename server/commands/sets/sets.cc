@@ -48,7 +48,9 @@ void smembers_command(Call& call) {
   const auto set = set_at(call);
   if (!set) return;
   call.reply.set(set->size());
-  set->for_each([&](std::string_view member, const RowView&) { call.reply.bulk(member); });
+  MemberWriter members(call.reply);
+  set->for_each([&](std::string_view member, const RowView&) { members.add(member); });
+  members.finish();
 }
 
 void spop_command(Call& call) {
@@ -70,8 +72,11 @@ void spop_command(Call& call) {
   if (!set) return;
   const uint64_t popped = std::min<uint64_t>(static_cast<uint64_t>(*count), set->size());
   call.reply.set(popped);
+  const bool pops_all = popped == set->size();  // otherwise their order is random
+  MemberWriter members(call.reply);
   pop_members(call.tick, call.db(), call.args[1], *set, popped, random_numbers(),
-              [&](std::string_view member) { call.reply.bulk(member); });
+              [&](std::string_view one) { pops_all ? members.add(one) : call.reply.bulk(one); });
+  members.finish();
   if (popped != 0) notify_removal(call, kSetEvent, "spop", call.args[1]);
 }
 

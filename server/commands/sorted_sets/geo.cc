@@ -226,10 +226,11 @@ constexpr CommandSpec kGeoCommands[] = {
      .keys = {1, 1, 1, "RO access"},
      .handler = search_command<GeoForm::kSearch>,
      .since = "6.2.0",
-     .summary = "Returns the members in a circle or a box.",
+     .summary = "Returns the members in a circle, a box or a polygon.",
      .complexity = "O(log N + M) for M members near the area.",
-     .syntax = "key <FROMMEMBER member|FROMLONLAT longitude latitude> <BYRADIUS radius "
-               "<M|KM|FT|MI>|BYBOX width height <M|KM|FT|MI>> [ASC|DESC] [COUNT count [ANY]] "
+     .syntax = "key [FROMMEMBER member|FROMLONLAT longitude latitude] <BYRADIUS radius "
+               "<M|KM|FT|MI>|BYBOX width height <M|KM|FT|MI>|BYPOLYGON count longitude latitude "
+               "[longitude latitude ...]> [ASC|DESC] [COUNT count [ANY]] "
                "[WITHCOORD] [WITHDIST] [WITHHASH]"},
     {.name = "geosearchstore",
      .arity = -8,
@@ -240,9 +241,9 @@ constexpr CommandSpec kGeoCommands[] = {
      .summary = "Stores what GEOSEARCH would return.",
      .complexity = "O(log N + M) for M members near the area.",
      .syntax =
-         "destination source <FROMMEMBER member|FROMLONLAT longitude latitude> <BYRADIUS radius "
-         "<M|KM|FT|MI>|BYBOX width height <M|KM|FT|MI>> [ASC|DESC] [COUNT count [ANY]] "
-         "[STOREDIST]"},
+         "destination source [FROMMEMBER member|FROMLONLAT longitude latitude] <BYRADIUS radius "
+         "<M|KM|FT|MI>|BYBOX width height <M|KM|FT|MI>|BYPOLYGON count longitude latitude "
+         "[longitude latitude ...]> [ASC|DESC] [COUNT count [ANY]] [STOREDIST]"},
 };
 
 }  // namespace

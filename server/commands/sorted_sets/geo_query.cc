@@ -1,6 +1,8 @@
 #include "server/commands/sorted_sets/geo_query.h"
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "server/commands/common/arguments.h"
 
@@ -63,6 +65,9 @@ class GeoQueryParser {
   }
 
   bool area_option() {
+    const bool has_area = has_point_ || has_member_ || has_radius_ || query_.area.is_box;
+    if (has_polygon()) return fail(kSyntaxError);
+    if (was("bypolygon", 3) && !has_area) return by_polygon();
     if (was("frommember", 1) && !has_point_) return from_member();
     if (was("fromlonlat", 2) && !has_member_) return from_point();
     if (was("byradius", 2) && !query_.area.is_box) return by_radius();
@@ -108,6 +113,26 @@ class GeoQueryParser {
     return in_unit(*width / 2, *height / 2);
   }
 
+  bool has_polygon() const { return !query_.area.vertices.empty(); }
+
+  bool by_polygon() {
+    // Each member near the polygon is compared with each edge.
+    constexpr int64_t kMaxVertices = 100'000;
+    const std::optional<int64_t> count = parse_int64(call_.args[at_++]);
+    if (!count) return fail("ERR invalid number of vertices");
+    if (*count < 3 || static_cast<uint64_t>(*count) > (call_.argc() - at_) / 2)
+      return fail("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+    if (*count > kMaxVertices) return fail("ERR a polygon may have at most 100000 vertices");
+    std::vector<GeoPoint> vertices;
+    while (std::ssize(vertices) < *count) {
+      const std::optional<GeoPoint> point = point_argument(call_, std::exchange(at_, at_ + 2));
+      if (!point) return false;
+      vertices.push_back(*point);
+    }
+    query_.area = GeoArea::polygon(std::move(vertices));
+    return true;
+  }
+
   bool in_unit(double half_width, double half_height) {
     query_.unit = unit_argument(call_, at_++).value_or(0);
     query_.area.half_width = half_width * query_.unit;
@@ -121,9 +146,10 @@ class GeoQueryParser {
       return fail(std::string(searches() ? "ERR GEOSEARCHSTORE" : "ERR STORE option in GEORADIUS") +
                   " is not compatible with WITHDIST, WITHHASH and WITHCOORD options");
     }
-    if (searches() && !has_point_ && !has_member_)
+    const bool needs_center = searches() && !has_polygon();
+    if (needs_center && !has_point_ && !has_member_)
       return fail("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + name);
-    if (searches() && !has_radius_ && !query_.area.is_box)
+    if (needs_center && !has_radius_ && !query_.area.is_box)
       return fail("ERR exactly one of BYRADIUS and BYBOX can be specified for " + name);
     return !query_.any || query_.count != UINT64_MAX ||
            fail("ERR the ANY argument requires COUNT argument");

@@ -15,6 +15,7 @@ std::optional<Combination::Aggregate> aggregate_named(std::string_view word) {
   if (equals_ignoring_case(word, "sum")) return Combination::Aggregate::kSum;
   if (equals_ignoring_case(word, "min")) return Combination::Aggregate::kMin;
   if (equals_ignoring_case(word, "max")) return Combination::Aggregate::kMax;
+  if (equals_ignoring_case(word, "count")) return Combination::Aggregate::kCount;
   return std::nullopt;
 }
 
@@ -107,8 +108,9 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .since = "6.2.0",
      .summary = "Returns the members that all sorted sets have.",
      .complexity = "O(N log N)",
-     .syntax = "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM|MIN|MAX>] "
-               "[WITHSCORES]"},
+     .syntax =
+         "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM|MIN|MAX|COUNT>] "
+         "[WITHSCORES]"},
     {.name = "zintercard",
      .arity = -3,
      .flags = kReadOnly | kMovableKeys | kManyRows,
@@ -127,7 +129,7 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .summary = "Stores what ZINTER would return.",
      .complexity = "O(N log N)",
      .syntax = "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE "
-               "<SUM|MIN|MAX>]"},
+               "<SUM|MIN|MAX|COUNT>]"},
     {.name = "zunion",
      .arity = -3,
      .flags = kReadOnly | kMovableKeys | kManyRows,
@@ -136,8 +138,9 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .since = "6.2.0",
      .summary = "Returns the members that any of the sorted sets has.",
      .complexity = "O(N log N)",
-     .syntax = "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM|MIN|MAX>] "
-               "[WITHSCORES]"},
+     .syntax =
+         "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM|MIN|MAX|COUNT>] "
+         "[WITHSCORES]"},
     {.name = "zunionstore",
      .arity = -4,
      .flags = kWrite | kDenyOom | kMovableKeys | kSpools,
@@ -147,7 +150,7 @@ constexpr CommandSpec kSortedSetAlgebraCommands[] = {
      .summary = "Stores what ZUNION would return.",
      .complexity = "O(N log N)",
      .syntax = "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE "
-               "<SUM|MIN|MAX>]"},
+               "<SUM|MIN|MAX|COUNT>]"},
 };
 
 }  // namespace

@@ -74,11 +74,17 @@ void zmscore_command(Call& call) {
 
 template <bool kFromEnd>
 void rank_command(Call& call) {
+  if (call.argc() > 4) return reply_wrong_arity(call);
+  const bool with_score = call.argc() == 4;
+  if (with_score && !equals_ignoring_case(call.args[3], "withscore"))
+    return reply_syntax_error(call);
   const SortedSet set(call.tick, call.db(), call.args[1]);
   if (!check_type(call, set)) return;
   const std::optional<uint64_t> rank = set.rank_of(call.args[2]);
-  if (!rank) return call.reply.null();
+  if (!rank) return with_score ? call.reply.null_array() : call.reply.null();
+  if (with_score) call.reply.array(2);
   reply_count(call, kFromEnd ? set.size() - 1 - *rank : *rank);
+  if (with_score) call.reply.double_value(set.score_of(call.args[2]).value_or(0));
 }
 
 void zrandmember_command(Call& call) { reply_random_pairs(call, RowKind::kSortedSet); }
@@ -134,7 +140,7 @@ constexpr CommandSpec kSortedSetCommands[] = {
      .syntax = "float-timeout numkeys key [key ...] MIN|MAX [COUNT count]"},
     {.name = "bzpopmax",
      .arity = -3,
-     .flags = kWrite | kNoScript | kBlocking | kFast,
+     .flags = kWrite | kBlocking | kFast,
      .keys = {1, -2, 1, "RW access delete"},
      .handler = bzpop_command<true>,
      .since = "5.0.0",
@@ -143,7 +149,7 @@ constexpr CommandSpec kSortedSetCommands[] = {
      .syntax = "key [key ...] float-timeout"},
     {.name = "bzpopmin",
      .arity = -3,
-     .flags = kWrite | kNoScript | kBlocking | kFast,
+     .flags = kWrite | kBlocking | kFast,
      .keys = {1, -2, 1, "RW access delete"},
      .handler = bzpop_command<false>,
      .since = "5.0.0",
@@ -224,14 +230,14 @@ constexpr CommandSpec kSortedSetCommands[] = {
      .syntax = "key [count [WITHSCORES]]",
      .tips = "nondeterministic_output"},
     {.name = "zrank",
-     .arity = 3,
+     .arity = -3,
      .flags = kReadOnly | kFast | kEndsInMember,
      .keys = {1, 1, 1, "RO access"},
      .handler = rank_command<false>,
      .since = "2.0.0",
      .summary = "Returns the rank of a member, lowest score first.",
      .complexity = "O(log N)",
-     .syntax = "key member"},
+     .syntax = "key member [WITHSCORE]"},
     {.name = "zrem",
      .arity = -3,
      .flags = kWrite | kFast,
@@ -242,14 +248,14 @@ constexpr CommandSpec kSortedSetCommands[] = {
      .complexity = "O(log N) for each member.",
      .syntax = "key member [member ...]"},
     {.name = "zrevrank",
-     .arity = 3,
+     .arity = -3,
      .flags = kReadOnly | kFast | kEndsInMember,
      .keys = {1, 1, 1, "RO access"},
      .handler = rank_command<true>,
      .since = "2.0.0",
      .summary = "Returns the rank of a member, highest score first.",
      .complexity = "O(log N)",
-     .syntax = "key member"},
+     .syntax = "key member [WITHSCORE]"},
     {.name = "zscan",
      .arity = -3,
      .flags = kReadOnly,
@@ -258,7 +264,7 @@ constexpr CommandSpec kSortedSetCommands[] = {
      .since = "2.8.0",
      .summary = "Iterates over members and scores with a cursor.",
      .complexity = "O(1) for each member.",
-     .syntax = "key cursor [MATCH pattern] [COUNT count]",
+     .syntax = "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
      .tips = "nondeterministic_output"},
     {.name = "zscore",
      .arity = 3,

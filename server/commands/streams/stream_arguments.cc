@@ -48,10 +48,11 @@ std::optional<EntryId> id_argument(Call& call, std::string_view text, uint64_t s
   return id ? id : refuse(call, kInvalidStreamId);
 }
 
-std::optional<std::vector<EntryId>> id_arguments(Call& call, size_t first) {
+std::optional<std::vector<EntryId>> id_arguments(Call& call,
+                                                 std::span<const std::string_view> texts) {
   std::vector<EntryId> ids;
-  ids.reserve(call.argc() - first);
-  for (const std::string_view text : call.args.subspan(first)) {
+  ids.reserve(texts.size());
+  for (const std::string_view text : texts) {
     const std::optional<EntryId> id = id_argument(call, text);
     if (!id) return std::nullopt;
     ids.push_back(*id);
@@ -86,13 +87,26 @@ void reply_subcommand_syntax(Call& call) {
                   call.args[1], equals_ignoring_case(call.args[0], "xinfo") ? "XINFO" : "XGROUP"));
 }
 
+std::optional<StreamReferences> references_named(std::string_view word) {
+  if (equals_ignoring_case(word, "keepref")) return StreamReferences::kKeep;
+  if (equals_ignoring_case(word, "delref")) return StreamReferences::kDelete;
+  if (equals_ignoring_case(word, "acked")) return StreamReferences::kAcknowledged;
+  return std::nullopt;
+}
+
+bool notes_attempts(const Call& call) {
+  return !answers_as_redis_7_0() && !call.client.is_upstream;
+}
+
 StreamConsumer consumer_of(const Call& call, std::string_view group, std::string_view name) {
-  return {group, name, call.client.is_upstream ? call.server.clock.wall_ms() : call.now_ms};
+  return {group, name, call.client.is_upstream ? call.server.clock.wall_ms() : call.now_ms,
+          !answers_as_redis_7_0()};
 }
 
 void touch_consumer(Call& call, Stream& stream, std::string_view key,
-                    const StreamConsumer& consumer) {
-  if (stream.touch_consumer(consumer)) notify(call, kStreamEvent, "xgroup-createconsumer", key);
+                    const StreamConsumer& consumer, bool is_active) {
+  if (stream.touch_consumer(consumer, is_active))
+    notify(call, kStreamEvent, "xgroup-createconsumer", key);
 }
 
 void reply_id(ReplyWriter& reply, EntryId id) {
@@ -104,11 +118,8 @@ void reply_id(ReplyWriter& reply, EntryId id) {
   reply.bulk(std::string_view(text, sizeof(text)).substr(0, static_cast<size_t>(end - text)));
 }
 
-namespace {
-
 // An entry is many short appends, so each call that is saved counts.
-[[gnu::flatten]] void reply_stream_entry(ReplyWriter& reply, EntryId id, std::string_view fields) {
-  reply.array(2);
+[[gnu::flatten]] void reply_id_and_fields(ReplyWriter& reply, EntryId id, std::string_view fields) {
   reply_id(reply, id);
   if (fields.empty()) return reply.null_array();
   size_t texts = 0;
@@ -117,11 +128,10 @@ namespace {
   for_each_entry_field(fields, [&](std::string_view text) { reply.bulk(text); });
 }
 
-}  // namespace
-
 StreamReader::EntryVisitor entry_replier(ReplyWriter& reply) {
   return [&reply](TaggedId entry, std::string_view fields) {
-    reply_stream_entry(reply, entry.id, fields);
+    reply.array(2);
+    reply_id_and_fields(reply, entry.id, fields);
   };
 }
 

@@ -21,8 +21,8 @@ inline constexpr std::string_view kInvalidStreamId =
 /// "ms-sequence", or "ms" with the sequence given here.
 std::optional<EntryId> parse_entry_id(std::string_view text, uint64_t sequence = 0);
 std::optional<EntryId> id_argument(Call& call, std::string_view text, uint64_t sequence = 0);
-/// All arguments from `first` on.
-std::optional<std::vector<EntryId>> id_arguments(Call& call, size_t first);
+std::optional<std::vector<EntryId>> id_arguments(Call& call,
+                                                 std::span<const std::string_view> texts);
 /// Each end is an id, "(id" to leave it out, "-" or "+".
 std::optional<IdRange> id_range_arguments(Call& call, std::string_view first,
                                           std::string_view last);
@@ -34,13 +34,21 @@ std::optional<StreamGroup> find_group(Call& call, const StreamReader& stream, st
 void reply_no_group(Call& call);
 void reply_subcommand_syntax(Call& call);
 
+/// KEEPREF, DELREF or ACKED; nullopt: it is none of them.
+std::optional<StreamReferences> references_named(std::string_view word);
+
+/// Whether a consumer is made, and counts as seen, by a request that gives it no entry. That is so
+/// from Redis 7.2 on. A redis-server that this node follows names each consumer that it makes.
+bool notes_attempts(const Call& call);
 /// At the time of the command.
 StreamConsumer consumer_of(const Call& call, std::string_view group, std::string_view name);
 /// Stream::touch_consumer(), with its event.
 void touch_consumer(Call& call, Stream& stream, std::string_view key,
-                    const StreamConsumer& consumer);
+                    const StreamConsumer& consumer, bool is_active = false);
 
 void reply_id(ReplyWriter& reply, EntryId id);
+/// Of an entry's array: its id and its fields, which are empty if it was deleted.
+void reply_id_and_fields(ReplyWriter& reply, EntryId id, std::string_view fields);
 /// Replies with each entry that it gets: its id and its fields.
 StreamReader::EntryVisitor entry_replier(ReplyWriter& reply);
 /// StreamReader::walk() as an array.

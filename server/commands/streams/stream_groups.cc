@@ -3,6 +3,7 @@
 #include "server/commands/common/help.h"
 #include "server/commands/common/key_events.h"
 #include "server/commands/streams/stream_arguments.h"
+#include "server/protocol/resp/dialect.h"
 
 namespace syntropy {
 namespace {
@@ -44,6 +45,12 @@ bool require_group(Call& call, const Stream& stream) {
   return false;
 }
 
+// A group can't have read more entries than were added.
+int64_t entries_read_of(const GroupOptions& options, const Stream& stream) {
+  if (options.entries_read <= 0 || answers_as_redis_7_0()) return options.entries_read;
+  return std::min(options.entries_read, static_cast<int64_t>(stream.counts().added));
+}
+
 void xgroup_create_command(Call& call) {
   const std::optional<GroupOptions> options = parse_group_options(call, /*creates=*/true);
   if (!options) return;
@@ -54,7 +61,7 @@ void xgroup_create_command(Call& call) {
   if (!id) return;
   if (stream.group(call.args[3]))
     return call.reply.error("BUSYGROUP Consumer Group name already exists");
-  stream.set_group(call.args[3], *id, options->entries_read);
+  stream.set_group(call.args[3], *id, entries_read_of(*options, stream));
   notify(call, kStreamEvent, "xgroup-create", call.args[2]);
   call.reply.ok();
 }
@@ -69,7 +76,7 @@ void xgroup_setid_command(Call& call) {
   if (text == "+") id = EntryId::max();
   if (text == "$") id = stream.last_id();
   if (!id) return call.reply.error(kInvalidStreamId);
-  stream.set_group(call.args[3], *id, options->entries_read);
+  stream.set_group(call.args[3], *id, entries_read_of(*options, stream));
   notify(call, kStreamEvent, "xgroup-setid", call.args[2]);
   call.reply.ok();
 }

@@ -1,10 +1,14 @@
 // XINFO.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/streams/stream_arguments.h"
+#include "server/protocol/resp/dialect.h"
+#include "storage/types/stream_nodes.h"
+#include "storage/types/stream_producers.h"
 
 namespace syntropy {
 namespace {
@@ -41,11 +45,7 @@ class StreamInfo {
     const std::map<std::string, StreamGroup> groups = stream_.groups();
     reply_.bulk("groups");
     reply_.array(groups.size());
-    for (const auto& [name, group] : groups) {
-      begin_named(7, name);
-      progress(name, group);
-      pending_and_consumers(name, count);
-    }
+    for (const auto& [name, group] : groups) pending_and_consumers(name, group, count);
   }
 
   void groups() {
@@ -64,15 +64,19 @@ class StreamInfo {
     const std::map<std::string, StreamReader::Consumer> consumers = stream_.consumers(group);
     reply_.array(consumers.size());
     for (const auto& [name, consumer] : consumers) {
-      begin_named(3, name);
+      const auto [seen_ms, active_ms] = consumer.times;
+      begin_named(answers_as_redis_7_0() ? 3 : 4, name);
       number("pending", consumer.pending);
-      number("idle", idle_ms(consumer.seen_ms, call_.now_ms));
+      number("idle", idle_ms(seen_ms, call_.now_ms));
+      if (answers_as_redis_7_0()) continue;
+      number("inactive", active_ms == kNeverActive ? active_ms : idle_ms(active_ms, call_.now_ms));
     }
   }
 
  private:
   using Pending = std::vector<std::pair<EntryId, StreamDelivery>>;
 
+  // kNeverActive reads as -1.
   void number(std::string_view name, uint64_t value) {
     reply_.bulk(name);
     reply_count(call_, value);
@@ -90,16 +94,37 @@ class StreamInfo {
   }
 
   void begin_stream(size_t more_fields) {
-    reply_.map(7 + more_fields);
+    const std::optional<Deduplication> deduplication = stream_.deduplication();
+    reply_.map(7 + (deduplication ? 6 : 0) + more_fields);
     number("length", counts_.length);
     // About what Redis would need.
-    const uint64_t nodes = (counts_.length + StreamTrim::kStep - 1) / StreamTrim::kStep;
+    const uint64_t nodes =
+        (counts_.length + StreamNodes::kMaxEntries - 1) / StreamNodes::kMaxEntries;
     number("radix-tree-keys", nodes);
     number("radix-tree-nodes", nodes + 1);
     id("last-generated-id", counts_.last_id);
     id("max-deleted-entry-id", counts_.max_deleted_id);
     number("entries-added", counts_.added);
     id("recorded-first-entry-id", counts_.first_id);
+    if (deduplication) producers(*deduplication);
+  }
+
+  // These fields and nacked-count are of Redis 8. Some clients fail on a field that they don't know,
+  // so only a stream that uses the feature shows them.
+  void producers(const Deduplication& settings) {
+    std::set<std::string> names;
+    uint64_t messages = 0;
+    for (StreamContent::Message& message : stream_.messages()) {
+      if (is_forgotten(message.id, settings, call_.now_ms)) continue;
+      names.insert(std::move(message.producer));
+      ++messages;
+    }
+    number("idmp-duration", settings.duration_s);
+    number("idmp-maxsize", settings.max_messages);
+    number("pids-tracked", names.size());
+    number("iids-tracked", messages);
+    number("iids-added", settings.added);
+    number("iids-duplicates", settings.duplicates);
   }
 
   void progress(std::string_view name, const StreamGroup& group) {
@@ -112,8 +137,7 @@ class StreamInfo {
         : reply_.null();
   }
 
-  void pending(uint64_t total, const Pending& listed, bool with_consumers) {
-    number("pel-count", total);
+  void pending(const Pending& listed, bool with_consumers) {
     reply_.bulk("pending");
     reply_.array(listed.size());
     for (const auto& [entry, delivery] : listed) {
@@ -125,23 +149,33 @@ class StreamInfo {
     }
   }
 
-  void pending_and_consumers(std::string_view group, uint64_t count) {
+  void pending_and_consumers(std::string_view group, const StreamGroup& state, uint64_t count) {
+    uint64_t released = 0;
     Pending of_group;
     std::map<std::string, Pending> by_consumer;
     stream_.walk_pending(group, {}, [&](TaggedId entry, const StreamDelivery& delivery) {
-      for (Pending* const listed : {&of_group, &by_consumer[delivery.consumer]}) {
-        if (listed->size() < count) listed->emplace_back(entry.id, delivery);
-      }
+      const auto list = [&](Pending& listed) {
+        if (listed.size() < count) listed.emplace_back(entry.id, delivery);
+      };
+      list(of_group);
+      if (delivery.released == 0) list(by_consumer[delivery.consumer]);
+      if (delivery.released != 0) ++released;
       return true;
     });
-    pending(stream_.pending_count(group), of_group, /*with_consumers=*/true);
+    begin_named(released == 0 ? 7 : 8, group);
+    progress(group, state);
+    number("pel-count", stream_.pending_count(group));
+    if (released != 0) number("nacked-count", released);
+    pending(of_group, /*with_consumers=*/true);
     const std::map<std::string, StreamReader::Consumer> consumers = stream_.consumers(group);
     reply_.bulk("consumers");
     reply_.array(consumers.size());
     for (const auto& [name, consumer] : consumers) {
-      begin_named(4, name);
-      number("seen-time", consumer.seen_ms);
-      pending(consumer.pending, by_consumer[name], /*with_consumers=*/false);
+      begin_named(answers_as_redis_7_0() ? 4 : 5, name);
+      number("seen-time", consumer.times.seen_ms);
+      if (!answers_as_redis_7_0()) number("active-time", consumer.times.active_ms);
+      number("pel-count", consumer.pending);
+      pending(by_consumer[name], /*with_consumers=*/false);
     }
   }
 

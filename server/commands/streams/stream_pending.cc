@@ -21,7 +21,7 @@ void xack_command(Call& call) {
   Stream stream(call.tick, call.db(), call.args[1]);
   if (!check_type(call, stream)) return;
   if (!stream.group(call.args[2])) return reply_count(call, 0);
-  if (const auto ids = id_arguments(call, 3))
+  if (const auto ids = id_arguments(call, call.args.subspan(3)))
     reply_count(call, stream.acknowledge(call.args[2], *ids));
 }
 
@@ -30,16 +30,17 @@ void reply_pending_summary(Call& call) {
   if (!find_group(call, stream, call.args[1], call.args[2])) return;
   std::map<std::string, uint64_t> counts;
   IdRange ids;
+  uint64_t pending = 0;
   stream.walk_pending(call.args[2], {}, [&](TaggedId entry, const StreamDelivery& delivery) {
-    ids = {counts.empty() ? entry.id : ids.first, entry.id};
-    ++counts[delivery.consumer];
+    ids = {pending++ == 0 ? entry.id : ids.first, entry.id};
+    if (delivery.released == 0) ++counts[delivery.consumer];
     return true;
   });
   call.reply.array(4);
-  reply_count(call, stream.pending_count(call.args[2]));
+  reply_count(call, pending);
   for (const EntryId id : {ids.first, ids.last})
-    counts.empty() ? call.reply.null() : reply_id(call.reply, id);
-  counts.empty() ? call.reply.null_array() : call.reply.array(counts.size());
+    pending == 0 ? call.reply.null() : reply_id(call.reply, id);
+  pending == 0 ? call.reply.null_array() : call.reply.array(counts.size());
   for (const auto& [consumer, count] : counts) {
     call.reply.array(2);
     call.reply.bulk(consumer);
@@ -65,12 +66,13 @@ void xpending_command(Call& call) {
   uint64_t listed = 0;
   stream.walk_pending(call.args[2], *ids, [&](TaggedId entry, const StreamDelivery& delivery) {
     if (listed == *count) return false;
-    if (call.argc() > at + 3 && delivery.consumer != call.args[at + 3]) return true;
-    if (idle_ms(delivery.time_ms, call.now_ms) < *min_idle_ms) return true;
+    const bool is_held = delivery.released == 0;
+    if (call.argc() > at + 3 && (!is_held || delivery.consumer != call.args[at + 3])) return true;
+    if (is_held && idle_ms(delivery.time_ms, call.now_ms) < *min_idle_ms) return true;
     call.reply.array(4);
     reply_id(call.reply, entry.id);
     call.reply.bulk(delivery.consumer);
-    reply_count(call, idle_ms(delivery.time_ms, call.now_ms));
+    is_held ? reply_count(call, idle_ms(delivery.time_ms, call.now_ms)) : call.reply.integer(-1);
     reply_count(call, delivery.count);
     ++listed;
     return true;
@@ -118,7 +120,8 @@ struct Claimed {
   }
 
   void reply(Call& call, Stream& stream, const StreamConsumer& consumer) const {
-    if (count != 0) touch_consumer(call, stream, call.args[1], consumer);
+    if (count != 0 || notes_attempts(call))
+      touch_consumer(call, stream, call.args[1], consumer, /*is_active=*/count != 0);
     call.reply.array(count);
     call.reply.raw(replies);
   }

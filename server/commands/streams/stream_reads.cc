@@ -1,4 +1,6 @@
 // XREAD and XREADGROUP.
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "server/commands/common/arguments.h"
@@ -6,19 +8,19 @@
 #include "server/commands/common/repeat_limit.h"
 #include "server/commands/streams/stream_arguments.h"
 #include "server/services/clients/waiters.h"
-#include "server/services/scripts/script_attempt.h"
 
 namespace syntropy {
 namespace {
 
-// For a client that has waited and named no COUNT, as in Redis.
+// For a client that has waited and named no COUNT, as in Redis 7.0.
 constexpr uint64_t kCountAfterWait = 1000;
 
 struct ReadRequest {
   std::optional<StreamConsumer> consumer;  // of XREADGROUP
   bool needs_ack = true;
   uint64_t count = UINT64_MAX;
-  std::optional<uint64_t> timeout_ms;  // as in PopRequest
+  std::optional<uint64_t> timeout_ms;   // as in PopRequest
+  std::optional<uint64_t> min_idle_ms;  // of CLAIM
   std::span<const std::string_view> keys;
   std::vector<EntryId> after;  // for each key; max() stands for ">"
 };
@@ -44,10 +46,6 @@ bool find_stream_keys(std::span<const std::string_view> args, std::vector<size_t
 }
 
 std::optional<uint64_t> block_argument(Call& call, size_t index) {
-  if (call.client.attempt != nullptr && call.client.attempt->in_script) {
-    return refuse(call, "ERR " + std::string(call.args[0]) +
-                            " command is not allowed with BLOCK option from scripts");
-  }
   const std::optional<int64_t> ms =
       int64_argument(call, index, "ERR timeout is not an integer or out of range");
   if (!ms) return std::nullopt;
@@ -55,6 +53,21 @@ std::optional<uint64_t> block_argument(Call& call, size_t index) {
   if (static_cast<uint64_t>(*ms) > INT64_MAX - call.now_ms)
     return refuse(call, "ERR timeout is out of range");
   return *ms;
+}
+
+std::optional<uint64_t> claim_argument(Call& call, size_t index) {
+  const std::optional<int64_t> ms =
+      int64_argument(call, index, "ERR min-idle-time is not an integer or out of range");
+  if (!ms) return std::nullopt;
+  if (*ms < 0) return refuse(call, "ERR min-idle-time must be a positive integer");
+  return *ms;
+}
+
+std::string unbalanced_error(const Call& call, bool of_group) {
+  const bool is_old = answers_as_redis_7_0();
+  return fmt::format(
+      "ERR Unbalanced {} list of streams: for each stream key an ID or '{}' must be specified.",
+      is_old ? "XREAD" : "'" + std::string(call.spec.name) + "'", of_group && !is_old ? '>' : '$');
 }
 
 std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
@@ -66,31 +79,27 @@ std::optional<ReadRequest> parse_read_options(Call& call, bool of_group) {
     const auto is = [&](std::string_view option, size_t values) {
       return more >= values && equals_ignoring_case(call.args[i], option);
     };
+    if (!of_group && (is("group", 2) || is("noack", 0) || is("claim", 1))) {
+      return refuse(call, "ERR The " + to_upper(call.args[i]) +
+                              " option is only supported by XREADGROUP. You called XREAD instead.");
+    }
     if (is("block", 1)) {
       request.timeout_ms = block_argument(call, ++i);
       if (!request.timeout_ms) return std::nullopt;
+    } else if (is("claim", 1)) {
+      request.min_idle_ms = claim_argument(call, ++i);
+      if (!request.min_idle_ms) return std::nullopt;
     } else if (is("count", 1)) {
       const std::optional<int64_t> count = int64_argument(call, ++i);
       if (!count) return std::nullopt;
       request.count = *count > 0 ? static_cast<uint64_t>(*count) : unbounded;
     } else if (is("group", 2)) {
-      if (!of_group)
-        return refuse(
-            call,
-            "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
       request.consumer = consumer_of(call, call.args[i + 1], call.args[i + 2]);
       i += 2;
     } else if (is("noack", 0)) {
-      if (!of_group)
-        return refuse(
-            call,
-            "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
       request.needs_ack = false;
     } else if (is("streams", 1)) {
-      if (more % 2 != 0)
-        return refuse(call,
-                      "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
-                      "be specified.");
+      if (more % 2 != 0) return refuse(call, unbalanced_error(call, of_group));
       if (of_group && !request.consumer)
         return refuse(call, "ERR Missing GROUP option for XREADGROUP");
       request.keys = call.args.subspan(i + 1, more / 2);
@@ -112,9 +121,10 @@ std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std
       return refuse(call,
                     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
                     "<group> <consumer> option.");
+    if (text == "+") return stream.top_id().previous().value_or(stream.last_id());
     return text == "$" ? stream.last_id() : id_argument(call, text);
   }
-  if (call.client.served_key && !stream.group(request.consumer->group)) {
+  if (call.client.served_key && answers_as_redis_7_0() && !stream.group(request.consumer->group)) {
     return refuse(call,
                   stream.exists()
                       ? "NOGROUP the consumer group this client was blocked on no longer exists"
@@ -122,11 +132,13 @@ std::optional<EntryId> read_position(Call& call, const ReadRequest& request, std
   }
   if (!find_group(call, stream, key, request.consumer->group, " in XREADGROUP with GROUP option"))
     return std::nullopt;
-  if (text == "$") {
+  if (text == "$" || (text == "+" && !answers_as_redis_7_0())) {
     return refuse(call,
-                  "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the "
-                  "history of this consumer by specifying a proper ID, or use the > ID to get new "
-                  "messages. The $ ID would just return an empty result set.");
+                  fmt::format("ERR The {0} ID is meaningless in the context of XREADGROUP: you "
+                              "want to read the history of this consumer by specifying a "
+                              "proper ID, or use the > ID to get new messages. The {0} ID "
+                              "would just return an empty result set.",
+                              text));
   }
   return text == ">" ? EntryId::max() : id_argument(call, text);
 }
@@ -149,19 +161,50 @@ std::optional<ReadRequest> parse_read(Call& call) {
   return request;
 }
 
+// Entries that were delivered at this time or before may be claimed. Those that are released have the
+// time 0.
+uint64_t claimable_until(uint64_t min_idle_ms, uint64_t now_ms) {
+  return now_ms - std::min(now_ms, min_idle_ms);
+}
+
+// Replies with idle entries and then with new ones, each with its idle time and its earlier deliveries.
+uint64_t claim_and_deliver(Call& call, Stream& stream, const ReadRequest& request,
+                           const StreamConsumer& consumer, bool* is_active) {
+  const auto reply = [&](TaggedId entry, std::string_view fields, const StreamDelivery& last) {
+    call.reply.array(4);
+    reply_id_and_fields(call.reply, entry.id, fields);
+    reply_count(call, idle_ms(last.time_ms, consumer.now_ms));
+    reply_count(call, last.count);
+  };
+  const uint64_t until_ms = claimable_until(request.min_idle_ms.value_or(0), consumer.now_ms);
+  const uint64_t claimed = stream.reclaim(consumer, until_ms, request.count, reply);
+  *is_active = claimed != 0;
+  if (claimed == request.count) return claimed;
+  return claimed + stream.deliver(consumer, request.count - claimed, request.needs_ack,
+                                  [&](TaggedId entry, std::string_view fields) {
+                                    reply(entry, fields, {{}, consumer.now_ms, 0});
+                                  });
+}
+
 // Replies with the entries of one key, and returns how many. nullopt: the key has no place in the reply.
 std::optional<uint64_t> read_stream(Call& call, const ReadRequest& request, std::string_view key,
                                     EntryId after) {
   const StreamReader::EntryVisitor reply = entry_replier(call.reply);
   uint64_t entries = 0;
   if (request.consumer) {
+    const StreamConsumer& consumer = *request.consumer;
     Stream stream(call.tick, call.db(), key);
     if (after != EntryId::max()) {
-      touch_consumer(call, stream, key, *request.consumer);
-      return stream.deliver_again(*request.consumer, IdRange::after(after), request.count, reply);
+      touch_consumer(call, stream, key, consumer);
+      return stream.deliver_again(consumer, IdRange::after(after), request.count, reply);
     }
-    entries = stream.deliver(*request.consumer, request.count, request.needs_ack, reply);
-    if (entries != 0) touch_consumer(call, stream, key, *request.consumer);
+    bool is_active = false;
+    entries = request.min_idle_ms
+                  ? claim_and_deliver(call, stream, request, consumer, &is_active)
+                  : stream.deliver(consumer, request.count, request.needs_ack, reply);
+    is_active = is_active || (entries != 0 && request.needs_ack);
+    if (entries != 0 || notes_attempts(call))
+      touch_consumer(call, stream, key, consumer, is_active);
   } else {
     entries = StreamReader(call.tick, call.db(), key)
                   .walk(IdRange::after(after), request.count, false, reply);
@@ -198,14 +241,23 @@ bool read_streams(Call& call, const ReadRequest& request) {
   return true;
 }
 
-// A wish is this and a group's name, or else an id.
+// A wish is an id, or for a group:   '>' [min_idle_ms] ' ' group
 constexpr char kGroupWish = '>';
+
+std::string group_wish(const ReadRequest& request, std::string_view group) {
+  const std::string idle = request.min_idle_ms ? std::to_string(*request.min_idle_ms) : "";
+  return fmt::format("{}{} {}", kGroupWish, idle, group);
+}
 
 bool has_stream_answer(Tick& tick, uint16_t db, std::string_view key, std::string_view wish) {
   const StreamReader stream(tick, db, key);
   if (!wish.starts_with(kGroupWish)) return stream.top_id() > parse_entry_id(wish);
-  const std::optional<StreamGroup> group = stream.group(wish.substr(1));
-  return !group || stream.has_unread(wish.substr(1), *group);
+  const size_t blank = wish.find(' ');
+  const std::string_view name = wish.substr(blank + 1);
+  const std::optional<StreamGroup> group = stream.group(name);
+  if (!group || stream.has_unread(name, *group)) return true;
+  const std::optional<uint64_t> min_idle_ms = parse_number<uint64_t>(wish.substr(1, blank - 1));
+  return min_idle_ms && stream.has_idle(name, claimable_until(*min_idle_ms, tick.now_ms()));
 }
 
 void xread_command(Call& call) {
@@ -221,11 +273,13 @@ void xread_command(Call& call) {
   const size_t ids_at = call.argc() - request->keys.size();
   for (size_t i = 0; i < request->keys.size(); ++i) {
     std::string& id = waiter.args[ids_at + i];
-    if (!request->consumer) id = request->after[i].text();  // "$" means now
-    waiter.wishes.emplace(request->keys[i], request->consumer
-                                                ? kGroupWish + std::string(request->consumer->group)
-                                                : id);
+    if (!request->consumer) id = request->after[i].text();  // "$" and "+" mean now
+    waiter.wishes.emplace(request->keys[i],
+                          request->consumer ? group_wish(*request, request->consumer->group) : id);
   }
+  // Entries become idle without a write.
+  constexpr uint64_t kPollsPerIdleTime = 10;
+  if (request->min_idle_ms) waiter.poll_ms = *request->min_idle_ms / kPollsPerIdleTime + 1;
 }
 
 constexpr CommandSpec kStreamReadCommands[] = {
@@ -247,8 +301,8 @@ constexpr CommandSpec kStreamReadCommands[] = {
      .since = "5.0.0",
      .summary = "Delivers entries to a consumer of a group, or waits for some.",
      .complexity = "O(log N) for each entry.",
-     .syntax = "<GROUP group consumer> [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key "
-               "...] id [id ...]",
+     .syntax = "<GROUP group consumer> [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] "
+               "[NOACK] STREAMS key [key ...] id [id ...]",
      .find_keys = find_stream_keys},
 };
 

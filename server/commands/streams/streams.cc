@@ -3,8 +3,10 @@
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
+#include "server/commands/streams/idempotence.h"
 #include "server/commands/streams/stream_arguments.h"
 #include "server/execution/series.h"
+#include "storage/types/stream_nodes.h"
 
 namespace syntropy {
 namespace {
@@ -15,7 +17,8 @@ class TrimOptions {
   explicit TrimOptions(Call& call) : call_(call) {}
 
   /// Reads them from the third argument on. Returns where they end, or nothing after an error.
-  std::optional<size_t> parse(bool* no_create = nullptr) {
+  /// The arguments are XADD's.
+  std::optional<size_t> parse(bool* no_create = nullptr, Idempotence* idempotence = nullptr) {
     for (; at_ < call_.argc(); ++at_) {
       const std::string_view word = call_.args[at_];
       const bool has_value = at_ + 1 < call_.argc();
@@ -26,6 +29,10 @@ class TrimOptions {
       } else if (has_value && equals_ignoring_case(word, "limit")) {
         limit_ = natural("ERR The LIMIT argument must be >= 0.");
         if (!limit_) return std::nullopt;
+      } else if (!references_ && references_named(word)) {
+        references_ = references_named(word);
+      } else if (idempotence != nullptr && idempotence->is_option(at_)) {
+        if (!idempotence->parse(&at_)) return std::nullopt;
       } else if (no_create == nullptr || !set_flag(word, {{"nomkstream", no_create}})) {
         break;
       }
@@ -47,9 +54,12 @@ class TrimOptions {
     return error.empty();
   }
 
-  uint64_t apply(Stream& stream) {
-    constexpr uint64_t kDefaultLimit = 100 * StreamTrim::kStep;
+  /// `added` are the fields of the entry that XADD has just added.
+  uint64_t apply(Stream& stream, std::span<const std::string_view> added = {}) {
+    constexpr uint64_t kDefaultLimit = 100 * StreamNodes::kMaxEntries;
     if (!trim_) return 0;
+    trim_->references = references_.value_or(StreamReferences::kKeep);
+    if (trim_->is_approximate && !added.empty()) trim_->min_step = StreamNodes::entries_like(added);
     if (trim_->is_approximate && limit_ != 0U) trim_->limit = limit_.value_or(kDefaultLimit);
     const uint64_t removed = stream.trim(*trim_);
     if (removed != 0) notify(call_, kStreamEvent, "xtrim");
@@ -87,13 +97,15 @@ class TrimOptions {
   Call& call_;
   size_t at_ = 2;
   std::optional<StreamTrim> trim_;
+  std::optional<StreamReferences> references_;
   std::optional<uint64_t> limit_;  // 0: none
 };
 
 void xadd_command(Call& call) {
   TrimOptions options(call);
   bool no_create = false;
-  const std::optional<size_t> id_at = options.parse(&no_create);
+  Idempotence idempotence(call);
+  const std::optional<size_t> id_at = options.parse(&no_create, &idempotence);
   if (!id_at) return;
   const std::string_view text = *id_at < call.argc() ? call.args[*id_at] : "*";
   const bool is_partial = text.ends_with("-*") && text.find('-') == text.size() - 2;
@@ -101,6 +113,11 @@ void xadd_command(Call& call) {
   if (text != "*") {
     id = id_argument(call, is_partial ? text.substr(0, text.size() - 2) : text);
     if (!id) return;
+    // A redis-server tells its replicas which id the message has got.
+    if (idempotence.is_wanted() && !call.client.is_upstream) {
+      return call.reply.error(
+          "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+    }
   }
   if (!options.check(/*must_trim=*/false)) return;
   const auto fields = call.args.subspan(std::min(*id_at + 1, call.argc()));
@@ -110,6 +127,10 @@ void xadd_command(Call& call) {
   Stream stream(call.tick, call.db(), call.args[1]);
   if (!check_type(call, stream)) return;
   if (no_create && !stream.exists()) return call.reply.null();
+  if (idempotence.is_wanted() && !id && stream.exists()) {
+    if (const auto first = idempotence.find_duplicate(fields)) return reply_id(call.reply, *first);
+    if (call.client.is_upstream) return call.reply.ok();  // it was a duplicate there
+  }
   const EntryId last_id = stream.last_id();
   if (last_id == EntryId::max())
     return call.reply.error(
@@ -121,7 +142,8 @@ void xadd_command(Call& call) {
         "ERR The ID specified in XADD is equal or smaller than the target stream top item");
   stream.add(*id, fields);
   notify(call, kStreamEvent, "xadd");
-  options.apply(stream);
+  options.apply(stream, fields);
+  if (idempotence.is_wanted()) idempotence.remember(fields, *id);
   reply_id(call.reply, *id);
 }
 
@@ -139,14 +161,17 @@ size_t parse_plain_xadd(Series::Request args, std::optional<StreamTrim>* trim) {
   return has_pairs && args[at] == "*" ? at + 1 : 0;
 }
 
-// To trim once, after the last entry, leaves as many entries as to trim after each.
+// An exact trim after the last entry leaves as many entries as one after each. With an approximate
+// trim, the series ends at the first entry after which it may remove something.
 void xadd_series(Call& call, Series& series) {
   std::optional<StreamTrim> trim;
   const size_t fields_at = parse_plain_xadd(call.args, &trim);
   if (fields_at == 0) return;
   Stream stream(call.tick, call.db(), call.args[1]);
   if (stream.is_other_type()) return;
-  if (trim && stream.length() > trim->max_length + StreamTrim::kStep) return;  // LIMIT may matter
+  const uint64_t length = trim ? stream.length() : 0;
+  if (trim && length > trim->max_length + StreamNodes::kMaxEntries) return;  // LIMIT may matter
+  const bool by_nodes = trim && trim->is_approximate && trim->max_length != 0;
   std::vector<Stream::NewEntry> entries;
   entries.reserve(series.size());
   for (std::optional<EntryId> id = stream.last_id(); entries.size() < series.size();) {
@@ -156,6 +181,9 @@ void xadd_series(Call& call, Series& series) {
     entries.push_back({*id, request.subspan(fields_at)});
     reply_id(call.reply, *id);
     series.note_reply(call.reply);
+    if (!by_nodes || length + entries.size() <= trim->max_length) continue;
+    trim->min_step = StreamNodes::entries_like(entries.back().fields);
+    if (length + entries.size() - trim->max_length >= trim->min_step) break;
   }
   if (entries.empty()) return;
   stream.add(entries);
@@ -176,7 +204,7 @@ void xdel_command(Call& call) {
   Stream stream(call.tick, call.db(), call.args[1]);
   if (!check_type(call, stream)) return;
   if (!stream.exists()) return reply_count(call, 0);
-  const std::optional<std::vector<EntryId>> ids = id_arguments(call, 2);
+  const std::optional<std::vector<EntryId>> ids = id_arguments(call, call.args.subspan(2));
   if (!ids) return;
   const uint64_t removed = stream.remove(*ids);
   if (removed != 0) notify(call, kStreamEvent, "xdel");
@@ -230,10 +258,13 @@ void xsetid_command(Call& call) {
   Stream stream(call.tick, call.db(), call.args[1]);
   if (!check_type(call, stream)) return;
   if (!stream.exists()) return call.reply.error(kNoSuchKey);
+  const StreamCounts counts = stream.counts();
+  if (*id < counts.max_deleted_id && !answers_as_redis_7_0() && !call.client.is_upstream)
+    return call.reply.error(
+        "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
   if (*id < stream.top_id())
     return call.reply.error(
         "ERR The ID specified in XSETID is smaller than the target stream top item");
-  const StreamCounts counts = stream.counts();
   const uint64_t total = added ? static_cast<uint64_t>(*added) : counts.added;
   if (total < counts.length)
     return call.reply.error(
@@ -252,8 +283,8 @@ constexpr CommandSpec kStreamCommands[] = {
      .since = "5.0.0",
      .summary = "Appends an entry to a stream.",
      .complexity = "O(log N), and as much for each trimmed entry.",
-     .syntax = "key [NOMKSTREAM] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]] id field value "
-               "[field value ...]",
+     .syntax = "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO pid|IDMP pid iid] "
+               "[<MAXLEN|MINID> [=|~] threshold [LIMIT count]] id field value [field value ...]",
      .tips = "nondeterministic_output",
      .series_handler = xadd_series},
     {.name = "xdel",
@@ -309,7 +340,7 @@ constexpr CommandSpec kStreamCommands[] = {
      .since = "5.0.0",
      .summary = "Removes the oldest entries of a stream.",
      .complexity = "O(log N) for each entry.",
-     .syntax = "key <MAXLEN|MINID> [=|~] threshold [LIMIT count]",
+     .syntax = "key <MAXLEN|MINID> [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]",
      .tips = "nondeterministic_output"},
 };
 

@@ -64,12 +64,13 @@ void walk_bits(StringReader& string, BitRange range, bool wanted, const Visit& v
 void combine_strings(BitOperation operation, const SparseString& source, SparseString* target) {
   target->size = std::max(target->size, source.size);
   const bool is_and = operation == BitOperation::kAnd;
+  const bool adds_bits = !is_and && operation != BitOperation::kAndNot;
   if (is_and) {
     std::erase_if(target->pieces,
                   [&](const auto& piece) { return !source.pieces.contains(piece.first); });
   }
   for (const auto& [number, bytes] : source.pieces) {
-    if (!is_and || target->pieces.contains(number))
+    if (adds_bits || target->pieces.contains(number))
       combine_bits(operation, bytes, &target->pieces[number]);
   }
 }
@@ -111,25 +112,52 @@ void getbit_command(Call& call) {
   call.reply.integer(get_bit(string.read(*position / 8, 1), *position % 8) ? 1 : 0);
 }
 
-void bitcount_command(Call& call) {
-  StringReader string(call.tick, call.db(), call.args[1]);
-  if (!check_type(call, string)) return;
-  if (!string.exists()) return call.reply.integer(0);  // whatever the other arguments are
+// The arguments of BITCOUNT and BITPOS that name a range.
+struct IndexRange {
   int64_t first = 0;
   int64_t last = -1;
   IndexUnit unit = IndexUnit::kByte;
-  if (call.argc() == 4 || call.argc() == 5) {
-    const std::optional<int64_t> first_given = int64_argument(call, 2);
-    if (!first_given) return;
-    const std::optional<int64_t> last_given = int64_argument(call, 3);
-    if (!last_given) return;
-    first = *first_given;
-    last = *last_given;
-    if (first < 0 && last < 0 && first > last) return call.reply.integer(0);
-    if (call.argc() == 5 && !parse_index_unit(call, call.args[4], &unit)) return;
-  } else if (call.argc() != 2) {
-    return reply_syntax_error(call);
-  }
+};
+
+// These two return nothing after replying with an error.
+std::optional<IndexRange> bitcount_range(Call& call) {
+  IndexRange range;
+  if (call.argc() == 2) return range;
+  if (call.argc() != 4 && call.argc() != 5) return refuse(call, kSyntaxError);
+  const std::optional<int64_t> first = parse_int64(call.args[2]);
+  const std::optional<int64_t> last = parse_int64(call.args[3]);
+  if (!first || !last) return refuse(call, kNotInteger);
+  range = {*first, *last};
+  const bool reads_unit = !answers_as_redis_7_0() || *last >= 0 || *first >= 0 || *first <= *last;
+  if (call.argc() == 5 && reads_unit && !parse_index_unit(call, call.args[4], &range.unit))
+    return std::nullopt;
+  return range;
+}
+
+std::optional<IndexRange> bitpos_range(Call& call) {
+  if (call.argc() > 6) return refuse(call, kSyntaxError);
+  IndexUnit unit = IndexUnit::kByte;
+  const std::optional<int64_t> first = call.argc() >= 4 ? int64_argument(call, 3) : 0;
+  if (!first || (call.argc() == 6 && !parse_index_unit(call, call.args[5], &unit)))
+    return std::nullopt;
+  const std::optional<int64_t> last = call.argc() >= 5 ? int64_argument(call, 4) : -1;
+  return last ? std::optional(IndexRange{*first, *last, unit}) : std::nullopt;
+}
+
+// Redis 7.0 looks at the range only if the key holds a string.
+std::optional<IndexRange> range_in(Call& call, const StringReader& string,
+                                   std::optional<IndexRange> (&parse)(Call&)) {
+  const bool is_skipped = answers_as_redis_7_0() && (string.is_other_type() || !string.exists());
+  const std::optional<IndexRange> range = is_skipped ? IndexRange() : parse(call);
+  return range && check_type(call, string) ? range : std::nullopt;
+}
+
+void bitcount_command(Call& call) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  const std::optional<IndexRange> indexes = range_in(call, string, bitcount_range);
+  if (!indexes) return;
+  const auto [first, last, unit] = *indexes;
+  if (first < 0 && last < 0 && first > last) return call.reply.integer(0);
   const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
   if (!range) return call.reply.integer(0);
   uint64_t count = 0;
@@ -145,25 +173,11 @@ void bitpos_command(Call& call) {
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return call.reply.error("ERR The bit argument must be 1 or 0.");
   StringReader string(call.tick, call.db(), call.args[1]);
-  if (!check_type(call, string)) return;
+  const std::optional<IndexRange> indexes = range_in(call, string, bitpos_range);
+  if (!indexes) return;
   if (!string.exists()) return call.reply.integer(*bit == 1 ? -1 : 0);
-
-  int64_t first = 0;
-  int64_t last = -1;
-  IndexUnit unit = IndexUnit::kByte;
-  if (call.argc() > 6) return reply_syntax_error(call);
-  if (call.argc() >= 4) {
-    const std::optional<int64_t> first_given = int64_argument(call, 3);
-    if (!first_given) return;
-    first = *first_given;
-  }
-  if (call.argc() == 6 && !parse_index_unit(call, call.args[5], &unit)) return;
+  const auto [first, last, unit] = *indexes;
   const bool has_end = call.argc() >= 5;
-  if (has_end) {
-    const std::optional<int64_t> last_given = int64_argument(call, 4);
-    if (!last_given) return;
-    last = *last_given;
-  }
   const std::optional<BitRange> range = to_bit_range(first, last, unit, string.size());
   if (!range) return call.reply.integer(-1);
   std::optional<uint64_t> found;
@@ -178,33 +192,79 @@ void bitpos_command(Call& call) {
   call.reply.integer(zero_behind ? static_cast<int64_t>(8 * string.size()) : -1);
 }
 
-void bitop_command(Call& call) {
-  BitOperation operation = BitOperation::kOr;
-  bool invert = false;
-  if (equals_ignoring_case(call.args[1], "and")) {
-    operation = BitOperation::kAnd;
-  } else if (equals_ignoring_case(call.args[1], "xor")) {
-    operation = BitOperation::kXor;
-  } else if (equals_ignoring_case(call.args[1], "not")) {
-    invert = true;
-  } else if (!equals_ignoring_case(call.args[1], "or")) {
-    return reply_syntax_error(call);
-  }
-  if (invert && call.argc() != 4) {
-    return call.reply.error("ERR BITOP NOT must be called with a single source key.");
-  }
+enum class Bitop : uint8_t { kAnd, kOr, kXor, kNot, kDiff, kDiff1, kAndOr, kOne };
 
-  SparseString result;
-  for (size_t i = 3; i < call.argc(); ++i) {
-    StringReader string(call.tick, call.db(), call.args[i]);
-    if (!check_type(call, string)) return;
-    if (i == 3) {
-      result = string.read_sparse();
-    } else {
-      combine_strings(operation, string.read_sparse(), &result);
+// Nothing after replying with an error.
+std::optional<Bitop> parse_bitop(Call& call) {
+  constexpr std::string_view kNames[] = {"AND",  "OR",    "XOR",   "NOT",
+                                         "DIFF", "DIFF1", "ANDOR", "ONE"};
+  const std::string name = to_upper(call.args[1].substr(0, 8));
+  const auto* const found = std::ranges::find(kNames, name);
+  if (found == std::end(kNames)) return refuse(call, kSyntaxError);
+  const auto bitop = static_cast<Bitop>(found - std::begin(kNames));
+  if (bitop == Bitop::kNot && call.argc() != 4)
+    return refuse(call, "ERR BITOP NOT must be called with a single source key.");
+  if ((bitop == Bitop::kDiff || bitop == Bitop::kDiff1 || bitop == Bitop::kAndOr) &&
+      call.argc() == 4)
+    return refuse(call, "ERR BITOP " + name + " must be called with at least two source keys.");
+  return bitop;
+}
+
+// Takes the strings of BITOP behind the first, one at a time.
+class BitCombiner {
+ public:
+  BitCombiner(Bitop bitop, SparseString first) : bitop_(bitop), result_(std::move(first)) {}
+
+  void add(const SparseString& source) {
+    switch (bitop_) {
+      case Bitop::kAnd:
+        return combine_strings(BitOperation::kAnd, source, &result_);
+      case Bitop::kNot:
+      case Bitop::kOr:
+        return combine_strings(BitOperation::kOr, source, &result_);
+      case Bitop::kXor:
+        return combine_strings(BitOperation::kXor, source, &result_);
+      case Bitop::kDiff:
+        return combine_strings(BitOperation::kAndNot, source, &result_);
+      case Bitop::kDiff1:
+      case Bitop::kAndOr:
+        return combine_strings(BitOperation::kOr, source, &others_);
+      case Bitop::kOne: {
+        SparseString twice = source;
+        combine_strings(BitOperation::kAnd, result_, &twice);
+        combine_strings(BitOperation::kOr, twice, &others_);
+        return combine_strings(BitOperation::kOr, source, &result_);
+      }
     }
   }
-  if (invert) invert_string(&result);
+
+  SparseString finish() && {
+    if (bitop_ == Bitop::kNot) invert_string(&result_);
+    if (bitop_ == Bitop::kAndOr) combine_strings(BitOperation::kAnd, others_, &result_);
+    if (bitop_ == Bitop::kDiff1) std::swap(result_, others_);
+    if (bitop_ == Bitop::kDiff1 || bitop_ == Bitop::kOne)
+      combine_strings(BitOperation::kAndNot, others_, &result_);
+    return std::move(result_);
+  }
+
+ private:
+  const Bitop bitop_;
+  SparseString result_;
+  SparseString others_;  // the bits of any later string; for ONE, those that came twice
+};
+
+void bitop_command(Call& call) {
+  const std::optional<Bitop> bitop = parse_bitop(call);
+  if (!bitop) return;
+  StringReader first(call.tick, call.db(), call.args[3]);
+  if (!check_type(call, first)) return;
+  BitCombiner combiner(*bitop, first.read_sparse());
+  for (const std::string_view key : call.args.subspan(4)) {
+    StringReader string(call.tick, call.db(), key);
+    if (!check_type(call, string)) return;
+    combiner.add(string.read_sparse());
+  }
+  SparseString result = std::move(combiner).finish();
   const uint64_t size = result.size;
   notify_store(call, kStringEvent, "set", call.args[2], size);
   if (size == 0) {
@@ -231,9 +291,9 @@ constexpr CommandSpec kBitmapsSpecs[] = {
      .keys = {2, -1, 1, "OW update|RO access"},
      .handler = bitop_command,
      .since = "2.6.0",
-     .summary = "Combines strings bit by bit (AND, OR, XOR, NOT) into another key.",
+     .summary = "Combines strings bit by bit into another key.",
      .complexity = "O(N)",
-     .syntax = "operation destkey key [key ...]"},
+     .syntax = "<AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE> destkey key [key ...]"},
     {.name = "bitpos",
      .arity = -3,
      .flags = kReadOnly,

@@ -105,6 +105,9 @@ void combine_bits(BitOperation operation, std::string_view source, std::string* 
     case BitOperation::kXor:
       combine_common(source, target, [](auto a, auto b) { return a ^ b; });
       break;
+    case BitOperation::kAndNot:
+      combine_common(source, target, [](auto kept, auto removed) { return kept & ~removed; });
+      break;
   }
 }
 

@@ -19,7 +19,7 @@ uint64_t count_bits(std::string_view bytes, uint64_t first, uint64_t last);
 /// The first position within [first, last] whose bit is `bit`; both lie within `bytes`.
 std::optional<uint64_t> find_bit(std::string_view bytes, bool bit, uint64_t first, uint64_t last);
 
-enum class BitOperation : uint8_t { kAnd, kOr, kXor };
+enum class BitOperation : uint8_t { kAnd, kOr, kXor, kAndNot };
 
 /// *target = *target op source, where the shorter of the two counts as padded with zero bytes: the
 /// target grows to the length of the longer.

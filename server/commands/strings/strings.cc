@@ -1,4 +1,7 @@
 // Commands that read or write whole strings.
+#include <fmt/format.h>
+#include <xxhash.h>
+
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
 #include "server/commands/common/repeat_limit.h"
@@ -21,6 +24,22 @@ bool holds(StringReader& string, std::string_view value) {
   return string.exists() && string.size() == value.size() && string.all() == value;
 }
 
+// XXH3, as 16 hexadecimal digits.
+std::string digest_of(StringReader& string) {
+  const std::string_view bytes = string.all();
+  return fmt::format("{:016x}", XXH3_64bits(bytes.data(), bytes.size()));
+}
+
+// Nothing after replying with an error.
+std::optional<bool> meets(Call& call, StringReader& string, const StringCondition& condition) {
+  constexpr size_t kDigestDigits = 16;
+  if (!string.exists()) return condition.is_negated;
+  if (!condition.is_of_digest) return holds(string, condition.argument) != condition.is_negated;
+  if (condition.argument.size() != kDigestDigits)
+    return refuse(call, "ERR must be exactly 16 hexadecimal characters");
+  return equals_ignoring_case(condition.argument, digest_of(string)) != condition.is_negated;
+}
+
 void set_with_options(Call& call) {
   StringOptions options;
   if (!parse_string_options(call, 3, StringOptionSet::kSet, &options)) return;
@@ -28,12 +47,13 @@ void set_with_options(Call& call) {
   if (!expiry) return;
   uint64_t expires_at_ms = *expiry;
 
-  if (options.only_if_equal) {
+  if (options.condition) {
     StringReader old(call.tick, call.db(), call.args[1]);
     if (!check_type(call, old)) return;
-    if (!holds(old, *options.only_if_equal)) {
+    const std::optional<bool> is_met = meets(call, old, *options.condition);
+    if (!is_met) return;
+    if (!*is_met)
       return options.get && old.exists() ? call.reply.bulk(old.all()) : call.reply.null();
-    }
   }
   const bool needs_old_row =
       options.get || options.only_if_absent || options.only_if_present || options.keep_expiry;
@@ -212,7 +232,41 @@ void delifeq_command(Call& call) {
   call.reply.integer(1);
 }
 
+void delex_command(Call& call) {
+  if (call.argc() != 2 && call.argc() != 4) return reply_wrong_arity(call);
+  if (call.argc() == 4) {
+    StringReader string(call.tick, call.db(), call.args[1]);
+    if (string.is_other_type())
+      return call.reply.error("ERR Key should be of string type if conditions are specified");
+    if (!string.exists()) return call.reply.integer(0);
+    const auto condition = StringCondition::named(call.args[2], call.args[3]);
+    if (!condition)
+      return call.reply.error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+    const std::optional<bool> is_met = meets(call, string, *condition);
+    if (!is_met) return;
+    if (!*is_met) return call.reply.integer(0);
+  }
+  const bool was_there = call.tick.erase(call.db(), call.args[1]);
+  if (was_there) notify(call, kGenericEvent, "del");
+  call.reply.integer(was_there ? 1 : 0);
+}
+
+void digest_command(Call& call) {
+  StringReader string(call.tick, call.db(), call.args[1]);
+  if (!check_type(call, string)) return;
+  string.exists() ? call.reply.bulk(digest_of(string)) : call.reply.null();
+}
+
 constexpr CommandSpec kStringsSpecs[] = {
+    {.name = "delex",
+     .arity = -2,
+     .flags = kWrite | kFast,
+     .keys = {1, 1, 1, "RW delete variable_flags"},
+     .handler = delex_command,
+     .since = "8.4.0",
+     .summary = "Deletes a key, if its string or the digest of that meets a condition.",
+     .complexity = "O(N) where N is the length of the string.",
+     .syntax = "key [IFEQ value|IFNE value|IFDEQ digest|IFDNE digest]"},
     {.name = "delifeq",
      .arity = 3,
      .flags = kWrite | kFast,
@@ -222,6 +276,15 @@ constexpr CommandSpec kStringsSpecs[] = {
      .summary = "Deletes a key if it holds that string.",
      .complexity = "O(1)",
      .syntax = "key value"},
+    {.name = "digest",
+     .arity = 2,
+     .flags = kReadOnly | kFast,
+     .keys = {1, 1, 1, "RO access"},
+     .handler = digest_command,
+     .since = "8.4.0",
+     .summary = "Returns the XXH3 hash of the string at a key.",
+     .complexity = "O(N) where N is the length of the string.",
+     .syntax = "key"},
     {.name = "get",
      .arity = 2,
      .flags = kReadOnly | kFast,
@@ -302,8 +365,7 @@ constexpr CommandSpec kStringsSpecs[] = {
      .since = "1.0.1",
      .summary = "Sets several keys at once if none of them exists.",
      .complexity = "O(N) where N is the number of keys.",
-     .syntax = "key value [key value ...]",
-     .tips = "request_policy:multi_shard response_policy:agg_min"},
+     .syntax = "key value [key value ...]"},
     {.name = "psetex",
      .arity = 4,
      .flags = kWrite | kDenyOom,
@@ -321,9 +383,10 @@ constexpr CommandSpec kStringsSpecs[] = {
      .since = "1.0.0",
      .summary = "Sets a key to a string, whatever it held; options add conditions and an expiry.",
      .complexity = "O(1)",
-     .syntax = "key value [NX|XX|IFEQ comparison-value] [GET] [EX seconds|PX milliseconds|"
+     .syntax = "key value [NX|XX|IFEQ comparison-value|IFNE comparison-value|IFDEQ digest|"
+               "IFDNE digest] [GET] [EX seconds|PX milliseconds|"
                "EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
-     .key_notes = "The key is read only when GET or IFEQ is given"},
+     .key_notes = "The key is read only when GET or a comparison is given"},
     {.name = "setex",
      .arity = 4,
      .flags = kWrite | kDenyOom,

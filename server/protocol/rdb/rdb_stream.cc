@@ -171,19 +171,27 @@ class StreamParser {
     stream_.entries_added = std::max(entries_, added);
     expect(top_id_ <= stream_.last_id, "an entry's id is above the last id");
     for (uint64_t groups = length(); ok() && groups > 0; --groups) group();
-    if (type_ >= kWithProducers) skip_producers();
+    if (type_ >= kWithProducers) producers();
   }
 
-  void skip_producers() {
-    id();  // two settings
+  void producers() {
+    Deduplication settings{length(), length()};
+    expect(
+        settings.duration_s != 0 && settings.duration_s <= UINT32_MAX && settings.max_messages != 0,
+        "its settings for producers are out of range");
     for (uint64_t producers = length(); ok() && producers > 0; --producers) {
-      count_bytes(text().size());
+      const std::string producer = text();
       for (uint64_t messages = length(); ok() && messages > 0; --messages) {
-        count_bytes(text().size());
-        id();
+        StreamContent::Message message{producer, text(), id()};
+        expect(!message.name.empty(), "a producer's message has no id");
+        count_element();
+        count_bytes(2 * (producer.size() + message.name.size()));
+        stream_.messages.push_back(std::move(message));
       }
     }
-    id();  // two counts
+    settings.added = length();
+    settings.duplicates = length();
+    if (settings != Deduplication() || !stream_.messages.empty()) stream_.deduplication = settings;
   }
 
   std::string item() {
@@ -268,9 +276,9 @@ class StreamParser {
     for (uint64_t count = type_ >= kWithReleased ? length() : 0; ok() && count > 0; --count) {
       auto released = unowned.extract(id_of(bytes(kRawIdBytes)));
       if (!expect(!released.empty(), "a released entry isn't pending")) return;
-      released.mapped().consumer = kNobodyConsumer;
+      released.mapped().released = group.pending.size() + 1;
       released.mapped().time_ms = 0;
-      group.consumers.emplace(kNobodyConsumer, 0);
+      group.consumers.emplace(StreamContent::kNoConsumer, 0);
       group.pending.insert(std::move(released));
     }
     expect(unowned.empty(), "a pending entry has no consumer");
@@ -281,7 +289,7 @@ class StreamParser {
     expect(group->consumers.emplace(name, time()).second, "a consumer occurs twice");
     count_element();
     count_bytes(group_bytes + name.size());
-    if (type_ > kRdbStream) time();  // when it last got an entry
+    if (type_ > kRdbStream) group->active_ms[name] = time();
     for (uint64_t count = length(); ok() && count > 0; --count) {
       auto pending = unowned->extract(id_of(bytes(kRawIdBytes)));
       if (!expect(!pending.empty(), "a consumer has an entry that isn't pending")) return;

@@ -17,7 +17,8 @@
 //   node  := living deleted n name*n 0 *entry
 //   entry := flags ms sequence (value*n / m (name value)*m) items_in_entry
 //
-// `producers` is what XADD IDMP remembers to drop duplicates. Nothing here uses it, so it is skipped.
+// `producers` is what XADD IDMP remembers to drop duplicates. The type that is written lacks it, so that
+// all servers from Redis 7.0 on read the dump.
 // Some old servers miscounted a stream's entries, and Redis loads their dumps. So the entries
 // themselves count, not the numbers beside them.
 //
@@ -41,10 +42,6 @@ inline constexpr uint8_t kRdbStream = 19;
 constexpr bool is_rdb_stream(uint8_t type) {
   return type == 15 || type == kRdbStream || type == 21 || type == 26 || type == 27;
 }
-
-/// An entry that XNACK has released is pending at nobody. Here it is pending at this consumer, since
-/// the time 0, so that anybody can claim it at once.
-inline constexpr char kNobodyConsumer[] = "";
 
 /// Cuts entries into nodes as large as Redis makes them. Twins stay together, because a node is found
 /// by its first id.

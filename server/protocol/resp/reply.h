@@ -13,31 +13,17 @@
 // Source: Redis' RESP2 and RESP3 specifications; behaviour compared with redis-server 7.0.15.
 #pragma once
 
-#include <array>
 #include <cassert>
 #include <charconv>
-#include <cmath>
 #include <concepts>
 #include <cstdint>
 #include <cstring>
 #include <string>
 #include <string_view>
 
+#include "server/protocol/resp/double_text.h"
+
 namespace syntropy {
-
-using DoubleText = std::array<char, 32>;
-
-/// As ReplyWriter::double_value() shows it. The result may point into `text`.
-inline std::string_view format_double(double value, DoubleText* text) {
-  if (std::isnan(value)) return "nan";
-  if (std::isinf(value)) return value > 0 ? "inf" : "-inf";
-  char* const begin = text->data();
-  char* const end = begin + text->size();
-  // Most scores are whole numbers, which are much quicker to print.
-  if (value != 0 && std::abs(value) < 1e17 && value == std::trunc(value))
-    return {begin, std::to_chars(begin, end, static_cast<int64_t>(value)).ptr};
-  return {begin, std::to_chars(begin, end, value, std::chars_format::general, 17).ptr};
-}
 
 class ReplyWriter {
  public:
@@ -126,8 +112,7 @@ class ReplyWriter {
       raw(value ? ":1\r\n" : ":0\r\n");
     }
   }
-  /// Redis 7.0's rendering: 17 significant digits, "%.17g" (0.1 is 0.10000000000000001), inf, -inf,
-  /// nan.
+  /// As format_double() writes it.
   void double_value(double value);
   /// One that is text already.
   void double_text(std::string_view text) {

@@ -16,6 +16,9 @@ void DenialLog::add(Entry entry, size_t most_entries) {
            old.object == entry.object && old.user == entry.user &&
            entry.at_ms <= old.at_ms + kRepeatMs;
   });
+  ++totals_[entry.reason];
+  entry.id = same != end ? same->id : next_id_++;
+  entry.created_ms = same != end ? same->created_ms : entry.at_ms;
   if (same != end) {
     entry.count += same->count;
     entries_.erase(same);
@@ -28,6 +31,16 @@ std::vector<DenialLog::Entry> DenialLog::newest(size_t count) const {
   const std::lock_guard lock(mutex_);
   return {entries_.begin(),
           entries_.begin() + static_cast<ptrdiff_t>(std::min(count, entries_.size()))};
+}
+
+uint64_t DenialLog::total(Denial::Reason reason) const {
+  const std::lock_guard lock(mutex_);
+  return totals_.contains(reason) ? totals_.at(reason) : 0;
+}
+
+void DenialLog::reset_totals() {
+  const std::lock_guard lock(mutex_);
+  totals_.clear();
 }
 
 void DenialLog::clear() {

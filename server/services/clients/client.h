@@ -51,6 +51,7 @@ struct ClientShared {
   std::atomic<bool> blocked{false};  // parked: waits for a fetch, a worker or the end of a pause
   std::atomic<bool> closing{false};
   std::atomic<bool> unix_socket{false};
+  std::atomic<bool> takes_redirects{false};  // CLIENT CAPA redirect
   std::atomic<bool> readonly{false};  // READONLY: a replica answers its reads
 
   std::atomic<TrackingMode> tracking{TrackingMode::kOff};
@@ -110,7 +111,6 @@ struct Client {
 
   // Cluster mode.
   bool proxied = false;  // it knows no cluster: what isn't for this node is forwarded
-  bool takes_redirects = false;  // CLIENT CAPA redirect
   uint8_t asking = 0;    // ASKING goes for the next command: 2 while it runs, 1 for that one
   /// Set by WAIT and WAITAOF, outside of transactions: the connection waits, and the count is its reply.
   struct ReplicaWait {

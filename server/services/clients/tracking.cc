@@ -84,17 +84,58 @@ void Tracking::invalidate(const KeyChanges& changes) {
     uint64_t& writer = writers.emplace(event.key, event.client).first->second;
     if (writer != event.client) writer = 0;
   }
-  std::map<uint64_t, std::vector<std::string_view>> broadcasts;
-  for (const std::string& key : changes.changed) {
-    if (const auto read = keys_.find(key); read != keys_.end()) invalidate(read, writers[key]);
-    for (const auto& [prefix, listeners] : prefixes_) {
-      if (!key.starts_with(prefix)) continue;
-      for (const uint64_t client : listeners) {
-        if (!is_spared(client, writers[key])) broadcasts[client].push_back(key);
-      }
+  Broadcasts broadcasts;
+  for (const std::string& key : changes.changed) invalidate(key, writers[key], &broadcasts);
+  for (const auto& [client, keys] : broadcasts) send(client, keys);
+}
+
+void Tracking::invalidate(std::string_view key, uint64_t writer, Broadcasts* broadcasts) {
+  if (const auto read = keys_.find(key); read != keys_.end()) invalidate(read, writer);
+  for (const auto& [prefix, listeners] : prefixes_) {
+    if (!key.starts_with(prefix)) continue;
+    for (const uint64_t client : listeners) {
+      if (!is_spared(client, writer)) (*broadcasts)[client].push_back(key);
     }
   }
-  for (const auto& [client, keys] : broadcasts) send(client, keys);
+}
+
+void Tracking::invalidate_proxied(std::span<const std::string_view> keys) {
+  const std::lock_guard lock(mutex_);
+  const auto is_proxied = [this](uint64_t client) {
+    return trackers_.contains(client) && trackers_.at(client).is_proxied;
+  };
+  Broadcasts broadcasts;
+  for (const std::string_view key : keys) invalidate(key, 0, &broadcasts);
+  if (keys.empty()) {
+    for (const auto& [client, options] : trackers_) broadcasts[client];
+    for (auto& [key, readers] : keys_) items_ -= std::erase_if(readers, is_proxied);
+    std::erase_if(keys_, [](const auto& key) { return key.second.empty(); });
+  }
+  for (const auto& [client, its_keys] : broadcasts) {
+    if (is_proxied(client)) send(client, its_keys);
+  }
+}
+
+void Tracking::confirm(uint64_t client, std::span<const std::string> keys) {
+  if (keys.empty()) return;
+  const std::lock_guard lock(mutex_);
+  const auto tracker = trackers_.find(client);
+  if (tracker == trackers_.end()) return;
+  for (const std::string_view key : keys) {
+    const auto read = keys_.find(key);
+    if (read == keys_.end() || !read->second.contains(client)) {
+      send(client, {&key, 1});
+    } else if (!tracker->second.prefixes.empty()) {
+      // In broadcast mode it was remembered only for this.
+      items_ -= read->second.erase(client);
+      if (read->second.empty()) keys_.erase(read);
+    }
+  }
+}
+
+bool Tracking::has_proxied() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(trackers_, [](const auto& one) { return one.second.is_proxied; });
 }
 
 void Tracking::send(uint64_t client, std::span<const std::string_view> keys) const {

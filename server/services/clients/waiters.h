@@ -49,6 +49,7 @@ struct Waiter {
   std::map<std::string, std::string> wishes = {};
   Test has_answer = nullptr;
   uint64_t timeout_ms = 0;                          // 0: for ever
+  uint64_t poll_ms = 0;                             // not 0: ask `has_answer` that often
   std::function<void(std::string reply)> end = {};  // Client::end_wait
   uint64_t ticket = 0;                              // the lowest has waited longest
   GuestChannel guest = {};

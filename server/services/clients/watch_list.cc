@@ -1,5 +1,7 @@
 #include "server/services/clients/watch_list.h"
 
+#include <set>
+#include <string_view>
 #include <vector>
 
 #include "storage/keyspace/tick.h"
@@ -20,6 +22,13 @@ std::shared_ptr<const WatchList::Entry> WatchList::add(KeyState state) {
             shared->entries.erase(at);
             --shared->size;
           }};
+}
+
+size_t WatchList::key_count() const {
+  std::set<std::pair<uint16_t, std::string_view>> keys;
+  const std::lock_guard lock(shared_->mutex);
+  for (const Entry& entry : shared_->entries) keys.emplace(entry.state_.db, entry.state_.key);
+  return keys.size();
 }
 
 void WatchList::swap_dbs(Tick& tick, uint16_t a, uint16_t b) {

@@ -45,6 +45,9 @@ class WatchList {
   std::shared_ptr<const Entry> add(KeyState state);
   bool empty() const { return shared_->size.load() == 0; }
 
+  /// How many different keys are watched.
+  size_t key_count() const;
+
   /// Swaps two databases. As in Redis, that changes a key which exists in either of them.
   /// If the tick misses rows, nothing is noted, and the command has to be run again.
   void swap_dbs(Tick& tick, uint16_t a, uint16_t b);

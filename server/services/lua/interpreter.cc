@@ -73,13 +73,20 @@ int handle_error(lua_State* lua) {
   return 1;
 }
 
+/// Pops the table `redis` into the globals below it, also under Valkey's name.
+void add_redis(lua_State* lua) {
+  make_read_only(lua);
+  lua_pushvalue(lua, -1);
+  lua_setfield(lua, -3, "server");
+  lua_setfield(lua, -2, "redis");
+}
+
 /// From the sandbox on top, which stays.
 void make_globals(lua_State* lua, Audience audience, Fixed globals, Fixed stand_in) {
   lua_newtable(lua);
   for (lua_pushnil(lua); lua_next(lua, -3) != 0;) lua_setfield(lua, -3, lua_tostring(lua, -2));
   push_redis(lua, audience);
-  make_read_only(lua);
-  lua_setfield(lua, -2, "redis");
+  add_redis(lua);
   make_strict(lua);
   lua_pushvalue(lua, -1);
   make_read_only(lua);
@@ -101,8 +108,7 @@ int set_up(lua_State* lua) {
   lua_newtable(lua);
   push_redis(lua, Audience::kLibrary);
   make_strict(lua);
-  make_read_only(lua);
-  lua_setfield(lua, -2, "redis");
+  add_redis(lua);
   make_strict(lua);
   set_fixed(lua, kLibraryGlobals);
   return 0;

@@ -1,7 +1,6 @@
-// The table `redis`.
-#include <charconv>
-#include <cmath>
-
+// The table `redis`, which scripts also know as `server`.
+#include "server/protocol/resp/dialect.h"
+#include "server/protocol/resp/double_text.h"
 #include "server/services/lua/modules.h"
 #include "server/services/lua/replies.h"
 
@@ -10,16 +9,11 @@ namespace {
 
 constexpr int kReplicateAll = 3;
 
-// With 17 digits, where Lua's own conversion has 14.
+// With all its digits, where Lua's own conversion has 14.
 void number_to_argument(lua_State* lua, int index) {
   const double number = lua_tonumber(lua, index);
-  std::array<char, 32> text;
-  const bool is_whole = number != 0 && std::abs(number) < 1e15 && number == std::floor(number);
-  const char* const end =
-      is_whole
-          ? std::to_chars(text.begin(), text.end(), truncated(number)).ptr
-          : std::to_chars(text.begin(), text.end(), number, std::chars_format::general, 17).ptr;
-  push_view(lua, {text.data(), end});
+  DoubleText text;
+  push_view(lua, format_double(number == 0 && !answers_as_redis_7_0() ? 0 : number, &text));
   lua_replace(lua, index);
 }
 
@@ -112,7 +106,7 @@ int write_log(lua_State* lua) {
   }
   const int64_t level = truncated(lua_tonumber(lua, 1));
   if (level < 0 || level > static_cast<int>(ScriptLogLevel::kWarning)) {
-    return raise_error(lua, "Invalid debug level.");
+    return raise_error(lua, answers_as_redis_7_0() ? "Invalid debug level." : "Invalid log level.");
   }
   LuaContext& context = context_of(lua);
   context.buffer.clear();
@@ -137,7 +131,10 @@ int set_protocol(lua_State* lua) {
 // Scripts use it to spare replicas their temporary keys. Here replicas get the outcome of the whole
 // script, and must hold the same rows, so every mode means REPL_ALL.
 int set_replication(lua_State* lua) {
-  if (lua_gettop(lua) != 1) return raise_error(lua, "redis.set_repl() requires two arguments.");
+  if (lua_gettop(lua) != 1) {
+    return raise_error(lua, answers_as_redis_7_0() ? "redis.set_repl() requires two arguments."
+                                                   : "redis.set_repl() requires one argument.");
+  }
   if ((truncated(lua_tonumber(lua, 1)) & ~kReplicateAll) == 0) return 0;
   return raise_error(
       lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
@@ -163,8 +160,8 @@ void push_redis(lua_State* lua, Audience audience) {
   for (const char* name : {"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"}) {
     set_integer(lua, name, level++);
   }
-  set_string(lua, "REDIS_VERSION", "7.0.15");
-  set_integer(lua, "REDIS_VERSION_NUM", 0x07000F);
+  set_string(lua, "REDIS_VERSION", redis_version());
+  set_integer(lua, "REDIS_VERSION_NUM", redis_version_number());
   if (audience == Audience::kLibrary) {
     return set_function(lua, "register_function", register_function);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <climits>
 #include <cmath>
+#include <ctime>
 
 #include "server/services/lua/modules.h"
 #include "server/services/lua/read_only.h"
@@ -131,6 +132,11 @@ int random_seed(lua_State* lua) {
   return 0;
 }
 
+int processor_seconds(lua_State* lua) {
+  lua_pushnumber(lua, static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
+  return 1;
+}
+
 void push_opened(lua_State* lua, lua_CFunction open) {
   lua_pushcfunction(lua, open);
   lua_call(lua, 0, 1);
@@ -220,6 +226,10 @@ void push_sandbox(lua_State* lua) {
   push_opened(lua, luaopen_bit);
   guard_function(lua, "tohex", guard_tohex);
   add_module(lua, "bit");
+
+  lua_newtable(lua);
+  set_function(lua, "clock", processor_seconds);
+  add_module(lua, "os");
 
   push_cjson(lua);
   add_module(lua, "cjson");

@@ -1,4 +1,5 @@
-// SlowLog: the commands that took longest to execute, newest first, in memory.
+// SlowLog: the commands that took longest to execute, newest first, in memory. The logs of large
+// requests and replies (traffic.h) are the same, with bytes in the place of microseconds.
 //
 // An entry holds at most 32 arguments of at most 128 bytes each, so the log's memory is bounded by
 // its length; what is left out is counted in the last argument, or at the end of the argument, in
@@ -32,6 +33,9 @@ class SlowLog {
  public:
   static constexpr size_t kMaxArgs = 32;
   static constexpr size_t kMaxArgBytes = 128;
+
+  SlowLog() = default;
+  explicit SlowLog(int64_t slower_than_us) : slower_than_us_(slower_than_us) {}
 
   /// `slower_than_us`: 0 logs every command, a negative number none. `max_len`: entries kept; a
   /// smaller number than before takes effect with the next entry.

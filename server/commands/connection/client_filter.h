@@ -1,0 +1,32 @@
+// ClientFilter: the conditions by which CLIENT LIST and CLIENT KILL choose connections. They are those
+// of Valkey 9, which include those of Redis. A connection must meet all of them.
+//
+// Thread safety: as handlers. It points into the call's arguments.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "server/execution/command.h"
+
+namespace syntropy {
+
+class ClientFilter {
+ public:
+  using Condition = std::function<bool(Client&)>;
+
+  /// Reads the arguments behind the subcommand. `skips_caller` holds unless SKIPME is given. Nothing
+  /// after replying with an error.
+  static std::optional<ClientFilter> parse(Call& call, bool skips_caller);
+
+  /// In the order of their ids.
+  std::vector<std::shared_ptr<Client>> choose(const ClientRegistry& clients) const;
+
+ private:
+  std::vector<Condition> conditions_;
+};
+
+}  // namespace syntropy
