@@ -12,6 +12,7 @@ from differential_test import reference_server
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.server import AS_REDIS_7_0
 
 HASH = hashlib.sha256(b"pw").hexdigest()
 RULES = shlex.split(f"""on on off nopass resetpass >pw >other <pw '#{HASH}' !{HASH} '#abc' reset
@@ -45,7 +46,8 @@ class AclCase(E2ETest):
 @unittest.skipUnless(reference_server(), "no redis-server 7.0")
 class BesideRedis(AclCase):
     def setUp(self):
-        self.servers = [self.start_server(), self.start_server(binary=reference_server())]
+        self.servers = [self.start_server(*AS_REDIS_7_0),
+                        self.start_server(binary=reference_server())]
         self.both = [self.connect(server) for server in self.servers]
 
     def same(self, commands, connections=None):
@@ -104,7 +106,8 @@ class BesideRedis(AclCase):
     def test_each_reads_the_file_of_the_other(self):
         path = pathlib.Path(self.servers[0].home, "users.acl")
         path.touch()
-        self.both = [self.connect(self.start_server("--aclfile", path, binary=server.binary))
+        self.both = [self.connect(self.start_server(*AS_REDIS_7_0, "--aclfile", path,
+                                                    binary=server.binary))
                      for server in self.servers]
         for writer, reader in (self.both, self.both[::-1]):
             writer.text("ACL", "SETUSER", "ann", *LIMITED, "-@dangerous", "+sort", "(+get %R~b)")
@@ -134,7 +137,7 @@ class OneNode(AclCase):
                         "SET w v IFEQ guess", "MSETEX 2 a 1 b 2", "HGETDEL w FIELDS 1 f"):
             self.refuses(ann, command.split())
         ann.text("CLIENT", "SCRIPT-USER", "default", "~* &* +@all")
-        self.refuses(ann, ["EVAL", CALL, 0, "GET", "b"], "can't access")
+        self.refuses(ann, ["EVAL", CALL, 0, "GET", "b"], "No permissions to access")
         self.refuses(self.connect(server), ["ACL", "SETUSER", "a", "~" * 70_000], "at most")
 
     def test_a_bad_file_changes_nothing(self):
@@ -209,8 +212,8 @@ class InACluster(AclCase):
         for command in (["GET", "b{a}"], ["MGET", "a", "b"], ["FLUSHALL"], ["BLPOP", "c", 1]):
             self.refuses(ann, command)
         script = ["EVAL", CALL, 1, "a", "GET", "b{a}"]
-        self.refuses(ann, script, "can't access")
-        self.assertIn("can't access", str(ann.pipeline([["MULTI"], script, ["EXEC"]])))
+        self.refuses(ann, script, "No permissions to access")
+        self.assertIn("No permissions to access", str(ann.pipeline([["MULTI"], script, ["EXEC"]])))
         for trick in (["CLIENT", "SCRIPT-USER"], ["AUTH", "ann", "pw"]):
             self.assertEqual(ann.pipeline([["MULTI"], trick, script, ["EXEC"]])[-1][0], "-")
         self.assertEqual(admin.text(*script), "secret")

@@ -43,6 +43,11 @@ class Applications(ApplicationTest):
         self.assertEqual(self.run_program("visits.php"), "20")
         self.check_retries_and_delays("queues.js", "bull")
 
+    def test_cache_of_node_redis(self):
+        for use in (self.use_one_node, self.use_a_proxy):
+            use()
+            self.run_program("cache.js")
+
     def test_bull(self):
         self.use_one_node()
         self.check_retries_and_delays("queues.js", "bull")

@@ -21,16 +21,17 @@ TYPES = {
                "SET K v# KEEPTTL; SETEX K #00000 v#; PSETEX K #00000000 v#; "
                "SETNX D v#; GETSET K v#; GETDEL K; GETEX K EX #00000; APPEND K #; SETRANGE K # x; "
                "SETBIT K 1# 1; BITFIELD K INCRBY u8 0 #; BITOP NOT K S; MSET K v# D v#; "
-               "MSETNX D v#; MSETEX 2 K v# D v# EX #00000; DELIFEQ K ab"),
+               "MSETNX D v#; MSETEX 2 K v# D v# EX #00000; DELIFEQ K ab; DELEX K; "
+               "DELEX K IFNE v1; SET K v# IFNE v1; BITOP DIFF K K S; BITOP ONE D K S"),
     "counter": ("SET K 10", "SET K #00; INCR K; DECR K; INCRBY K #0; DECRBY K #; INCR D; "
-                "INCRBYFLOAT K #.5"),
+                "INCRBYFLOAT K #.5; INCREX K BYINT #0; INCREX K EX #00000; INCREX K BYFLOAT #.5"),
     "hyperloglog": ("PFADD K a b", "PFADD K x#; PFADD D x#; PFMERGE K S"),
     "hash": ("HSET K a 1 b 2 c xFILL", "HSET K a #0; HMSET K x# 1; HSETNX K x #; HDEL K a; "
              "HINCRBY K a #; HINCRBY K x #; HINCRBYFLOAT K a #.5; HGETDEL K FIELDS 1 a; "
              "HEXPIRE K #00000 FIELDS 1 a; HPEXPIRE K #00000000 FIELDS 1 b; "
              "HEXPIREAT K 4#00000000 FIELDS 1 b; HPEXPIREAT K 4#00000000000 FIELDS 1 b; "
              "HPERSIST K FIELDS 1 a; HGETEX K EX #00000 FIELDS 1 a; "
-             "HSETEX K EX #00000 FIELDS 1 a #0"),
+             "HSETEX K EX #00000 FIELDS 1 a #0; HSETEX K XX FIELDS 1 x# 1"),
     "set": ("SADD K a b cFILL", "SADD K x#; SADD K a; SREM K a; SREM K x1; SPOP K 9; SMOVE K D a; "
             "SUNIONSTORE D K S; SINTERSTORE K K S; SDIFFSTORE K K S; SORT K ALPHA STORE D"),
     "zset": ("ZADD K 1 a 2 b 3 cFILL 4 d", "ZADD K #0 a; ZADD K # x#; ZINCRBY K # a; ZREM K a; "
@@ -49,7 +50,9 @@ TYPES = {
                "XADD K #0 f x#; XDEL K #; XTRIM K MAXLEN 1; XSETID K 5; XACK K g 1; "
                "XREADGROUP GROUP g c# COUNT 1 STREAMS K >; XCLAIM K g c# 0 1; "
                "XAUTOCLAIM K g c# 0 0; XGROUP CREATE K g# 0; XGROUP DESTROY K g; "
-               "XGROUP DELCONSUMER K g c"),
+               "XGROUP DELCONSUMER K g c; XDELEX K DELREF IDS 1 #; XACKDEL K g ACKED IDS 1 1; "
+               "XNACK K g FAIL IDS 1 1; XTRIM K MAXLEN 1 DELREF; XCFGSET K IDMP-MAXSIZE #; "
+               "XIDMPRECORD K p m# 2; XREADGROUP GROUP g c# COUNT 1 CLAIM 0 STREAMS K >"),
 }
 # A cluster refuses them, or they name no key. set_aside_test.py has the flushes.
 LEFT_OUT = {"FLUSHALL", "FLUSHDB", "SWAPDB", "MOVE", "MIGRATE", "RESTORE-ASKING", "PFDEBUG"}

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Random command sequences give the same replies and leave the same data as Redis 7.0.
+"""Random command sequences give the same replies and leave the same data as Redis.
 
 Without arguments: a fixed list of seeds for ctest. By hand:
   differential_test.py --seed 7 --count 5000       one sequence
   differential_test.py --minutes 10 --keep-going   new seeds, all mismatches
   differential_test.py --steps 1000000 --restarts  so many, with tiny caches and restarts
-SYNTROPY_E2E_SERVER names the server to compare with Redis.
+  differential_test.py --reference redis-8.8       with the commands of 7.2 to 8.8 (tools/test --peers)
+SYNTROPY_E2E_SERVER names the server. Beside Debian's Redis 7.0, it runs with 'redis-compatibility 7.0'.
 """
 
 import argparse
@@ -17,13 +18,16 @@ import subprocess
 import sys
 import time
 
+from differential import rules
+from differential.current import compare_with_current, current_steps
 from differential.generator import Generator
 from differential.growth import growth_steps
 from differential.shrink import shrink
 from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from harness.case import SKIP_EXIT_CODE
+from harness.peers import Peer
 from harness.replica_set import running_set
-from harness.server import Server, find_redis_server, server_under_test
+from harness.server import AS_REDIS_7_0, Server, find_redis_server, server_under_test
 
 FIXED_SEEDS = range(1, 31)
 STEPS_PER_SEED = 2500
@@ -49,9 +53,12 @@ def steps_with_restarts(seed, count):
     return steps
 
 
-def run_seed(runner, seed, count, restarts=False):
+def run_seed(runner, seed, count, restarts=False, reference=None):
     """True when the sequence of `seed` shows no difference; otherwise prints how to see it."""
-    steps = steps_with_restarts(seed, count) if restarts else Generator(seed).steps(count)
+    if reference:
+        steps = current_steps(seed, count)
+    else:
+        steps = steps_with_restarts(seed, count) if restarts else Generator(seed).steps(count)
     runner.reset()
     try:
         runner.run(steps, PIPELINE)
@@ -67,7 +74,8 @@ def run_seed(runner, seed, count, restarts=False):
                 print("  " + show(step))
             print(again)
         print(f"replay: {os.path.basename(__file__)} --seed {seed} --count {count}"
-              + (" --restarts" if restarts else ""), flush=True)
+              + (" --restarts" if restarts else "")
+              + (f" --reference {reference}" if reference else ""), flush=True)
         return False
 
 
@@ -86,11 +94,12 @@ def seeds_of(options, runner):
 
 @contextlib.contextmanager
 def running_subject(options):
+    args = () if options.reference else AS_REDIS_7_0
     if options.replica_set:
-        with running_set(server_under_test()) as members:
+        with running_set(server_under_test(), options=args) as members:
             yield members.replicas()[0].server
     else:
-        with Server(server_under_test(), TINY_CACHES if options.restarts else ()) as server:
+        with Server(server_under_test(), args + TINY_CACHES if options.restarts else args) as server:
             yield server
 
 
@@ -104,17 +113,21 @@ def main():
                         help="give the server tiny caches, and kill or stop it now and then")
     parser.add_argument("--replica-set", action="store_true",
                         help="talk to a member of a replica set that isn't the primary")
+    parser.add_argument("--reference", metavar="PEER",
+                        help="compare with this server of peers.txt, and use the newer commands too")
     parser.add_argument("--keep-going", action="store_true", help="go on after a mismatch")
     options = parser.parse_args()
     redis = reference_server()
-    if redis is None:
+    if redis is None and not options.reference:
         print("SKIPPED: needs redis-server 7.0 to compare with")
         return SKIP_EXIT_CODE
     begin, failed = time.monotonic(), 0
-    with Server(redis) as reference, running_subject(options) as subject:
-        runner = Runner(reference, subject)
+    with Peer(options.reference) if options.reference else Server(redis) as reference, \
+            running_subject(options) as subject:
+        runner = Runner(reference, subject,
+                        rule=compare_with_current if options.reference else rules.compare)
         for seed in seeds_of(options, runner):
-            if not run_seed(runner, seed, options.count, options.restarts):
+            if not run_seed(runner, seed, options.count, options.restarts, options.reference):
                 failed += 1
                 if subject.process.poll() is not None:
                     print(f"the server has ended:\n{subject.log_tail()}")

@@ -13,7 +13,7 @@ from differential.steps import Mismatch, Runner, show
 from differential.table import read_cases
 from differential_test import reference_server
 from harness.case import SKIP_EXIT_CODE
-from harness.server import Server, ServerFailure, server_under_test
+from harness.server import AS_REDIS_7_0, Server, ServerFailure, server_under_test
 
 FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "edge_cases")
 
@@ -53,7 +53,8 @@ def main():
         print("SKIPPED: needs redis-server 7.0 to compare with")
         return SKIP_EXIT_CODE
     failures = 0
-    patient = ["--slowlog-log-slower-than", "60000000"]  # on a busy machine any command is slow
+    # On a busy machine any command is slow.
+    patient = [*AS_REDIS_7_0, "--slowlog-log-slower-than", "60000000"]
     with Server(redis, patient) as reference, Server(server_under_test(), patient) as subject:
         runner = Runner(reference, subject)
         for path in options.files:

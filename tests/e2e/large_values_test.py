@@ -11,7 +11,7 @@ import unittest
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
-from harness.server import find_redis_server
+from harness.server import AS_REDIS_7_0, find_redis_server
 
 ELEMENTS = 10_000  # more than an I/O thread reads
 KEYS = ["{t}hash", "{t}set", "{t}text"]
@@ -57,7 +57,7 @@ def any_command(draw):
 @unittest.skipUnless(find_redis_server(), "no redis-server")
 class BesideRedis(CompareCase):
     def setUp(self):
-        self.server = self.start_server()
+        self.server = self.start_server(*AS_REDIS_7_0)
         self.redis = self.start_server("--repl-diskless-sync-delay", 0, binary=find_redis_server())
         self.ours, self.theirs = self.connect(self.server), self.connect(self.redis)
 

@@ -40,6 +40,37 @@ class SixNodes(E2ETest):
 
 
 class Proxy(SixNodes):
+    def test_a_client_hears_of_changes_on_all_shards(self):
+        keys = [b"a", b"b", b"c"]  # one on each shard
+        writer = self.proxy_client(1)
+        with Connection(self.proxy_ports[0]) as cache:
+            cache.call("HELLO", 3)
+            self.assertEqual(cache.text("CLIENT", "TRACKING", "ON"), "OK")
+            cache.call("MGET", *keys)
+            writer.set("unread", 1)
+            for key in keys:
+                writer.set(key, 1)
+                self.assertEqual(cache.read(), (">", [("$", b"invalidate"), ("*", [("$", key)])]))
+            # Changes may be missed while the connection to a primary is away.
+            self.cluster[2].server.kill()
+            self.assertEqual(cache.read(), (">", [("$", b"invalidate"), ("_", None)]))
+
+    def test_clusterscan_walks_all_shards(self):
+        keys = {f"k{number}".encode() for number in range(300)}
+        self.proxy_client().mset(dict.fromkeys(keys, 1))
+        found, cursor, port = [], b"0", self.cluster[0].port
+        while True:
+            with Connection(port) as node:
+                kind, reply = node.call("CLUSTERSCAN", cursor, "COUNT", 40)
+            if kind == "-":
+                port = int(reply.rsplit(b":", 1)[1])
+                continue
+            cursor = reply[0][1]
+            found += [key for _, key in reply[1][1]]
+            if cursor == b"0":
+                break
+        self.assertCountEqual(found, keys)
+
     def test_any_node_serves_all_keys(self):
         writer, reader = self.proxy_client(0), self.proxy_client(4)
         for number in range(300):

@@ -15,7 +15,7 @@ from differential_test import reference_server, run_seed
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, fill
 from harness.replica_set import SET_NAME, wait_formed
-from harness.server import free_port
+from harness.server import AS_REDIS_7_0, free_port
 
 OK = ("+", b"OK")
 # Who sends what. A number instead of a command reads so many pushes; "&" doesn't wait for a reply.
@@ -53,7 +53,7 @@ def converse(connections):
 
 class Formed(E2ETest):
     def setUp(self):
-        self.members = self.new_set().start()
+        self.members = self.new_set(*AS_REDIS_7_0).start()
         self.primary = self.members.primary()
         self.replica, self.other = self.members.replicas()
         self.client = self.connect(self.replica.server)

@@ -6,7 +6,7 @@ import os
 
 from harness.case import E2ETest, main
 from harness.scripts import library
-from harness.server import find_redis_server
+from harness.server import AS_REDIS_7_0, find_redis_server
 
 ARGUMENTS = (2, "k", "h", "a", 2)
 
@@ -23,7 +23,8 @@ class BesideRedis(E2ETest):
     def setUp(self):
         if not find_redis_server():
             self.skipTest("no redis-server")
-        self.servers = [self.start_server(), self.start_server(binary=find_redis_server())]
+        self.servers = [self.start_server(*AS_REDIS_7_0),
+                        self.start_server(binary=find_redis_server())]
         self.ours, self.redis = map(self.connect, self.servers)
         if "redis_version:7.0." not in self.redis.text("INFO", "server"):
             self.skipTest("the texts of errors are those of Redis 7.0")

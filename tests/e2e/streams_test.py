@@ -44,7 +44,7 @@ class Alone(WaitingCase):
                                             "XREAD BLOCK 99000 STREAMS s $")
             run(self.client, command)
             self.assertRegex(plain(consumer.read()),
-                             "^NOGROUP " if "XGROUP" in command else "^UNBLOCKED ", command)
+                             "^WRONGTYPE " if command == "SET s v" else "^NOGROUP ", command)
             for again in ("DEL s", "XADD s * a b", "XGROUP CREATE s g $"):
                 run(self.client, again)
             self.assertEqual(len(ids(plain(reader.read()))), 1)
@@ -52,8 +52,7 @@ class Alone(WaitingCase):
     def test_a_script_may_read_but_not_wait(self):
         script = ["EVAL", "return redis.call('XREAD', unpack(ARGV))", 0]
         self.assertIsNone(plain(self.client.call(*script, "STREAMS", "s", "$")))
-        self.assert_error(self.client, [*script, "BLOCK", 0, "STREAMS", "s", "$"],
-                          "ERR XREAD command is not allowed with BLOCK")
+        self.assertIsNone(plain(self.client.call(*script, "BLOCK", 0, "STREAMS", "s", "$")))
 
     def test_approximate_trimming_goes_by_hundreds(self):
         self.client.pipeline([["XADD", "s", n, "a", "b"] for n in range(1, 451)])

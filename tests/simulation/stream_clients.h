@@ -1,8 +1,13 @@
-// StreamClients: clients of the simulation that add entries, read them in groups, and acknowledge them.
+// StreamClients: clients of the simulation that add entries, read them in groups, release, claim and
+// acknowledge them, and delete those that all groups have acknowledged.
+//
+// At each request:
+//   an entry is deleted as acknowledged only if each group of its stream has got it
 //
 // At rest, when each group has read all that it is offered:
 //   always              every entry of a stream has reached every group
-//   if nothing is lost  every entry is there, and no acknowledged one is offered or pending
+//   if nothing is lost  every entry that was not deleted is there, no acknowledged one is offered or
+//                       pending, and each message of an idempotent producer is remembered
 //
 // Thread safety: none.
 #pragma once
@@ -10,6 +15,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "storage/base/random.h"
 #include "storage/types/stream.h"
@@ -36,11 +42,25 @@ class StreamClients {
   };
   struct Known {
     std::set<TaggedId> added;
+    std::set<TaggedId> deleted;  // even if no client was told
+    std::set<std::string> messages;
     std::map<std::string, Group> groups;
   };
+  /// What a request's reply tells.
+  struct Effects {
+    std::vector<TaggedId> added;
+    std::vector<TaggedId> acknowledged;
+    std::vector<std::string> messages;
+  };
+
+  void add(Tick& tick, const std::string& key, Effects* effects);
+  void consume(Stream& stream, const std::string& name, Known& known, Effects* effects);
+  void delete_acknowledged(Stream& stream, Known& known);
 
   SeededRandom random_;
   std::map<std::string, Known> streams_;
+  uint64_t messages_ = 0;
+  std::string violation_;
 };
 
 }  // namespace syntropy::testing

@@ -60,7 +60,8 @@ TYPE|SORT|PERSIST|DEL X2; COPY X1 X2 ?REPLACE; EXPIREAT stream 4000000000; SET S
 
 CHOICES = {
     "stream": ["X1", "X1", "X2"] * 9 + ["S1"], "group": ["G1", "G1", "G2"], "who": ["A", "B"],
-    "idle": [0, 0, -1, 9_000_000],
+    "idle": [0, 0, -1, 9_000_000], "references": ["KEEPREF", "DELREF", "ACKED"],
+    "digest": ["1982e3a7bb241055", "65cd25028f98f158", "fb95a117c0f31a73", "12"],  # of 0, 1 and 2
     "list": ["L1", "L2"] * 12 + ["Z1"], "zset": ["Z1", "Z2"] * 12 + ["L1"], "set": ["T1", "T2"],
     "hash": ["H1", "H2"], "string": ["S1", "S2"], "hll": ["P1", "P2", "P3"],
     "key": ["L1", "L2", "Z1", "Z2", "S1"], "unit": ["m", "KM", "km", "mi", "ft"],
@@ -92,6 +93,7 @@ def words_of(word, draw, step=0):
     word = draw.choice(word.split("|"))
     return {
         "name": lambda: [name()], "names": lambda: some("name"), "score": lambda: [score()],
+        "small": lambda: [draw.randint(-40, 40) for _ in range(draw.choice([1, 3, 9]))],
         "scored": lambda: some("score", "name"), "level": lambda: some("0", "name"),
         "int": lambda: [draw.choice([draw.randint(-3, 5), draw.randint(-150, 300)])],
         "bound": lambda: [draw.choice(["", "("]) + str(score())],

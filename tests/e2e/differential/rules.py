@@ -23,6 +23,10 @@ SHAPE_ONLY_SUBCOMMANDS = {
 OWN_LISTS = {(b"COMMAND", b"LIST"), (b"COMMAND", b"DOCS"), (b"SLOWLOG", b"GET")}
 
 
+# Redis 7.0 counts these wrongly after entries were deleted or trimmed.
+MISCOUNTED = {("$", b"entries-read"), ("$", b"lag")}
+
+
 def name_of(args, index=0):
     return args[index].upper() if len(args) > index else b""
 
@@ -31,8 +35,9 @@ def is_help(args):
     return len(args) == 2 and args[1].upper() == b"HELP"
 
 
-def compare(args, left, right):
-    """None when the two replies to `args` (bytes each) count as equal, else what differs."""
+def compare(args, left, right, ignored=frozenset(MISCOUNTED)):
+    """None when the two replies to `args` (bytes each) count as equal, else what differs.
+    `ignored`: fields of XINFO."""
     if left == right:
         return None
     name, pair = name_of(args), (name_of(args), name_of(args, 1))
@@ -46,8 +51,8 @@ def compare(args, left, right):
         return _compare_times(UNIT_PER_SECOND[name], int(left[1]), int(right[1]))
     if name in UNORDERED:
         return None if sorted(left[1]) == sorted(right[1]) else "other elements"
-    if name in (b"XINFO", b"XPENDING") and not is_help(args):
-        return None if steady(left) == steady(right) else "replies differ"
+    if name in (b"XINFO", b"XPENDING", b"XREADGROUP") and not is_help(args):
+        return None if steady(left, ignored) == steady(right, ignored) else "replies differ"
     if name == b"HGETALL":
         return None if pairs(left[1]) == pairs(right[1]) else "other fields"
     if name in (b"HSCAN", b"SSCAN"):

@@ -59,8 +59,9 @@ def quote(arg):
 class Client:
     """One client: a connection to each server, and what it has queued in a transaction."""
 
-    def __init__(self, ports):
+    def __init__(self, ports, rule=rules.compare):
         self.ports = ports
+        self.rule = rule
         self.connections = [Connection(port) for port in ports]
         self.queued = None
 
@@ -95,7 +96,7 @@ class Client:
         return self.read()
 
     def compare(self, args, left, right):
-        """rules.compare, knowing what EXEC's elements are replies to."""
+        """The rule, knowing what EXEC's elements are replies to."""
         queued, name = self.queued, rules.name_of(args)
         if left == ("+", b"QUEUED") and queued is not None:
             queued.append(args)
@@ -107,11 +108,11 @@ class Client:
             if len(left[1]) != len(right[1]):
                 return "EXEC's lengths differ"
             for command, one, other in zip(queued, left[1], right[1]):
-                why = rules.compare(command, one, other)
+                why = self.rule(command, one, other)
                 if why:
                     return f"in EXEC, {b' '.join(command)!r}: {why}"
             return None
-        return rules.compare(args, left, right)
+        return self.rule(args, left, right)
 
 
 _EXEC_ABORTED = b"EXECABORT Transaction discarded because of previous errors."
@@ -120,15 +121,18 @@ _EXEC_ABORTED = b"EXECABORT Transaction discarded because of previous errors."
 class Runner:
     """Executes steps on two running servers, the reference and the subject."""
 
-    def __init__(self, reference, subject, clients=2):
-        self.reference, self.subject = reference, subject
-        self.clients = [Client(self.ports()) for _ in range(clients)]
+    def __init__(self, reference, subject, clients=2, rule=rules.compare):
+        self.reference, self.subject, self.rule = reference, subject, rule
+        self.clients = [self.new_client() for _ in range(clients)]
         self.listener = None
         self.executed = 0
         self.restarts = 0
 
     def ports(self):
         return [self.reference.port, self.subject.port]
+
+    def new_client(self):
+        return Client(self.ports(), self.rule)
 
     def close(self):
         for client in self.clients:
@@ -147,7 +151,7 @@ class Runner:
             print(f"the server has ended:\n{self.subject.log_tail()}", flush=True)
             self.subject.process = None
             self.subject.renew()
-        self.clients = [Client(self.ports()) for _ in self.clients]
+        self.clients = [self.new_client() for _ in self.clients]
         for reply in self.clients[0].call(b"FLUSHALL"):
             assert reply == ("+", b"OK"), reply
         try:
@@ -155,7 +159,7 @@ class Runner:
         except Mismatch:
             self.subject.stop()
             self.subject.renew()
-            self.clients = [Client(self.ports()) for _ in self.clients]
+            self.clients = [self.new_client() for _ in self.clients]
 
     def run(self, steps, pipeline=1):
         """Runs all steps; raises Mismatch at the first difference. Up to `pipeline` consecutive
@@ -292,7 +296,7 @@ class Runner:
 
     def _step_state(self, index, step):
         """Compares every key of every database over connections of its own."""
-        client = Client(self.ports())
+        client = self.new_client()
         try:
             for database in range(DATABASES):
                 client.call(b"SELECT", str(database).encode())
@@ -310,6 +314,6 @@ class Runner:
                      [b"LRANGE", key, b"0", b"-1"], [b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"],
                      [b"XINFO", b"STREAM", key, b"FULL", b"COUNT", b"0"], [b"PEXPIRETIME", key]):
             left, right = client.call(*args)
-            why = rules.compare(args, left, right)
+            why = client.rule(args, left, right)
             if why:
                 raise Mismatch(index, step, f"state: {b' '.join(args)!r}: {why}", left, right)

@@ -82,9 +82,9 @@ class ReplicaSet:
 
 
 @contextlib.contextmanager
-def running_set(binary, server_class=Server):
+def running_set(binary, server_class=Server, options=()):
     """A formed ReplicaSet for a program that is no E2ETest."""
-    members = ReplicaSet(lambda *args: server_class(binary, args))
+    members = ReplicaSet(lambda *args: server_class(binary, (*options, *args)))
     try:
         yield members.start()
     finally:

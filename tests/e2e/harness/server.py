@@ -19,6 +19,7 @@ START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 60
 COVERAGE_EXIT_S = 3
 LOG_TAIL_BYTES = 6000
+AS_REDIS_7_0 = ("--redis-compatibility", "7.0")  # for a server that is compared with Debian's Redis
 POWER_LIBRARY = "SYNTROPY_E2E_POWER_CUT"  # the variable that names what is preloaded (power_cut.c)
 
 
@@ -105,7 +106,8 @@ class Server:
         if self.is_redis:
             line += ["--appendonly", "yes", "--save", "",
                      "--auto-aof-rewrite-percentage", "0"]
-        return line + self.args
+        has_own_option = self.is_redis and tuple(self.args[:2]) == AS_REDIS_7_0
+        return line + self.args[2 * has_own_option:]
 
     def launch(self):
         """Starts the process without waiting for it to answer."""

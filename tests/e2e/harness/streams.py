@@ -1,16 +1,20 @@
 """Replies about streams, without what depends on the moment or on the server's insides."""
 
-UNSTEADY = {("$", name)
-            for name in (b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes")}
+UNSTEADY = {("$", name) for name in (b"idle", b"inactive", b"seen-time", b"active-time",
+                                     b"radix-tree-keys", b"radix-tree-nodes")}
+NEVER = (":", b"-1")
 
 
-def steady(reply):
+def steady(reply, ignored=()):
     kind, items = reply
     if not isinstance(items, list):
         return reply
-    if "".join(item[0] for item in items) in ("$$::", "$::"):  # a pending entry with its time
+    if "".join(item[0] for item in items) in ("$$::", "$::", "$*::"):  # a pending entry with its time
         return kind, items[:-2] + items[-1:]
-    return kind, [None if before[0] == "$" and before in UNSTEADY else steady(item)
+
+    def is_steady(name, value):
+        return name[0] != "$" or name not in ignored and (name not in UNSTEADY or value == NEVER)
+    return kind, [steady(item, ignored) if is_steady(before, item) else None
                   for before, item in zip(["-", *items], items)]
 
 

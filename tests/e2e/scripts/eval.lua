@@ -25,7 +25,7 @@ return {redis.call('GET', 'k'), redis.call('KEYS', 'h'), redis.call('PUBLISH', '
 redis.call('SET', 'e', 1, 'PX', 1) for i = 1, 3e6 do end return redis.call('GETDEL', 'e')
 redis.call('ZADD', 'z', 0.1, 'a', 2^53, 'b') redis.setresp(3) return {redis.call('ZRANGE', 'z', 0, -1, 'WITHSCORES'), redis.call('ZSCORE', 'z', 'a').double * 10}
 redis.call('RPUSH', 'l', 3, 1, 2) return {redis.call('SORT', 'l'), redis.call('LPOP', 'l', 3), redis.call('LPOP', 'l', 3)}
-return {redis.pcall('BLPOP', 'l', 0), redis.pcall('BLMPOP', 0, 1, 'l', 'LEFT'), redis.pcall('PFCOUNT', 'p')}
+return {redis.pcall('BLMPOP', 0, 1, 'l', 'LEFT'), redis.pcall('PFCOUNT', 'p')}
 
 -- Errors.
 return (
@@ -84,7 +84,7 @@ KEYS[1] = 'mine' return {table.remove(ARGV), KEYS}
 rawset(_G, 'x', 1)
 setmetatable(_G, {})
 getmetatable(_G).__index = nil
-local r = {} for i, n in ipairs{'os', 'io', 'debug', 'print', 'require', 'dofile', 'loadfile', 'package', 'unpack'} do r[i] = type(rawget(_G, n)) end return r
+local r = {} for i, n in ipairs{'io', 'debug', 'print', 'require', 'dofile', 'loadfile', 'package', 'unpack'} do r[i] = type(rawget(_G, n)) end return r
 return {loadstring('return KEYS[1]')(), type(loadstring(string.dump(function() end))), select(2, loadstring('('))}
 local t = {'1', 'return '} return load(function() return table.remove(t) end)()
 loadstring('error("in")')()

@@ -251,67 +251,17 @@ TEST(CommandTable, EverySyntaxParses) {
 
 // --- agreement with Redis ------------------------------------------------------------------------
 
-// Commands of later versions of Redis, which 7.0 doesn't know, and our own.
-const std::set<std::string> kLater = {"cluster|cancelmigration",
-                                      "cluster|cancelslotmigrations",
-                                      "cluster|getslotmigrations",
-                                      "cluster|migrateslots",
-                                      "cluster|slot-stats",
-                                      "cluster|dropsetaside",
-                                      "cluster|getsetaside",
-                                      "cluster|listsetaside",
-                                      "client|capa",
-                                      "waitaof",
-                                      "delifeq",
-                                      "msetex",
-                                      "hexpire",
-                                      "hexpireat",
-                                      "hexpiretime",
-                                      "hgetdel",
-                                      "hgetex",
-                                      "hpersist",
-                                      "hpexpire",
-                                      "hpexpireat",
-                                      "hpexpiretime",
-                                      "hpttl",
-                                      "hsetex",
-                                      "httl",
-                                      "client|node-login",
-                                      "client|routing",
-                                      "client|watch-at",
-                                      "client|script-user",
-                                      "cluster|secret",
-                                      "client|watch-state",
-                                      "client|setinfo",
-                                      "client|no-touch",
-                                      "cluster|myshardid",
-                                      "client|write-acks",
-                                      "backup",
-                                      "backup|changes",
-                                      "backup|copied",
-                                      "backup|help",
-                                      "backup|hold",
-                                      "backup|open",
-                                      "backup|release",
-                                      "backup|rows",
-                                      "reconcile",
-                                      "reconcile|answer",
-                                      "reconcile|begin",
-                                      "reconcile|mend",
-                                      "reconcile|mend-leaf",
-                                      "reconcile|next",
-                                      "reconcile|values",
-                                      "reconcile|verify",
-                                      "sentinel",
-                                      "sentinel|ckquorum",
-                                      "sentinel|get-master-addr-by-name",
-                                      "sentinel|help",
-                                      "sentinel|master",
-                                      "sentinel|masters",
-                                      "sentinel|myid",
-                                      "sentinel|replicas",
-                                      "sentinel|sentinels",
-                                      "sentinel|slaves"};
+// Commands of later versions of Redis, which 7.0 doesn't know, and our own. A container stands for
+// its subcommands too.
+constexpr std::string_view kLater =
+    " backup client|capa client|no-touch client|node-login client|routing client|script-user "
+    "client|setinfo client|watch-at client|watch-state client|write-acks clusterscan "
+    "cluster|cancelmigration cluster|cancelslotmigrations cluster|dropsetaside "
+    "cluster|getsetaside cluster|getslotmigrations cluster|listsetaside cluster|migrateslots "
+    "cluster|myshardid cluster|secret cluster|slot-stats commandlog delex delifeq digest "
+    "hexpire hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat "
+    "hpexpiretime hpttl hsetex httl increx msetex reconcile script|show sentinel waitaof "
+    "xackdel xcfgset xdelex xidmprecord xnack ";
 
 std::string or_dash(const std::string& text) { return text.empty() ? "-" : text; }
 
@@ -383,7 +333,10 @@ TEST(CommandTable, AgreesWithRedis7) {
   EXPECT_GT(golden.size(), 100u);
   for_each_spec([&](const CommandSpec& spec) {
     const std::string name(full_name(spec));
-    if (kLater.contains(name)) return;
+    const auto is_later = [](const std::string& word) {
+      return kLater.find(" " + word + " ") != kLater.npos;
+    };
+    if (is_later(name) || is_later(name.substr(0, name.find('|')))) return;
     const auto line = golden.find(name);
     ASSERT_NE(line, golden.end()) << name << " is not a command of Redis 7.0";
     EXPECT_EQ(golden_line(spec), line->second);

@@ -1,0 +1,102 @@
+"""Random steps for a current Redis: those of the other generators, and the commands of 7.2 to 8.8."""
+
+import math
+import random
+
+from differential import rules
+from differential.generator import Generator
+from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
+from harness.resp import to_bytes
+
+NEW_TEMPLATES = """
+SET string name ?GET; SET string name IFEQ|IFNE name ?GET; SET string name IFDEQ|IFDNE digest ?GET
+DELEX string|list; DELEX string|list IFEQ|IFNE name; DELEX string IFDEQ|IFDNE digest; DIGEST key
+INCREX string ?BYINT,int ?LBOUND,int ?UBOUND,int ?SATURATE ?PXAT,future ?ENX
+INCREX string BYFLOAT weight ?LBOUND,int ?UBOUND,int ?SATURATE ?PERSIST; PEXPIRETIME string
+BITOP DIFF|DIFF1|ANDOR|ONE string string ?string ?string; MSETEX 2 S1 int S2 name ?NX|XX ?PXAT,future
+ZADD zset scored; ZRANK|ZREVRANK zset name WITHSCORE; SADD|SREM set small; SMEMBERS set
+ZUNION|ZINTER 2 zset zset ?WEIGHTS,weight,weight AGGREGATE COUNT WITHSCORES
+HSETEX hash ?FNX|FXX ?PXAT,future FIELDS 1 1|2 int; HGETEX hash ?PERSIST FIELDS 1 1|2
+HGETDEL|HPERSIST|HPEXPIRETIME hash FIELDS 2 1 2; HPEXPIREAT hash future ?NX|XX|GT|LT FIELDS 1 1|2
+HSCAN hash 0 NOVALUES; RPUSH list names; DEL key|set
+""".strip().replace("\n", "; ").split("; ")
+
+NEW_STREAM_TEMPLATES = """
+XDELEX stream ?references IDS 2 id id; XACKDEL stream group ?references IDS 2 id id
+XNACK stream group SILENT|FAIL|FATAL IDS 2 id id ?RETRYCOUNT,int ?FORCE; XREAD STREAMS stream +
+XADD stream references MAXLEN int next pairs; XTRIM stream MAXLEN int references
+XTRIM stream MINID id references; XTRIM stream MAXLEN ~ int ?LIMIT,int
+XREADGROUP GROUP group who ?COUNT,int CLAIM 9000000 STREAMS stream >
+""".strip().replace("\n", "; ").split("; ")
+
+KINDS = (TEMPLATES, NEW_TEMPLATES, STREAM_TEMPLATES + NEW_STREAM_TEMPLATES * 2)
+
+
+# Redis 8 has these in XINFO STREAM. A node has them only for a stream that uses what they count.
+NEWER_FIELDS = {("$", name) for name in b"""idmp-duration idmp-maxsize pids-tracked iids-tracked
+    iids-added iids-duplicates nacked-count modules""".split()}
+# Redis 8.8 words these commands' syntax errors otherwise than 7.4.
+REWORDED = set(b"HPEXPIREAT HGETEX HSETEX HGETDEL HPERSIST HPEXPIRETIME XREAD".split())
+
+
+def is_left_out(command):
+    """Redis 8.8 answers SET with GET and a malformed digest twice. Its SORT refuses an empty string
+    and one that begins with a zero byte, which 7.4 takes for 0."""
+    if "" in command or command[0] == "SORT" and "S*" in command:
+        return True
+    digests = [after for word, after in zip(command, command[1:]) if word in ("IFDEQ", "IFDNE")]
+    return "GET" in command and any(len(str(digest)) != 16 for digest in digests)
+
+
+def without_newer_fields(reply):
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    named = [item[0] == "$" and item in NEWER_FIELDS for item in items]
+    return kind, [without_newer_fields(item) for item, is_name, is_value
+                  in zip(items, named, [False, *named]) if not is_name and not is_value]
+
+
+def have_same_numbers(left, right, tolerance):
+    """Redis' digits of a score are not always the fewest, and Redis 8 gives coordinates fewer."""
+    if left == right or left[0] != right[0] or None in (left[1], right[1]):
+        return left == right
+    if isinstance(left[1], list):
+        return len(left[1]) == len(right[1]) and all(
+            have_same_numbers(*pair, tolerance) for pair in zip(left[1], right[1]))
+    try:
+        is_long = max(len(left[1]), len(right[1])) > 16
+        return is_long and math.isclose(float(left[1]), float(right[1]), rel_tol=0, abs_tol=tolerance)
+    except ValueError:
+        return False
+
+
+def compare_with_current(args, left, right):
+    """rules.compare() for a reference of version 7.4 or later."""
+    name = rules.name_of(args)
+    if name in (b"XINFO", b"HELLO"):
+        left, right = without_newer_fields(left), without_newer_fields(right)
+    if left[0] == right[0] == "-" and name in REWORDED and left[1][:4] == right[1][:4]:
+        return None
+    if name == b"GET" and left[0] == right[0] == "$" and (left[1] or b"").startswith(b"HYLL"):
+        left, right = (("$", text and text[:8] + text[16:]) for _, text in (left, right))  # the cache
+    if name.startswith((b"Z", b"BZ", b"GEO")) and \
+            have_same_numbers(left, right, 1e-16 if name.startswith(b"GEO") else 0):
+        return None
+    return rules.compare(args, left, right, ignored=())
+
+
+def current_steps(seed, count):
+    """The seed chooses the kind of commands, and the protocol."""
+    if seed % (len(KINDS) + 1) == len(KINDS):
+        return Generator(seed).steps(count)
+    draw = random.Random(seed)
+    steps = [("cmd", 0, [b"HELLO", draw.choice([b"2", b"3"])])]
+    for step in range(count // 3):
+        command = any_command(draw, KINDS[seed % (len(KINDS) + 1)], step)
+        if is_left_out(command):
+            continue
+        # Nothing blocks in a transaction.
+        steps += [("cmd", 0, [to_bytes(word) for word in words])
+                  for words in (["MULTI"], command, ["EXEC"])]
+    return steps + [("state",)]
