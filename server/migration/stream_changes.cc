@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "server/migration/element_changes.h"
-#include "storage/types/stream_reader.h"
+#include "storage/types/streams/stream_reader.h"
 
 namespace syntropy {
 namespace {

@@ -1,7 +1,7 @@
 // The streams of the public API (server/public/syntropy/node.h).
 #include "server/commands/streams/stream_arguments.h"
 #include "server/node/embedded_state.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 
 namespace syntropy {
 namespace {

@@ -14,11 +14,11 @@ syntropy_library(
           algebra/sorted_set_algebra.cc
           spread_collection.cc
           stored_value.cc
-          stream.cc
-          stream_groups.cc
-          stream_nodes.cc
-          stream_producers.cc
-          stream_reader.cc
+          streams/stream.cc
+          streams/stream_groups.cc
+          streams/stream_nodes.cc
+          streams/stream_producers.cc
+          streams/stream_reader.cc
           string_reader.cc
           string_value.cc
           types.cc

@@ -12,7 +12,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {

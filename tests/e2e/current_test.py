@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A node answers as Redis 7.4, and has what Redis 8.8 and Valkey 9.1 have added (current/README.md)."""
+"""A node answers as Redis 7.4, and has what later servers have added (current/README.md)."""
 
 import fnmatch
 import pathlib
@@ -63,7 +63,8 @@ def keywords_of(described):
 def commands_of(port):
     """{"CLIENT KILL": {"ID", "MAXAGE", ...}}"""
     with Connection(port) as connection:
-        found = {name: as_map(docs) for name, docs in as_map(connection.call("COMMAND", "DOCS")).items()}
+        found = {name: as_map(docs)
+                 for name, docs in as_map(connection.call("COMMAND", "DOCS")).items()}
     for described in list(found.values()):
         for name, docs in as_map(described.get("subcommands", ("*", []))).items():
             found[name] = as_map(docs)
@@ -71,7 +72,8 @@ def commands_of(port):
 
 
 def listed(port):
-    return [f"{name}: {' '.join(sorted(words))}".strip() for name, words in sorted(commands_of(port).items())]
+    return [f"{name}: {' '.join(sorted(words))}".strip()
+            for name, words in sorted(commands_of(port).items())]
 
 
 def recorded(name):
@@ -81,7 +83,8 @@ def recorded(name):
 def excused():
     """The names in the first column of the table of what is missing."""
     page = (HERE / "../../docs/commands.md").read_text()
-    rows = re.findall(r"^\| (`.*?) \| \S.* \|$", page.split("## What is missing")[1].split("\n## ")[0], re.M)
+    rows = re.findall(r"^\| (`.*?) \| \S.* \|$",
+                      page.split("## What is missing")[1].split("\n## ")[0], re.M)
     return [name for row in rows for name in re.findall("`(.*?)`", row)]
 
 
@@ -111,7 +114,8 @@ class Current(E2ETest):
                 self.assertIn(b"(Syntropy has ", client.call(*name.split())[1], name)
         self.assertGreater(len(missing), 10)
         self.assertEqual([name for name in sorted(missing)
-                          if not any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)], [])
+                          if not any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)],
+                         [])
         self.assertEqual([name for name in ours if name in patterns], [])
 
     def test_the_old_forms_are_behind_an_option(self):
@@ -137,17 +141,20 @@ class Current(E2ETest):
 
     def test_a_message_is_remembered_across_a_failover(self):
         members = self.new_set().start()
-        client, message = self.connect(members.replicas()[0].server), ("IDMP", "p", "m", "*", "a", 1)
+        client = self.connect(members.replicas()[0].server)
+        message = ("IDMP", "p", "m", "*", "a", 1)
         first = client.text("XADD", "s", *message)
         members.primary().server.stop()
-        self.assertEqual((client.text("XADD", "s", *message), client.text("XLEN", "s")), (first, "1"))
+        self.assertEqual((client.text("XADD", "s", *message), client.text("XLEN", "s")),
+                         (first, "1"))
 
     def test_what_operators_see(self):
         client = self.connect(self.start_server("--commandlog-reply-larger-than", 1000))
         client.text("HOTKEYS", "START", "METRICS", 1, "NET", "COUNT", 1)
         client.pipeline([("SET", "hot", "x" * 2000), ("SET", "cold", 1), ("GET", "hot")])
         self.assertIn("by-net-bytes *[hot :", text_of(client.call("HOTKEYS", "GET")))
-        self.assertIn(":2009 *[GET hot]", text_of(client.call("COMMANDLOG", "GET", 1, "large-reply")))
+        self.assertIn(":2009 *[GET hot]",
+                      text_of(client.call("COMMANDLOG", "GET", 1, "large-reply")))
         client.call("AUTH", "nobody", "wrong")
         self.assertLessEqual({"entry-id", "timestamp-created", "timestamp-last-updated"},
                              as_map(client.call("ACL", "LOG")[1][0]).keys())

@@ -1,12 +1,12 @@
 #include "tests/simulation/stream_clients.h"
 
-#include "storage/types/stream_producers.h"
+#include "storage/types/streams/stream_producers.h"
 
 namespace syntropy::testing {
 namespace {
 
-// Nothing is forgotten within a run.
-constexpr Deduplication kLongMemory{.duration_s = 86'400, .max_messages = 10'000};
+// Nothing is forgotten within a run, in which a clock may be days ahead.
+constexpr Deduplication kLongMemory{.duration_s = 86'400'000, .max_messages = 10'000};
 
 }  // namespace
 

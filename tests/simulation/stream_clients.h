@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 #include "tests/simulation/request_path.h"
 
 namespace syntropy::testing {

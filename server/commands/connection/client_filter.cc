@@ -127,9 +127,12 @@ std::optional<ClientFilter> ClientFilter::parse(Call& call, bool skips_caller) {
     }
     const bool is_negated = option.starts_with("NOT-");
     const std::string name = to_lower(std::string_view(option).substr(is_negated ? 4 : 0));
+    const size_t first_value = at;
     ClientCondition condition = name == "id" ? has_id(call, &at, call.spec.name == "kill")
                                              : condition_named(call, option, name, call.args[at++]);
     if (!condition) return std::nullopt;
+    for (size_t i = first_value; name == "id" && i < at; ++i)
+      filter.id_positions_.emplace(parse_int64(call.args[i]).value_or(0), i);
     filter.conditions_.emplace_back([is_negated, holds = *std::move(condition)](Client& one) {
       return holds(one) != is_negated;
     });
@@ -145,6 +148,10 @@ std::vector<std::shared_ptr<Client>> ClientFilter::choose(const ClientRegistry& 
   std::erase_if(chosen, [this](const std::shared_ptr<Client>& client) {
     return !std::ranges::all_of(conditions_,
                                 [&](const Condition& holds) { return holds(*client); });
+  });
+  std::ranges::stable_sort(chosen, {}, [this](const std::shared_ptr<Client>& client) {
+    const auto named = id_positions_.find(client->id);
+    return named == id_positions_.end() ? 0 : named->second;
   });
   return chosen;
 }

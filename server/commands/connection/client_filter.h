@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -22,11 +23,12 @@ class ClientFilter {
   /// after replying with an error.
   static std::optional<ClientFilter> parse(Call& call, bool skips_caller);
 
-  /// In the order of their ids.
+  /// In the order in which ID names them, or else in that of their ids.
   std::vector<std::shared_ptr<Client>> choose(const ClientRegistry& clients) const;
 
  private:
   std::vector<Condition> conditions_;
+  std::map<uint64_t, size_t> id_positions_;  // among the arguments
 };
 
 }  // namespace syntropy

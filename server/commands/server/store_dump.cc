@@ -10,7 +10,7 @@
 #include "storage/keyspace/libraries.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/row/local_keys.h"
-#include "storage/types/stream_reader.h"
+#include "storage/types/streams/stream_reader.h"
 #include "storage/types/types.h"
 
 namespace syntropy {

@@ -8,7 +8,7 @@
 #include "server/config/config_store.h"
 #include "server/execution/context.h"
 #include "storage/base/coding.h"
-#include "storage/types/stream_producers.h"
+#include "storage/types/streams/stream_producers.h"
 
 namespace syntropy {
 namespace {

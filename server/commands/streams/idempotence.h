@@ -1,5 +1,5 @@
 // Idempotence: the options IDMP and IDMPAUTO of XADD, with which a message that is sent again is added
-// once (storage/types/stream_producers.h). idempotence.cc also has XCFGSET and XIDMPRECORD.
+// once (storage/types/streams/stream_producers.h). idempotence.cc also has XCFGSET and XIDMPRECORD.
 //
 // Functions reply with the error themselves.
 //

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/execution/command.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 
 namespace syntropy {
 

@@ -7,8 +7,8 @@
 #include "server/commands/common/help.h"
 #include "server/commands/streams/stream_arguments.h"
 #include "server/protocol/resp/dialect.h"
-#include "storage/types/stream_nodes.h"
-#include "storage/types/stream_producers.h"
+#include "storage/types/streams/stream_nodes.h"
+#include "storage/types/streams/stream_producers.h"
 
 namespace syntropy {
 namespace {

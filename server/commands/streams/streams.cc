@@ -6,7 +6,7 @@
 #include "server/commands/streams/idempotence.h"
 #include "server/commands/streams/stream_arguments.h"
 #include "server/execution/series.h"
-#include "storage/types/stream_nodes.h"
+#include "storage/types/streams/stream_nodes.h"
 
 namespace syntropy {
 namespace {

@@ -1,4 +1,4 @@
-"""Random steps for a current Redis: those of the other generators, and the commands of 7.2 to 8.8."""
+"""Random steps for a current Redis: those of the other generators, and the newer commands."""
 
 import math
 import random
@@ -13,7 +13,8 @@ SET string name ?GET; SET string name IFEQ|IFNE name ?GET; SET string name IFDEQ
 DELEX string|list; DELEX string|list IFEQ|IFNE name; DELEX string IFDEQ|IFDNE digest; DIGEST key
 INCREX string ?BYINT,int ?LBOUND,int ?UBOUND,int ?SATURATE ?PXAT,future ?ENX
 INCREX string BYFLOAT weight ?LBOUND,int ?UBOUND,int ?SATURATE ?PERSIST; PEXPIRETIME string
-BITOP DIFF|DIFF1|ANDOR|ONE string string ?string ?string; MSETEX 2 S1 int S2 name ?NX|XX ?PXAT,future
+BITOP DIFF|DIFF1|ANDOR|ONE string string ?string ?string
+MSETEX 2 S1 int S2 name ?NX|XX ?PXAT,future
 ZADD zset scored; ZRANK|ZREVRANK zset name WITHSCORE; SADD|SREM set small; SMEMBERS set
 ZUNION|ZINTER 2 zset zset ?WEIGHTS,weight,weight AGGREGATE COUNT WITHSCORES
 HSETEX hash ?FNX|FXX ?PXAT,future FIELDS 1 1|2 int; HGETEX hash ?PERSIST FIELDS 1 1|2
@@ -66,9 +67,26 @@ def have_same_numbers(left, right, tolerance):
             have_same_numbers(*pair, tolerance) for pair in zip(left[1], right[1]))
     try:
         is_long = max(len(left[1]), len(right[1])) > 16
-        return is_long and math.isclose(float(left[1]), float(right[1]), rel_tol=0, abs_tol=tolerance)
+        return is_long and math.isclose(float(left[1]), float(right[1]), rel_tol=0,
+                                        abs_tol=tolerance)
     except ValueError:
         return False
+
+
+def as_dense(sketch):
+    """A HyperLogLog's registers. Its cached count and encoding may differ (docs/commands.md)."""
+    if sketch[:5] != b"HYLL\x01":
+        return sketch[:4] + sketch[16:]
+    bits = index = 0
+    codes = iter(sketch[16:])
+    for code in codes:
+        if code < 0x80:
+            index += 1 + (code if code < 0x40 else (code & 0x3F) << 8 | next(codes, 0))
+            continue
+        for _ in range((code & 3) + 1):
+            bits |= ((code >> 2 & 31) + 1) << 6 * index
+            index += 1
+    return sketch[:4] + bits.to_bytes((6 * index + 7) // 8, "little")
 
 
 def compare_with_current(args, left, right):
@@ -79,7 +97,7 @@ def compare_with_current(args, left, right):
     if left[0] == right[0] == "-" and name in REWORDED and left[1][:4] == right[1][:4]:
         return None
     if name == b"GET" and left[0] == right[0] == "$" and (left[1] or b"").startswith(b"HYLL"):
-        left, right = (("$", text and text[:8] + text[16:]) for _, text in (left, right))  # the cache
+        left, right = (("$", text and as_dense(text)) for _, text in (left, right))
     if name.startswith((b"Z", b"BZ", b"GEO")) and \
             have_same_numbers(left, right, 1e-16 if name.startswith(b"GEO") else 0):
         return None

@@ -9,7 +9,7 @@ def steady(reply, ignored=()):
     kind, items = reply
     if not isinstance(items, list):
         return reply
-    if "".join(item[0] for item in items) in ("$$::", "$::", "$*::"):  # a pending entry with its time
+    if "".join(item[0] for item in items) in ("$$::", "$::", "$*::"):  # a pending entry
         return kind, items[:-2] + items[-1:]
 
     def is_steady(name, value):

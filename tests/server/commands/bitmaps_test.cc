@@ -1,6 +1,7 @@
 // SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP as redis-server 7.0.15 answers them.
 #include "tests/server/commands/command_fixture.h"
 #include "tests/server/commands/error_replies.h"
+#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -68,6 +69,7 @@ TEST_F(BitmapsTest, BitcountRanges) {
 }
 
 TEST_F(BitmapsTest, BitcountErrors) {
+  const testing::AsRedis70 old_forms;
   run("SET k a");
   EXPECT_EQ(run("BITCOUNT k 1"), kSyntax);
   EXPECT_EQ(run("BITCOUNT k 1 2 foo"), kSyntax);
@@ -80,6 +82,7 @@ TEST_F(BitmapsTest, BitcountErrors) {
 }
 
 TEST_F(BitmapsTest, BitposRanges) {
+  const testing::AsRedis70 old_forms;
   run_args({"SET", "k", "\xff\xf0" + std::string(1, '\0')});
   run_args({"SET", "ones", "\xff\xff"});
   run("SET empty \"\"");

@@ -72,7 +72,7 @@ TEST_F(ClientTest, HelloSwitchesTheProtocol) {
   EXPECT_THAT(run("HELLO"), StartsWith("*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n"));
   const std::string reply = run("HELLO 3");
   EXPECT_THAT(reply, StartsWith("%7\r\n"));
-  EXPECT_THAT(reply, HasSubstr("$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:3\r\n"));
+  EXPECT_THAT(reply, HasSubstr("$7\r\nversion\r\n$5\r\n7.4.7\r\n$5\r\nproto\r\n:3\r\n"));
   EXPECT_THAT(reply, HasSubstr("$7\r\nmodules\r\n*0\r\n"));
   EXPECT_EQ(client_.protocol, 3);
   EXPECT_EQ(client_.shared.protocol, 3);

@@ -4,6 +4,7 @@
 #include "server/commands/table.h"
 #include "server/execution/command.h"
 #include "tests/server/commands/command_fixture.h"
+#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -185,6 +186,7 @@ TEST_F(CommandInfoTest, GetkeysPicksTheKeys) {
 }
 
 TEST_F(CommandInfoTest, GetkeysSaysWhyThereAreNone) {
+  const testing::AsRedis70 old_forms;
   const auto invalid = error("ERR Invalid command specified");
   EXPECT_EQ(run("COMMAND GETKEYS nosuch a"), invalid);
   EXPECT_EQ(run("COMMAND GETKEYS set|get a"), invalid);

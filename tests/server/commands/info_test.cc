@@ -130,7 +130,7 @@ TEST_F(InfoTest, ToolsFindTheFieldsThatTheyRead) {
 
 TEST_F(InfoTest, FieldsHaveTheFormThatClientsParse) {
   auto fields = fields_of("INFO");
-  EXPECT_EQ(fields["redis_version"], "7.0.15");
+  EXPECT_EQ(fields["redis_version"], "7.4.7");
   EXPECT_EQ(fields["redis_mode"], "standalone");
   EXPECT_EQ(fields["role"], "master");
   EXPECT_EQ(fields["connected_slaves"], "0");

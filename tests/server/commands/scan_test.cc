@@ -5,6 +5,7 @@
 #include "server/execution/command.h"
 #include "storage/base/slot.h"
 #include "tests/server/commands/command_fixture.h"
+#include "tests/support/as_redis_7_0.h"
 
 namespace syntropy {
 namespace {
@@ -136,6 +137,7 @@ TEST_F(ScanTest, MatchAndTypeFilter) {
 }
 
 TEST_F(ScanTest, AnyNumberIsAValidCursor) {
+  const testing::AsRedis70 old_forms;
   fill(100);
   for (const char* cursor :
        {"1", "17", "4294967295", "4294967296", "70368744177663", "70368744177664",
@@ -149,11 +151,13 @@ TEST_F(ScanTest, AnyNumberIsAValidCursor) {
 }
 
 TEST_F(ScanTest, ACursorEndsAtANulByte) {
+  const testing::AsRedis70 old_forms;
   run("SET k 1");
   EXPECT_EQ(run(R"(SCAN "\x00junk")"), run("SCAN 0"));
 }
 
 TEST_F(ScanTest, OtherTextsAreNot) {
+  const testing::AsRedis70 old_forms;
   for (const char* cursor :
        {"x", "0x", "1.5", "' 0'", "'0 '", "-", "18446744073709551616", "--1"}) {
     EXPECT_EQ(run(std::string("SCAN ") + cursor), error("ERR invalid cursor")) << cursor;

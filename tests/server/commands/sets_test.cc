@@ -73,7 +73,7 @@ TEST_F(SetsTest, ScansMatchAndAnswerAllAtOnce) {
   run("HSET h ab 1 b 2");
   EXPECT_EQ(run("HSCAN h 0 MATCH a*"), array({bulk("0"), array({bulk("ab"), bulk("1")})}));
   EXPECT_EQ(run("HSCAN h 0 NOVALUES"), array({bulk("0"), array({bulk("ab"), bulk("b")})}));
-  EXPECT_EQ(run("SSCAN s 0 NOVALUES"), error(kSyntaxError));
+  EXPECT_EQ(run("SSCAN s 0 NOVALUES"), error("ERR NOVALUES option can only be used in HSCAN"));
 }
 
 }  // namespace

@@ -227,7 +227,7 @@ TEST_F(StringsTest, SetIfeqAndDelifeqCompareTheValue) {
   EXPECT_EQ(run("DELIFEQ k v"), integer(0));
   EXPECT_EQ(run("DELIFEQ k w"), integer(1));
   EXPECT_EQ(run("GET k"), kNull);
-  for (const std::string bad : {"IFEQ", "NX IFEQ a", "IFEQ a XX", "IFEQ a IFEQ a"})
+  for (const std::string bad : {"IFEQ", "NX IFEQ a", "IFEQ a XX", "IFEQ a IFNE a"})
     EXPECT_EQ(run("SET k v " + bad), error(kSyntaxError)) << bad;
   put_hash("h");
   EXPECT_EQ(run("SET h v IFEQ a"), error(kWrongType));

@@ -337,6 +337,7 @@ TEST(CommandTable, AgreesWithRedis7) {
       return kLater.find(" " + word + " ") != kLater.npos;
     };
     if (is_later(name) || is_later(name.substr(0, name.find('|')))) return;
+    if (name == "wait") return;  // since Redis 7.2, scripts may call it
     const auto line = golden.find(name);
     ASSERT_NE(line, golden.end()) << name << " is not a command of Redis 7.0";
     EXPECT_EQ(golden_line(spec), line->second);

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <limits>
 
+#include "tests/support/as_redis_7_0.h"
+
 namespace syntropy {
 namespace {
 
@@ -104,6 +106,7 @@ TEST(Reply, Booleans) {
 }
 
 TEST(Reply, Doubles) {
+  const testing::AsRedis70 old_forms;
   const double infinity = std::numeric_limits<double>::infinity();
   const std::pair<double, const char*> cases[] = {{0.1, "0.10000000000000001"},
                                                   {3, "3"},

@@ -48,7 +48,7 @@ TEST_F(StoredLimits, FewerDatabasesThanSwapdbHasExchangedAreRefused) {
 TEST_F(StoredLimits, ANewerFormatLevelIsRefused) {
   const uint64_t newer = static_cast<uint64_t>(kNewestFormatLevel) + 1;
   ASSERT_TRUE(testing::put(engine_, meta_key("format-level"), encode_u64(newer)).ok());
-  EXPECT_THAT(std::string(FormatGate().load(engine_, false).message()),
+  EXPECT_THAT(std::string(FormatGate().load(engine_, FormatLevel::kStrings).message()),
               ::testing::HasSubstr("a newer version wrote"));
 }
 

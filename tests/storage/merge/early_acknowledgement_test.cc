@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 #include "tests/storage/merge/merging_node.h"
 
 namespace syntropy::testing {

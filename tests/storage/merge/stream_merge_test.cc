@@ -4,7 +4,7 @@
 #include <set>
 
 #include "storage/merge/log_applier.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 #include "tests/storage/merge/merging_node.h"
 #include "tests/support/soak.h"
 

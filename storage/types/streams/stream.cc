@@ -1,11 +1,11 @@
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 
 #include <algorithm>
 #include <set>
 
 #include "storage/keyspace/large/parts.h"
 #include "storage/types/element_writer.h"
-#include "storage/types/stream_nodes.h"
+#include "storage/types/streams/stream_nodes.h"
 
 namespace syntropy {
 namespace {

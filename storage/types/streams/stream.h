@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/types/stream_reader.h"
+#include "storage/types/streams/stream_reader.h"
 
 namespace syntropy {
 

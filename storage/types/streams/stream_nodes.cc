@@ -1,4 +1,4 @@
-#include "storage/types/stream_nodes.h"
+#include "storage/types/streams/stream_nodes.h"
 
 #include <algorithm>
 #include <optional>

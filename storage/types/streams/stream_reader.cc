@@ -1,4 +1,4 @@
-#include "storage/types/stream_reader.h"
+#include "storage/types/streams/stream_reader.h"
 
 #include <algorithm>
 

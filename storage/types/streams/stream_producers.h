@@ -16,7 +16,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/types/stream_reader.h"
+#include "storage/types/streams/stream_reader.h"
 
 namespace syntropy {
 

@@ -5,7 +5,7 @@
 
 #include "storage/keyspace/large/parts.h"
 #include "storage/types/element_writer.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 
 namespace syntropy {
 namespace {

@@ -1,4 +1,4 @@
-#include "storage/types/stream_producers.h"
+#include "storage/types/streams/stream_producers.h"
 
 #include <cassert>
 #include <vector>
