@@ -88,6 +88,8 @@ syntropy_library(
     common/values.cc
     server/backup.cc
     server/backup_session.cc
+    server/commit_record.cc
+    server/last_backup.cc
     server/store_dump.cc
     server/health_facts.cc
     server/memory_report.cc

@@ -2,13 +2,23 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
+#include <utility>
+#include <vector>
+
 #include "server/cluster/cluster.h"
 #include "server/commands/cluster/cluster_view.h"
 #include "server/commands/server/health_facts.h"
+#include "server/commands/server/last_backup.h"
 #include "server/config/config_store.h"
+#include "server/execution/execution.h"
 #include "server/services/health/health_board.h"
 #include "server/services/stats/stats.h"
+#include "server/services/upkeep/evictor.h"
 #include "storage/base/clock.h"
+#include "storage/base/moment.h"
+#include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 namespace {
@@ -23,9 +33,64 @@ HealthBoard::Places places_of(const ClusterView& view) {
   return places;
 }
 
+uint32_t own_slot_count(const ServerContext& server) {
+  if (upstream_of(server) == NodeState::Upstream::kCopying) return 0;
+  if (server.cluster == nullptr) return kSlotCount;
+  const std::shared_ptr<const Routing> routing = server.cluster->gate().routing();
+  uint32_t count = 0;
+  for (uint16_t slot = 0; routing != nullptr && slot < kSlotCount; ++slot) {
+    const Routing::Node* const owner = routing->owner_of(slot);
+    count += owner != nullptr && owner->id == routing->self ? 1 : 0;
+  }
+  return count;
+}
+
+DeletionWatch::Sample key_sample(const ServerContext& server, uint64_t wall_ms) {
+  DeletionWatch::Sample sample{.wall_ms = wall_ms, .slots = own_slot_count(server)};
+  for (uint32_t db = 0; db < server.keyspace.databases(); ++db)
+    sample.keys += server.keyspace.key_count(static_cast<uint16_t>(db));
+  sample.lapsed = server.keyspace.stats().expired_keys + server.evictor->evicted_keys();
+  return sample;
+}
+
 }  // namespace
 
-void watch_health(const ServerContext& server) {
+HealthWatch::HealthWatch(const ServerContext& server) : server_(server) {
+  load_last_backup(server_);
+  server_.keyspace.listeners().add(this);
+}
+
+HealthWatch::~HealthWatch() { server_.keyspace.listeners().remove(this); }
+
+void HealthWatch::report(std::string sentence) const {
+  spdlog::warn("{}", sentence);
+  server_.health->note_event({server_.clock.wall_ms(), Severity::kNotice, std::move(sentence)});
+}
+
+void HealthWatch::committing(const CommitView& commit) {
+  const std::vector<HlcStamp>& stamps = commit.databases().changes().flush_stamp;
+  if (stamps.empty()) return;
+  std::vector<uint16_t> flushed;
+  Version newest;
+  for (uint32_t db = 0; db < stamps.size(); ++db) {
+    const HlcStamp stamp = stamps[commit.databases().physical(static_cast<uint16_t>(db))];
+    if (stamp != 0) flushed.push_back(static_cast<uint16_t>(db));
+    newest.stamp = std::max(newest.stamp, stamp);
+  }
+  if (flushed.empty()) return;
+  flush_ = fmt::format("The {} was at {}", flush_name(flushed), moment_text(newest.wall_ms()));
+  server_.health->deletions().excuse();
+}
+
+void HealthWatch::committed(const CommitView& commit, bool written) {
+  if (!commit.has_writes() || flush_.empty()) return;
+  server_.health->deletions().excuse();
+  std::string sentence = std::exchange(flush_, {});
+  if (written) report(std::move(sentence));
+}
+
+void HealthWatch::tend() {
+  const ServerContext& server = server_;
   const uint64_t wall_ms = server.clock.wall_ms();
   server.health->note_commands(server.stats.totals()[kCommandsProcessed],
                                server.clock.monotonic_us() / 1000);
@@ -34,6 +99,10 @@ void watch_health(const ServerContext& server) {
     cluster->post([cluster, board = server.health, wall_ms] {
       board->note_places(places_of(view_cluster(cluster->membership(), cluster->now())), wall_ms);
     });
+  }
+  if (const auto deletion = server.health->deletions().note(key_sample(server, wall_ms))) {
+    report(fmt::format("A mass deletion has removed {} keys since {}", deletion->keys,
+                       moment_text(deletion->before_ms)));
   }
   const HealthFacts facts = health_facts(server);
   for (const HealthEvent& event : server.health->note_problems(find_problems(facts), wall_ms)) {

@@ -1,13 +1,35 @@
-// Keeps the node's HealthBoard up to date.
+// HealthWatch: keeps the node's HealthBoard up to date. It logs the problems that begin or end, flushes
+// and mass deletions.
 //
-// Thread safety: one thread at a time.
+// Thread safety: tend() on one thread at a time, beside commits on any thread.
 #pragma once
 
+#include <string>
+
 #include "server/execution/context.h"
+#include "storage/keyspace/commit/commit_listener.h"
 
 namespace syntropy {
 
-/// Call it once a second. It logs the problems that began or ended.
-void watch_health(const ServerContext& server);
+class HealthWatch final : public CommitListener {
+ public:
+  /// Make it before the first tick, and destroy it after the last. `server` must outlive this.
+  explicit HealthWatch(const ServerContext& server);
+  ~HealthWatch() override;
+  HealthWatch(const HealthWatch&) = delete;
+  HealthWatch& operator=(const HealthWatch&) = delete;
+
+  /// Call it once a second.
+  void tend();
+
+  void committing(const CommitView& commit) override;
+  void committed(const CommitView& commit, bool written) override;
+
+ private:
+  void report(std::string sentence) const;
+
+  const ServerContext& server_;
+  std::string flush_;  // the sentence about the commit that is under way; under the keyspace's lock
+};
 
 }  // namespace syntropy

@@ -240,6 +240,7 @@ void Server::make_services() {
       [this](uint64_t micros) { stall_until_us_.store(clock_.monotonic_us() + micros); }});
   feed_ = std::make_unique<ReplicaFeed>(*keyspace_, config_, clock_, commands_of_commit);
   context_->feed = feed_.get();
+  health_watch_ = std::make_unique<HealthWatch>(*context_);
   context_->trees = trees_.get();
   context_->apply_spools = [this] { apply_spools(); };
   // Only a node of a cluster has others that hold what it holds.
@@ -452,6 +453,7 @@ void Server::stop() {
   durability_.reset();
   threads_.reset();
   workers_.reset();
+  health_watch_.reset();
   if (engine_ && ended_.ok()) {
     const Status closed = engine_->close();
     if (!closed.ok()) spdlog::warn("the next start will replay the log: {}", closed.message());
@@ -492,7 +494,7 @@ void Server::on_timer() {
   feed_->tend();
   compare_users();
   watch_certificates();
-  watch_health(*context_);
+  health_watch_->tend();
   settle_purge();
 }
 

@@ -29,6 +29,7 @@
 #include "server/network/listener.h"
 #include "server/network/workers.h"
 #include "server/node/cluster_service.h"
+#include "server/node/health_watch.h"
 #include "server/proxy/proxy_pool.h"
 #include "server/services/clients/pubsub.h"
 #include "server/services/replica_feed.h"
@@ -123,6 +124,7 @@ class Server {
   std::unique_ptr<Snapshots> snapshots_;
   PauseState pause_;
   std::unique_ptr<ReplicaFeed> feed_;
+  std::unique_ptr<HealthWatch> health_watch_;
   std::unique_ptr<ServerContext> context_;
 
   boost::asio::io_context loop_;

@@ -2,7 +2,7 @@
 
 #include <xxhash.h>
 
-#include "storage/base/slot.h"
+#include "storage/base/slot_ranges.h"
 
 namespace syntropy {
 namespace {
@@ -16,6 +16,10 @@ bool is_well_formed(const BackupItem& item) {
       return item.key.size() == sizeof(uint16_t);
     case BackupItem::Kind::kDatabases:
       return !item.value.empty() && item.value.size() % sizeof(uint16_t) == 0;
+    case BackupItem::Kind::kSlots: {
+      ByteReader slots(item.value);
+      return SlotRanges::decode(&slots).ok();
+    }
     case BackupItem::Kind::kTime:
     case BackupItem::Kind::kShard:
       return true;

@@ -22,6 +22,7 @@ struct BackupItem {
     kDatabases = 3,  // value: for each physical database the number that clients use, u16
     kTime = 4,       // what follows was committed at `number`, Unix time in ms
     kShard = 5,      // what follows is of the shard with the index `number`
+    kSlots = 6,      // value: the encoded slots that the shard has from here on
   };
   Kind kind = Kind::kRow;
   uint64_t number = 0;

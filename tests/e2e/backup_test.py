@@ -46,7 +46,7 @@ def run(client, *commands):
         assert reply[0] != "-", (command[:30], reply)
 
 
-def write_all_types(client):
+def write_all_types(client, with_library=True):
     """In one row, in parts, and too large for one step of the restore."""
     for size, width in ((3, 1), (300, 150), (600, 2000)):
         names = [f"{i:0{width}}" for i in range(size)]
@@ -59,7 +59,9 @@ def write_all_types(client):
         "SETBIT bits 900000 1", "INCRBY counter 7", "PFADD sketch a b c", "GEOADD geo 13 52 city",
         "XADD stream 1-1 a b", "XADD stream 2-1 c d", "XGROUP CREATE stream group 0",
         "XREADGROUP GROUP group reader COUNT 1 STREAMS stream >",
-        "XGROUP CREATE empty group 0 MKSTREAM", ["FUNCTION", "LOAD", LIBRARY % 1])
+        "XGROUP CREATE empty group 0 MKSTREAM")
+    if with_library:
+        run(client, ["FUNCTION", "LOAD", LIBRARY % 1])
 
 
 def change_all_types(client):
@@ -245,6 +247,39 @@ class SingleNode(BackupCase):
         first, second = self.listed()[:2]
         self.assertGreaterEqual(first["last_ms"], second["time_ms"])
 
+    def test_a_restart_leaves_a_gap(self):
+        self.archive(self.source)
+        self.source.kill()
+        missed = moment()
+        self.source.start()
+        self.await_archived()
+        self.assertIn("nearest moment after", self.restore(self.target, at(missed), code=2))
+        self.assertIn("gap of", self.tool("backup", "list", self.folder))
+
+    def test_the_moment_before_a_mass_deletion(self):
+        fill(self.client, 3000)
+        self.archive(self.source)
+        self.assertIn("no flush", self.restore(self.target, "--before", "last", code=2))
+        for _ in range(2):  # the node counts its keys once a second
+            self.await_archived()
+        run(self.client, ["DEL", *map(key, range(2000))])
+        events = wait_until(lambda: self.listed()[0]["events"], SETTLE_TIMEOUT_S, "it is noticed")
+        self.assertEqual([(one["event"], one["text"]) for one in events],
+                         [("1.1", "deletion of 2,000 keys")])
+        self.assertIn("mass deletion has removed 2000 keys", self.source.log_tail())
+        self.restore(self.source, "--before", "1.1", "--missing")
+        self.assertEqual(self.client.integer("DBSIZE"), 3000)
+
+    def test_a_node_knows_the_age_of_its_last_backup(self):
+        self.assertNotIn("backup_age", self.client.text("INFO", "persistence"))
+        self.create(self.source)
+        self.assertIn(f"backup_last_time_ms:{self.listed()[0]['time_ms']}",
+                      self.client.text("INFO"))
+        self.assertNotIn("backup-old", self.client.text("INFO", "problems"))
+        run(self.client, ["BACKUP", "NOTE", now_ms() - 100_000_000])
+        self.source.stop()
+        self.assertIn("backup-old", self.connect(self.source.start()).text("INFO", "problems"))
+
     def test_refusals_say_why(self):
         run(self.client, "SELECT 5", "SET a 1", "CONFIG SET requirepass secret")
         self.assertIn("NOAUTH", self.create(self.source, code=2))
@@ -401,12 +436,15 @@ class Shards(BackupCase):
     def test_one_of_two_shards_is_lost(self):
         self.lose_a_shard(2)
 
-    def test_the_archiver_follows_moves_and_failover_and_refuses_the_gaps(self):
+    def test_the_archive_has_no_gap_at_moves_and_failovers(self):
         source, target = Cluster(self, 3, PATIENT_MS).create(2), self.start_server()
-        anywhere = self.connect(source[1])
+        anywhere, copy = self.connect(source[1]), self.connect(target)
         run(anywhere, "CLIENT ROUTING PROXY")
         write_all_types(anywhere)
+        run(source[0], "SET {b}flushed 1")
         archiver = self.archive(source[0])
+        run(anywhere, "FLUSHALL", "SET b before")
+        write_all_types(anywhere, with_library=False)
         archiver.send_signal(signal.SIGSTOP)
         source[0].text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3000, 4000, "NODE", source[1].id())
         wait_until(lambda: source[1].call("SET", "b", "moved")[0] == "+", SETTLE_TIMEOUT_S,
@@ -414,23 +452,25 @@ class Shards(BackupCase):
         in_move = moment()
         archiver.send_signal(signal.SIGCONT)
         source.wait_ok()
-        self.await_archived()
         change_all_types(anywhere)
         self.await_archived()
         self.restore(target)
         self.assert_same(source[1], target)
         replaced = source[0].id()
+        archiver.send_signal(signal.SIGSTOP)
+        run(source[0], "SET c unfetched", "WAIT 1 0")
         source[0].kill()
         in_failover = moment()
         source[2].text("CLUSTER", "FAILOVER", "TAKEOVER")
-        self.await_archived()
         source.wait_ok(source.nodes[1:])
         run(source[2], "FLUSHALL", "SET c promoted")
+        archiver.send_signal(signal.SIGCONT)
         self.await_archived()
-        for missed in (in_move, in_failover):
-            self.assertIn("nearest moment after", self.restore(target, at(missed), code=2))
-        self.assertIn("gap of", self.tool("backup", "list", self.folder))
-        run(self.connect(target), "FLUSHALL", "FUNCTION FLUSH")
+        for time_ms, name, value in ((in_move, "b", "moved"), (in_failover, "c", "unfetched")):
+            self.restore(target, at(time_ms), "--replace")
+            self.assertEqual(copy.text("GET", name), value)
+        self.assertEqual(len(self.listed()), 1)
+        run(copy, "FLUSHALL", "FUNCTION FLUSH")
         self.restore(target)
         self.assert_same(source[1], target)
         source[2].text("CLUSTER", "FORGET", replaced)

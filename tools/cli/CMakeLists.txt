@@ -24,28 +24,55 @@ add_library(
   compare/resp_collection.cc
   compare/server_survey.cc
   compare/staged_copy.cc
-  compare/text_server.cc)
+  compare/text_server.cc
+  compare/explain/explanation.cc
+  compare/explain/explanation_format.cc
+  compare/explain/key_explanation.cc
+  compare/explain/row_explanation.cc
+  topology.cc)
 target_link_libraries(
   syntropy_cli PUBLIC syntropy_flags syntropy_protocol syntropy_services syntropy_keyspace syntropy_trees
+                      syntropy_routing syntropy_types
                       CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)
-syntropy_lump(syntropy_cli 10)
+syntropy_lump(syntropy_cli 13)
 
 add_library(
   syntropy_backup STATIC
+  backup/archive_events.cc
+  backup/archive_order.cc
   backup/archive_reach.cc
+  backup/archiver.cc
   backup/backup_catalog.cc
+  backup/backup_cipher.cc
   backup/backup_file.cc
   backup/backup_folder.cc
   backup/backup_reader.cc
   backup/backup_run.cc
   backup/backup_source.cc
+  backup/local_store.cc
   backup/restore_state.cc
-  backup/restore_target.cc)
-target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy_types syntropy::lzf syntropy::xxhash)
+  backup/restore_target.cc
+  backup/s3_client.cc
+  backup/s3_store.cc)
+target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy::lzf syntropy::xxhash Boost::headers
+                                             CURL::libcurl)
 syntropy_use_precompiled(syntropy_backup precompiled_cli)
-syntropy_lump(syntropy_backup 9)
+syntropy_lump(syntropy_backup 8)
+
+add_library(
+  syntropy_follow STATIC
+  follow/change_tracker.cc
+  follow/follow_state.cc
+  follow/key_copier.cc
+  follow/live_move.cc
+  follow/move_end.cc
+  follow/source_stream.cc
+  follow/switch_over.cc)
+target_link_libraries(syntropy_follow PUBLIC syntropy_backup syntropy_migration)
+syntropy_use_precompiled(syntropy_follow precompiled_cli)
+syntropy_lump(syntropy_follow 7)
 
 syntropy_executable(
   syntropy
@@ -67,8 +94,11 @@ syntropy_executable(
     version.cc
     backup.cc
     restore.cc
+    follow.cc
+    compare/backup_node.cc
     import/aof_conversion.cc
     help_formatter.cc
-  LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_node syntropy_simulate syntropy::jemalloc
+  LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_follow syntropy_node
+       syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
-syntropy_lump(syntropy 6 import/aof_conversion.cc help_formatter.cc)
+syntropy_lump(syntropy 7 import/aof_conversion.cc help_formatter.cc)

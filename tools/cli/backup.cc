@@ -3,17 +3,14 @@
 
 #include <fmt/format.h>
 
-#include <atomic>
-#include <csignal>
 #include <cstdio>
 #include <memory>
+#include <nlohmann/json.hpp>
 
 #include "tools/cli/backup/backup_run.h"
 
 namespace syntropy {
 namespace {
-
-std::atomic<bool> has_stop_signal = false;
 
 int write_backups(const BackupOptions& options) {
   Progress line;
@@ -49,10 +46,14 @@ void print_backup_table(const BackupCatalog& catalog) {
       continue;
     }
     fmt::print(kColumns, number, backup.parent_id == 0 ? "full" : "incremental",
-               moment_text(backup.time_ms), backup.shards.size(), with_separators(backup.keys),
+               moment_text(backup.time_ms), backup.shard_count(), with_separators(backup.keys),
                bytes_text(backup.rows_bytes + backup.changes_bytes),
                archived_ms == 0 ? "-" : moment_text(backup.last_ms()));
     if (!backup.archive_cut.ok()) fmt::print("        {}\n", backup.archive_cut.message());
+    for (const ArchiveEvent& event : backup.events) {
+      fmt::print("        {:<11}  {:<27}  {}\n", fmt::format("event {}.{}", number, event.number),
+                 moment_text(event.time_ms), event.text);
+    }
   }
 }
 
@@ -60,16 +61,25 @@ void print_backup_json(const BackupCatalog& catalog) {
   std::string_view before = "[";
   for (const auto& [number, backup] : catalog) {
     fmt::print(R"({}{{"backup": {}, "damaged": {}, "full": {}, "time_ms": {}, "last_ms": {}, )"
-               R"("shards": {}, "keys": {}, "rows_bytes": {}, "changes_bytes": {}}})",
+               R"("shards": {}, "keys": {}, "rows_bytes": {}, "changes_bytes": {}, "events": [)",
                std::exchange(before, ",\n "), number, !is_whole(catalog, backup),
-               backup.parent_id == 0, backup.time_ms, backup.last_ms(), backup.shards.size(),
+               backup.parent_id == 0, backup.time_ms, backup.last_ms(), backup.shard_count(),
                backup.keys, backup.rows_bytes, backup.changes_bytes);
+    std::string_view comma;
+    for (const ArchiveEvent& event : backup.events) {
+      fmt::print(
+          R"({}{{"event": "{}.{}", "kind": "{}", "time_ms": {}, "text": {}}})",
+          std::exchange(comma, ", "), number, event.number,
+          event.kind == ArchiveEvent::Kind::kFlush ? "flush" : "mass-deletion", event.time_ms,
+          nlohmann::json(event.text).dump(-1, ' ', true, nlohmann::json::error_handler_t::replace));
+    }
+    std::fputs("]}", stdout);
   }
   std::puts("]");
 }
 
-int list_backups(const std::string& path, bool as_json) {
-  const Result<BackupFolder> folder = BackupFolder::open(path);
+int list_backups(const BackupLocation& location, bool as_json) {
+  const Result<BackupFolder> folder = BackupFolder::open(location);
   if (!folder.ok()) return report_failure(folder.status());
   (as_json ? print_backup_json : print_backup_table)(folder->catalog());
   for (const auto& [number, backup] : folder->catalog()) {
@@ -78,8 +88,8 @@ int list_backups(const std::string& path, bool as_json) {
   return kExitOk;
 }
 
-int verify_backups(const std::string& path, std::optional<uint64_t> only) {
-  const Result<BackupFolder> folder = BackupFolder::open(path);
+int verify_backups(const BackupLocation& location, std::optional<uint64_t> only) {
+  const Result<BackupFolder> folder = BackupFolder::open(location);
   if (!folder.ok()) return report_failure(folder.status());
   if (only && !folder->catalog().contains(*only))
     return report_failure(find_restore_point(folder->catalog(), only, {}).status());
@@ -106,8 +116,7 @@ void add_backup_writer(CLI::App& command, bool archives, int* exit_code) {
   const auto options = std::make_shared<BackupOptions>();
   options->archives = archives;
   options->address.timeout_s = 10;
-  command.add_option("folder", options->folder, "Folder of the backups; created if it is missing")
-      ->required();
+  add_folder_options(command, &options->location);
   add_address_options(command, &options->address);
   command.add_flag("--full", options->full, "Copy all rows, even if the last backup has them");
   command
@@ -127,51 +136,70 @@ void add_backup_writer(CLI::App& command, bool archives, int* exit_code) {
 
 void add_backup_readers(CLI::App& backup, int* exit_code) {
   struct ReadOptions {
-    std::string folder;
+    BackupLocation location;
     bool as_json = false;
     std::optional<uint64_t> number;
   };
   const auto options = std::make_shared<ReadOptions>();
-  CLI::App* const list =
-      backup.add_subcommand("list", "Show the backups and the times that can be restored");
-  list->add_option("folder", options->folder, "Folder of the backups")->required();
+  CLI::App* const list = backup.add_subcommand(
+      "list", "Show the backups, the times that can be restored, and flushes");
+  add_folder_options(*list, &options->location);
   list->add_flag("--json", options->as_json, "Print JSON");
   list->callback(
-      [options, exit_code] { *exit_code = list_backups(options->folder, options->as_json); });
+      [options, exit_code] { *exit_code = list_backups(options->location, options->as_json); });
   CLI::App* const verify =
       backup.add_subcommand("verify", "Read the backups and check them; needs no node");
-  verify->add_option("folder", options->folder, "Folder of the backups")->required();
+  add_folder_options(*verify, &options->location);
   verify->add_option("--backup", options->number, "Check only the backup with this number");
   verify->callback(
-      [options, exit_code] { *exit_code = verify_backups(options->folder, options->number); });
+      [options, exit_code] { *exit_code = verify_backups(options->location, options->number); });
 }
 
 }  // namespace
 
+void add_folder_access_options(CLI::App& command, BackupLocation* location) {
+  command
+      .add_option("--encryption-key-file", location->key_file,
+                  "File with the key of an encrypted folder; a new folder is encrypted with it")
+      ->envname("SYNTROPY_BACKUP_KEY_FILE")
+      ->check(CLI::Validator([](const std::string& path) { return path.empty() ? "is empty" : ""; },
+                             ""));
+  command
+      .add_option("--s3-endpoint", location->s3_endpoint,
+                  "URL of the service for s3://, unless it is Amazon's")
+      ->envname("AWS_ENDPOINT_URL");
+}
+
+void add_folder_options(CLI::App& command, BackupLocation* location) {
+  command.add_option("folder", location->folder, "Folder of the backups, or s3://BUCKET/FOLDER")
+      ->required();
+  add_folder_access_options(command, location);
+}
+
 BackupPulse pulse_until_signal(Progress& line) {
-  struct sigaction action {};
-  action.sa_handler = [](int) { has_stop_signal = true; };
-  action.sa_flags = SA_RESETHAND;
-  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+  catch_stop_signals();
   return [&line](std::string_view work, uint64_t done, uint64_t total) {
     if (!work.empty()) line.show(work, done, total);
-    return has_stop_signal ? Status::unavailable("interrupted") : Status();
+    return has_stop_signal() ? Status::unavailable("interrupted") : Status();
   };
 }
 
 void add_backup_command(CLI::App& app, int* exit_code) {
-  CLI::App* const backup = app.add_subcommand("backup", "Back up a node or a cluster to a folder");
+  CLI::App* const backup =
+      app.add_subcommand("backup", "Back up a node or a cluster to a folder or a bucket");
   backup->require_subcommand(1);
   backup->footer(
       "A backup has all shards as of one moment. Name any node of the cluster. If the folder has "
       "a\n"
       "backup, only the rows that differ are copied. 'syntropy restore' brings the data back.\n"
+      "For s3://, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.\n"
       "\n"
       "Exit code: 0 done; 1 a backup is damaged; 2 failed.\n"
       "\n"
       "Examples:\n"
       "  syntropy backup create backups -h db1\n"
       "  syntropy backup archive backups -h db1 --keep-days 7\n"
+      "  syntropy backup archive s3://shop/db -h db1 --encryption-key-file backup.key\n"
       "  syntropy backup list backups\n"
       "  syntropy backup verify backups");
   add_backup_writer(*backup->add_subcommand("create", "Take one backup"), false, exit_code);

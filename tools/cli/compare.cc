@@ -4,7 +4,7 @@
 #include <map>
 #include <memory>
 
-#include "tools/cli/commands.h"
+#include "tools/cli/backup.h"
 
 namespace syntropy {
 namespace {
@@ -16,6 +16,7 @@ constexpr char kCompareFooter[] =
     "Reads both sides and changes nothing; nodes may be in use. A and B are each\n"
     "  HOST:PORT                                      a Syntropy node\n"
     "  DIRECTORY (with a '/' in it)                   of a node that isn't running, or a snapshot\n"
+    "  backup:FOLDER, s3://BUCKET/FOLDER              the newest moment of the backups, or --at\n"
     "  redis://[USER:PASSWORD@]HOST[:PORT][/DB]       any server that speaks the Redis protocol,\n"
     "                                                 alone or as a cluster; rediss:// over TLS\n\n"
     "Nodes and directories are compared row by row, including versions. This uses their Merkle\n"
@@ -28,11 +29,15 @@ constexpr char kCompareFooter[] =
     "  only in A       missing from B\n"
     "  different       on both sides, not equal\n"
     "  unsupported     a type that the other side does not have\n"
-    "  changing        changed between two checks\n\n"
+    "  changing        changed between two checks\n"
+    "The first keys of each kind come with their values, the elements that differ, who wrote\n"
+    "them and when, and what 'syntropy repair' would do.\n\n"
     "Exit code: 0 equal, 1 different, 2 could not be compared.\n\n"
     "Examples:\n"
     "  syntropy compare one:7379 other:7379                check a replica\n"
     "  syntropy compare \"$(syntropy snapshot)\" other:7379  check a snapshot\n"
+    "  syntropy compare east:7379 west:7379 --cluster      check two whole clusters\n"
+    "  syntropy compare backup:backups db1:7379            what has changed since the backup?\n"
     "  syntropy compare redis://old:6379 new:7379          check a migration\n"
     "  syntropy compare redis://old/1 redis://new/1 --match 'user:*' --output json\n"
     "  SYNTROPY_PASSWORD_A=... syntropy compare rediss://old:6380 new:7379 --cacert ca.pem\n"
@@ -62,6 +67,14 @@ constexpr char kRepairFooter[] =
     "  syntropy repair redis://old:6379 new:7379              copy it\n"
     "  syntropy repair redis://old:6379 new:7379 --delete     and delete what old does not have";
 
+void add_backup_side_options(CLI::App& command, CompareOptions* options) {
+  add_restore_choice_options(command, &options->moment);
+  add_folder_access_options(command, &options->backups);
+  command.add_option("--temp-dir", options->temp_dir, "Folder into which a backup is unpacked")
+      ->envname("TMPDIR")
+      ->capture_default_str();
+}
+
 }  // namespace
 
 void add_compare_command(CLI::App& app, int* exit_code) {
@@ -69,6 +82,7 @@ void add_compare_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
       app.add_subcommand("compare", "Find what differs between two nodes, directories or servers");
   add_compare_options(*command, options.get());
+  add_backup_side_options(*command, options.get());
   command->footer(kCompareFooter);
   command->callback([options, exit_code] { *exit_code = run_compare(*options); });
 }
@@ -89,6 +103,7 @@ void add_repair_command(CLI::App& app, int* exit_code) {
                     "Delete keys that the other side does not have");
   command->add_flag("--dry-run", options->repair->dry_run,
                     "Show what would be done, without changing anything");
+  add_backup_side_options(*command, options.get());
   command->footer(kRepairFooter);
   command->callback([options, exit_code] {
     if (options->repair->erase && options->repair->direction == Direction::kBoth) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "tools/cli/backup/backup_folder.h"
 #include "tools/cli/compare/comparison.h"
 #include "tools/cli/compare/comparison_report.h"
 #include "tools/cli/compare/endpoint.h"
@@ -36,6 +37,11 @@ struct CompareOptions {
   uint64_t limit_keys_per_second = 0;   // 0: no limit, as below
   uint64_t limit_bytes_per_second = 0;  // of both sides together
   size_t max_keys = 10;                 // of each kind that are named
+  size_t max_elements = 10;             // of each such key that are shown; 0: no key is explained
+  bool whole_clusters = false;          // a node stands for its cluster or replica set
+  BackupLocation backups;               // without its folder, which a side names
+  RestoreChoice moment;
+  std::string temp_dir = "/var/tmp";
   bool json = false;
   TlsOptions tls;  // `enabled` is left to the URLs
   double timeout_s = 5;
@@ -59,9 +65,11 @@ Result<CompareWay> way_of(const Endpoint& a, const Endpoint& b, const CompareOpt
 
 /// Compares, repairs, prints; the exit code.
 int run_compare(const CompareOptions& options);
-/// The same row by row; `a` and `b` are nodes or directories.
-int run_compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options);
-/// Prints it; the exit code.
-int print_report(const ComparisonReport& report, bool json);
+/// Compares and repairs row by row, and adds to the report. Neither side is a redis:// URL.
+Status compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options,
+                    ComparisonReport* report);
+/// Whether the libraries of functions are compared by compare_rows(). Each shard has its own.
+bool compares_libraries_by_rows(const Endpoint& a, const Endpoint& b,
+                                const CompareOptions& options);
 
 }  // namespace syntropy

@@ -28,6 +28,7 @@ constexpr char kExamples[] =
     "  syntropy cluster status                  list the nodes and their slots\n"
     "  syntropy cluster rebalance               give every primary its share of the slots\n"
     "  syntropy import dump.rdb                 import the keys of a Redis dump\n"
+    "  syntropy follow redis://old:6379 new:7379      move a running Redis or cluster here\n"
     "  syntropy compare one:7379 other:7379           which rows differ? 'repair' fixes them\n"
     "  syntropy compare redis://old:6379 new:7379     which keys differ? 'repair' copies them\n\n"
     "'syntropy COMMAND --help' explains a command. To read and write keys, use redis-cli.";
@@ -67,6 +68,7 @@ int run(int argc, char** argv) {
   add_backup_command(app, &exit_code);
   add_cluster_command(app, &exit_code);
   add_compare_command(app, &exit_code);
+  add_follow_command(app, &exit_code);
   add_import_command(app, &exit_code);
   add_repair_command(app, &exit_code);
   add_restore_command(app, &exit_code);

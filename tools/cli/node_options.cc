@@ -94,7 +94,8 @@ void hide_passwords(int argc, char** argv) {
     const std::string_view argument(text);
     char* const end = text + argument.size();
     if (argument == "-a" || argument == "--password" || argument == "--password-a" ||
-        argument == "--password-b") {
+        argument == "--password-b" || argument == "--password-source" ||
+        argument == "--password-target") {
       if (++i < argc) overwrite(argv[i], argv[i] + std::strlen(argv[i]));
     } else if (argument.starts_with("-a")) {
       overwrite(text + 2, end);

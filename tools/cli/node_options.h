@@ -17,8 +17,8 @@ void add_tls_options(CLI::App& command, TlsOptions* tls);
 void add_address_options(CLI::App& command, NodeAddress* address);
 /// Declares the options of a password and of TLS, --user and --timeout.
 void add_login_options(CLI::App& command, NodeAddress* address);
-/// Declares -a, --password-file and --askpass, and reads SYNTROPY_PASSWORD. `side`, "A" or "B", is for
-/// commands on two nodes, whose options end with its letter: --password-a, SYNTROPY_PASSWORD_A.
+/// Declares -a, --password-file and --askpass, and reads SYNTROPY_PASSWORD. `side`, such as "A", is for
+/// commands on two nodes, whose options end with it: --password-a, SYNTROPY_PASSWORD_A.
 void add_password_options(CLI::App& command, std::string* password, const std::string& side = {});
 
 /// Overwrites the passwords among the program's own arguments, where every user of the machine can

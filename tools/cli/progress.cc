@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
+#include <csignal>
 #include <cstdio>
 #include <ctime>
 
@@ -40,6 +42,27 @@ void Progress::clear() {
   shown_ = false;
   std::fputs(kBackAndErase, stderr);
   std::fflush(stderr);
+}
+
+namespace {
+
+std::atomic<bool> stop_signal_came = false;
+
+}  // namespace
+
+void catch_stop_signals() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { stop_signal_came = true; };
+  action.sa_flags = SA_RESETHAND;
+  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+}
+
+bool has_stop_signal() { return stop_signal_came; }
+
+uint64_t steady_ms() {
+  const auto since = std::chrono::steady_clock::now().time_since_epoch();
+  return static_cast<uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(since).count());
 }
 
 std::string with_separators(uint64_t value) {

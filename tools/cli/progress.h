@@ -22,6 +22,7 @@ class Progress {
   void show(std::string_view label, uint64_t done, uint64_t total, std::string_view details = {});
   /// Takes the line away, so that something else can be printed.
   void clear();
+  bool is_enabled() const { return enabled_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -29,6 +30,14 @@ class Progress {
   Clock::time_point next_;
   bool shown_ = false;
 };
+
+/// From now on the first SIGINT or SIGTERM only makes has_stop_signal() true. A second one ends the
+/// process.
+void catch_stop_signals();
+bool has_stop_signal();
+
+/// Milliseconds from any start, never backwards.
+uint64_t steady_ms();
 
 /// 1234567 as "1,234,567".
 std::string with_separators(uint64_t value);

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <string_view>
 
+#include "storage/base/text.h"
+
 namespace syntropy {
 namespace {
 
@@ -12,7 +14,8 @@ constexpr int kMaxRedirections = 8;
 /// The key of XINFO, XGROUP and MEMORY follows their subcommand.
 const std::string& key_of(const RespCommand& command) {
   const std::string& name = command[0];
-  return command[name == "XINFO" || name == "XGROUP" || name == "MEMORY" ? 2 : 1];
+  const auto is = [&](std::string_view other) { return equals_ignoring_case(name, other); };
+  return command[is("xinfo") || is("xgroup") || is("memory") ? 2 : 1];
 }
 
 std::string place_of(std::string_view host, int64_t port) {
@@ -140,6 +143,14 @@ Result<std::vector<RespReply>> RespRouter::ask(const std::vector<RespCommand>& c
   return all;
 }
 
+Result<std::vector<RespReply>> RespRouter::ask_owner(std::string_view key,
+                                                     const std::vector<RespCommand>& commands) {
+  Result<NodeConnection*> to =
+      connection(is_cluster_ ? places_[places_of_slots_[slot_of(key)]] : primaries_.front());
+  if (!to.ok()) return to.status();
+  return (*to)->pipeline(commands);
+}
+
 Status RespRouter::follow(const RespCommand& command, RespReply* reply) {
   for (int i = 0; i < kMaxRedirections; ++i) {
     const std::optional<Redirection> redirection = redirection_of(*reply);
@@ -164,8 +175,8 @@ Status RespRouter::follow(const RespCommand& command, RespReply* reply) {
                              " don't agree on who has a slot: " + reply->text);
 }
 
-Traffic RespRouter::traffic() const {
-  Traffic sum;
+WireTraffic RespRouter::traffic() const {
+  WireTraffic sum;
   for (const auto& [place, connection] : connections_) {
     sum.bytes += connection.bytes();
     sum.round_trips += connection.round_trips();

@@ -35,8 +35,13 @@ class RespRouter {
   /// Commands whose second word is their key; their replies, in order, error replies among them.
   Result<std::vector<RespReply>> ask(const std::vector<RespCommand>& commands);
 
+  /// Sends any commands to the node that has the key's slot, as far as this knows. Follows no
+  /// redirection.
+  Result<std::vector<RespReply>> ask_owner(std::string_view key,
+                                           const std::vector<RespCommand>& commands);
+
   /// Of all connections.
-  Traffic traffic() const;
+  WireTraffic traffic() const;
 
  private:
   using Place = std::string;  // "host:port"

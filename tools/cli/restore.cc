@@ -15,9 +15,8 @@ namespace {
 
 struct RestoreRequest {
   NodeAddress address;
-  std::string folder;
-  std::optional<uint64_t> number;
-  std::optional<std::string> moment;
+  BackupLocation location;
+  RestoreChoice choice;
   RestoreSelection selection;
   std::optional<std::string> new_name;
   std::string temp_dir = "/var/tmp";
@@ -26,6 +25,7 @@ struct RestoreRequest {
   bool replace = false;
   bool missing = false;
   bool dry_run = false;
+  bool users = false;
 
   RestoreTarget::Existing existing() const {
     using Existing = RestoreTarget::Existing;
@@ -34,12 +34,6 @@ struct RestoreRequest {
   // Libraries belong to no slot. A shard that was lost needs them too.
   bool has_libraries() const { return !selection.slots || (missing && !selection.key); }
 };
-
-Result<RestorePoint> requested_point(const RestoreRequest& request, const BackupCatalog& catalog) {
-  if (!request.moment) return find_restore_point(catalog, request.number, {});
-  const Result<uint64_t> time_ms = parse_moment(*request.moment);
-  return time_ms.ok() ? find_restore_point(catalog, {}, *time_ms) : time_ms.status();
-}
 
 Status check_restore_target(const RestoreRequest& request, const RestoreState::Survey& survey,
                             RestoreTarget& target) {
@@ -77,6 +71,17 @@ void print_restore_count(std::string_view what, uint64_t count) {
   if (count != 0) fmt::print("  {}: {}\n", what, with_separators(count));
 }
 
+void print_survey(const RestoreRequest& request, const RestoreState::Survey& survey,
+                  size_t libraries, size_t users) {
+  for (const auto& [db, keys] : survey.keys)
+    print_restore_count(fmt::format("keys in database {}", db), keys);
+  print_restore_count("keys that have expired since", survey.expired);
+  if (request.has_libraries()) print_restore_count("libraries of functions", libraries);
+  if (request.users) print_restore_count("users", users);
+  if (!request.users && users > 1 && !request.selection.slots)
+    print_restore_count("users, which only --users restores", users);
+}
+
 int report_restored(const RestoreRequest& request, const RestoreTarget::Counts& counts) {
   fmt::print("keys restored: {}\n", with_separators(counts.written));
   print_restore_count("left as they are, because they exist (--replace overwrites them)",
@@ -96,10 +101,12 @@ uint64_t vanished_keys(const RestoreState::Survey& survey, const RestoreTarget::
 
 // The exit code.
 Result<int> restore_backup(const RestoreRequest& request) {
-  const Result<BackupFolder> folder = BackupFolder::open(request.folder);
+  const Result<BackupFolder> folder = BackupFolder::open(request.location);
   const Result<RestorePoint> point =
-      folder.ok() ? requested_point(request, folder->catalog()) : folder.status();
+      folder.ok() ? choose_restore_point(folder->catalog(), request.choice) : folder.status();
   if (!point.ok()) return point.status();
+  const Result<std::vector<std::string>> users = folder->read_users(*point->backup);
+  if (request.users && !users.ok()) return users.status();
   // A wrong address shows before the long reading. This connection would be idle during it.
   if (Status reached = RestoreTarget(request.address, request.existing()).key_count(0).status();
       !reached.ok())
@@ -116,11 +123,7 @@ Result<int> restore_backup(const RestoreRequest& request) {
   line.clear();
   if (!survey.ok())
     return Status::unavailable(fmt::format("{}. Nothing was written", survey.status().message()));
-  for (const auto& [db, keys] : survey->keys)
-    print_restore_count(fmt::format("keys in database {}", db), keys);
-  print_restore_count("keys that have expired since", survey->expired);
-  if (request.has_libraries())
-    print_restore_count("libraries of functions", state.libraries().size());
+  print_survey(request, *survey, state.libraries().size(), users.ok() ? users->size() : 0);
   if (request.selection.key && survey->keys.empty()) {
     if (survey->expired == 0)
       fmt::print("database {} had no key {} then\n", *request.selection.db,
@@ -133,7 +136,8 @@ Result<int> restore_backup(const RestoreRequest& request) {
   RestoreTarget target(request.address, request.existing());
   if (Status fits = check_restore_target(request, *survey, target); !fits.ok()) return fits;
   if (request.dry_run) return kExitOk;
-  const Status written = write_restored(request, state, target);
+  Status written = write_restored(request, state, target);
+  if (written.ok() && request.users) written = target.set_users(*users);
   line.clear();
   const int exit_code = report_restored(request, target.counts());
   if (written.ok()) {
@@ -186,24 +190,34 @@ void add_selection_options(CLI::App& command, RestoreRequest* request) {
 
 }  // namespace
 
+void add_restore_choice_options(CLI::App& command, RestoreChoice* choice) {
+  command.add_option("--backup", choice->number, "Use the backup with this number")
+      ->check(CLI::Range(1, INT32_MAX));
+  add_optional_text(command, "--at", &choice->moment,
+                    "Use this moment of the backups, such as '2026-01-31 23:59:59 UTC'")
+      ->excludes("--backup");
+  add_optional_text(command, "--before", &choice->before,
+                    "Use the moment before a flush or mass deletion: 'last', or an event of "
+                    "'backup list', such as 3.1")
+      ->excludes("--backup", "--at");
+}
+
 void add_restore_command(CLI::App& app, int* exit_code) {
   const auto request = std::make_shared<RestoreRequest>();
   request->address.timeout_s = 60;
   CLI::App* const command =
       app.add_subcommand("restore", "Write the keys of a backup to a node or a cluster");
-  command->add_option("folder", request->folder, "Folder of the backups")->required();
+  add_folder_options(*command, &request->location);
   add_address_options(*command, &request->address);
-  command->add_option("--backup", request->number, "Restore the backup with this number")
-      ->check(CLI::Range(1, INT32_MAX));
-  add_optional_text(*command, "--at", &request->moment,
-                    "Restore this moment, such as '2026-01-31 23:59:59 UTC'")
-      ->excludes("--backup");
+  add_restore_choice_options(*command, &request->choice);
   add_selection_options(*command, request.get());
   command->add_flag("--replace", request->replace, "Overwrite keys and functions that exist");
   command
       ->add_flag("--missing", request->missing,
                  "Restore only keys and functions that don't exist, and keep the others")
       ->excludes("--replace");
+  command->add_flag("--users", request->users,
+                    "Also restore the users, with their passwords and rights");
   command->add_flag("--dry-run", request->dry_run,
                     "Check the backup and the target, and write nothing");
   command
@@ -211,17 +225,16 @@ void add_restore_command(CLI::App& app, int* exit_code) {
       ->envname("TMPDIR")
       ->capture_default_str();
   command->footer(
-      "Without --backup or --at, the newest whole moment is restored. The target may have any "
-      "number\n"
-      "of shards. If the backup is damaged or lacks the moment, nothing is written. Keys keep "
-      "their\n"
-      "expiry times. Keys that are only in the target are never deleted.\n"
+      "Without --backup, --at or --before, the newest whole moment is restored. The target may\n"
+      "have any number of shards. If the backup is damaged or lacks the moment, nothing is\n"
+      "written. Keys keep their expiry times. Keys that are only in the target are never deleted.\n"
       "\n"
       "Exit code: 0 restored; 1 some keys were not restored; 2 failed.\n"
       "\n"
       "Examples:\n"
       "  syntropy restore backups -h new1\n"
       "  syntropy restore backups -h new1 --at '2026-01-31 23:59:59 UTC'\n"
+      "  syntropy restore backups -h db1 --before last --missing\n"
       "  syntropy restore backups -h db1 --slots 5461-10921 --missing\n"
       "  syntropy restore backups --backup 1 --only-key cart:7 --as cart:7:old");
   command->callback([request, exit_code] {

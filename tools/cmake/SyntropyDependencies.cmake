@@ -27,6 +27,7 @@ find_program(SYNTROPY_PROTOC protoc REQUIRED)
 if(SYNTROPY_BUILD_PROGRAMS)
   find_package(CLI11 REQUIRED)
   find_package(nlohmann_json REQUIRED)
+  find_package(CURL 7.86 REQUIRED)
 endif()
 
 add_library(syntropy_jemalloc INTERFACE)

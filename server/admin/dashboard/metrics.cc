@@ -75,6 +75,8 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"clock_refused_stamps", "syntropy_clock_refused_stamps_total",
      "Stamps that were too far ahead."},
     {"snapshots", "syntropy_snapshots", "Snapshots on disk."},
+    {"backup_age_seconds", "syntropy_backup_age_seconds",
+     "Age of the newest moment that a backup holds; missing if there is none."},
     {"row_cache_hits", "syntropy_row_cache_hits_total", "Rows found in the cache."},
     {"row_cache_misses", "syntropy_row_cache_misses_total", "Rows not found in the cache."},
     {"total_disk_fetches", "syntropy_disk_fetches_total", "Commands that waited for the disk."},

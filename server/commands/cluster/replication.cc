@@ -481,6 +481,7 @@ void info_replication(const Call& call, InfoSection& out) {
     return info_feed(call, feed, out);
   info_log(*log, out);
   if (feed.position.id.empty()) return;
+  out.field("redis_replid", feed.position.id);
   out.field("redis_repl_offset", feed.position.offset);
   list_replicas("redis_slave", redis_replicas(feed), out);
 }

@@ -4,10 +4,14 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
 #include "server/commands/server/backup_session.h"
+#include "server/commands/server/last_backup.h"
 #include "server/execution/context.h"
+#include "server/services/health/health_board.h"
 
 namespace syntropy {
 namespace {
+
+using SessionMode = BackupSession::Mode;
 
 constexpr uint64_t kBackupHoldMs = 1000;
 constexpr size_t kMostKnownHashes = 65'536;
@@ -25,7 +29,7 @@ std::shared_ptr<BackupSession> backup_session_of(Call& call) {
 
 // The token is the end of the pause. With it, RELEASE leaves an operator's CLIENT PAUSE in force.
 void backup_hold_command(Call& call) {
-  const Status served = BackupSession::served_slots(call.server).status();
+  const Status served = BackupSession::served_slots(call.server, SessionMode::kRows).status();
   if (!served.ok()) return reply_backup_error(call, served);
   const bool was_paused = call.server.pause.until_ms() > call.now_ms;
   const uint64_t until_ms = call.now_ms + kBackupHoldMs;
@@ -41,18 +45,37 @@ void backup_release_command(Call& call) {
   call.reply.integer(until_ms > call.server.clock.wall_ms() ? 1 : 0);
 }
 
+void reply_slots(Call& call, const SlotRanges& slots) {
+  std::string encoded;
+  slots.encode(&encoded);
+  call.reply.bulk(encoded);
+}
+
+void reply_log_point(Call& call, const LogPoint& point) {
+  std::string encoded;
+  put_log_point(point, &encoded);
+  call.reply.bulk(encoded);
+}
+
+std::optional<SessionMode> session_mode(const Call& call) {
+  if (call.argc() != 3) return call.argc() == 2 ? std::optional(SessionMode::kRows) : std::nullopt;
+  if (equals_ignoring_case(call.args[2], "record")) return SessionMode::kRecord;
+  if (equals_ignoring_case(call.args[2], "follow")) return SessionMode::kFollow;
+  if (equals_ignoring_case(call.args[2], "standby")) return SessionMode::kStandby;
+  return std::nullopt;
+}
+
 void backup_open_command(Call& call) {
-  const bool records = call.argc() == 3 && equals_ignoring_case(call.args[2], "record");
-  if (call.argc() != 2 && !records) return reply_syntax_error(call);
+  const std::optional<SessionMode> mode = session_mode(call);
+  if (!mode) return reply_syntax_error(call);
   const Result<BackupSession::Start> start =
-      BackupSession::open(call.server, call.client.id, records);
+      BackupSession::open(call.server, call.client.id, *mode);
   if (!start.ok()) return reply_backup_error(call, start.status());
-  std::string slots;
-  start->slots.encode(&slots);
-  call.reply.array(3);
+  call.reply.array(4);
   call.reply.integer(static_cast<int64_t>(start->time_ms));
-  call.reply.bulk(slots);
+  reply_slots(call, start->slots);
   call.reply.bulk(start->items);
+  reply_log_point(call, start->point);
 }
 
 void backup_rows_command(Call& call) {
@@ -83,10 +106,52 @@ void backup_changes_command(Call& call) {
   if (!session) return;
   const Result<BackupSession::Changes> changes = session->take_changes();
   if (!changes.ok()) return reply_backup_error(call, changes.status());
-  call.reply.array(3);
+  const MassDeletion deletion = call.server.health->deletions().last_mass_deletion();
+  call.reply.array(7);
   call.reply.bulk(changes->items);
   call.reply.integer(static_cast<int64_t>(changes->complete_ms));
   call.reply.integer(changes->has_more ? 1 : 0);
+  reply_log_point(call, changes->point);
+  reply_slots(call, changes->slots);
+  call.reply.integer(static_cast<int64_t>(deletion.before_ms));
+  call.reply.integer(static_cast<int64_t>(deletion.keys));
+}
+
+std::optional<uint64_t> unsigned_argument(Call& call, size_t index) {
+  const std::optional<int64_t> number = int64_argument(call, index);
+  if (number && *number < 0) return refuse(call, "ERR value is out of range, must be positive");
+  return number;
+}
+
+void backup_keep_command(Call& call) {
+  const std::shared_ptr<BackupSession> session = backup_session_of(call);
+  const std::optional<uint64_t> offset = session ? unsigned_argument(call, 2) : std::nullopt;
+  if (!offset) return;
+  const Result<BackupSession::Standing> standing = session->keep_from(*offset);
+  if (!standing.ok()) return reply_backup_error(call, standing.status());
+  call.reply.array(2);
+  call.reply.integer(static_cast<int64_t>(standing->offset));
+  call.reply.integer(standing->is_primary ? 1 : 0);
+}
+
+void backup_resume_command(Call& call) {
+  const std::shared_ptr<BackupSession> session = backup_session_of(call);
+  if (!session) return;
+  ByteReader point_bytes(call.args[2]);
+  ByteReader slot_bytes(call.args[3]);
+  LogPoint point;
+  const Result<SlotRanges> slots = SlotRanges::decode(&slot_bytes);
+  if (!read_log_point(&point_bytes, &point) || !slots.ok())
+    return call.reply.error("ERR expected a point and slots as BACKUP CHANGES gives them");
+  const Status resumed = session->resume(point, *slots);
+  resumed.ok() ? call.reply.ok() : reply_backup_error(call, resumed);
+}
+
+void backup_note_command(Call& call) {
+  const std::optional<uint64_t> time_ms = unsigned_argument(call, 2);
+  if (!time_ms) return;
+  const Status noted = note_last_backup(call.server, *time_ms);
+  noted.ok() ? call.reply.ok() : reply_backup_error(call, noted);
 }
 
 constexpr CommandSpec backup_step(std::string_view name, int arity, uint32_t flags,
@@ -103,9 +168,17 @@ constexpr CommandSpec kBackupSteps[] = {
     backup_step("copied", 2, kWorker, backup_copied_command, "Releases the frozen rows."),
     backup_step("help", 2, 0, help_command, "Lists the subcommands."),
     backup_step("hold", 2, 0, backup_hold_command, "Pauses writes for at most a second."),
+    backup_step("keep", 3, kWorker, backup_keep_command,
+                "Has a standby forget the commits up to an offset.", "offset"),
+    backup_step("note", 3, kWorker, backup_note_command,
+                "Tells the node of the newest moment that a backup holds.",
+                "unix-time-milliseconds"),
     backup_step("open", -2, kWorker, backup_open_command,
-                "Freezes the rows for this connection, and may record later commits.", "[RECORD]"),
+                "Freezes the rows for this connection, and may record later commits.",
+                "[RECORD|FOLLOW|STANDBY]"),
     backup_step("release", 3, 0, backup_release_command, "Ends the pause of BACKUP HOLD.", "token"),
+    backup_step("resume", 4, kWorker, backup_resume_command,
+                "Goes on with the record of a standby that was promoted.", "point slots"),
     backup_step("rows", 5, kWorker, backup_rows_command,
                 "Returns the next frozen rows that the client lacks.", "from to hashes",
                 "O(N) where N is the number of rows read"),

@@ -20,30 +20,35 @@ namespace {
 
 constexpr size_t kBackupPageBytes = size_t{1} << 20;
 constexpr size_t kBackupReadBytes = size_t{4} << 20;  // for one page, with what isn't sent
-constexpr size_t kChangeChunkBytes = size_t{8} << 20;
 constexpr uint64_t kMostClockStepBackMs = 1000;
 
+// Of the node's shard.
 Result<SlotRanges> slots_at_rest(const Routing& routing) {
   for (const auto* const moving : {&routing.migrating, &routing.importing}) {
     if (moving->empty()) continue;
     return Status::unavailable("slot " + std::to_string(moving->front().slot) +
                                " is being moved key by key; finish or cancel that move");
   }
+  const NodeId primary = routing.primary ? routing.primary : routing.self;
   SlotRanges slots;
   for (uint16_t first = 0, end = 0; first < kSlotCount; first = end) {
     while (end < kSlotCount && routing.owner[end] == routing.owner[first]) ++end;
     const Routing::Node* const owner = routing.owner_of(first);
-    if (owner != nullptr && owner->id == routing.self)
+    if (owner != nullptr && owner->id == primary)
       slots.add(SlotRange{first, static_cast<uint16_t>(end - 1)});
   }
   slots.remove(routing.given);
-  if (slots.empty()) return Status::unavailable("this node owns no slots");
   return slots;
 }
 
 bool may_be_replaced(const ServerContext& server) {
   return server.cluster != nullptr &&
          !server.cluster->gate().may_serve(server.clock.lease_ms(), server.clock.wall_ms());
+}
+
+bool is_log_writer(const Keyspace& keyspace) {
+  const ReplicationLog* const log = keyspace.replication_log();
+  return log == nullptr || log->writer();
 }
 
 bool is_copying_redis(const ServerContext& server) {
@@ -64,12 +69,23 @@ std::string_view unless_tombstone(std::string_view value) {
 
 }  // namespace
 
-Result<SlotRanges> BackupSession::served_slots(const ServerContext& server) {
+Result<SlotRanges> BackupSession::served_slots(const ServerContext& server, Mode mode) {
   if (server.feed == nullptr || is_copying_redis(server))
     return Status::unavailable("this node is loading its data");
   if (may_be_replaced(server)) return Status::unavailable("this node is cut off from its cluster");
-  if (server.cluster == nullptr) return SlotRanges::all();
-  return slots_at_rest(*server.cluster->gate().routing());
+  const auto routing = server.cluster == nullptr ? nullptr : server.cluster->gate().routing();
+  const bool is_replica = routing != nullptr && routing->primary;
+  if (mode == Mode::kStandby) {
+    const ReplicationLog* const log = server.keyspace.replication_log();
+    if (!is_replica || !routing->has_copy || log == nullptr || log->position().owed)
+      return Status::unavailable("this node is no replica with a whole copy");
+    return slots_at_rest(*routing);
+  }
+  if (routing == nullptr) return SlotRanges::all();
+  Result<SlotRanges> slots = slots_at_rest(*routing);
+  if (is_replica || (slots.ok() && slots->empty() && mode != Mode::kFollow))
+    return Status::unavailable("this node owns no slots");
+  return slots;
 }
 
 BackupSession::~BackupSession() {
@@ -77,18 +93,25 @@ BackupSession::~BackupSession() {
 }
 
 Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t client,
-                                                 bool records) {
+                                                 Mode mode) {
   const auto session = std::make_shared<BackupSession>(server, server.clients.find(client));
   if (!session->client_) return Status::unavailable("the connection is closed");
+  const bool records = mode != Mode::kRows;
+  session->mode_ = mode;
   if (!records) session->ended_ = Status::invalid_argument("send BACKUP OPEN RECORD first");
   Tick tick(server.keyspace);
   Start start;
   Status served;
   Result<FrozenRows> rows = freeze_whole_values(server.keyspace, [&] {
-    const Result<SlotRanges> slots = served_slots(server);
+    const Result<SlotRanges> slots = served_slots(server, mode);
     served = slots.status();
     if (!served.ok()) return;
     start.slots = session->slots_ = *slots;
+    if (const ReplicationLog* const log = server.keyspace.replication_log())
+      session->position_ = log->position();
+    start.point = {session->position_.lineage(), session->position_.offset};
+    session->whole_from_ = start.point.offset;
+    session->record_.reset(*slots, start.point.offset);
     start.time_ms = session->started_ms_ = session->now_ms_ = server.clock.wall_ms();
     put_database_numbers(server.keyspace.database_mapping(), &start.items);
     session->needs_whole_commands_ = records;
@@ -97,6 +120,7 @@ Result<BackupSession::Start> BackupSession::open(ServerContext& server, uint64_t
   });
   if (!rows.ok()) return rows.status();
   if (!served.ok()) return served;
+  if (mode == Mode::kStandby) return start;
   session->rows_ = *std::move(rows);
   tick.read_from(*session->rows_.snapshot, 0);
   walk_library_rows(tick, [&](std::string_view key, std::string_view value) {
@@ -162,8 +186,25 @@ Result<BackupSession::Page> BackupSession::read_rows(std::string_view from, std:
 
 void BackupSession::end_recording(std::string why) {
   if (ended_.ok()) ended_ = Status::unavailable(std::move(why));
-  pending_.clear();
+  is_demoted_ = false;
+  record_.reset({}, 0);
   std::string().swap(staged_);
+}
+
+Status BackupSession::why_ended() const {
+  return ended_.ok() ? Status::unavailable("the connection is closed") : ended_;
+}
+
+void BackupSession::check_routing(const Routing& routing) {
+  const Result<SlotRanges> slots = slots_at_rest(routing);
+  if (!slots.ok()) return end_recording(std::string(slots.status().message()));
+  // During a failover, the node that a replica takes for its primary has no slots for a moment.
+  if (*slots == slots_ || (mode_ == Mode::kStandby && slots->empty())) return;
+  if (mode_ == Mode::kRecord) return end_recording("this node's slots have changed");
+  slots_ = *slots;
+  record_.change_slots(now_ms_, slots_);
+  // A replica learns of new slots by gossip, and may have passed over their first commits.
+  whole_from_ = record_.offset();
 }
 
 // Each commit asks, so slots that leave and return between two requests are noticed.
@@ -175,10 +216,11 @@ bool BackupSession::is_recording() {
   if (is_copying_redis(server_)) end_recording("this node is loading a new copy of its data");
   if (server_.cluster == nullptr) return ended_.ok();
   const std::shared_ptr<const Routing> routing = server_.cluster->gate().routing();
-  if (std::exchange(checked_, routing) != routing) {
-    const Result<SlotRanges> slots = slots_at_rest(*routing);
-    if (!slots.ok() || *slots != slots_) end_recording("this node's slots have changed");
+  if (ended_.ok() && mode_ != Mode::kStandby && (routing->primary || !is_log_writer(keyspace_))) {
+    ended_ = Status::unavailable("this node is no longer a primary");
+    is_demoted_ = true;
   }
+  if (ended_.ok() && std::exchange(checked_, routing) != routing) check_routing(*routing);
   return ended_.ok();
 }
 
@@ -199,23 +241,23 @@ void BackupSession::committing(const CommitView& commit) {
     if (is_library_row(key) ? !holds_code(key) : !slots_.contains(load_be<uint16_t>(key.data())))
       return;
     const std::string_view value = entry.removed() ? "" : unless_tombstone(entry.current->value());
-    if (pending_bytes_ + staged_.size() + key.size() + value.size() > kMostPendingBytes)
+    if (record_.bytes() + staged_.size() + key.size() + value.size() > kMostPendingBytes)
       return end_recording("more than 256 MiB of changes were waiting for the archiver");
     put_backup_row(&staged_, key, value);
   });
 }
 
-void BackupSession::committed(const CommitView& /*commit*/, bool written) {
+void BackupSession::committed(const CommitView& commit, bool written) {
+  if (!commit.has_writes()) return;
   const std::lock_guard lock(mutex_);
-  const std::string items = std::exchange(staged_, {});
-  if (!written || items.empty()) return;
-  if (pending_.empty() || pending_.back().items.size() >= kChangeChunkBytes)
-    pending_.push_back({now_ms_});
-  std::string& chunk = pending_.back().items;
-  pending_bytes_ -= chunk.size();
-  put_backup_item(&chunk, {BackupItem::Kind::kTime, now_ms_});
-  chunk += items;
-  pending_bytes_ += chunk.size();
+  std::string items = std::exchange(staged_, {});
+  if (!written || !ended_.ok()) return;
+  const ReplicationLog* const log = keyspace_.replication_log();
+  const uint64_t offset = log == nullptr ? 0 : log->offset();
+  // Rows that a replica copies have no place in the log, so nobody can tell which the archiver has.
+  if (mode_ == Mode::kStandby && !items.empty() && offset <= record_.offset())
+    return end_recording("this node has taken rows from outside its primary's log");
+  record_.add(now_ms_, offset, std::move(items));
 }
 
 void BackupSession::rows_reset(KilledRows killed) {
@@ -224,21 +266,55 @@ void BackupSession::rows_reset(KilledRows killed) {
   end_recording("this node has discarded its data");
 }
 
+// Only while this node writes the log is its history that of the recorded commits.
+LogPoint BackupSession::point_at(uint64_t offset) {
+  if (const ReplicationLog* const log = keyspace_.replication_log();
+      log != nullptr && ended_.ok()) {
+    LogPosition present = log->position();
+    if (log->writer()) position_ = std::move(present);
+  }
+  position_.offset = offset;
+  return {position_.lineage(), offset};
+}
+
 Result<BackupSession::Changes> BackupSession::take_changes() {
   const std::lock_guard lock(mutex_);
-  if (!is_recording())
-    return ended_.ok() ? Status::unavailable("the connection is closed") : ended_;
-  Changes changes;
-  if (!pending_.empty()) {
-    changes.items = std::move(pending_.front().items);
-    pending_bytes_ -= changes.items.size();
-    pending_.pop_front();
-  }
-  changes.has_more = !pending_.empty();
+  if (mode_ == Mode::kStandby) return Status::invalid_argument("send BACKUP RESUME first");
+  const bool records = is_recording();
+  if (!records && (!is_demoted_ || record_.bytes() == 0)) return why_ended();
+  CommitRecord::Chunk chunk = record_.take();
+  Changes changes{.items = std::move(chunk.items),
+                  .has_more = chunk.next_ms.has_value(),
+                  .point = point_at(chunk.offset),
+                  .slots = std::move(chunk.slots)};
   // If it was replaced, another node takes writes that aren't recorded.
-  if (!may_be_replaced(server_))
-    changes.complete_ms = (changes.has_more ? pending_.front().first_ms : now_ms_) - 1;
+  if (records && !may_be_replaced(server_))
+    changes.complete_ms = chunk.next_ms.value_or(now_ms_) - 1;
   return changes;
+}
+
+Result<BackupSession::Standing> BackupSession::keep_from(uint64_t offset) {
+  const std::lock_guard lock(mutex_);
+  if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
+  if (!is_recording()) return why_ended();
+  record_.discard_up_to(offset);
+  whole_from_ = std::max(whole_from_, offset);
+  const Result<SlotRanges> served = served_slots(server_, Mode::kRecord);
+  return Standing{record_.offset(), served.ok() && is_log_writer(keyspace_)};
+}
+
+Status BackupSession::resume(const LogPoint& from, const SlotRanges& slots) {
+  const std::lock_guard lock(mutex_);
+  if (mode_ != Mode::kStandby) return Status::invalid_argument("send BACKUP OPEN STANDBY first");
+  if (!is_recording()) return why_ended();
+  if (!is_log_writer(keyspace_)) return Status::unavailable("this node is not a primary");
+  if (!keyspace_.replication_log()->position().contains(from))
+    return Status::unavailable("this node lacks writes of the former primary that are archived");
+  if (from.offset < whole_from_ || slots != slots_)
+    return Status::unavailable("this node's record does not reach back to the last archived write");
+  record_.discard_up_to(from.offset);
+  mode_ = Mode::kFollow;
+  return {};
 }
 
 }  // namespace syntropy

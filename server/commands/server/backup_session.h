@@ -1,22 +1,27 @@
 // BackupSession: what BACKUP OPEN begins on a connection. It has the rows of the node's slots as of one
 // moment, and may record all later commits (docs/backup-format.md).
 //
+// A replica can stand by: it records too, and forgets what the archiver has from the primary. If it is
+// promoted, the archiver goes on with its record.
+//
 // Invariant: take_changes() gives every commit since that moment, in order, or fails from then on.
+// After resume(), that moment is the given point of the replication log.
 //
 // Thread safety: one command at a time, beside commits on any thread.
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
 
+#include "server/commands/server/commit_record.h"
 #include "server/execution/command.h"
 #include "server/execution/context.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/keyspace/commit/commit_listener.h"
+#include "storage/log/lineage.h"
 
 namespace syntropy {
 
@@ -29,8 +34,16 @@ class BackupSession final : public CommitListener {
   /// If more changes than this wait for the client, the recording ends.
   static constexpr size_t kMostPendingBytes = size_t{256} << 20;
 
+  enum class Mode : uint8_t {
+    kRows,     // records nothing
+    kRecord,   // until the node's slots change
+    kFollow,   // until the node is a replica
+    kStandby,  // on a replica, without rows; resume() makes it kFollow
+  };
+
   struct Start {
     uint64_t time_ms = 0;  // Unix time
+    LogPoint point;        // of the replication log, if there is one
     SlotRanges slots;
     std::string items;  // the numbers of the databases, and the libraries of functions
   };
@@ -45,10 +58,16 @@ class BackupSession final : public CommitListener {
     std::string items;
     uint64_t complete_ms = 0;  // all commits up to this Unix time have been given; 0: unknown
     bool has_more = false;
+    LogPoint point;    // behind these commits
+    SlotRanges slots;  // of these commits
+  };
+  struct Standing {
+    uint64_t offset = 0;  // of the replication log
+    bool is_primary = false;
   };
 
-  /// The slots that the node can back up now. kUnavailable says why there are none.
-  static Result<SlotRanges> served_slots(const ServerContext& server);
+  /// The slots that a session in that mode would begin with now. kUnavailable says why there is none.
+  static Result<SlotRanges> served_slots(const ServerContext& server, Mode mode);
 
   /// Use open().
   BackupSession(ServerContext& server, std::shared_ptr<Client> client)
@@ -57,7 +76,7 @@ class BackupSession final : public CommitListener {
   BackupSession(const BackupSession&) = delete;
   BackupSession& operator=(const BackupSession&) = delete;
   /// Replaces the client's session. Errors: those of served_slots() and of the engine. Reads the disk.
-  static Result<Start> open(ServerContext& server, uint64_t client, bool records);
+  static Result<Start> open(ServerContext& server, uint64_t client, Mode mode);
   /// Null if the client has none.
   static std::shared_ptr<BackupSession> of(const ServerContext& server, uint64_t client);
 
@@ -68,37 +87,43 @@ class BackupSession final : public CommitListener {
   void close_rows() { rows_ = {}; }
   /// The oldest changes, about 8 MiB at most. The error says why the recording has ended.
   Result<Changes> take_changes();
+  /// Of a standby: forgets the commits up to `offset`. Errors as take_changes().
+  Result<Standing> keep_from(uint64_t offset);
+  /// Of a standby that was promoted: goes on behind `from`, where the shard had `slots`. kUnavailable:
+  /// this node's record doesn't continue there.
+  Status resume(const LogPoint& from, const SlotRanges& slots);
 
   void committing(const CommitView& commit) override;
   void committed(const CommitView& commit, bool written) override;
   void rows_reset(KilledRows killed) override;
 
  private:
-  struct Chunk {
-    uint64_t first_ms = 0;
-    std::string items = {};
-  };
-
   bool belongs_in_backup(const RowKeyView& key, const RowView& row, std::string_view row_key) const;
   // With the mutex held.
   bool is_recording();
+  void check_routing(const Routing& routing);
   void end_recording(std::string why);
+  Status why_ended() const;
+  LogPoint point_at(uint64_t offset);
 
   ServerContext& server_;
   Keyspace& keyspace_;  // it outlives the feed, which may hold this session longer than the context
   const std::shared_ptr<Client> client_;
-  SlotRanges slots_;
   FrozenRows rows_;
   uint64_t started_ms_ = 0;
   bool needs_whole_commands_ = false;  // counted in KeyInterest
 
-  std::mutex mutex_;                        // guards all below
-  Status ended_;                            // ok while it records
+  std::mutex mutex_;  // guards all below
+  Mode mode_ = Mode::kRows;
+  SlotRanges slots_;
+  Status ended_;             // ok while it records
+  bool is_demoted_ = false;  // it has ended, and the record is still given out
+  LogPosition position_;     // as last seen while this node wrote the log
+  uint64_t whole_from_ = 0;  // of a standby: the offset behind which its record lacks nothing
   std::shared_ptr<const Routing> checked_;  // the last one in which the node had slots_
   uint64_t now_ms_ = 0;                     // Unix time that never goes back
   std::string staged_;                      // of the commit that is under way
-  std::deque<Chunk> pending_;
-  size_t pending_bytes_ = 0;
+  CommitRecord record_;
 };
 
 }  // namespace syntropy

@@ -142,6 +142,8 @@ HealthFacts health_facts(const ServerContext& server) {
   const auto config = server.config.current();
   HealthFacts facts;
   add_store_facts(server, &facts);
+  facts.backup_age_s = server.health->backup_age_s(server.clock.wall_ms()).value_or(0);
+  facts.max_backup_age_s = config->monitor.backup_max_age_s;
   facts.clients = server.clients.size();
   facts.max_clients = config->clients.max_clients;
   facts.proof_interval_s = static_cast<uint64_t>(config->replication.anti_entropy_interval_s);

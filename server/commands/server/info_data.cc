@@ -47,6 +47,10 @@ void info_persistence(const Call& call, InfoSection& out) {
   const std::vector<std::string> snapshots = call.server.snapshots.list();
   out.field("snapshots", snapshots.size());
   out.field("snapshot_last", snapshots.empty() ? std::string() : snapshots.back());
+  if (const auto age_s = call.server.health->backup_age_s(call.now_ms)) {
+    out.field("backup_last_time_ms", call.server.health->last_backup_ms());
+    out.field("backup_age_seconds", *age_s);
+  }
   out.flag("aof_enabled", true);
   const StoreRewriter::Info rewrites = call.server.rewriter->info();
   out.flag("aof_rewrite_in_progress", rewrites.in_progress);

@@ -23,7 +23,7 @@ std::string NodeAddress::text() const {
   return socket.empty() ? host + ":" + std::to_string(port) : socket;
 }
 
-Result<NodeConnection> NodeConnection::open(const NodeAddress& address) {
+Result<ClientSocket> connect_to_node(const NodeAddress& address) {
   const auto failed = [&address](const Status& why, StatusCode code = StatusCode::kUnavailable) {
     return Status(code, "no node answers at " + address.text() + ": " + std::string(why.message()));
   };
@@ -39,7 +39,14 @@ Result<NodeConnection> NodeConnection::open(const NodeAddress& address) {
   socket->use_tls(*tls, address.host);
   const Status secured = socket->handshake(wait_limit_ms(timeout_ms));
   if (!secured.ok()) return failed(secured);
-  NodeConnection connection(std::move(*socket), address.text(), timeout_ms);
+  return socket;
+}
+
+Result<NodeConnection> NodeConnection::open(const NodeAddress& address) {
+  Result<ClientSocket> socket = connect_to_node(address);
+  if (!socket.ok()) return socket.status();
+  NodeConnection connection(std::move(*socket), address.text(),
+                            static_cast<int>(address.timeout_s * 1000));
   if (address.password.empty()) return connection;
   RespCommand auth = {"AUTH"};
   if (!address.user.empty()) auth.push_back(address.user);

@@ -38,6 +38,9 @@ struct NodeAddress {
   std::string text() const;
 };
 
+/// Connects, with TLS if the address says so. Errors as NodeConnection::open().
+Result<ClientSocket> connect_to_node(const NodeAddress& address);
+
 class NodeConnection {
  public:
   /// Connects and authenticates. kUnavailable: nobody answers there; kInvalidArgument: the node

@@ -1,7 +1,8 @@
 # What is wrong with a node, and what happened lately. No I/O.
 syntropy_library(
   syntropy_health
-  SOURCES cluster_problems.cc health_board.cc info_fields.cc problems.cc slot_rates.cc
+  SOURCES cluster_problems.cc deletion_watch.cc health_board.cc info_fields.cc problems.cc
+          slot_rates.cc
   LINK syntropy_routing fmt::fmt spdlog::spdlog
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_health 5)
+syntropy_lump(syntropy_health 6)

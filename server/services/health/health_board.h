@@ -3,14 +3,17 @@
 // Thread safety: any thread.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "membership/base/node_id.h"
+#include "server/services/health/deletion_watch.h"
 #include "server/services/health/problems.h"
 #include "server/services/health/slot_rates.h"
 
@@ -55,6 +58,16 @@ class HealthBoard {
   NodeId shard_of(const NodeId& member) const;
   Recent recent() const;
   SlotRates& slot_rates() { return slot_rates_; }
+  DeletionWatch& deletions() { return deletions_; }
+  /// Unix time of the newest moment that a backup holds. 0: this node knows of none.
+  uint64_t last_backup_ms() const { return last_backup_ms_; }
+  void set_last_backup_ms(uint64_t time_ms) { last_backup_ms_ = time_ms; }
+  /// Nothing if this node knows of no backup.
+  std::optional<uint64_t> backup_age_s(uint64_t wall_ms) const {
+    const uint64_t time_ms = last_backup_ms_;
+    if (time_ms == 0) return std::nullopt;
+    return wall_ms > time_ms ? (wall_ms - time_ms) / 1000 : 0;
+  }
 
  private:
   struct Noted {
@@ -65,6 +78,8 @@ class HealthBoard {
   void add(HealthEvent event);
 
   SlotRates slot_rates_;
+  DeletionWatch deletions_;
+  std::atomic<uint64_t> last_backup_ms_ = 0;
   mutable std::mutex mutex_;  // guards all below
   std::vector<Noted> problems_;
   Places places_;

@@ -82,6 +82,12 @@ void ProblemFinder::check_disk() {
     add_own(Severity::kWarning, "write-stall", "delays writes because compaction is behind",
             "Write less or use a faster disk.");
   }
+  if (facts_.max_backup_age_s != 0 && facts_.backup_age_s > facts_.max_backup_age_s) {
+    add(Severity::kWarning, "backup-old", {},
+        fmt::format("The last backup is {} h {} min old", facts_.backup_age_s / 3600,
+                    facts_.backup_age_s / 60 % 60),
+        "Check the job that runs 'syntropy backup'. 'backup-max-age' sets the limit.");
+  }
   if (facts_.disk_recoveries != 0) {
     add_own(Severity::kNotice, "disk-recovered", "has recovered from a disk failure",
             "Check the disk.");

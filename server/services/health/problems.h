@@ -61,6 +61,8 @@ struct HealthFacts {
   std::string missing_quorum;   // the members for lack of which writes are refused; or empty
   std::string strict_obstacle;  // why the shard can't become strict, as it must; or empty
   uint64_t disk_recoveries = 0;
+  uint64_t backup_age_s = 0;      // 0 also if there is no backup
+  uint64_t max_backup_age_s = 0;  // 0: no limit
   uint64_t store_bytes = 0;
   std::optional<uint64_t> free_bytes;
   uint64_t clients = 0;

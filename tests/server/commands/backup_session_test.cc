@@ -18,7 +18,7 @@ class BackupSessionTest : public ::testing::Test {
   void SetUp() override {
     node_.context.feed = &feed_;
     node_.clients.add(client_);
-    ASSERT_TRUE(BackupSession::open(node_.context, client_->id, /*records=*/true).ok());
+    ASSERT_TRUE(BackupSession::open(node_.context, client_->id, BackupSession::Mode::kRecord).ok());
     session_ = BackupSession::of(node_.context, client_->id);
   }
 
@@ -57,6 +57,35 @@ TEST_F(BackupSessionTest, FailedCommitIsNotArchived) {
 
 TEST_F(BackupSessionTest, PresentMillisecondIsNotComplete) {
   EXPECT_EQ(session_->take_changes()->complete_ms, node_.clock.wall_ms() - 1);
+}
+
+TEST(CommitRecordTest, ChunkHasOneSetOfSlots) {
+  const SlotRanges half{{0, 8191}};
+  CommitRecord record;
+  record.reset(SlotRanges::all(), 100);
+  record.add(1, 110, "first");
+  record.change_slots(2, half);
+  record.add(3, 120, "second");
+  record.add(4, 130, {});
+  const CommitRecord::Chunk before = record.take();
+  EXPECT_EQ(std::tuple(before.offset, before.slots, before.next_ms),
+            std::tuple(110, SlotRanges::all(), 2));
+  const CommitRecord::Chunk after = record.take();
+  EXPECT_EQ(std::tuple(after.offset, after.slots, after.next_ms.has_value()),
+            std::tuple(130, half, false));
+  EXPECT_TRUE(after.items.ends_with("second"));
+  EXPECT_EQ(record.bytes(), 0u);
+}
+
+TEST(CommitRecordTest, StandbyKeepsTheCommitThatReachesBeyondTheArchive) {
+  CommitRecord record;
+  record.reset(SlotRanges::all(), 100);
+  record.add(1, 110, "archived");
+  record.add(2, 120, "in part");
+  record.discard_up_to(119);
+  const std::string items = record.take().items;
+  EXPECT_TRUE(items.ends_with("in part"));
+  EXPECT_EQ(items.find("archived"), items.npos);
 }
 
 }  // namespace

@@ -14,11 +14,13 @@ syntropy_test(
     ${PROJECT_SOURCE_DIR}/tests/server/cluster/trees/tree_node.cc
     backup_catalog_test.cc
     archive_copy_test.cc
+    archive_order_test.cc
+    change_tracker_test.cc
     repair_node.cc
     store_home_test.cc
     value_repair_test.cc
     value_repair_property_test.cc
-  LINK memory_engine syntropy_backup syntropy_cli syntropy::jemalloc
+  LINK memory_engine syntropy_follow syntropy::jemalloc
   ALONE endpoint_test.cc)
 
 # The binary itself, against nodes of its own.

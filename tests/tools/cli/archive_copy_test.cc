@@ -21,7 +21,7 @@ class ArchiveCopyTest : public ::testing::Test {
 
   ArchiveCopyTest() {
     add_backup(1, 1000, "{b}saved");
-    changes_ = *BlockWriter::create(folder_.changes_path(1), ~uint64_t{1});
+    changes_ = *BlockWriter::create(folder_.changes_file(folder_.catalog().at(1)));
   }
 
   static std::string row_item(const std::string& key) {
@@ -41,7 +41,7 @@ class ArchiveCopyTest : public ::testing::Test {
     std::string databases;
     put_backup_item(&databases, {BackupItem::Kind::kDatabases, 0, {}, {"\0\0", 2}});
     backup.shards = {{"a:1", {{0, 8191}}, databases}, {"b:1", {{8192, 16383}}, databases}};
-    Result<BlockWriter> rows = BlockWriter::create(folder_.rows_path(number), backup.id);
+    Result<BlockWriter> rows = BlockWriter::create(folder_.rows_file(backup));
     ASSERT_TRUE(rows->append(row_item(key)).ok());
     backup.rows_bytes = rows->bytes();
     ASSERT_TRUE(folder_.add(backup).ok());
@@ -51,6 +51,18 @@ class ArchiveCopyTest : public ::testing::Test {
     put_backup_item(&block, {BackupItem::Kind::kShard, slot_of(key) / 8192u});
     put_backup_item(&block, {BackupItem::Kind::kTime, time_ms});
     ASSERT_TRUE(changes_.append(block + row_item(key)).ok());
+  }
+  void commit(size_t shard, uint64_t time_ms, const BackupItem& item) {
+    std::string block;
+    put_backup_item(&block, {BackupItem::Kind::kShard, shard});
+    put_backup_item(&block, {BackupItem::Kind::kTime, time_ms});
+    put_backup_item(&block, item);
+    ASSERT_TRUE(changes_.append(block).ok());
+  }
+  void set_slots(size_t shard, uint64_t time_ms, const SlotRanges& slots) {
+    std::string encoded;
+    slots.encode(&encoded);
+    commit(shard, time_ms, {BackupItem::Kind::kSlots, 0, {}, encoded});
   }
   void mark(uint64_t time_ms) {
     for (const size_t shard : {0, 1})
@@ -66,7 +78,7 @@ class ArchiveCopyTest : public ::testing::Test {
 
   /// The moment, and the keys in `keys_`. 0: the restore is refused.
   uint64_t restore(const RestoreSelection& selection = {}) {
-    const Result<BackupFolder> copy = BackupFolder::open(dir_.path());
+    const Result<BackupFolder> copy = BackupFolder::open({dir_.path()});
     const Result<RestorePoint> point = find_restore_point(copy->catalog(), {}, {});
     if (!point.ok()) return 0;
     shortfalls_ = point->shortfalls.size();
@@ -83,7 +95,7 @@ class ArchiveCopyTest : public ::testing::Test {
   }
 
   testing::TempDir dir_;
-  BackupFolder folder_ = *BackupFolder::open_for_writing(dir_.path());
+  BackupFolder folder_ = *BackupFolder::open_for_writing({dir_.path()});
   BlockWriter changes_;
   Keys keys_;
   size_t shortfalls_ = 0;
@@ -156,6 +168,22 @@ TEST_F(ArchiveCopyTest, DamageIsNotTakenForAnIncompleteCopy) {
   add_backup(2, 2000, "{b}1");
   std::fstream(file("2.manifest"), std::ios::in | std::ios::out).seekp(20).put('!');
   EXPECT_EQ(restore(), 0u);
+}
+
+TEST_F(ArchiveCopyTest, FlushHoldsForTheSlotsThatItsShardHadThen) {
+  const BackupItem flush{BackupItem::Kind::kFlush, 9, {"\0\0", 2}};
+  commit(1100, "{a}1");
+  commit(0, 1200, flush);
+  set_slots(0, 1300, {{4000, 8191}});
+  set_slots(1, 1300, {{0, 3999}, {8192, 15000}});
+  set_slots(0, 1400, {{4000, 8191}, {15001, 16383}});
+  cover(1500);
+  EXPECT_EQ(restore(), 1500u);
+  EXPECT_EQ(keys_, Keys{"{a}1"});
+  commit(0, 1600, flush);
+  cover(1700);
+  EXPECT_EQ(restore(), 1700u);
+  EXPECT_EQ(keys_, Keys{});
 }
 
 TEST_F(ArchiveCopyTest, SlotRangesSelectSavedAndArchivedKeys) {

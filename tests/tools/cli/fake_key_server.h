@@ -60,14 +60,14 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<std::vector<KeyState>> look(Keys wanted) override {
-    std::vector<KeyState> states;
+  Result<std::vector<KeyOutline>> look(Keys wanted) override {
+    std::vector<KeyOutline> states;
     for (const std::string& key : wanted) {
       const auto entry = keys.find(key);
-      KeyState& state = states.emplace_back();
+      KeyOutline& state = states.emplace_back();
       if (entry == keys.end()) continue;
       const bool is_string = entry->second.type == "string";
-      state.form = is_string ? KeyState::Form::kString : KeyState::Form::kOther;
+      state.form = is_string ? KeyOutline::Form::kString : KeyOutline::Form::kOther;
       state.length = is_string ? entry->second.value.size() : 0;
       if (!is_string) state.type = entry->second.type;
       state.expires_at_ms = entry->second.expires_at_ms;
@@ -88,7 +88,7 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<std::vector<KeyContents>> contents(Keys wanted, std::span<const KeyState>) override {
+  Result<std::vector<KeyContents>> contents(Keys wanted, std::span<const KeyOutline>) override {
     std::vector<KeyContents> found;
     for (const std::string& key : wanted) {
       const auto entry = keys.find(key);
@@ -101,7 +101,7 @@ class FakeKeyServer final : public KeyServer {
     return found;
   }
 
-  Result<CollectionFacts> facts(const std::string& key, const KeyState&) override {
+  Result<CollectionFacts> facts(const std::string& key, const KeyOutline&) override {
     if (!keys.contains(key)) return CollectionFacts();
     CollectionFacts found = more_facts[key];
     found.elements = std::hash<std::string>()(keys[key].value);
@@ -119,7 +119,7 @@ class FakeKeyServer final : public KeyServer {
   }
 
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys wanted,
-                                                     std::span<const KeyState> states) override {
+                                                     std::span<const KeyOutline> states) override {
     if (before_copies) before_copies();
     std::vector<std::optional<KeyCopy>> copies(wanted.size());
     for (size_t i = 0; i < wanted.size(); ++i) {
@@ -137,10 +137,10 @@ class FakeKeyServer final : public KeyServer {
       const KeyCopy& copy = copies[i];
       if (copy.key == refuses) {
         failures[i] = "ERR refused";
-      } else if (!restores && copy.state.form == KeyState::Form::kOther) {
+      } else if (!restores && copy.state.form == KeyOutline::Form::kOther) {
         failures[i] = "ERR any words";
       } else if (!only_absent || !keys.contains(copy.key)) {
-        const bool is_string = copy.state.form == KeyState::Form::kString;
+        const bool is_string = copy.state.form == KeyOutline::Form::kString;
         keys[copy.key] = {copy.value, copy.state.expires_at_ms, is_string ? "string" : "hash"};
       }
     }
@@ -156,7 +156,7 @@ class FakeKeyServer final : public KeyServer {
     return failures;
   }
 
-  Traffic traffic() const override { return {}; }
+  WireTraffic traffic() const override { return {}; }
 
  private:
   std::vector<std::vector<std::string>> pages_of_keys() const {

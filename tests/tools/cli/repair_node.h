@@ -64,7 +64,7 @@ class RepairNode final : public ReconcileSide {
   Result<std::string> exchange(const std::string& request) override;
   Result<uint64_t> stale_slots() override;
   bool in_use() const override { return false; }
-  Traffic traffic() const override { return {}; }
+  WireTraffic traffic() const override { return {}; }
 
  private:
   void expect_replicas_follow(const std::map<std::string, std::string>& before);

@@ -62,7 +62,7 @@ class MemorySide final : public ReconcileSide {
   }
   Result<uint64_t> stale_slots() override { return stale ? stale() : 0; }
   bool in_use() const override { return used; }
-  Traffic traffic() const override { return {}; }
+  WireTraffic traffic() const override { return {}; }
 
  private:
   ReconcileConversation conversation_{node.keyspace(), node.trees(), [] { return Status(); }};

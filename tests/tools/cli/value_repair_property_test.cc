@@ -8,7 +8,7 @@
 #include "storage/row/score.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/list.h"
-#include "storage/types/stream.h"
+#include "storage/types/streams/stream.h"
 #include "storage/types/string_reader.h"
 #include "tests/support/soak.h"
 #include "tests/tools/cli/repair_node.h"

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "storage/log/backup_item.h"
-#include "tools/cli/backup/backup_file.h"
 
 namespace syntropy {
 namespace {
@@ -36,15 +35,15 @@ std::string archive_mark(size_t shard, uint64_t complete_ms) {
   return block;
 }
 
-Status measure_archive(const std::string& path, Backup* backup) {
+Status measure_archive(const BlockFile& changes, Backup* backup) {
   const uint64_t covered_ms = backup->archived_ms;
-  Status named = BlockReader::open(path, ~backup->id, backup->changes_bytes).status();
+  Status named = BlockReader::open(changes, backup->changes_bytes).status();
   if (named.is(StatusCode::kIoError)) return named;
   if (!named.ok() && backup->changes_bytes != 0) {
     backup->archive_cut = named;
     backup->archived_ms = backup->changes_bytes = 0;
   }
-  Result<BlockReader> file = BlockReader::open(path, ~backup->id, BlockReader::kWholeFile);
+  Result<BlockReader> file = BlockReader::open(changes, BlockReader::kWholeFile);
   backup->has_changes_file = file.ok();
   if (!file.ok()) return file.status().is(StatusCode::kIoError) ? file.status() : Status();
   std::vector<uint64_t> proved_ms(backup->shards.size(), backup->archived_ms);

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "tools/cli/backup/backup_catalog.h"
+#include "tools/cli/backup/backup_file.h"
 
 namespace syntropy {
 
@@ -21,8 +22,8 @@ namespace syntropy {
 std::string archive_mark(size_t shard, uint64_t complete_ms);
 
 /// Sets the backup's `archived_ms`, `changes_bytes`, `has_changes_file` and `archive_cut` by the whole
-/// blocks of its changes at `path`. Reads only what the coverage doesn't name, unless the file is
+/// blocks of its `changes`. Reads only what the coverage doesn't name, unless the file is
 /// shorter than that. Errors are kIoError.
-Status measure_archive(const std::string& path, Backup* backup);
+Status measure_archive(const BlockFile& changes, Backup* backup);
 
 }  // namespace syntropy

@@ -8,7 +8,6 @@
 #include <ctime>
 
 #include "storage/log/backup_item.h"
-#include "tools/cli/progress.h"
 
 namespace syntropy {
 namespace {
@@ -142,6 +141,69 @@ Result<Backup> decode_manifest(std::string_view bytes) {
   return backup;
 }
 
+std::string encode_coverage(const Backup& backup) {
+  std::string out;
+  put_fixed64_le(&out, backup.changes_bytes);
+  put_fixed64_le(&out, backup.archived_ms);
+  for (const ArchiveEvent& event : backup.events) {
+    out.push_back(static_cast<char>(event.kind));
+    put_varint64(&out, event.number);
+    put_varint64(&out, event.time_ms);
+    put_sized_bytes(&out, event.text);
+  }
+  return out;
+}
+
+bool decode_coverage(std::string_view bytes, Backup* backup) {
+  ByteReader in(bytes);
+  in.read_fixed64_le(&backup->changes_bytes);
+  in.read_fixed64_le(&backup->archived_ms);
+  while (in.ok() && !in.at_end()) {
+    ArchiveEvent event;
+    uint8_t kind = 0;
+    std::string_view text;
+    if (!in.read_u8(&kind) || !in.read_varint64(&event.number) ||
+        !in.read_varint64(&event.time_ms) || !read_sized_bytes(&in, &text))
+      return false;
+    event.kind = static_cast<ArchiveEvent::Kind>(kind);
+    event.text = text;
+    backup->events.push_back(std::move(event));
+  }
+  return in.ok();
+}
+
+size_t Backup::shard_count() const {
+  return static_cast<size_t>(
+      std::ranges::count_if(shards, [](const BackupShard& shard) { return !shard.slots.empty(); }));
+}
+
+Result<ArchiveEvent> find_event(const BackupCatalog& catalog, std::string_view name) {
+  const ArchiveEvent* found = nullptr;
+  for (const auto& [number, backup] : catalog) {
+    for (const ArchiveEvent& event : backup.events) {
+      const bool is_newest = found == nullptr || event.time_ms > found->time_ms;
+      if (name == "last" ? is_newest : name == fmt::format("{}.{}", number, event.number))
+        found = &event;
+    }
+  }
+  if (found != nullptr) return *found;
+  return Status::not_found(
+      name == "last"
+          ? "the archives name no flush and no mass deletion; choose a moment with --at"
+          : fmt::format("there is no event '{}'; 'syntropy backup list' names them", name));
+}
+
+Result<RestorePoint> choose_restore_point(const BackupCatalog& catalog,
+                                          const RestoreChoice& choice) {
+  if (choice.before) {
+    const Result<ArchiveEvent> event = find_event(catalog, *choice.before);
+    return event.ok() ? find_restore_point(catalog, {}, event->time_ms - 1) : event.status();
+  }
+  if (!choice.moment) return find_restore_point(catalog, choice.number, {});
+  const Result<uint64_t> time_ms = parse_moment(*choice.moment);
+  return time_ms.ok() ? find_restore_point(catalog, {}, *time_ms) : time_ms.status();
+}
+
 bool covers_each_slot_once(const std::vector<BackupShard>& shards) {
   SlotRanges covered;
   for (const BackupShard& shard : shards) {
@@ -196,11 +258,6 @@ Result<RestorePoint> find_restore_point(const BackupCatalog& catalog,
   const Backup& backup = catalog.at(*number);
   if (!backup.damage.ok()) return backup.damage;
   return RestorePoint{&backup};
-}
-
-std::string moment_text(uint64_t time_ms) {
-  const std::string seconds = time_text(time_ms / 1000);
-  return fmt::format("{}.{:03} UTC", seconds.substr(0, seconds.rfind(' ')), time_ms % 1000);
 }
 
 Result<uint64_t> parse_moment(const std::string& text) {

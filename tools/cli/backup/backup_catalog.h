@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/moment.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 
@@ -20,6 +21,16 @@ struct BackupShard {
   std::string address;  // of its primary
   SlotRanges slots;
   std::string items;  // the numbers of its databases, and its libraries of functions
+};
+
+/// Something that an operator may want to undo.
+struct ArchiveEvent {
+  enum class Kind : uint8_t { kFlush = 1, kMassDeletion = 2 };
+
+  uint64_t number = 0;  // from 1 on, within its backup
+  Kind kind = Kind::kFlush;
+  uint64_t time_ms = 0;  // the millisecond before has nothing of it
+  std::string text;      // "flush of database 3"
 };
 
 struct Backup {
@@ -41,7 +52,10 @@ struct Backup {
   /// If set, a file of the archive is missing or cut short. These two then describe what is left.
   Status archive_cut;
   bool has_changes_file = false;
+  std::vector<ArchiveEvent> events;
 
+  /// Without the primaries that had no slots.
+  size_t shard_count() const;
   uint64_t last_ms() const { return archived_ms > time_ms ? archived_ms : time_ms; }
 };
 
@@ -51,6 +65,9 @@ using BackupCatalog = std::map<uint64_t, Backup>;
 std::string encode_manifest(const Backup& backup);
 /// kCorruption; kInvalidArgument if a newer version wrote it.
 Result<Backup> decode_manifest(std::string_view bytes);
+/// Of `changes_bytes`, `archived_ms` and `events`. False: the bytes are malformed.
+std::string encode_coverage(const Backup& backup);
+bool decode_coverage(std::string_view bytes, Backup* backup);
 /// Whether each slot is in exactly one shard.
 bool covers_each_slot_once(const std::vector<BackupShard>& shards);
 
@@ -77,9 +94,19 @@ Result<RestorePoint> find_restore_point(const BackupCatalog& catalog,
                                         std::optional<uint64_t> number,
                                         std::optional<uint64_t> time_ms);
 
-/// "2026-01-31 23:59:59.250 UTC".
-std::string moment_text(uint64_t time_ms);
-/// Reads that form, RFC 3339, or "@" and Unix seconds. The fraction is optional, the zone is not.
+/// A restore point, as the user has named it. At most one field is set.
+struct RestoreChoice {
+  std::optional<uint64_t> number;
+  std::optional<std::string> moment;  // for parse_moment()
+  std::optional<std::string> before;  // for find_event()
+};
+/// Errors as of those two and of find_restore_point().
+Result<RestorePoint> choose_restore_point(const BackupCatalog& catalog,
+                                          const RestoreChoice& choice);
+/// The event that `backup list` calls `name`, such as "3.1", or the newest one for "last". kNotFound.
+Result<ArchiveEvent> find_event(const BackupCatalog& catalog, std::string_view name);
+
+/// Reads the form of moment_text(), RFC 3339, or "@" and Unix seconds. The fraction is optional, the zone is not.
 Result<uint64_t> parse_moment(const std::string& text);
 
 }  // namespace syntropy

@@ -1,15 +1,8 @@
 #include "tools/cli/backup/backup_file.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <lzf.h>
-#include <sys/stat.h>
-#include <unistd.h>
 #include <xxhash.h>
-
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
 
 #include "storage/base/coding.h"
 
@@ -24,133 +17,130 @@ uint64_t block_checksum(std::string_view block, uint64_t seed) {
   return XXH3_64bits_withSeed(&block[kStoredSizeAt], block.size() - kStoredSizeAt, seed);
 }
 
-}  // namespace
-
-Status file_error(std::string_view verb, const std::string& path) {
-  return Status::io_error(fmt::format("cannot {} {}: {}", verb, path, std::strerror(errno)));
+Status damaged_block(const BlockFile& file, uint64_t offset) {
+  return Status::corruption(
+      fmt::format("{} is damaged in the block at byte {}", file.path(), offset));
 }
 
-Result<BlockWriter> BlockWriter::create(std::string path, uint64_t seed) {
+Status missing_as_damage(const Status& why) {
+  return why.is(StatusCode::kNotFound) ? Status::corruption(std::string(why.message())) : why;
+}
+
+bool is_cut_short(std::string_view block) {
+  return block.size() < kBlockHeaderBytes ||
+         block.size() < kBlockHeaderBytes + load_le<uint32_t>(&block[kStoredSizeAt]);
+}
+
+Result<std::string> encode_block(const BlockFile& file, uint64_t offset, std::string_view content) {
+  if (content.size() > UINT32_MAX - BackupCipher::kOverheadBytes)
+    return Status::io_error("cannot write " + file.path() + ": a block exceeds 4 GiB");
+  const auto size = static_cast<uint32_t>(content.size());
+  std::string block(kBlockHeaderBytes + size, '\0');
+  char* const body = &block[kBlockHeaderBytes];
+  size_t stored = size < kBlockHeaderBytes ? 0 : lzf_compress(content.data(), size, body, size - 1);
+  if (stored == 0) stored = content.copy(body, size);
+  block.resize(kBlockHeaderBytes + stored);
+  if (file.cipher != nullptr) {
+    const Result<std::string> sealed = file.cipher->encrypt(
+        std::string_view(block).substr(kBlockHeaderBytes), {file.seed, offset, size});
+    if (!sealed.ok()) return sealed.status();
+    block.replace(kBlockHeaderBytes, stored, *sealed);
+  }
+  store_le(&block[kStoredSizeAt], static_cast<uint32_t>(block.size() - kBlockHeaderBytes));
+  store_le(&block[kContentSizeAt], size);
+  store_le(block.data(), block_checksum(block, file.seed + offset));
+  return block;
+}
+
+// `block` has the size that its header names.
+Result<std::string> decode_block(const BlockFile& file, uint64_t offset, std::string_view block) {
+  if (load_le<uint64_t>(block.data()) != block_checksum(block, file.seed + offset))
+    return damaged_block(file, offset);
+  const auto size = load_le<uint32_t>(&block[kContentSizeAt]);
+  std::string_view stored = block.substr(kBlockHeaderBytes);
+  std::optional<std::string> plain;
+  if (file.cipher != nullptr) {
+    plain = file.cipher->decrypt(stored, {file.seed, offset, size});
+    stored = plain ? std::string_view(*plain) : std::string_view();
+  }
+  if (stored.empty() || stored.size() > size) return damaged_block(file, offset);
+  if (stored.size() == size) return std::string(stored);
+  std::string content(size, '\0');
+  if (lzf_decompress(stored.data(), static_cast<uint32_t>(stored.size()), content.data(), size) !=
+      size)
+    return damaged_block(file, offset);
+  return content;
+}
+
+}  // namespace
+
+Result<BlockWriter> BlockWriter::create(BlockFile file) {
+  Result<std::unique_ptr<FileAppender>> appender = file.store->create(file.name);
+  if (!appender.ok()) return appender.status();
   BlockWriter writer;
-  writer.file_ =
-      Descriptor(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (writer.file_.get() < 0) return file_error("create", path);
-  writer.path_ = std::move(path);
-  writer.seed_ = seed;
+  writer.appender_ = std::move(*appender);
+  writer.file_ = std::move(file);
   return writer;
 }
 
 Status BlockWriter::append(std::string_view content) {
   if (content.empty()) return {};
-  if (content.size() > UINT32_MAX)
-    return Status::io_error("cannot write " + path_ + ": a block exceeds 4 GiB");
-  const auto size = static_cast<uint32_t>(content.size());
-  std::string block(kBlockHeaderBytes + size, '\0');
-  char* const body = &block[kBlockHeaderBytes];
-  uint32_t stored =
-      size < kBlockHeaderBytes ? 0 : lzf_compress(content.data(), size, body, size - 1);
-  if (stored == 0) stored = static_cast<uint32_t>(content.copy(body, size));
-  block.resize(kBlockHeaderBytes + stored);
-  store_le(&block[kStoredSizeAt], stored);
-  store_le(&block[kContentSizeAt], size);
-  store_le(block.data(), block_checksum(block, seed_ + bytes_));
-  for (std::string_view rest = block; !rest.empty();) {
-    const ssize_t written = ::write(file_.get(), rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) return file_error("write", path_);
-    if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
-  }
-  bytes_ += block.size();
-  return {};
+  const Result<std::string> block = encode_block(file_, bytes_, content);
+  Status written = block.ok() ? appender_->append(*block) : block.status();
+  if (written.ok()) bytes_ += block->size();
+  return written;
 }
 
-Status BlockWriter::sync() {
-  return ::fdatasync(file_.get()) == 0 ? Status() : file_error("sync", path_);
-}
-
-Result<BlockReader> BlockReader::open(std::string path, uint64_t seed, uint64_t bytes) {
+Result<BlockReader> BlockReader::open(BlockFile file, uint64_t bytes) {
+  Result<std::unique_ptr<FileSource>> source = file.store->open(file.name);
+  if (!source.ok()) return missing_as_damage(source.status());
+  const uint64_t size = (*source)->size();
   BlockReader reader;
-  reader.file_ = Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat about {};
-  if (reader.file_.get() < 0 || ::fstat(reader.file_.get(), &about) != 0)
-    return errno == ENOENT ? Status::corruption(path + " is missing") : file_error("open", path);
-  const auto size = static_cast<uint64_t>(about.st_size);
   reader.bytes_ = bytes == kWholeFile ? size : bytes;
-  if (size < reader.bytes_)
-    return Status::corruption(fmt::format("{} has only {} of its {} bytes", path, size, bytes));
-  reader.path_ = std::move(path);
-  reader.seed_ = seed;
+  if (size < reader.bytes_) {
+    return Status::corruption(
+        fmt::format("{} has only {} of its {} bytes", file.path(), size, bytes));
+  }
+  reader.source_ = std::move(*source);
+  reader.file_ = std::move(file);
   return reader;
-}
-
-Status BlockReader::damaged() const {
-  return Status::corruption(fmt::format("{} is damaged in the block at byte {}", path_, offset_));
 }
 
 // Appends to `out`, which has the block so far.
 Status BlockReader::read(uint64_t count, std::string* out) {
-  size_t filled = out->size();
-  if (offset_ + filled + count > bytes_) return damaged();
+  const size_t filled = out->size();
+  if (offset_ + filled + count > bytes_) return damaged_block(file_, offset_);
   out->resize(filled + count);
-  while (filled < out->size()) {
-    const ssize_t got = ::pread(file_.get(), out->data() + filled, out->size() - filled,
-                                static_cast<off_t>(offset_ + filled));
-    if (got == 0) return damaged();
-    if (got < 0 && errno != EINTR) return file_error("read", path_);
-    if (got > 0) filled += static_cast<size_t>(got);
-  }
-  return {};
+  const Status got = source_->read(offset_ + filled, std::span(*out).subspan(filled));
+  return got.is(StatusCode::kIncomplete) ? damaged_block(file_, offset_) : got;
 }
 
 Result<std::string> BlockReader::next() {
   std::string block;
-  if (Status got = read(kBlockHeaderBytes, &block); !got.ok()) return got;
-  const auto stored = load_le<uint32_t>(&block[kStoredSizeAt]);
-  const auto size = load_le<uint32_t>(&block[kContentSizeAt]);
-  if (stored == 0 || stored > size) return damaged();
-  if (Status got = read(stored, &block); !got.ok()) return got;
-  if (load_le<uint64_t>(block.data()) != block_checksum(block, seed_ + offset_)) return damaged();
-  std::string content(size, '\0');
-  if (stored == size) {
-    block.copy(content.data(), size, kBlockHeaderBytes);
-  } else if (lzf_decompress(&block[kBlockHeaderBytes], stored, content.data(), size) != size) {
-    return damaged();
-  }
-  offset_ += block.size();
+  Status got = read(kBlockHeaderBytes, &block);
+  if (got.ok()) got = read(load_le<uint32_t>(&block[kStoredSizeAt]), &block);
+  if (!got.ok()) return got;
+  Result<std::string> content = decode_block(file_, offset_, block);
+  if (content.ok()) offset_ += block.size();
   return content;
 }
 
-bool lacks_first_block(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat about {};
-  if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return errno == ENOENT;
-  const auto size = static_cast<uint64_t>(about.st_size);
-  std::string header(kBlockHeaderBytes, '\0');
-  if (::read(file.get(), header.data(), header.size()) < 0) return false;
-  return size < kBlockHeaderBytes + load_le<uint32_t>(&header[kStoredSizeAt]);
+bool lacks_first_block(const BlockFile& file) {
+  const Result<std::string> bytes = file.store->read(file.name);
+  return bytes.ok() ? is_cut_short(*bytes) : bytes.status().is(StatusCode::kNotFound);
 }
 
-Status sync_folder(const std::string& path) {
-  const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  // Some network file systems can't sync a folder.
-  if (folder.get() >= 0 && (::fsync(folder.get()) == 0 || errno == EINVAL)) return {};
-  return file_error("sync", path);
+Status replace_block_file(const BlockFile& file, std::string_view content) {
+  const Result<std::string> block = encode_block(file, 0, content);
+  return block.ok() ? file.store->replace(file.name, *block) : block.status();
 }
 
-Status replace_block_file(const std::string& path, uint64_t seed, std::string_view content) {
-  const std::string temporary = path + ".new";
-  {
-    Result<BlockWriter> file = BlockWriter::create(temporary, seed);
-    Status written = file.ok() ? file->append(content) : file.status();
-    if (written.ok()) written = file->sync();
-    if (!written.ok()) return written;
-  }
-  if (::rename(temporary.c_str(), path.c_str()) != 0) return file_error("rename", temporary);
-  return sync_folder(std::filesystem::path(path).parent_path());
-}
-
-Result<std::string> read_block_file(const std::string& path, uint64_t seed) {
-  Result<BlockReader> file = BlockReader::open(path, seed, BlockReader::kWholeFile);
-  return file.ok() ? file->next() : file.status();
+Result<std::string> read_block_file(const BlockFile& file) {
+  Result<std::string> bytes = file.store->read(file.name);
+  if (!bytes.ok()) return missing_as_damage(bytes.status());
+  if (is_cut_short(*bytes)) return damaged_block(file, 0);
+  bytes->resize(kBlockHeaderBytes + load_le<uint32_t>(&(*bytes)[kStoredSizeAt]));
+  return decode_block(file, 0, *bytes);
 }
 
 }  // namespace syntropy

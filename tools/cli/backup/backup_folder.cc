@@ -1,90 +1,125 @@
 #include "tools/cli/backup/backup_folder.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/file.h>
-#include <sys/stat.h>
 
-#include <cerrno>
-#include <filesystem>
-
+#include "server/config/secrets.h"
 #include "storage/base/text.h"
+#include "storage/log/backup_item.h"
 #include "tools/cli/backup/archive_reach.h"
-#include "tools/cli/backup/backup_file.h"
+#include "tools/cli/backup/local_store.h"
+#include "tools/cli/backup/s3_store.h"
 
 namespace syntropy {
 namespace {
 
 constexpr std::string_view kBackupFilePrefix = "backup-";
+constexpr char kCipherHeaderFile[] = "backup.encryption";
+
+Result<std::string> read_backup_key(const std::string& path) {
+  Result<std::string> secret = read_secret_file(path);
+  if (secret.ok() && secret->size() >= BackupCipher::kMinSecretBytes) return secret;
+  return Status::invalid_argument(
+      fmt::format("{}: {}. Make a key with: openssl rand -hex 32", path,
+                  secret.ok() ? "a key has at least 32 characters" : secret.status().message()));
+}
 
 }  // namespace
 
-std::string BackupFolder::file(uint64_t number, std::string_view kind) const {
-  return std::filesystem::path(path_) / fmt::format("{}{:06}.{}", kBackupFilePrefix, number, kind);
+BlockFile BackupFolder::file(uint64_t number, std::string_view kind, uint64_t seed) const {
+  return {store_.get(), cipher_.get(), fmt::format("{}{:06}.{}", kBackupFilePrefix, number, kind),
+          seed};
 }
 
-Result<BackupFolder> BackupFolder::open(const std::string& path) {
-  BackupFolder folder;
-  folder.path_ = path;
-  if (Status read = folder.read_catalog(); !read.ok()) return read;
-  if (folder.catalog_.empty()) return Status::not_found(path + " holds no backup");
-  for (auto& [number, backup] : folder.catalog_) {
+Result<BackupFolder> BackupFolder::open(const BackupLocation& location) {
+  Result<BackupFolder> folder = load(location, /*writes=*/false);
+  if (!folder.ok()) return folder;
+  for (auto& [number, backup] : folder->catalog_) {
     if (!backup.damage.ok() || !backup.archive_damage.ok()) continue;
-    if (Status measured = measure_archive(folder.changes_path(number), &backup); !measured.ok())
+    if (Status measured = measure_archive(folder->changes_file(backup), &backup); !measured.ok())
       return measured;
   }
   return folder;
 }
 
-Result<BackupFolder> BackupFolder::open_for_writing(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) == 0) {
-    if (Status synced = sync_folder(path + "/.."); !synced.ok()) return synced;
-  } else if (errno != EEXIST) {
-    return file_error("create", path);
-  }
+Result<BackupFolder> BackupFolder::open_for_writing(const BackupLocation& location) {
+  return load(location, /*writes=*/true);
+}
+
+Result<BackupFolder> BackupFolder::load(const BackupLocation& location, bool writes) {
+  Result<std::unique_ptr<BackupStore>> store =
+      location.folder.starts_with("s3://") ? make_s3_store(location.folder, location.s3_endpoint)
+                                           : make_local_store(location.folder);
+  if (!store.ok()) return store.status();
   BackupFolder folder;
-  folder.path_ = path;
-  const std::string lock = path + "/backup.lock";
-  folder.lock_ = Descriptor(::open(lock.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (folder.lock_.get() < 0) return file_error("create", lock);
-  if (::flock(folder.lock_.get(), LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) return file_error("lock", lock);
-    return Status::unavailable("another 'syntropy backup' is writing to " + path +
-                               "; stop it or use another folder");
+  folder.store_ = std::move(*store);
+  if (Status locked = writes ? folder.store_->lock() : Status(); !locked.ok()) return locked;
+  const Result<std::vector<std::string>> names = folder.store_->list();
+  if (!names.ok()) return names.status();
+  std::vector<uint64_t> numbers;
+  for (const std::string& name : *names) {
+    if (!name.starts_with(kBackupFilePrefix)) continue;
+    const auto number = leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
+    if (name == folder.file(number, "manifest", 0).name) numbers.push_back(number);
   }
-  if (Status read = folder.read_catalog(); !read.ok()) return read;
+  if (numbers.empty() && !writes) return Status::not_found(location.folder + " holds no backup");
+  if (Status keyed = folder.load_cipher(location.key_file, numbers.empty()); !keyed.ok())
+    return keyed;
+  for (const uint64_t number : numbers) folder.add_to_catalog(number);
   return folder;
 }
 
-Status BackupFolder::read_catalog() {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(path_, error), end; !error && at != end;
-       at.increment(error)) {
-    const std::string name = at->path().filename();
-    if (!name.starts_with(kBackupFilePrefix)) continue;
-    const auto number = leading_number<uint32_t>(name.substr(kBackupFilePrefix.size()));
-    if (at->path() != file(number, "manifest")) continue;
-    Result<Backup> read = read_backup(number);
-    Backup& backup = catalog_[number];
-    backup.number = number;
-    backup.damage = read.status();
-    if (!read.ok()) {
-      backup.is_incomplete = lacks_first_block(at->path());
-      continue;
-    }
-    backup = std::move(*read);
-    read_coverage(&backup);
-    const Status rows = BlockReader::open(rows_path(number), backup.id, backup.rows_bytes).status();
-    backup.is_incomplete = rows.is(StatusCode::kCorruption);
-    if (backup.is_incomplete) backup.damage = rows;
+Status BackupFolder::load_cipher(const std::string& key_file, bool is_new) {
+  Result<std::string> header = store_->read(kCipherHeaderFile);
+  const bool is_plain = header.status().is(StatusCode::kNotFound);
+  if (!header.ok() && !is_plain) return header.status();
+  if (key_file.empty()) {
+    return is_plain ? Status()
+                    : Status::invalid_argument(store_->path_of({}) +
+                                               " is encrypted: give its --encryption-key-file");
   }
-  return error ? Status::io_error("cannot read " + path_ + ": " + error.message()) : Status();
+  if (is_plain && !is_new) {
+    return Status::invalid_argument(
+        fmt::format("{} has backups, and no file {}. If they are not encrypted, leave the key out, "
+                    "or use a new folder",
+                    store_->path_of({}), kCipherHeaderFile));
+  }
+  const Result<std::string> secret = read_backup_key(key_file);
+  if (!secret.ok()) return secret.status();
+  if (is_plain) {
+    header = BackupCipher::new_header(*secret);
+    const Status written =
+        header.ok() ? store_->replace(kCipherHeaderFile, *header) : header.status();
+    if (!written.ok()) return written;
+  }
+  const Result<BackupCipher> cipher = BackupCipher::open(*secret, *header);
+  if (!cipher.ok()) {
+    return Status::invalid_argument(
+        fmt::format("{}: {}", store_->path_of(kCipherHeaderFile), cipher.status().message()));
+  }
+  cipher_ = std::make_unique<BackupCipher>(*cipher);
+  return {};
+}
+
+void BackupFolder::add_to_catalog(uint64_t number) {
+  Result<Backup> read = read_backup(number);
+  Backup& backup = catalog_[number];
+  backup.number = number;
+  backup.damage = read.status();
+  if (!read.ok()) {
+    backup.is_incomplete = lacks_first_block(file(number, "manifest", 0));
+    return;
+  }
+  backup = std::move(*read);
+  read_coverage(&backup);
+  const Status rows = BlockReader::open(rows_file(backup), backup.rows_bytes).status();
+  backup.is_incomplete = rows.is(StatusCode::kCorruption);
+  if (backup.is_incomplete) backup.damage = rows;
 }
 
 Result<Backup> BackupFolder::read_backup(uint64_t number) const {
-  const std::string manifest = file(number, "manifest");
-  const Result<std::string> bytes = read_block_file(manifest, 0);
+  const Result<std::string> bytes = read_block_file(file(number, "manifest", 0));
   if (!bytes.ok()) return bytes.status();
+  const std::string manifest = file(number, "manifest", 0).path();
   Result<Backup> backup = decode_manifest(*bytes);
   if (!backup.ok())
     return Status(backup.status().code(),
@@ -95,49 +130,66 @@ Result<Backup> BackupFolder::read_backup(uint64_t number) const {
 }
 
 void BackupFolder::read_coverage(Backup* backup) const {
-  const std::string path = file(backup->number, "coverage");
-  const Result<std::string> coverage = read_block_file(path, backup->id);
-  if (!coverage.ok()) {
-    if (lacks_first_block(path)) {
-      backup->archive_cut = Status::corruption(path + " is missing or cut short");
-    } else {
-      backup->archive_damage = coverage.status();
-    }
-    return;
+  const BlockFile coverage = file(backup->number, "coverage", backup->id);
+  const Result<std::string> bytes = read_block_file(coverage);
+  if (bytes.ok()) {
+    if (!decode_coverage(*bytes, backup))
+      backup->archive_damage = Status::corruption(coverage.path() + " is malformed");
+  } else if (lacks_first_block(coverage)) {
+    backup->archive_cut = Status::corruption(coverage.path() + " is missing or cut short");
+  } else {
+    backup->archive_damage = bytes.status();
   }
-  ByteReader in(*coverage);
-  if (!in.read_fixed64_le(&backup->changes_bytes) || !in.read_fixed64_le(&backup->archived_ms))
-    backup->archive_damage = Status::corruption(path + " is malformed");
+}
+
+Result<std::vector<std::string>> BackupFolder::read_users(const Backup& backup) const {
+  const BlockFile users = file(backup.number, "users", backup.id + 1);
+  if (store_->read(users.name).status().is(StatusCode::kNotFound))
+    return Status::not_found(fmt::format("backup {} has no users", backup.number));
+  const Result<std::string> bytes = read_block_file(users);
+  if (!bytes.ok()) return bytes.status();
+  std::vector<std::string> lines;
+  for (ByteReader in(*bytes); !in.at_end();) {
+    std::string_view line;
+    if (!read_sized_bytes(&in, &line)) return Status::corruption(users.path() + " is malformed");
+    lines.emplace_back(line);
+  }
+  return lines;
+}
+
+Status BackupFolder::write_users(const Backup& backup,
+                                 const std::vector<std::string>& users) const {
+  std::string bytes;
+  for (const std::string& line : users) put_sized_bytes(&bytes, line);
+  return bytes.empty() ? Status()
+                       : replace_block_file(file(backup.number, "users", backup.id + 1), bytes);
 }
 
 Status BackupFolder::add(const Backup& backup) {
   // This also makes the names of its other files durable.
   Status added = write_coverage(backup);
   if (added.ok())
-    added = replace_block_file(file(backup.number, "manifest"), 0, encode_manifest(backup));
+    added = replace_block_file(file(backup.number, "manifest", 0), encode_manifest(backup));
   if (added.ok()) catalog_[backup.number] = backup;
   return added;
 }
 
 Status BackupFolder::write_coverage(const Backup& backup) const {
-  std::string coverage;
-  put_fixed64_le(&coverage, backup.changes_bytes);
-  put_fixed64_le(&coverage, backup.archived_ms);
-  return replace_block_file(file(backup.number, "coverage"), backup.id, coverage);
+  return replace_block_file(file(backup.number, "coverage", backup.id), encode_coverage(backup));
 }
 
-Status BackupFolder::set_coverage(uint64_t number, uint64_t archived_ms, uint64_t bytes) {
+Status BackupFolder::set_coverage(uint64_t number, uint64_t archived_ms, uint64_t bytes,
+                                  std::vector<ArchiveEvent> events) {
   Backup& backup = catalog_.at(number);
   backup.archived_ms = archived_ms;
   backup.changes_bytes = bytes;
+  backup.events = std::move(events);
   return write_coverage(backup);
 }
 
 Status BackupFolder::remove(uint64_t number) {
-  for (const char* const kind :
-       {"manifest", "manifest.new", "coverage", "coverage.new", "changes", "rows"}) {
-    const std::string path = file(number, kind);
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return file_error("remove", path);
+  for (const char* const kind : {"manifest", "coverage", "users", "changes", "rows"}) {
+    if (Status removed = store_->remove(file(number, kind, 0).name); !removed.ok()) return removed;
   }
   catalog_.erase(number);
   return {};

@@ -3,54 +3,73 @@
 // Invariants
 //   1. A backup exists once its manifest does. Its rows are durable before that, and never change.
 //   2. Its coverage file names only durable changes.
+//   3. All backups of a folder are encrypted with one key, or none is.
 //
 // Thread safety: one thread. One process may write to a folder while others read it.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "server/system/descriptor.h"
 #include "tools/cli/backup/backup_catalog.h"
+#include "tools/cli/backup/backup_file.h"
 
 namespace syntropy {
+
+/// Where a folder is, as the user has named it.
+struct BackupLocation {
+  std::string folder;            // a path, or s3://bucket/prefix
+  std::string key_file = {};     // empty: the folder isn't encrypted
+  std::string s3_endpoint = {};  // empty: Amazon's
+};
 
 class BackupFolder {
  public:
   /// Reads the catalog, damaged entries included. The folder may be a copy whose files are of
   /// different moments: an archive reaches as far as its changes show (tools/cli/backup/archive_reach.h).
-  /// kNotFound: it holds no backup. Otherwise kIoError.
-  static Result<BackupFolder> open(const std::string& path);
+  /// kNotFound: it holds no backup. kInvalidArgument: the key doesn't fit. Otherwise kIoError.
+  static Result<BackupFolder> open(const BackupLocation& location);
   /// Creates the folder, but not its parent, and locks it while this lives. kUnavailable: it is locked.
-  static Result<BackupFolder> open_for_writing(const std::string& path);
+  static Result<BackupFolder> open_for_writing(const BackupLocation& location);
 
   const BackupCatalog& catalog() const { return catalog_; }
   uint64_t next_number() const { return catalog_.empty() ? 1 : catalog_.rbegin()->first + 1; }
-  std::string rows_path(uint64_t number) const { return file(number, "rows"); }
-  std::string changes_path(uint64_t number) const { return file(number, "changes"); }
+  BlockFile rows_file(const Backup& backup) const { return file(backup.number, "rows", backup.id); }
+  BlockFile changes_file(const Backup& backup) const {
+    return file(backup.number, "changes", ~backup.id);
+  }
+  /// The lines of ACL LIST. kNotFound: the backup has none. kCorruption, kIoError.
+  Result<std::vector<std::string>> read_users(const Backup& backup) const;
 
   // For the writer. All errors are kIoError.
 
   /// Removes what a failed attempt has left of the next backup.
   Status discard_unfinished() { return remove(next_number()); }
+  /// Before add().
+  Status write_users(const Backup& backup, const std::vector<std::string>& users) const;
   /// Makes the backup exist. Its rows must be durable.
   Status add(const Backup& backup);
   /// Notes that the first `bytes` of an existing backup's changes have all up to `archived_ms`.
-  Status set_coverage(uint64_t number, uint64_t archived_ms, uint64_t bytes);
+  Status set_coverage(uint64_t number, uint64_t archived_ms, uint64_t bytes,
+                      std::vector<ArchiveEvent> events = {});
   /// Removes all backups with a lower number, and returns how many.
   Result<uint64_t> remove_before(uint64_t number);
 
  private:
-  std::string file(uint64_t number, std::string_view kind) const;
-  Status read_catalog();
+  static Result<BackupFolder> load(const BackupLocation& location, bool writes);
+  Status load_cipher(const std::string& key_file, bool is_new);
+  BlockFile file(uint64_t number, std::string_view kind, uint64_t seed) const;
   Result<Backup> read_backup(uint64_t number) const;
+  void add_to_catalog(uint64_t number);
   void read_coverage(Backup* backup) const;
   Status write_coverage(const Backup& backup) const;
   Status remove(uint64_t number);
 
-  std::string path_;
-  Descriptor lock_;
+  std::unique_ptr<BackupStore> store_;
+  std::unique_ptr<BackupCipher> cipher_;  // null: the folder isn't encrypted
   BackupCatalog catalog_;
 };
 

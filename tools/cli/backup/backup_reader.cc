@@ -11,8 +11,7 @@ BackupRows::BackupRows(const BackupFolder& folder, const Backup& backup) {
   status_ = chain.status();
   for (size_t i = 0; status_.ok() && i < chain->size(); ++i) {
     const Backup& link = *(*chain)[i];
-    Result<BlockReader> file =
-        BlockReader::open(folder.rows_path(link.number), link.id, link.rows_bytes);
+    Result<BlockReader> file = BlockReader::open(folder.rows_file(link), link.rows_bytes);
     status_ = file.status();
     if (file.ok()) push(std::make_unique<Layer>(Layer{std::move(*file), link.number}));
   }
@@ -61,8 +60,8 @@ Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uin
                            const BackupPulse& pulse,
                            const std::function<Status(size_t shard, const BackupItem&)>& visit) {
   if (backup.changes_bytes == 0) return backup.archive_damage;
-  const std::string path = folder.changes_path(backup.number);
-  Result<BlockReader> file = BlockReader::open(path, ~backup.id, backup.changes_bytes);
+  const BlockFile changes = folder.changes_file(backup);
+  Result<BlockReader> file = BlockReader::open(changes, backup.changes_bytes);
   if (!file.ok()) return file.status();
   std::vector<bool> is_past(backup.shards.size());
   while (!file->at_end() && std::find(is_past.begin(), is_past.end(), false) != is_past.end()) {
@@ -71,7 +70,7 @@ Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uin
     const Result<std::vector<BackupItem>> items = parse_backup_items(*block);
     if (!items.ok() || items->front().kind != BackupItem::Kind::kShard ||
         items->front().number >= is_past.size())
-      return Status::corruption(path + " is malformed");
+      return Status::corruption(changes.path() + " is malformed");
     const size_t shard = items->front().number;
     Status done = pulse("reading changes", file->offset(), backup.changes_bytes);
     for (auto item = items->begin() + 1; item != items->end() && done.ok() && !is_past[shard];
@@ -108,8 +107,11 @@ Status verify_backup(const BackupFolder& folder, const Backup& backup, const Bac
   }
   if (!rows.status().ok()) return rows.status();
   if (digest != backup.digest)
-    return Status::corruption(folder.rows_path(backup.number) +
+    return Status::corruption(folder.rows_file(backup).path() +
                               " doesn't match the digest of its manifest");
+  if (Status users = folder.read_users(backup).status();
+      !users.ok() && !users.is(StatusCode::kNotFound))
+    return users;
   return read_backup_changes(folder, backup, UINT64_MAX, pulse, [](size_t, const BackupItem& item) {
     return item.kind == BackupItem::Kind::kRow ? check_backup_row(item.key, item.value) : Status();
   });

@@ -55,7 +55,7 @@ class BackupRows {
   Status status_;
 };
 
-/// Visits the archived rows, flushes and database numbers up to `until_ms`, those of each shard in order.
+/// Visits the archived rows, flushes, database numbers and slots up to `until_ms`, those of each shard in order.
 Status read_backup_changes(const BackupFolder& folder, const Backup& backup, uint64_t until_ms,
                            const BackupPulse& pulse,
                            const std::function<Status(size_t shard, const BackupItem&)>& visit);

@@ -1,7 +1,7 @@
 // Taking backups, and archiving the changes between them.
 //
-// The archive of a backup ends if a primary fails or its slots change. The archiver then takes another
-// backup. The time in between is a gap, which no restore crosses.
+// If an archive can't go on (archiver.h), another backup is taken. The time in between is a gap, which
+// no restore crosses.
 //
 // Thread safety: one thread.
 #pragma once
@@ -18,7 +18,7 @@ namespace syntropy {
 
 struct BackupOptions {
   NodeAddress address;
-  std::string folder;
+  BackupLocation location;
   bool full = false;                  // the first backup adds to no other one
   bool archives = false;              // go on until the pulse fails
   uint32_t every_s = 86'400;          // between the archiver's backups

@@ -6,65 +6,62 @@
 #include <deque>
 #include <map>
 
-#include "server/cluster/cluster_plan.h"
 #include "storage/base/clock.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
 namespace {
 
-Result<BackupLink> open_link(const NodeAddress& address) {
-  Result<NodeConnection> connection = NodeConnection::open(address);
-  if (!connection.ok()) return connection.status();
-  return BackupLink(address.text(), std::move(*connection));
-}
-
 Status unexpected_reply(const BackupLink& link) {
   return Status::invalid_argument("the node at " + link.address() + " sent an unexpected reply");
 }
 
-void add_node_once(const NodeAddress& node, std::vector<NodeAddress>* nodes) {
-  const auto is_same = [&](const NodeAddress& other) {
-    return other.port == node.port && other.host == node.host;
-  };
-  if (std::none_of(nodes->begin(), nodes->end(), is_same)) nodes->push_back(node);
-}
-
-Status open_sessions(bool records, FrozenShards* frozen) {
-  RespCommand command = {"BACKUP", "OPEN"};
-  if (records) command.emplace_back("RECORD");
-  for (BackupLink& link : frozen->links) {
-    const Result<RespReply> reply = link.ask(command, 3);
+// `opens`: the command for each link.
+Status open_sessions(const std::vector<RespCommand>& opens, FrozenShards* frozen) {
+  for (size_t i = 0; i < opens.size(); ++i) {
+    BackupLink& link = *frozen->links[i];
+    const Result<RespReply> reply = link.ask(opens[i], 3);
     if (!reply.ok()) return reply.status();
     ByteReader bytes(reply->elements[1].text);
     const Result<SlotRanges> slots = SlotRanges::decode(&bytes);
     if (!slots.ok()) return unexpected_reply(link);
     frozen->time_ms = std::max(frozen->time_ms, static_cast<uint64_t>(reply->elements[0].integer));
     frozen->shards.push_back({link.address(), *slots, reply->elements[2].text});
+    ByteReader point(reply->elements.size() > 3 ? reply->elements[3].text : std::string_view());
+    (void)read_log_point(&point, &frozen->points.emplace_back());  // an older node gives none
   }
   if (covers_each_slot_once(frozen->shards)) return {};
   return Status::unavailable("some slots have no primary, or two; see 'syntropy cluster status'");
 }
 
-Status open_sessions_while_held(bool records, FrozenShards* frozen) {
+Status open_sessions_while_held(const std::vector<RespCommand>& opens, FrozenShards* frozen) {
   const uint64_t begun_us = SystemClock().monotonic_us();
   std::vector<int64_t> tokens;
   Status done;
-  while (done.ok() && tokens.size() < frozen->links.size()) {
-    const Result<RespReply> token = frozen->links[tokens.size()].ask({"BACKUP", "HOLD"});
+  while (done.ok() && tokens.size() < frozen->topology.shards.size()) {
+    const Result<RespReply> token = frozen->links[tokens.size()]->ask({"BACKUP", "HOLD"});
     done = token.status();
     if (done.ok()) tokens.push_back(token->integer);
   }
-  if (done.ok()) done = open_sessions(records, frozen);
+  if (done.ok()) done = open_sessions(opens, frozen);
   for (size_t i = 0; i < tokens.size(); ++i) {
     const Result<RespReply> held =
-        frozen->links[i].ask({"BACKUP", "RELEASE", std::to_string(tokens[i])});
+        frozen->links[i]->ask({"BACKUP", "RELEASE", std::to_string(tokens[i])});
     if (done.ok()) done = held.status();
     if (done.ok() && held->integer != 1)
       done = Status::incomplete("the primaries did not all answer within one second");
   }
   frozen->held_us = SystemClock().monotonic_us() - begun_us;
   return done;
+}
+
+// Whether the node has BACKUP OPEN FOLLOW. No write is held for a node that fails here: one that
+// hangs, refuses this user, or is too old.
+Result<bool> can_follow(BackupLink& link) {
+  const Result<RespReply> help = link.ask({"BACKUP", "HELP"});
+  if (!help.ok()) return help.status();
+  return std::ranges::any_of(help->elements,
+                             [](const RespReply& line) { return line.text.starts_with("RESUME"); });
 }
 
 std::string first_key_of_slot(uint32_t slot) {
@@ -163,82 +160,57 @@ Result<RespReply> BackupLink::ask(const RespCommand& command, size_t elements) {
   return std::move(reply);
 }
 
-Result<std::vector<NodeAddress>> BackupSource::ask_primaries(const NodeAddress& seed) {
-  Result<BackupLink> link = open_link(seed);
-  const Result<RespReply> info =
-      link.ok() ? link->ask({"INFO", "cluster", "replication"}) : link.status();
-  if (!info.ok()) return info.status();
-  was_reached_ = true;
-  if (info->text.find("\nreplica_set:") != std::string::npos) return ask_set(seed, *link);
-  is_cluster_ |= info->text.find("cluster_enabled:1") != std::string::npos;
-  if (!is_cluster_) return std::vector{seed};
-  const Result<RespReply> ranges = link->ask({"CLUSTER", "SLOTS"});
-  if (!ranges.ok()) return ranges.status();
-  std::vector<NodeAddress> primaries;
-  std::vector<NodeAddress> all;
-  for (const RespReply& range : ranges->elements) {
-    for (size_t i = 2; i < range.elements.size(); ++i) {
-      const std::vector<RespReply>& place = range.elements[i].elements;
-      if (place.size() < 2) return unexpected_reply(*link);
-      NodeAddress node = seed;
-      node.socket.clear();
-      if (!place[0].text.empty()) node.host = place[0].text;
-      node.port = static_cast<uint16_t>(place[1].integer);
-      add_node_once(node, &all);
-      if (i == 2) add_node_once(node, &primaries);
-    }
-  }
-  if (primaries.empty())
-    return Status::unavailable("the cluster of " + seed.text() + " has no slots assigned");
-  add_node_once(given_, &all);
-  seeds_ = std::move(all);
-  return primaries;
+Result<std::shared_ptr<BackupLink>> BackupLink::open(const NodeAddress& address) {
+  Result<NodeConnection> connection = NodeConnection::open(address);
+  if (!connection.ok()) return connection.status();
+  return std::make_shared<BackupLink>(address.text(), std::move(*connection));
 }
 
-Result<std::vector<NodeAddress>> BackupSource::ask_set(const NodeAddress& seed, BackupLink& link) {
-  const Result<RespReply> nodes = link.ask({"CLUSTER", "NODES"});
-  const auto members = nodes.ok() ? parse_cluster_nodes(nodes->text) : nodes.status();
-  if (!members.ok()) return members.status();
-  std::vector<NodeAddress> primaries;
-  seeds_ = {given_};
-  for (const ClusterMember& member : *members) {
-    NodeAddress node = seed;
-    if (!member.myself) {
-      node.socket.clear();
-      node.host = member.host;
-      node.port = member.port;
-    }
-    add_node_once(node, &seeds_);
-    if (!member.slots.empty()) primaries.push_back(node);
-  }
-  if (!primaries.empty()) return primaries;
-  return Status::unavailable("the replica set of " + seed.text() + " has no primary");
-}
-
-// Each call begins with another node, because one that is cut off names former primaries.
-Result<std::vector<NodeAddress>> BackupSource::find_primaries() {
-  const std::vector<NodeAddress> seeds = seeds_;
-  for (size_t tried = 1;; ++tried) {
-    Result<std::vector<NodeAddress>> primaries = ask_primaries(seeds[turn_++ % seeds.size()]);
-    if (primaries.ok() || tried == seeds.size()) return primaries;
-  }
-}
-
-Result<FrozenShards> BackupSource::freeze(bool records) {
-  const Result<std::vector<NodeAddress>> primaries = find_primaries();
-  if (!primaries.ok()) return primaries.status();
+Result<FrozenShards> BackupSource::freeze() {
+  Result<Topology> topology = finder_.find();
+  if (!topology.ok()) return topology.status();
   FrozenShards frozen;
-  for (const NodeAddress& primary : *primaries) {
-    Result<BackupLink> link = open_link(primary);
-    // No write is held for a node that hangs, refuses this user, or is too old.
-    const Status ready = link.ok() ? link->ask({"BACKUP", "HELP"}).status() : link.status();
-    if (!ready.ok()) return ready;
-    frozen.links.push_back(std::move(*link));
+  frozen.topology = *std::move(topology);
+  std::vector<RespCommand> opens;
+  for (const ShardNodes& shard : frozen.topology.shards) {
+    const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(shard.primary);
+    const Result<bool> follows = link.ok() ? can_follow(**link) : link.status();
+    if (!follows.ok()) return follows.status();
+    frozen.links.push_back(*link);
+    opens.push_back({"BACKUP", "OPEN"});
+    if (records_) opens.back().emplace_back(*follows ? "FOLLOW" : "RECORD");
   }
-  const Status opened =
-      (frozen.links.size() == 1 ? open_sessions : open_sessions_while_held)(records, &frozen);
+  for (size_t i = 0; records_ && i < frozen.topology.slotless.size(); ++i) {
+    const NodeAddress& node = frozen.topology.slotless[i];
+    const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(impatient(node));
+    // A node that can't record must not keep the others from being saved.
+    if (!link.ok() || !(*link)->ask({"BACKUP", "OPEN", "FOLLOW"}).ok()) continue;
+    (*link)->set_timeout_s(node.timeout_s);
+    frozen.links.push_back(*link);
+    opens.push_back({"BACKUP", "OPEN", "FOLLOW"});
+  }
+  const bool is_one_shard = frozen.topology.shards.size() == 1;
+  const Status opened = (is_one_shard ? open_sessions : open_sessions_while_held)(opens, &frozen);
   if (!opened.ok()) return opened;
+  for (size_t i = 0; i < frozen.links.size(); ++i) {
+    if (frozen.shards[i].slots.empty()) (void)frozen.links[i]->ask({"BACKUP", "COPIED"});
+  }
   return frozen;
+}
+
+void BackupSource::announce(uint64_t time_ms) {
+  const Result<Topology> topology = finder_.find();
+  if (!topology.ok()) return;
+  for (const NodeAddress& node : topology->all_nodes()) {
+    const Result<std::shared_ptr<BackupLink>> link = BackupLink::open(impatient(node));
+    if (link.ok()) (void)(*link)->ask({"BACKUP", "NOTE", std::to_string(time_ms)});
+  }
+}
+
+Result<std::vector<std::string>> list_users(BackupLink& link) {
+  const Result<RespReply> users = link.ask({"ACL", "LIST"});
+  if (!users.ok()) return users.status();
+  return users->flattened();
 }
 
 Status copy_backup_rows(FrozenShards& frozen, BackupRows known, BlockWriter& file,
@@ -249,7 +221,7 @@ Status copy_backup_rows(FrozenShards& frozen, BackupRows known, BlockWriter& fil
   }
   RowCopier copier(std::move(known), file, *backup);
   for (const auto& [range, shard] : owners) {
-    BackupLink& link = frozen.links[shard];
+    BackupLink& link = *frozen.links[shard];
     const std::string end = first_key_of_slot(range.last + 1u);
     Status done;
     for (std::string from = first_key_of_slot(range.first); done.ok() && from < end;) {

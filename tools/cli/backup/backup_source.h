@@ -9,24 +9,28 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
-#include "server/protocol/client/node_connection.h"
+#include "storage/base/log_point.h"
 #include "tools/cli/backup/backup_catalog.h"
 #include "tools/cli/backup/backup_reader.h"
+#include "tools/cli/topology.h"
 
 namespace syntropy {
 
-/// The connection to one primary. The node's session ends with it.
+/// The connection to one node. The node's session ends with it.
 class BackupLink {
  public:
+  static Result<std::shared_ptr<BackupLink>> open(const NodeAddress& address);
   BackupLink(std::string address, NodeConnection connection)
       : address_(std::move(address)), connection_(std::move(connection)) {}
 
   /// The reply, which is no error and has at least so many elements. Once the connection has failed,
   /// all calls fail.
   Result<RespReply> ask(const RespCommand& command, size_t elements = 0);
+  void set_timeout_s(double timeout_s) { connection_.set_timeout_s(timeout_s); }
   const std::string& address() const { return address_; }
 
  private:
@@ -38,32 +42,34 @@ class BackupLink {
 struct FrozenShards {
   uint64_t time_ms = 0;  // Unix time, by the clock that is furthest ahead
   uint64_t held_us = 0;  // how long writes were held; 0 with one shard
+  Topology topology;
+  /// For an archive, primaries without slots come behind the others: slots may move to them.
   std::vector<BackupShard> shards;
-  std::vector<BackupLink> links;  // in the same order
+  std::vector<std::shared_ptr<BackupLink>> links;  // in the same order
+  std::vector<LogPoint> points;                    // likewise
 };
 
 class BackupSource {
  public:
-  /// The password and the TLS options of `address` are used for all nodes.
-  explicit BackupSource(const NodeAddress& address) : given_(address), seeds_{address} {}
+  /// The password and the TLS options of `address` are used for all nodes. `records`: the nodes keep
+  /// later commits for BACKUP CHANGES.
+  BackupSource(const NodeAddress& address, bool records)
+      : finder_(address, {.lists_slotless = true}), records_(records) {}
 
-  /// `records`: the nodes keep later commits for BACKUP CHANGES. kIncomplete: the nodes were so slow
-  /// that writes went on too early.
-  Result<FrozenShards> freeze(bool records);
+  /// kIncomplete: the nodes were so slow that writes went on too early.
+  Result<FrozenShards> freeze();
+  /// Tells all nodes that can be reached of the newest moment that is saved.
+  void announce(uint64_t time_ms);
   /// Whether any node has ever answered.
-  bool was_reached() const { return was_reached_; }
+  bool was_reached() const { return finder_.was_reached(); }
 
  private:
-  Result<std::vector<NodeAddress>> ask_primaries(const NodeAddress& seed);
-  Result<std::vector<NodeAddress>> ask_set(const NodeAddress& seed, BackupLink& link);
-  Result<std::vector<NodeAddress>> find_primaries();
-
-  const NodeAddress given_;
-  std::vector<NodeAddress> seeds_;  // the nodes that can be asked for the slots
-  size_t turn_ = 0;
-  bool was_reached_ = false;
-  bool is_cluster_ = false;
+  TopologyFinder finder_;
+  const bool records_;
 };
+
+/// The lines of ACL LIST. kInvalidArgument: the tool's user may not ask.
+Result<std::vector<std::string>> list_users(BackupLink& link);
 
 /// Writes how the frozen rows differ from `known` to `file`, and adds to the keys and digest of `backup`.
 Status copy_backup_rows(FrozenShards& frozen, BackupRows known, BlockWriter& file,

@@ -9,6 +9,7 @@
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
 #include "storage/row/part.h"
+#include "tools/cli/backup/local_store.h"
 
 namespace syntropy {
 namespace {
@@ -60,9 +61,9 @@ Status RestoreState::load(const std::string& temp_dir) {
   changes_ = std::move(*store);
   const std::unique_ptr<EngineBatch> batch = changes_->new_batch();
   for (const BackupShard& saved : point_.backup->shards) {
-    for (const SlotRange& range : saved.slots.ranges())
-      std::fill_n(shard_of_slot_.begin() + range.first, range.count(), shards_.size());
-    Shard& shard = shards_.emplace_back();
+    const size_t shard = shards_.size();
+    shards_.emplace_back();
+    set_slots(shard, saved.slots);
     const Result<std::vector<BackupItem>> items = parse_backup_items(saved.items);
     if (!items.ok()) return items.status();
     for (const BackupItem& item : *items) {
@@ -72,18 +73,44 @@ Status RestoreState::load(const std::string& temp_dir) {
   if (!point_.changes_until_ms) return {};
   Status done = read_backup_changes(
       folder_, *point_.backup, *point_.changes_until_ms, pulse_,
-      [&](size_t shard, const BackupItem& item) { return apply(shards_[shard], item, *batch); });
+      [&](size_t shard, const BackupItem& item) { return apply(shard, item, *batch); });
   if (done.ok() && !batch->empty()) done = changes_->write(*batch);
   return done.ok() ? changes_->health() : done;
 }
 
-Status RestoreState::apply(Shard& shard, const BackupItem& item, EngineBatch& batch) {
+void RestoreState::set_slots(size_t shard, SlotRanges slots) {
+  for (const SlotRange& range : slots.ranges())
+    std::fill_n(shard_of_slot_.begin() + range.first, range.count(), shard);
+  shards_[shard].slots = std::move(slots);
+}
+
+HlcStamp RestoreState::flush_stamp(const RowKeyView& key) const {
+  HlcStamp stamp = 0;
+  const auto flushes = flushes_.find(key.db);
+  if (flushes == flushes_.end()) return stamp;
+  for (const Flush& flush : flushes->second) {
+    if (flush.slots.contains(key.slot)) stamp = std::max(stamp, flush.stamp);
+  }
+  return stamp;
+}
+
+Status RestoreState::apply(size_t index, const BackupItem& item, EngineBatch& batch) {
+  Shard& shard = shards_[index];
+  if (item.kind == BackupItem::Kind::kSlots) {
+    ByteReader slots(item.value);
+    set_slots(index, *SlotRanges::decode(&slots));
+  }
   if (item.kind == BackupItem::Kind::kDatabases) {
     shard.databases = item.value;
     databases_ = std::max(databases_, static_cast<uint32_t>(item.value.size() / sizeof(uint16_t)));
   }
-  if (item.kind == BackupItem::Kind::kFlush)
-    shard.flushed[load_le<uint16_t>(item.key.data())] = item.number;
+  if (item.kind == BackupItem::Kind::kFlush) {
+    std::vector<Flush>& flushes = flushes_[load_le<uint16_t>(item.key.data())];
+    std::erase_if(flushes, [&](const Flush& earlier) {
+      return earlier.stamp <= item.number && shard.slots.contains(earlier.slots);
+    });
+    flushes.push_back({shard.slots, item.number});
+  }
   if (item.kind != BackupItem::Kind::kRow) return {};
   if (is_library_row(item.key)) {
     shard.libraries[std::string(item.key)] = item.value;
@@ -97,18 +124,21 @@ Status RestoreState::apply(Shard& shard, const BackupItem& item, EngineBatch& ba
   return written;
 }
 
-std::vector<std::string> RestoreState::libraries() const {
-  std::map<std::string_view, RowView> newest;
+std::map<std::string_view, std::string_view> RestoreState::library_rows() const {
+  std::map<std::string_view, std::string_view> newest;
   for (const Shard& shard : shards_) {
     for (const auto& [key, value] : shard.libraries) {
       if (value.empty()) continue;
-      const RowView row = *decode_row(value);
-      if (newest[key].version < row.version) newest[key] = row;
+      std::string_view& known = newest[key];
+      if (known.empty() || decode_row(known)->version < decode_row(value)->version) known = value;
     }
   }
+  return newest;
+}
+
+std::vector<std::string> RestoreState::libraries() const {
   std::vector<std::string> code;
-  code.reserve(newest.size());
-  for (const auto& [key, row] : newest) code.emplace_back(row.payload);
+  for (const auto& [key, row] : library_rows()) code.emplace_back(decode_row(row)->payload);
   return code;
 }
 
@@ -127,8 +157,7 @@ Status RestoreState::visit_if_selected(const BackupItem& item, const RowVisitor&
   if (!db || (selection_.db && selection_.db != db) ||
       (selection_.key && *selection_.key != key.key))
     return {};
-  return is_there(row, shards_[shard_of_slot_[key.slot]].flushed[key.db]) ? visit(item, key, row)
-                                                                          : Status();
+  return is_there(row, flush_stamp(key)) ? visit(item, key, row) : Status();
 }
 
 Status RestoreState::walk(std::string_view work, const RowVisitor& visit) {
@@ -167,16 +196,38 @@ Result<RestoreState::Survey> RestoreState::survey() {
   return found;
 }
 
-Status RestoreState::for_each(const Visitor& visit) {
-  const Result<std::unique_ptr<Engine>> store = open_store("parts");
-  if (!store.ok()) return store.status();
-  PurgePolicy purge(PurgePolicy::Mode::kNever);
+Result<std::unique_ptr<Keyspace>> RestoreState::open_keyspace(Engine& engine) {
   KeyspaceOptions options;
   options.databases = databases_;
   options.row_cache_bytes = kTempCacheBytes;
   options.new_writer_id = point_.backup->id;
-  const Result<std::unique_ptr<Keyspace>> keyspace =
-      Keyspace::open(**store, clock_, purge, options);
+  return Keyspace::open(engine, clock_, purge_, options);
+}
+
+Result<std::string> RestoreState::write_store() {
+  const Result<std::unique_ptr<Engine>> store = open_store("whole");
+  const auto keyspace = store.ok() ? open_keyspace(**store) : store.status();
+  if (!keyspace.ok()) return keyspace.status();
+  PartAssembler assembler(**keyspace);
+  std::string row_key;
+  Status done = walk("reading the backup",
+                     [&](const BackupItem& item, const RowKeyView& key, const RowView&) {
+                       row_key.clear();
+                       encode_row_key(*database_of(key), key.key, key.subkey, &row_key);
+                       return assembler.add({.key = row_key, .value = item.value});
+                     });
+  for (const auto& [key, row] : library_rows()) {
+    if (done.ok()) done = assembler.add({.key = key, .value = row});
+  }
+  if (done.ok()) done = assembler.commit();
+  if (done.ok()) done = (*store)->sync();
+  if (!done.ok()) return done;
+  return temp_ + "/whole";
+}
+
+Status RestoreState::for_each(const Visitor& visit) {
+  const Result<std::unique_ptr<Engine>> store = open_store("parts");
+  const auto keyspace = store.ok() ? open_keyspace(**store) : store.status();
   if (!keyspace.ok()) return keyspace.status();
   PartAssembler assembler(**keyspace);
   Tick reader(**keyspace);  // for a value in one row it only tells the time

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/keyspace/purge.h"
 #include "storage/types/stored_value.h"
 #include "tools/cli/backup/backup_reader.h"
 
@@ -60,12 +61,22 @@ class RestoreState {
   Status for_each(const Visitor& visit);
   /// The code of each library. If shards differ, the version that was loaded last.
   std::vector<std::string> libraries() const;
+  /// Writes all rows, with their versions, into a new temporary store, and returns its folder. Call it
+  /// once, in the place of for_each().
+  Result<std::string> write_store();
+  /// How many databases a node needs for them.
+  uint32_t databases() const { return databases_; }
 
  private:
   struct Shard {
-    std::string databases;                         // as in BackupItem
-    std::map<uint16_t, HlcStamp> flushed;          // by physical database
+    std::string databases;  // as in BackupItem
+    SlotRanges slots;
     std::map<std::string, std::string> libraries;  // rows
+  };
+  /// A flush holds for the slots that its shard had then, wherever they move.
+  struct Flush {
+    SlotRanges slots;
+    HlcStamp stamp = 0;
   };
   using RowVisitor =
       std::function<Status(const BackupItem& item, const RowKeyView& key, const RowView& row)>;
@@ -73,7 +84,11 @@ class RestoreState {
   // What had expired at the restore point stays dead, even if this machine's clock is behind.
   uint64_t now_ms() const { return std::max(clock_.wall_ms(), point_.time_ms()); }
   Result<std::unique_ptr<Engine>> open_store(const std::string& name) const;
-  Status apply(Shard& shard, const BackupItem& item, EngineBatch& batch);
+  Result<std::unique_ptr<Keyspace>> open_keyspace(Engine& engine);
+  void set_slots(size_t shard, SlotRanges slots);
+  Status apply(size_t index, const BackupItem& item, EngineBatch& batch);
+  HlcStamp flush_stamp(const RowKeyView& key) const;
+  std::map<std::string_view, std::string_view> library_rows() const;
   std::optional<uint16_t> database_of(const RowKeyView& key) const;
   Status walk(std::string_view work, const RowVisitor& visit);
   Status visit_if_selected(const BackupItem& item, const RowVisitor& visit);
@@ -88,6 +103,8 @@ class RestoreState {
   std::unique_ptr<Engine> changes_;
   std::vector<Shard> shards_;
   std::vector<size_t> shard_of_slot_ = std::vector<size_t>(kSlotCount);
+  std::map<uint16_t, std::vector<Flush>> flushes_;  // by physical database
+  PurgePolicy purge_{PurgePolicy::Mode::kNever};
   uint32_t databases_ = 1;  // the most that a shard has
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <sstream>
 
 #include "server/protocol/resp/quoting.h"
 #include "storage/types/types.h"
@@ -86,6 +87,29 @@ Status RestoreTarget::load_library(const std::string& code) {
     if (reply->is_error() && !is_kept) refusal = reply->text;
   }
   if (!refusal.empty()) note_failure(code.substr(0, code.find('\n')), refusal);
+  return {};
+}
+
+// This tool's own user comes last, because it may lose the right to change others. The node
+// passes users on to the other nodes.
+Status RestoreTarget::set_users(const std::vector<std::string>& lines) {
+  Result<NodeConnection> node = NodeConnection::open(address_);
+  if (!node.ok()) return node.status();
+  const std::string own = address_.user.empty() ? "default" : address_.user;
+  std::vector<RespCommand> commands;
+  for (const std::string& line : lines) {
+    RespCommand command = {"ACL", "SETUSER"};
+    std::istringstream words(line.substr(line.find(' ') + 1));
+    for (std::string word; std::getline(words, word, ' ');) command.push_back(std::move(word));
+    if (command.size() < 3) continue;
+    command.insert(command.begin() + 3, "reset");
+    commands.insert(command[2] == own ? commands.end() : commands.begin(), std::move(command));
+  }
+  const Result<std::vector<RespReply>> replies = node->pipeline(commands);
+  if (!replies.ok()) return replies.status();
+  for (size_t i = 0; i < commands.size(); ++i) {
+    if ((*replies)[i].is_error()) note_failure("user " + commands[i][2], (*replies)[i].text);
+  }
   return {};
 }
 

@@ -25,7 +25,7 @@ class RestoreTarget {
   struct Counts {
     uint64_t written = 0;
     uint64_t kept = 0;                  // existed, and were not replaced
-    uint64_t failed = 0;                // keys and libraries
+    uint64_t failed = 0;                // keys, libraries and users
     std::vector<std::string> failures;  // the first ten, with their reasons
   };
 
@@ -43,6 +43,9 @@ class RestoreTarget {
   Result<uint64_t> key_count(uint16_t db);
   /// Loads it on every primary.
   Status load_library(const std::string& code);
+  /// Defines the users by their lines of ACL LIST. It may change the password that this tool needs, so
+  /// it is the last call. A user that is refused counts as failed.
+  Status set_users(const std::vector<std::string>& lines);
   /// Writes the value at `key`, at the latest in flush().
   Status write(uint16_t db, const std::string& key, Tick& tick, const StoredValue& value);
   Status flush();

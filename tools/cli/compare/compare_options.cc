@@ -62,7 +62,9 @@ Result<CompareWay> way_of(const Endpoint& a, const Endpoint& b, const CompareOpt
 
 void add_compare_options(CLI::App& command, CompareOptions* options) {
   command.set_help_flag("--help", "Print help and exit");
-  command.add_option("A", options->a.text, "One side: HOST:PORT, a directory, or a redis:// URL")
+  command
+      .add_option("A", options->a.text,
+                  "One side: HOST:PORT, a directory, backups, or a redis:// URL")
       ->required();
   command.add_option("B", options->b.text, "The other side")->required();
   add_selection_options(command, options);
@@ -89,6 +91,12 @@ void add_compare_options(CLI::App& command, CompareOptions* options) {
       ->capture_default_str();
   command.add_option("--max-keys", options->max_keys, "Maximum number of keys listed per kind")
       ->capture_default_str();
+  command
+      .add_option("--max-elements", options->max_elements,
+                  "Maximum number of elements shown per listed key; 0: only name the keys")
+      ->capture_default_str();
+  command.add_flag("--cluster", options->whole_clusters,
+                   "A node stands for its whole cluster or replica set");
   command.add_option("--output", "How to print the summary: text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->default_str("text")

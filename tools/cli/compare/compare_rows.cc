@@ -9,12 +9,12 @@
 #include <thread>
 
 #include "storage/base/clock.h"
-#include "tools/cli/commands.h"
 #include "tools/cli/compare.h"
 #include "tools/cli/compare/directory_side.h"
 #include "tools/cli/compare/node_side.h"
 #include "tools/cli/compare/value_repair.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/topology.h"
 
 namespace syntropy {
 namespace {
@@ -53,22 +53,25 @@ class RowHost final : public RowComparisonHost {
 };
 
 bool is_snapshot(const Endpoint& endpoint) {
-  return endpoint.kind == Endpoint::Kind::kDirectory &&
-         DirectorySide::is_snapshot(endpoint.directory);
+  return endpoint.kind == Endpoint::Kind::kBackup ||
+         (endpoint.kind == Endpoint::Kind::kDirectory &&
+          DirectorySide::is_snapshot(endpoint.directory));
 }
 
 /// What a run does to values.
 ValueRepairPlan plan_of(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
   ValueRepairPlan plan;
   if (!options.slots.empty()) plan.slots = *parse_slots(options.slots);
-  if (!options.repair) return plan;
+  plan.has_libraries = compares_libraries_by_rows(a, b, options);
+  plan.explained_elements = options.max_elements;
   // Versions say which write is newer, so both sides can take. A snapshot is there to stay as it is.
   Direction direction = Direction::kBoth;
   if (is_snapshot(b)) direction = Direction::kPull;
   if (is_snapshot(a)) direction = Direction::kPush;
   if (options.direction_chosen) direction = options.repair->direction;
-  plan.pull = direction != Direction::kPush;
-  plan.push = direction != Direction::kPull;
+  plan.explained_sides = {direction != Direction::kPush, direction != Direction::kPull};
+  plan.pull = options.repair && plan.explained_sides.a;
+  plan.push = options.repair && plan.explained_sides.b;
   return plan;
 }
 
@@ -109,61 +112,70 @@ class RowRun {
   Status run(ComparisonReport* report) {
     const bool dry = options_.repair && options_.repair->dry_run;
     const bool mends = plan_.mends() && !dry;
-    ValueRepairPlan looking;
-    looking.slots = plan_.slots;
+    ValueRepairPlan looking = plan_;
+    looking.pull = looking.push = false;
+    ValueRepairPlan explaining = mends ? plan_ : looking;
+    for (size_t kind = 0; kind < Difference::kKinds && options_.max_elements != 0; ++kind) {
+      explaining.explained_keys[kind] =
+          options_.max_keys - report->first[static_cast<Difference::Kind>(kind)].size();
+    }
     RowComparisonOptions comparing;
     comparing.rechecks = options_.comparison.rechecks;
     comparing.recheck_delay_ms = options_.comparison.recheck_delay_ms;
     comparing.patience_ms = static_cast<uint64_t>(options_.timeout_s * 1000);
     ValueRepair repair(*a_.side, *b_.side, comparing, host_);
-    const Result<ValueOutcome> found =
-        repair.run(mends ? plan_ : looking, [&](const Difference& difference) {
-          std::vector<Difference>& first = report->first[difference.kind];
-          if (first.size() < options_.max_keys) first.push_back(difference);
-        });
+    const Result<ValueOutcome> found = repair.run(explaining, [&](const Difference& difference) {
+      std::vector<Difference>& first = report->first[difference.kind];
+      if (first.size() < options_.max_keys) first.push_back(difference);
+    });
     if (!found.ok()) return found.status();
     take(*found, report);
     report->dry_run = dry;
+    const ValueOutcome* last = &*found;
+    Result<ValueOutcome> left = ValueOutcome();
     if (mends) {
-      const Result<ValueOutcome> left = repair.run(looking, [](const Difference&) {});
+      left = repair.run(looking, [](const Difference&) {});
       if (!left.ok()) return left.status();
-      report->repair->left = left->total() - std::min(left->total(), report->repair->failed);
-      take_proof(*left, report);
+      report->repair->left += left->total() - std::min(left->total(), found->repair.failed);
+      add_sessions(left->rows, report);
+      last = &*left;
       for (const Side* side : {&a_, &b_}) {
         if (side->directory == nullptr) continue;
         const Status closed = side->directory->close();
         if (!closed.ok()) return closed;
       }
     }
+    RowProof& proof = *report->proof;
+    proof.proven = proof.proven && last->rows.proven;
+    proof.on_their_way += last->rows.on_their_way;
+    proof.equal_by_value += last->equal_by_value;
     host_.clear();
-    report->traffic_a = a_.side->traffic();
-    report->traffic_b = b_.side->traffic();
-    report->elapsed_us = host_.elapsed_us();
+    report->traffic_a.add(a_.side->traffic());
+    report->traffic_b.add(b_.side->traffic());
+    report->elapsed_us += host_.elapsed_us();
     return {};
   }
 
  private:
   void take(const ValueOutcome& found, ComparisonReport* report) const {
-    report->counts.compared = found.rows.rows;
-    report->counts.differences = found.counts;
-    report->proof.emplace();
+    report->counts.add({.compared = found.rows.rows, .differences = found.counts});
+    if (!report->proof) report->proof = RowProof{.proven = true};
     report->proof->in_use = a_.side->in_use() || b_.side->in_use();
-    take_proof(found, report);
+    add_sessions(found.rows, report);
     if (!options_.repair) return;
-    RepairCounts& repair = report->repair.emplace(found.repair);
-    if (!options_.repair->dry_run) return;
-    using Kind = Difference::Kind;
-    if (plan_.pull) repair.copied_to_a = report->counts.of(Kind::kMissingHere);
-    if (plan_.push) repair.copied_to_b = report->counts.of(Kind::kMissingThere);
-    repair.by_version = report->counts.of(Kind::kDifferent);
+    RepairCounts repair = found.repair;
+    if (options_.repair->dry_run) {
+      const ComparisonCounts counts{.differences = found.counts};
+      if (plan_.pull) repair.copied_to_a = counts.of(Difference::Kind::kMissingHere);
+      if (plan_.push) repair.copied_to_b = counts.of(Difference::Kind::kMissingThere);
+      repair.by_version = counts.of(Difference::Kind::kDifferent);
+    }
+    if (!report->repair) report->repair.emplace();
+    report->repair->add(repair, {});
   }
 
-  static void take_proof(const ValueOutcome& values, ComparisonReport* report) {
-    const RowOutcome& found = values.rows;
+  static void add_sessions(const RowOutcome& found, ComparisonReport* report) {
     RowProof& proof = *report->proof;
-    proof.equal_by_value = values.equal_by_value;
-    proof.proven = found.proven;
-    proof.on_their_way = found.on_their_way;
     proof.sessions += found.sessions;
     proof.round_trips += found.round_trips;
     proof.identify_bytes += found.identify_bytes;
@@ -185,25 +197,70 @@ Status explained(const Status& status, const ValueRepairPlan& plan) {
   return {status.code(), std::string(status.message()) + ": repair at its primary"};
 }
 
-}  // namespace
+bool stands_for_cluster(const Endpoint& endpoint, const CompareOptions& options) {
+  return options.whole_clusters && endpoint.kind == Endpoint::Kind::kNode;
+}
 
-int run_compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
-  const ValueRepairPlan plan = plan_of(a, b, options);
+/// The primaries that a side stands for, or the side itself.
+Result<Topology> shards_of(const Endpoint& endpoint, const CompareOptions& options) {
+  if (!stands_for_cluster(endpoint, options)) return Topology{{{endpoint.address}}};
+  Result<Topology> topology = TopologyFinder(endpoint.address).find();
+  SlotRanges served;
+  for (size_t i = 0; topology.ok() && i < topology->shards.size(); ++i)
+    served.add(topology->shards[i].slots);
+  if (!topology.ok() || served == SlotRanges::all()) return topology;
+  return Status::unavailable("the cluster of " + endpoint.text() +
+                             " has slots that no node serves");
+}
+
+Status compare_shards(const Endpoint& a, const Endpoint& b, const CompareOptions& options,
+                      const ValueRepairPlan& plan, ComparisonReport* report) {
   const bool dry = options.repair && options.repair->dry_run;
   Result<Side> side_a = open_side(a, plan, plan.pull && !dry);
-  if (!side_a.ok()) return report_failure(side_a.status());
+  if (!side_a.ok()) return side_a.status();
   Result<Side> side_b = open_side(b, plan, plan.push && !dry);
-  if (!side_b.ok()) return report_failure(side_b.status());
-  if (options.repair && !options.direction_chosen && plan.pull != plan.push && !options.json) {
+  if (!side_b.ok()) return side_b.status();
+  return explained(RowRun(options, plan, *side_a, *side_b).run(report), plan);
+}
+
+}  // namespace
+
+bool compares_libraries_by_rows(const Endpoint& a, const Endpoint& b,
+                                const CompareOptions& options) {
+  return !options.whole_clusters || a.kind == Endpoint::Kind::kDirectory ||
+         b.kind == Endpoint::Kind::kDirectory;
+}
+
+Status compare_rows(const Endpoint& a, const Endpoint& b, const CompareOptions& options,
+                    ComparisonReport* report) {
+  const ValueRepairPlan plan = plan_of(a, b, options);
+  const Result<Topology> of_a = shards_of(a, options);
+  const Result<Topology> of_b = of_a.ok() ? shards_of(b, options) : of_a;
+  if (!of_b.ok()) return of_b.status();
+  if (options.repair && !options.direction_chosen && plan.pull != plan.push && !options.json &&
+      (plan.push ? a : b).kind == Endpoint::Kind::kDirectory) {
     std::printf("%s is a snapshot, so it is only read; --direction overrides that\n",
                 plan.push ? "A" : "B");
   }
-  ComparisonReport report;
-  report.a = a.text();
-  report.b = b.text();
-  const Status status = RowRun(options, plan, *side_a, *side_b).run(&report);
-  if (!status.ok()) return report_failure(explained(status, plan));
-  return print_report(report, options.json);
+  for (const ShardNodes& shard_a : of_a->shards) {
+    for (const ShardNodes& shard_b : of_b->shards) {
+      ValueRepairPlan part = plan;
+      part.slots = plan.slots.intersection(shard_a.slots).intersection(shard_b.slots);
+      if (part.slots.empty()) continue;
+      const Status compared =
+          compare_shards({a.kind, shard_a.primary, {}, a.directory},
+                         {b.kind, shard_b.primary, {}, b.directory}, options, part, report);
+      if (!compared.ok()) return compared;
+    }
+  }
+  // Rows of a slot that has moved meanwhile may have been missed.
+  for (const auto& [side, before] : {std::pair(&a, &*of_a), std::pair(&b, &*of_b)}) {
+    const Result<Topology> after = shards_of(*side, options);
+    if (!after.ok()) return after.status();
+    if (!after->has_same_owners(*before))
+      return Status::unavailable("slots of " + side->text() + " changed their node: run it again");
+  }
+  return {};
 }
 
 }  // namespace syntropy

@@ -9,12 +9,15 @@
 #include <thread>
 
 #include "storage/base/clock.h"
-#include "tools/cli/commands.h"
+#include "tools/cli/backup.h"
 #include "tools/cli/compare.h"
+#include "tools/cli/compare/backup_node.h"
 #include "tools/cli/compare/comparison_report.h"
+#include "tools/cli/compare/explain/key_explanation.h"
 #include "tools/cli/compare/server_survey.h"
 #include "tools/cli/compare/text_server.h"
 #include "tools/cli/progress.h"
+#include "tools/cli/topology.h"
 
 namespace syntropy {
 namespace {
@@ -39,6 +42,9 @@ class KeyHost final : public ComparisonHost {
         std::max(throttle_us(walked, options_.limit_keys_per_second, elapsed_us),
                  throttle_us(bytes, options_.limit_bytes_per_second, elapsed_us));
     if (wait_us != 0) std::this_thread::sleep_for(std::chrono::microseconds(wait_us));
+  }
+  Status interruption() override {
+    return has_stop_signal() ? Status::unavailable("interrupted") : Status();
   }
   void clear() { progress_.clear(); }
 
@@ -89,23 +95,26 @@ class KeyRun {
          ComparisonReport* report)
       : options_(options), a_{a, "A"}, b_{b, "B"}, report_(*report) {}
 
-  Status run() {
+  /// Without `has_keys`, it compares only the libraries.
+  Status run(bool has_keys) {
     const uint64_t started_us = clock_.monotonic_us();
-    if (options_.repair) report_.repair.emplace();
+    if (options_.repair && !report_.repair) report_.repair.emplace();
     report_.dry_run = options_.repair && options_.repair->dry_run;
     report_.max_remembered = options_.comparison.max_remembered;
     Status status = open(&a_);
     if (status.ok()) status = open(&b_);
     if (!status.ok()) return status;
-    status = compare(*a_.server, *b_.server, [](std::string_view why) { return std::string(why); });
+    if (has_keys)
+      status =
+          compare(*a_.server, *b_.server, [](std::string_view why) { return std::string(why); });
     if (!options_.database_chosen && !a_.endpoint.database && !b_.endpoint.database) {
-      if (status.ok()) status = compare_other_databases();
+      if (status.ok() && has_keys) status = compare_other_databases();
       if (status.ok() && options_.slots.empty() && options_.scan.match.empty()) {
         status = compare_libraries();
       }
     }
     add_traffic(*a_.server, *b_.server);
-    report_.elapsed_us = clock_.monotonic_us() - started_us;
+    report_.elapsed_us += clock_.monotonic_us() - started_us;
     return status;
   }
 
@@ -200,6 +209,11 @@ class KeyRun {
         std::vector<Difference>& first = report_.first[difference.kind];
         if (first.size() >= options_.max_keys) continue;
         first.push_back({difference.kind, difference.key, place(difference.why)});
+        if (options_.max_elements == 0) continue;
+        Result<KeyExplanation> explanation = explain_key(
+            a, b, difference.key, mending_of(difference.kind, repairing), options_.max_elements);
+        if (!explanation.ok()) return explanation.status();
+        first.back().explanation = *std::move(explanation);
       }
       return options_.repair ? repair.mend(differences) : Status();
     });
@@ -211,11 +225,8 @@ class KeyRun {
   }
 
   void add_traffic(const KeyServer& a, const KeyServer& b) {
-    for (const auto& [server, sum] :
-         {std::pair(&a, &report_.traffic_a), std::pair(&b, &report_.traffic_b)}) {
-      sum->bytes += server->traffic().bytes;
-      sum->round_trips += server->traffic().round_trips;
-    }
+    report_.traffic_a.add(a.traffic());
+    report_.traffic_b.add(b.traffic());
   }
 
   const CompareOptions& options_;
@@ -224,22 +235,6 @@ class KeyRun {
   KeySide b_;
   ComparisonReport& report_;
 };
-
-int run_compare_keys(const Endpoint& a, const Endpoint& b, const CompareOptions& options) {
-  ComparisonReport report;
-  report.a = a.text();
-  report.b = b.text();
-  const Status status = KeyRun(options, a, b, &report).run();
-  if (status.ok()) return print_report(report, options.json);
-  // What had been mended until then stays so, and is worth knowing.
-  if (report.repair && report.repair->mended() != 0) {
-    std::fprintf(stderr, "syntropy: %s keys were repaired before the error:\n",
-                 with_separators(report.repair->mended()).c_str());
-  }
-  return report_failure(status);
-}
-
-}  // namespace
 
 int print_report(const ComparisonReport& report, bool json) {
   if (json) {
@@ -251,15 +246,97 @@ int print_report(const ComparisonReport& report, bool json) {
   return report.good() ? kExitOk : kExitUnhealthy;
 }
 
-int run_compare(const CompareOptions& options) {
-  const Result<Endpoint> a = endpoint_of(options.a, options);
+/// A repair never writes to a backup. Without a direction, it copies from there.
+Status spare_backups(const Endpoint& a, const Endpoint& b, CompareOptions* options) {
+  const bool is_a = a.kind == Endpoint::Kind::kBackup;
+  const bool is_b = b.kind == Endpoint::Kind::kBackup;
+  const RestoreChoice& moment = options->moment;
+  if (!is_a && !is_b && (moment.number || moment.moment || moment.before))
+    return Status::invalid_argument("--backup, --at and --before need a side backup:FOLDER");
+  options->whole_clusters |= is_a || is_b;  // a backup has all shards
+  if (!options->repair || (!is_a && !is_b)) return {};
+  const Direction from_backup = is_a ? Direction::kPush : Direction::kPull;
+  if ((is_a && is_b) || (options->direction_chosen && options->repair->direction != from_backup))
+    return Status::invalid_argument("a repair can only copy from a backup, not to one");
+  options->repair->direction = from_backup;
+  return {};
+}
+
+/// Null unless the side is a backup. `name` then says which moment it has.
+Result<std::unique_ptr<BackupNode>> serve_backup(const CompareOptions& options, Endpoint* side,
+                                                 std::string* name) {
+  *name = side->text();
+  if (side->kind != Endpoint::Kind::kBackup) return std::unique_ptr<BackupNode>();
+  BackupLocation location = options.backups;
+  location.folder = side->directory;
+  Progress line;
+  Result<std::unique_ptr<BackupNode>> node =
+      BackupNode::open(location, options.moment, options.temp_dir, pulse_until_signal(line));
+  if (!node.ok()) return node;
+  side->address = (*node)->address();
+  side->address.timeout_s = options.timeout_s;
+  *name += " as of " + moment_text((*node)->time_ms());
+  return node;
+}
+
+Status compare_sides(const Endpoint& a, const Endpoint& b, CompareWay way, CompareOptions options,
+                     ComparisonReport* report) {
+  if (way == CompareWay::kKeys) return KeyRun(options, a, b, report).run(/*has_keys=*/true);
+  const Status compared = compare_rows(a, b, options, report);
+  if (!compared.ok() || compares_libraries_by_rows(a, b, options)) return compared;
+  const bool has_backup = a.kind == Endpoint::Kind::kBackup || b.kind == Endpoint::Kind::kBackup;
+  if (options.repair && !options.direction_chosen && !has_backup)
+    options.repair->direction = Direction::kBoth;
+  return KeyRun(options, a, b, report).run(/*has_keys=*/false);
+}
+
+/// Two nodes that serve different slots were probably meant to stand for their clusters.
+void suggest_whole_clusters(const Endpoint& a, const Endpoint& b) {
+  const auto slots_of = [](const Endpoint& side) {
+    const Result<Topology> topology = TopologyFinder(impatient(side.address)).find();
+    for (size_t i = 0; topology.ok() && i < topology->shards.size(); ++i) {
+      for (const NodeAddress& node : Topology{{topology->shards[i]}}.all_nodes()) {
+        if (node.port == side.address.port) return topology->shards[i].slots;
+      }
+    }
+    return SlotRanges::all();
+  };
+  if (a.kind != Endpoint::Kind::kNode || b.kind != Endpoint::Kind::kNode) return;
+  if (slots_of(a) != slots_of(b))
+    std::puts(
+        "These nodes serve different slots. With --cluster, their whole clusters are compared.");
+}
+
+}  // namespace
+
+int run_compare(const CompareOptions& given) {
+  CompareOptions options = given;
+  Result<Endpoint> a = endpoint_of(options.a, options);
   if (!a.ok()) return report_failure(a.status());
-  const Result<Endpoint> b = endpoint_of(options.b, options);
+  Result<Endpoint> b = endpoint_of(options.b, options);
   if (!b.ok()) return report_failure(b.status());
   const Result<CompareWay> way = way_of(*a, *b, options);
-  if (!way.ok()) return report_failure(way.status());
-  if (*way == CompareWay::kRows) return run_compare_rows(*a, *b, options);
-  return run_compare_keys(*a, *b, options);
+  const Status usable = way.ok() ? spare_backups(*a, *b, &options) : way.status();
+  if (!usable.ok()) return report_failure(usable);
+  ComparisonReport report;
+  const Result<std::unique_ptr<BackupNode>> backup_a = serve_backup(options, &*a, &report.a);
+  if (!backup_a.ok()) return report_failure(backup_a.status());
+  const Result<std::unique_ptr<BackupNode>> backup_b = serve_backup(options, &*b, &report.b);
+  if (!backup_b.ok()) return report_failure(backup_b.status());
+  const Status status = compare_sides(*a, *b, *way, options, &report);
+  if (!status.ok()) {
+    // What had been mended until then stays so, and is worth knowing.
+    if (report.repair && report.repair->mended() != 0 && !report.dry_run) {
+      std::fprintf(stderr, "syntropy: %s keys were repaired before the error:\n",
+                   with_separators(report.repair->mended()).c_str());
+    }
+    return report_failure(status);
+  }
+  const int exit_code = print_report(report, options.json);
+  if (exit_code != kExitOk && report.proof && !options.json && !options.whole_clusters &&
+      options.slots.empty())
+    suggest_whole_clusters(*a, *b);
+  return exit_code;
 }
 
 }  // namespace syntropy

@@ -12,7 +12,7 @@ namespace syntropy {
 namespace {
 
 using Kind = Difference::Kind;
-using Form = KeyState::Form;
+using Form = KeyOutline::Form;
 
 /// How many keys in question are looked at in one go.
 constexpr size_t kSettleBatch = 1000;
@@ -46,7 +46,7 @@ std::vector<std::string> picked(Keys keys, std::span<const size_t> indexes) {
 }
 
 // Equal HyperLogLogs may differ in their encoding, and so in their length.
-bool may_be_equal(const KeyState& a, const KeyState& b) {
+bool may_be_equal(const KeyOutline& a, const KeyOutline& b) {
   const auto may_have_registers = [](uint64_t length) {
     return length > 16 && length <= HyperLogLog::kRegisters;
   };
@@ -126,24 +126,37 @@ void Comparison::filter(std::vector<std::string>* keys) const {
   keys->erase(rest.begin(), rest.end());
 }
 
+Status Comparison::run(Keys keys) {
+  for (size_t begin = 0; begin < keys.size(); begin += kSettleBatch) {
+    const Keys page = keys.subspan(begin, std::min(kSettleBatch, keys.size() - begin));
+    if (Status taken = take_page({page.begin(), page.end()}); !taken.ok()) return taken;
+  }
+  return compare_again(true);
+}
+
+Status Comparison::take_page(std::vector<std::string> keys) {
+  filter(&keys);
+  const Result<std::vector<Look>> looks = look(keys);
+  if (!looks.ok()) return looks.status();
+  for (size_t i = 0; i < looks->size(); ++i) {
+    const Look& look = (*looks)[i];
+    if (!look.equal) put_in_question(std::move(keys[i]), look.fingerprint);
+  }
+  counts_.walked_a += looks->size();
+  counts_.compared += looks->size();
+  const Status settled = compare_again(false);
+  if (!settled.ok()) return settled;
+  host_.after_page(counts_);
+  return host_.interruption();
+}
+
 Status Comparison::walk_a() {
   std::string from;
   do {
     Result<KeyPage> page = a_.scan(from);
     if (!page.ok()) return page.status();
     from = std::move(page->next);
-    filter(&page->keys);
-    const Result<std::vector<Look>> looks = look(page->keys);
-    if (!looks.ok()) return looks.status();
-    for (size_t i = 0; i < looks->size(); ++i) {
-      const Look& look = (*looks)[i];
-      if (!look.equal) put_in_question(std::move(page->keys[i]), look.fingerprint);
-    }
-    counts_.walked_a += looks->size();
-    counts_.compared += looks->size();
-    const Status settled = compare_again(false);
-    if (!settled.ok()) return settled;
-    host_.after_page(counts_);
+    if (Status taken = take_page(std::move(page->keys)); !taken.ok()) return taken;
   } while (!from.empty());
   return {};
 }
@@ -166,11 +179,12 @@ Status Comparison::walk_b() {
     const Status settled = compare_again(false);
     if (!settled.ok()) return settled;
     host_.after_page(counts_);
+    if (Status interrupted = host_.interruption(); !interrupted.ok()) return interrupted;
   } while (!from.empty());
   return {};
 }
 
-bool Comparison::same_expiry(const KeyState& a, const KeyState& b) const {
+bool Comparison::same_expiry(const KeyOutline& a, const KeyOutline& b) const {
   if (options_.ignore_ttl || a.expires_at_ms == b.expires_at_ms) return true;
   if (a.expires_at_ms < 0 || b.expires_at_ms < 0) return false;
   const bool exact = a_.has_exact_expiry() && b_.has_exact_expiry();
@@ -178,7 +192,7 @@ bool Comparison::same_expiry(const KeyState& a, const KeyState& b) const {
   return static_cast<uint64_t>(std::abs(a.expires_at_ms - b.expires_at_ms)) <= tolerance;
 }
 
-Comparison::Look Comparison::look_at_states(const KeyState& a, const KeyState& b) const {
+Comparison::Look Comparison::look_at_states(const KeyOutline& a, const KeyOutline& b) const {
   Look look;
   for (const auto& [state, server] : {std::pair(&a, &a_), std::pair(&b, &b_)}) {
     mix(static_cast<uint64_t>(state->form), &look.fingerprint);
@@ -215,10 +229,10 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
   if (!of_b.ok()) return of_b.status();
   looks.reserve(keys.size());
   std::vector<size_t> open;  // whose values decide
-  std::vector<KeyState> states;
+  std::vector<KeyOutline> states;
   for (size_t i = 0; i < keys.size(); ++i) {
-    const KeyState& a = (*of_a)[i];
-    const KeyState& b = (*of_b)[i];
+    const KeyOutline& a = (*of_a)[i];
+    const KeyOutline& b = (*of_b)[i];
     looks.push_back(look_at_states(a, b));
     if (a.form == Form::kAbsent || !may_be_equal(a, b)) continue;
     open.push_back(i);
@@ -235,8 +249,8 @@ Result<std::vector<Comparison::Look>> Comparison::look(Keys keys) {
       const std::vector<size_t>& part = parts[strings ? 0 : 1];
       if (part.empty()) continue;
       std::vector<Look*> targets;
-      std::vector<KeyState> at_a;
-      std::vector<KeyState> at_b;
+      std::vector<KeyOutline> at_a;
+      std::vector<KeyOutline> at_b;
       for (const size_t index : part) {
         targets.push_back(&looks[index]);
         at_a.push_back((*of_a)[index]);
@@ -268,8 +282,8 @@ Status Comparison::look_at_strings(Keys keys, std::span<Look* const> looks) {
   return {};
 }
 
-Status Comparison::look_at_others(Keys keys, std::span<const KeyState> at_a,
-                                  std::span<const KeyState> at_b, std::span<Look* const> looks) {
+Status Comparison::look_at_others(Keys keys, std::span<const KeyOutline> at_a,
+                                  std::span<const KeyOutline> at_b, std::span<Look* const> looks) {
   const auto [of_a, of_b] = ask_both(a_, b_, [&](KeyServer& server) {
     return server.contents(keys, &server == &a_ ? at_a : at_b);
   });
@@ -293,8 +307,8 @@ Status Comparison::look_at_others(Keys keys, std::span<const KeyState> at_a,
   return {};
 }
 
-Status Comparison::look_at_elements(const std::string& key, const KeyState& at_a,
-                                    const KeyState& at_b, Look* look) {
+Status Comparison::look_at_elements(const std::string& key, const KeyOutline& at_a,
+                                    const KeyOutline& at_b, Look* look) {
   const auto [of_a, of_b] = ask_both(
       a_, b_, [&](KeyServer& server) { return server.facts(key, &server == &a_ ? at_a : at_b); });
   for (const Result<CollectionFacts>* const facts : {&of_a, &of_b}) {

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_set>
@@ -28,6 +29,7 @@
 
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
+#include "tools/cli/compare/explain/explanation.h"
 #include "tools/cli/compare/key_server.h"
 
 namespace syntropy {
@@ -45,6 +47,7 @@ struct Difference {
   Kind kind = Kind::kDifferent;
   std::string key;
   std::string why;  // "value", "expiry", "type: hash, set"; may be empty
+  std::optional<KeyExplanation> explanation = {};
 
   bool operator==(const Difference&) const = default;
 };
@@ -84,6 +87,8 @@ class ComparisonHost {
   virtual void wait_ms(uint64_t ms) = 0;
   /// After each page: the place to tell of progress, and to slow down.
   virtual void after_page(const ComparisonCounts& counts) = 0;
+  /// Asked after each page. An error ends the comparison.
+  virtual Status interruption() { return {}; }
 };
 
 class Comparison {
@@ -99,6 +104,8 @@ class Comparison {
 
   /// Once. The errors of the servers and of `found`.
   Status run();
+  /// In the place of run(): compares only these keys.
+  Status run(Keys keys);
   const ComparisonCounts& counts() const { return counts_; }
 
  private:
@@ -116,18 +123,19 @@ class Comparison {
     uint64_t due_ms;  // when to look again
   };
 
+  Status take_page(std::vector<std::string> keys);
   Status walk_a();
   Status walk_b();
   /// Takes out keys of other slots and keys that come twice.
   void filter(std::vector<std::string>* keys) const;
 
   Result<std::vector<Look>> look(Keys keys);
-  Look look_at_states(const KeyState& a, const KeyState& b) const;
-  bool same_expiry(const KeyState& a, const KeyState& b) const;
+  Look look_at_states(const KeyOutline& a, const KeyOutline& b) const;
+  bool same_expiry(const KeyOutline& a, const KeyOutline& b) const;
   Status look_at_strings(Keys keys, std::span<Look* const> looks);
-  Status look_at_others(Keys keys, std::span<const KeyState> at_a, std::span<const KeyState> at_b,
-                        std::span<Look* const> looks);
-  Status look_at_elements(const std::string& key, const KeyState& at_a, const KeyState& at_b,
+  Status look_at_others(Keys keys, std::span<const KeyOutline> at_a,
+                        std::span<const KeyOutline> at_b, std::span<Look* const> looks);
+  Status look_at_elements(const std::string& key, const KeyOutline& at_a, const KeyOutline& at_b,
                           Look* look);
 
   void put_in_question(std::string key, uint64_t fingerprint);

@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "tools/cli/compare/explain/explanation_format.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -54,10 +55,13 @@ void add_differences(const ComparisonReport& report, std::string* out) {
     const auto first = report.first.find(kind);
     if (first == report.first.end()) continue;
     for (const Difference& difference : first->second) {
-      add_line(
-          "",
-          "  " + quoted_key(difference.key) + (difference.why.empty() ? "" : "  " + difference.why),
-          out);
+      add_line("",
+               "  " + quoted_key(difference.key) +
+                   (difference.why.empty() ? "" : "  " + bare_text(difference.why)),
+               out);
+      if (!difference.explanation) continue;
+      for (const std::string& line : explanation_lines(*difference.explanation))
+        add_line("", "    " + line, out);
     }
     if (first->second.size() < count) {
       add_line("", fmt::format("  and {} more", with_separators(count - first->second.size())),
@@ -95,7 +99,7 @@ void add_repair(const RepairCounts& repair, bool dry_run, bool by_rows, std::str
   }
   if (repair.failed != 0) {
     add_line("repair", with_separators(repair.failed) + " FAILED", out);
-    for (const std::string& failure : repair.failures) add_line("", "  " + failure, out);
+    for (const std::string& failure : repair.failures) add_line("", "  " + bare_text(failure), out);
   }
 }
 
@@ -186,6 +190,11 @@ std::string quoted_key(std::string_view key) {
   return text + '"';
 }
 
+std::string bare_text(std::string_view text) {
+  const std::string quoted = quoted_key(text);
+  return quoted.substr(1, quoted.size() - 2);
+}
+
 std::string in_database(uint32_t db, std::string_view why) {
   if (db == 0) return std::string(why);
   return fmt::format("database {}{}{}", db, why.empty() ? "" : ", ", why);
@@ -244,6 +253,8 @@ nlohmann::json report_json(const ComparisonReport& report) {
     if (const auto first = report.first.find(kind); first != report.first.end()) {
       for (const Difference& difference : first->second) {
         keys.push_back({{"key", quoted_key(difference.key)}, {"why", difference.why}});
+        if (difference.explanation)
+          keys.back()["explanation"] = explanation_json(*difference.explanation);
       }
     }
     json[std::string(kind_name(kind))] = {{"count", report.counts.of(kind)}, {"first", keys}};

@@ -34,8 +34,8 @@ struct ComparisonReport {
   std::string b;
   ComparisonCounts counts;
   std::map<Difference::Kind, std::vector<Difference>> first;  // of each kind, the first of them
-  Traffic traffic_a;
-  Traffic traffic_b;
+  WireTraffic traffic_a;
+  WireTraffic traffic_b;
   uint64_t elapsed_us = 0;
   uint64_t max_remembered = 0;         // of ComparisonOptions
   std::optional<RepairCounts> repair;  // empty: only compared
@@ -50,6 +50,8 @@ struct ComparisonReport {
 
 /// `key` as Redis' tools write it: in quotes, with \" \\ \n \r \t and \x00 for what is no ASCII.
 std::string quoted_key(std::string_view key);
+/// The same without the outer quotes, for a text that may hold a key or come from a server.
+std::string bare_text(std::string_view text);
 /// Difference::why of a library of functions; Difference::key is then its name.
 inline constexpr std::string_view kLibraryNote = "library of functions";
 /// Difference::why of a key in that database: "database 3, value". Database 0 isn't named.

@@ -32,7 +32,7 @@ class DirectorySide final : public ReconcileSide {
   Result<std::string> exchange(const std::string& request) override;
   Result<uint64_t> stale_slots() override;
   bool in_use() const override { return false; }
-  Traffic traffic() const override { return {}; }
+  WireTraffic traffic() const override { return {}; }
 
  private:
   explicit DirectorySide(std::unique_ptr<DirectoryStore> store);

@@ -7,7 +7,7 @@ namespace {
 
 constexpr uint16_t kRedisPort = 6379;
 constexpr std::string_view kForms =
-    "write HOST:PORT for a node, a path with a '/' for a directory, or "
+    "write HOST:PORT for a node, a path with a '/' for a directory, backup:FOLDER, or "
     "redis://[USER:PASSWORD@]HOST[:PORT][/DB]";
 
 Status malformed(std::string_view what) {
@@ -100,7 +100,7 @@ Result<Endpoint> parse_url(std::string_view scheme, std::string_view rest) {
 }  // namespace
 
 std::string Endpoint::text() const {
-  if (kind == Kind::kDirectory) return directory;
+  if (kind == Kind::kDirectory || kind == Kind::kBackup) return directory;
   const bool is_v6 = address.host.find(':') != std::string::npos;
   std::string text =
       (is_v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
@@ -110,6 +110,13 @@ std::string Endpoint::text() const {
 }
 
 Result<Endpoint> parse_endpoint(std::string_view text) {
+  constexpr std::string_view kBackup = "backup:";
+  const std::string_view folder = text.substr(text.starts_with(kBackup) ? kBackup.size() : 0);
+  // A host may be called so too.
+  if (text.starts_with("s3://") || (folder != text && !parse_number<uint16_t>(folder))) {
+    if (folder.empty()) return malformed("no folder behind 'backup:'");
+    return Endpoint{Endpoint::Kind::kBackup, {}, {}, std::string(folder)};
+  }
   if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
     return parse_url(text.substr(0, scheme), text.substr(scheme + 3));
   }

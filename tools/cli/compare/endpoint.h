@@ -1,8 +1,9 @@
-// Endpoint: what `compare` and `repair` are pointed at: a node, a data directory, or any server
-// that speaks the Redis protocol.
+// Endpoint: what `compare` and `repair` are pointed at: a node, a data directory, a folder of
+// backups, or any server that speaks the Redis protocol.
 //
 //   endpoint := host:port | [v6 address]:port                    a Syntropy node
 //             | path                                             a data directory; has a '/' in it
+//             | "backup:" path | "s3://" bucket "/" prefix       a folder of backups
 //             | ("redis" | "rediss") "://" [user? ":" password "@"] host [":" port] ["/" db]
 //                                                                any server; rediss: over TLS
 //
@@ -22,12 +23,12 @@
 namespace syntropy {
 
 struct Endpoint {
-  enum class Kind : uint8_t { kNode, kDirectory, kRedis };
+  enum class Kind : uint8_t { kNode, kDirectory, kRedis, kBackup };
 
   Kind kind = Kind::kNode;
-  NodeAddress address;               // kNode, kRedis
+  NodeAddress address;               // kNode, kRedis; kBackup once a node serves it
   std::optional<uint32_t> database;  // kRedis: the URL's, if it has one
-  std::string directory;             // kDirectory
+  std::string directory;             // kDirectory, kBackup
 
   /// How it is called in messages: as it was written, without user and password.
   std::string text() const;

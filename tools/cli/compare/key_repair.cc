@@ -59,9 +59,9 @@ Status KeyRepair::mend(std::span<const Difference> differences) {
 Status KeyRepair::copy(KeyServer& from, KeyServer& to, const std::vector<std::string>& keys,
                        uint64_t* copied) {
   if (keys.empty()) return {};
-  const Result<std::vector<KeyState>> states = from.look(keys);
+  const Result<std::vector<KeyOutline>> states = from.look(keys);
   if (!states.ok()) return states.status();
-  const std::span<const KeyState> all(*states);
+  const std::span<const KeyOutline> all(*states);
   for (size_t begin = 0, end = 0; begin < keys.size(); begin = end) {
     end = fetch_end(all, begin);
     const Status status = copy_some(from, to, Keys(keys).subspan(begin, end - begin),
@@ -72,7 +72,7 @@ Status KeyRepair::copy(KeyServer& from, KeyServer& to, const std::vector<std::st
 }
 
 Status KeyRepair::copy_some(KeyServer& from, KeyServer& to, Keys keys,
-                            std::span<const KeyState> states, uint64_t* copied) {
+                            std::span<const KeyOutline> states, uint64_t* copied) {
   Result<std::vector<std::optional<KeyCopy>>> read = from.copies(keys, states);
   if (!read.ok()) return read.status();
   std::vector<KeyCopy> copies;

@@ -69,7 +69,7 @@ class KeyRepair {
  private:
   Status copy(KeyServer& from, KeyServer& to, const std::vector<std::string>& keys,
               uint64_t* copied);
-  Status copy_some(KeyServer& from, KeyServer& to, Keys keys, std::span<const KeyState> states,
+  Status copy_some(KeyServer& from, KeyServer& to, Keys keys, std::span<const KeyOutline> states,
                    uint64_t* copied);
   /// Deletes at `at` those that `other` still lacks.
   Status erase(KeyServer& at, KeyServer& other, const std::vector<std::string>& keys,

@@ -21,7 +21,7 @@
 namespace syntropy {
 
 /// What can be told of a key without moving its value.
-struct KeyState {
+struct KeyOutline {
   enum class Form : uint8_t { kAbsent, kString, kOther };
 
   Form form = Form::kAbsent;
@@ -31,7 +31,7 @@ struct KeyState {
   uint64_t elements = 0;       // kOther; 0: none, or not known
   uint64_t memory_bytes = 0;   // kOther: the server's estimate; 0: not known
 
-  bool operator==(const KeyState&) const = default;
+  bool operator==(const KeyOutline&) const = default;
 };
 
 /// Of a key that is no string.
@@ -55,6 +55,17 @@ struct CollectionFacts {
 std::string what_differs(const CollectionFacts& a, const CollectionFacts& b,
                          std::optional<uint64_t> tolerance_ms);
 
+/// Of a collection, for people.
+struct ListedElement {
+  std::string
+      identity;  // equal on all servers for the same element, and in the order of the elements
+  std::string name;
+  std::string value;
+  uint64_t expires_at_ms = 0;  // Unix time; 0: never
+};
+/// False ends the listing.
+using ElementSink = std::function<bool(ListedElement element)>;
+
 /// kIfSupported: the commands set what older servers don't have, so their errors don't count.
 enum class Need : uint8_t { kRequired, kIfSupported };
 /// Runs commands on one key, in their order.
@@ -63,7 +74,7 @@ using CommandSink = std::function<Status(std::vector<RespCommand> commands, Need
 /// All that is needed to write a key elsewhere.
 struct KeyCopy {
   std::string key;
-  KeyState state;
+  KeyOutline state;
   std::string value;  // kString: the value; kOther: what DUMP answered, empty if it didn't serve
 };
 
@@ -73,9 +84,14 @@ struct KeyPage {
   std::string next;  // where the walk goes on; empty: it is over
 };
 
-struct Traffic {
+struct WireTraffic {
   uint64_t bytes = 0;  // in both directions
   uint64_t round_trips = 0;
+
+  void add(const WireTraffic& more) {
+    bytes += more.bytes;
+    round_trips += more.round_trips;
+  }
 };
 
 using Keys = std::span<const std::string>;
@@ -87,12 +103,12 @@ inline constexpr uint64_t kAssumedOtherBytes = uint64_t{1} << 20;
 
 /// The end of the keys from `begin` on whose values are fetched at once: at least one, then up to
 /// kFetchBytes.
-inline size_t fetch_end(std::span<const KeyState> states, size_t begin) {
+inline size_t fetch_end(std::span<const KeyOutline> states, size_t begin) {
   uint64_t bytes = 0;
   size_t end = begin;
   while (end < states.size()) {
-    const KeyState& state = states[end];
-    const bool is_other = state.form == KeyState::Form::kOther;
+    const KeyOutline& state = states[end];
+    const bool is_other = state.form == KeyOutline::Form::kOther;
     bytes += is_other ? std::max(kAssumedOtherBytes, state.memory_bytes) : state.length;
     if (end > begin && bytes > kFetchBytes) break;
     ++end;
@@ -117,19 +133,23 @@ class KeyServer {
 
   // Of each key, in order.
   virtual Result<std::vector<bool>> exist(Keys keys) = 0;
-  virtual Result<std::vector<KeyState>> look(Keys keys) = 0;
+  virtual Result<std::vector<KeyOutline>> look(Keys keys) = 0;
   /// Values of strings; null: the key is gone, or no string.
   virtual Result<std::vector<std::optional<std::string>>> values(Keys keys) = 0;
   /// `states`: what look() told of them.
   virtual Result<std::vector<KeyContents>> contents(Keys keys,
-                                                    std::span<const KeyState> states) = 0;
+                                                    std::span<const KeyOutline> states) = 0;
   /// Reads a collection in pages. kInvalidArgument says why it can't be read that way.
-  virtual Result<CollectionFacts> facts(const std::string& key, const KeyState& state) = 0;
+  virtual Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) = 0;
+  /// Lists a collection in pages. Errors as facts().
+  virtual Status elements(const std::string& /*key*/, const KeyOutline& state, const ElementSink&) {
+    return Status::invalid_argument("a " + state.type + " can't be listed");
+  }
 
   /// The keys to be written elsewhere, in one go; `states`: what look() told of them. Null: gone,
   /// or changed since.
-  virtual Result<std::vector<std::optional<KeyCopy>>> copies(Keys keys,
-                                                             std::span<const KeyState> states) = 0;
+  virtual Result<std::vector<std::optional<KeyCopy>>> copies(
+      Keys keys, std::span<const KeyOutline> states) = 0;
   /// Writes keys; per key empty, or why not. `only_absent`: leaves those that are there, which is
   /// no failure.
   virtual Result<std::vector<std::string>> write(std::span<const KeyCopy> keys,
@@ -143,7 +163,7 @@ class KeyServer {
   virtual Result<std::vector<std::string>> erase(Keys keys) = 0;
 
   /// Since it was opened.
-  virtual Traffic traffic() const = 0;
+  virtual WireTraffic traffic() const = 0;
 };
 
 }  // namespace syntropy

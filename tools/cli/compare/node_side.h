@@ -58,7 +58,7 @@ class NodeSide final : public ReconcileSide {
   Result<std::string> exchange(const std::string& request) override;
   Result<uint64_t> stale_slots() override;
   bool in_use() const override { return true; }
-  Traffic traffic() const override { return {connection_.bytes(), connection_.round_trips()}; }
+  WireTraffic traffic() const override { return {connection_.bytes(), connection_.round_trips()}; }
 
  private:
   NodeSide(const NodeAddress& address, NodeConnection connection)

@@ -39,7 +39,7 @@ class ReconcileSide {
   /// Whether rows may change meanwhile.
   virtual bool in_use() const = 0;
   /// With the side, since it was opened.
-  virtual Traffic traffic() const = 0;
+  virtual WireTraffic traffic() const = 0;
 };
 
 }  // namespace syntropy

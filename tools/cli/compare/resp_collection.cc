@@ -1,6 +1,7 @@
 #include "tools/cli/compare/resp_collection.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -52,6 +53,24 @@ EntryId id_of(const RespReply& entry) {
 }
 
 std::string id_text(EntryId id) { return fmt::format("{}-{}", id.ms, id.sequence); }
+
+// `first` and `last` are the element's words in a page.
+ListedElement listed_element(std::string_view type, const RespReply& first, const RespReply& last,
+                             uint64_t index) {
+  if (type == "list")
+    return {fmt::format("{:020}", index), fmt::format("index {}", index), first.text};
+  if (type == "stream") {
+    const EntryId id = id_of(first);
+    const std::vector<std::string> words = first.flattened();
+    return {
+        fmt::format("{:020}{:020}", id.ms, id.sequence), "entry " + id_text(id),
+        fmt::format("{}", fmt::join(words.begin() + (words.empty() ? 0 : 1), words.end(), " "))};
+  }
+  // Servers print scores with more or fewer digits.
+  if (type == "zset")
+    return {first.text, first.text, fmt::format("{}", std::strtod(last.text.c_str(), nullptr))};
+  return {first.text, first.text, type == "hash" ? last.text : ""};
+}
 
 // HSET, SADD, ZADD or RPUSH of the elements of a page.
 std::vector<RespCommand> additions(std::string_view type, const std::string& name,
@@ -169,6 +188,41 @@ Result<CollectionFacts> RespCollection::facts() {
   if (!read.ok()) return read;
   std::ranges::sort(facts.field_expiries);
   return facts;
+}
+
+Status RespCollection::list(const ElementSink& sink) {
+  const size_t words = state_.type == "hash" || state_.type == "zset" ? 2 : 1;
+  uint64_t index = 0;
+  const Status read = for_each_page([&](const Page& page) -> Status {
+    const Result<std::vector<int64_t>> times = field_expiries(page);
+    if (!times.ok()) return times.status();
+    for (size_t i = 0; i + words <= page.size(); i += words, ++index) {
+      ListedElement element = listed_element(state_.type, page[i], page[i + words - 1], index);
+      if (!times->empty())
+        element.expires_at_ms = static_cast<uint64_t>(std::max<int64_t>((*times)[i / 2], 0));
+      if (!sink(std::move(element))) return Status::incomplete("the listing is full");
+    }
+    return {};
+  });
+  if (read.is(StatusCode::kIncomplete)) return {};
+  return read.ok() && state_.type == "stream" ? list_groups(sink) : read;
+}
+
+Status RespCollection::list_groups(const ElementSink& sink) {
+  const Result<StreamState> stream = stream_state();
+  if (!stream.ok()) return stream.status();
+  const auto add = [&](const std::string& name, std::string value) {
+    sink({"~" + name, name, std::move(value)});
+  };
+  add("last id", stream->last_id);
+  for (const auto& [name, group] : stream->groups) {
+    add("group " + name, "read up to " + group.last_id);
+    for (const Pending& pending : group.pending) {
+      add(fmt::format("pending entry {} of group {}", id_text(pending.id), name),
+          fmt::format("{}, delivery {}", pending.consumer, pending.deliveries));
+    }
+  }
+  return {};
 }
 
 Status RespCollection::add_stream_facts(CollectionFacts* facts) {

@@ -26,12 +26,14 @@ class RespCollection {
  public:
   /// `state` has one of the five types. `fields_expire`: the server has HPEXPIRETIME. The references
   /// outlive this.
-  RespCollection(RespRouter& router, const std::string& key, const KeyState& state,
+  RespCollection(RespRouter& router, const std::string& key, const KeyOutline& state,
                  bool fields_expire)
       : router_(router), key_(key), state_(state), fields_expire_(fields_expire) {}
 
   // Errors: the router's, and kInvalidArgument if the server refuses a command.
   Result<CollectionFacts> facts();
+  /// KeyServer::elements().
+  Status list(const ElementSink& sink);
   /// KeyServer::spell().
   Status spell(const std::string& name, const CommandSink& sink);
 
@@ -63,6 +65,7 @@ class RespCollection {
   Result<std::vector<int64_t>> field_expiries(const Page& page);
   Result<StreamState> stream_state();
   Status read_group(const std::string& name, Group* group);
+  Status list_groups(const ElementSink& sink);
   Status add_stream_facts(CollectionFacts* facts);
   Status spell_stream(const std::string& name, const CommandSink& sink);
   static Status spell_groups(const std::string& name, const StreamState& stream,
@@ -70,7 +73,7 @@ class RespCollection {
 
   RespRouter& router_;
   const std::string& key_;
-  const KeyState& state_;
+  const KeyOutline& state_;
   const bool fields_expire_;
 };
 

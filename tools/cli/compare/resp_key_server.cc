@@ -32,7 +32,7 @@ bool is_wrong_type(const RespReply& reply) {
 }
 
 /// Whether its dump may be too large for one request, or hold up the server for seconds.
-bool is_huge(const KeyState& state) {
+bool is_huge(const KeyOutline& state) {
   return !count_command(state.type).empty() &&
          (state.memory_bytes > (uint64_t{256} << 20) || state.elements > 4'000'000);
 }
@@ -154,7 +154,7 @@ int64_t RespKeyServer::expiry_of(const RespReply& reply) const {
   return static_cast<int64_t>(clock_.wall_ms()) + reply.integer;
 }
 
-Result<std::vector<KeyState>> RespKeyServer::look(Keys keys) {
+Result<std::vector<KeyOutline>> RespKeyServer::look(Keys keys) {
   std::vector<RespCommand> commands;
   commands.reserve(keys.size() * 2);
   for (const std::string& key : keys) {
@@ -163,7 +163,7 @@ Result<std::vector<KeyState>> RespKeyServer::look(Keys keys) {
   }
   Result<std::vector<RespReply>> replies = router_.ask(commands);
   if (!replies.ok()) return replies.status();
-  std::vector<KeyState> states(keys.size());
+  std::vector<KeyOutline> states(keys.size());
   std::vector<RespReply> lengths(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) {
     if (!(*replies)[2 * i].is_integer()) return refused(commands[2 * i], (*replies)[2 * i]);
@@ -171,7 +171,7 @@ Result<std::vector<KeyState>> RespKeyServer::look(Keys keys) {
     if (expiry == kNoKey) continue;
     lengths[i] = std::move((*replies)[2 * i + 1]);
     states[i].expires_at_ms = expiry;
-    states[i].form = lengths[i].is_integer() ? KeyState::Form::kString : KeyState::Form::kOther;
+    states[i].form = lengths[i].is_integer() ? KeyOutline::Form::kString : KeyOutline::Form::kOther;
     states[i].length = static_cast<uint64_t>(lengths[i].integer);
   }
   Status told = tell_types(keys, lengths, &states);
@@ -182,11 +182,11 @@ Result<std::vector<KeyState>> RespKeyServer::look(Keys keys) {
 
 // TYPE decides what a refusal of STRLEN means.
 Status RespKeyServer::tell_types(Keys keys, std::span<const RespReply> lengths,
-                                 std::vector<KeyState>* states) {
+                                 std::vector<KeyOutline>* states) {
   std::vector<RespCommand> commands;
   std::vector<size_t> others;
   for (size_t i = 0; i < keys.size(); ++i) {
-    if ((*states)[i].form != KeyState::Form::kOther) continue;
+    if ((*states)[i].form != KeyOutline::Form::kOther) continue;
     commands.push_back({"TYPE", keys[i]});
     others.push_back(i);
   }
@@ -194,7 +194,7 @@ Status RespKeyServer::tell_types(Keys keys, std::span<const RespReply> lengths,
   if (!replies.ok()) return replies.status();
   for (size_t n = 0; n < others.size(); ++n) {
     const size_t i = others[n];
-    KeyState& state = (*states)[i];
+    KeyOutline& state = (*states)[i];
     state.type = std::move((*replies)[n].text);
     if (state.type == "none") state = {};
     if (state.type == "string" && !is_wrong_type(lengths[i]))
@@ -204,16 +204,16 @@ Status RespKeyServer::tell_types(Keys keys, std::span<const RespReply> lengths,
     const Result<std::vector<RespReply>> value = router_.ask({{"GET", keys[i]}});
     if (!value.ok()) return value.status();
     if (!value->front().is_text()) continue;
-    state = {KeyState::Form::kString, value->front().text.size(), state.expires_at_ms};
+    state = {KeyOutline::Form::kString, value->front().text.size(), state.expires_at_ms};
   }
   return {};
 }
 
-Status RespKeyServer::tell_sizes(Keys keys, std::vector<KeyState>* states) {
+Status RespKeyServer::tell_sizes(Keys keys, std::vector<KeyOutline>* states) {
   std::vector<RespCommand> commands;
   std::vector<uint64_t*> figures;
   for (size_t i = 0; i < keys.size(); ++i) {
-    KeyState& state = (*states)[i];
+    KeyOutline& state = (*states)[i];
     if (count_command(state.type).empty()) continue;
     commands.push_back({std::string(count_command(state.type)), keys[i]});
     commands.push_back({"MEMORY", "USAGE", keys[i]});
@@ -238,7 +238,7 @@ Result<std::vector<std::optional<std::string>>> RespKeyServer::values(Keys keys)
 }
 
 Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys,
-                                                         std::span<const KeyState> states) {
+                                                         std::span<const KeyOutline> states) {
   std::vector<RespCommand> commands;
   for (size_t i = 0; i < keys.size(); ++i) {
     commands.push_back({"TYPE", keys[i]});
@@ -262,13 +262,19 @@ Result<std::vector<KeyContents>> RespKeyServer::contents(Keys keys,
   return contents;
 }
 
-Result<CollectionFacts> RespKeyServer::facts(const std::string& key, const KeyState& state) {
+Result<CollectionFacts> RespKeyServer::facts(const std::string& key, const KeyOutline& state) {
   if (count_command(state.type).empty()) return unreadable(state.type);
   return RespCollection(router_, key, state, has_field_expiry_).facts();
 }
 
+Status RespKeyServer::elements(const std::string& key, const KeyOutline& state,
+                               const ElementSink& sink) {
+  if (count_command(state.type).empty()) return unreadable(state.type);
+  return RespCollection(router_, key, state, has_field_expiry_).list(sink);
+}
+
 Status RespKeyServer::spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) {
-  if (copy.state.form == KeyState::Form::kOther) {
+  if (copy.state.form == KeyOutline::Form::kOther) {
     if (count_command(copy.state.type).empty()) return unreadable(copy.state.type);
     return RespCollection(router_, copy.key, copy.state, has_field_expiry_).spell(name, sink);
   }
@@ -281,10 +287,10 @@ Status RespKeyServer::spell(const KeyCopy& copy, const std::string& name, const 
 }
 
 Result<std::vector<std::optional<KeyCopy>>> RespKeyServer::copies(
-    Keys keys, std::span<const KeyState> states) {
+    Keys keys, std::span<const KeyOutline> states) {
   std::vector<RespCommand> commands;
   for (size_t i = 0; i < keys.size(); ++i) {
-    const bool is_string = states[i].form == KeyState::Form::kString;
+    const bool is_string = states[i].form == KeyOutline::Form::kString;
     if (!is_huge(states[i])) commands.push_back({is_string ? "GET" : "DUMP", keys[i]});
     commands.push_back(expiry_command(keys[i]));
   }
@@ -296,11 +302,11 @@ Result<std::vector<std::optional<KeyCopy>>> RespKeyServer::copies(
     RespReply value = is_huge(states[i]) ? RespReply() : std::move(*reply++);
     const RespReply& expiry = *reply++;
     if (!expiry.is_integer()) return refused(expiry_command(keys[i]), expiry);
-    const bool is_string = states[i].form == KeyState::Form::kString;
+    const bool is_string = states[i].form == KeyOutline::Form::kString;
     if (is_string && value.is_error() && !is_wrong_type(value)) return refused({"GET"}, value);
     // An old expiry must not be put on a new value.
     const bool changed = has_exact_expiry_ && expiry_of(expiry) != states[i].expires_at_ms;
-    const bool is_gone = expiry.integer == kNoKey || states[i].form == KeyState::Form::kAbsent;
+    const bool is_gone = expiry.integer == kNoKey || states[i].form == KeyOutline::Form::kAbsent;
     if (changed || is_gone || (is_string && !value.is_text())) continue;
     copies[i] = KeyCopy{keys[i], states[i], value.is_text() ? std::move(value.text) : ""};
   }
@@ -314,7 +320,7 @@ RespCommand RespKeyServer::write_command(const KeyCopy& copy, bool only_absent) 
       std::max<int64_t>(copy.state.expires_at_ms - static_cast<int64_t>(clock_.wall_ms()), 1);
   const std::string expiry =
       expires ? std::to_string(has_exact_expiry_ ? copy.state.expires_at_ms : left_ms) : "0";
-  if (copy.state.form == KeyState::Form::kString) {
+  if (copy.state.form == KeyOutline::Form::kString) {
     RespCommand command = {"SET", copy.key, copy.value};
     if (expires) command.insert(command.end(), {has_exact_expiry_ ? "PXAT" : "PX", expiry});
     if (only_absent) command.push_back("NX");
@@ -336,7 +342,7 @@ Result<std::vector<std::string>> RespKeyServer::write(std::span<const KeyCopy> k
     const Status learned = copy.value.size() > kSafeRequestBytes ? learn_limits() : Status();
     if (!learned.ok()) return learned;
     RespCommand command = write_command(copy, only_absent);
-    if (copy.state.form == KeyState::Form::kOther && copy.value.empty()) {
+    if (copy.state.form == KeyOutline::Form::kOther && copy.value.empty()) {
       failures[i] = "there is no dump of it";
     } else if (limits_ && limits_->is_exceeded_by(command)) {
       failures[i] = "it is larger than proto-max-bulk-len or client-query-buffer-limit of " + name_;
@@ -396,7 +402,7 @@ Status RespKeyServer::build(StagedCopy& staged, const KeyCopy& copy, KeyServer& 
   });
   if (!built.ok()) return built;
   std::string differs;
-  if (copy.state.form == KeyState::Form::kString) {
+  if (copy.state.form == KeyOutline::Form::kString) {
     const Result<std::vector<RespReply>> length = ask({{"STRLEN", name}});
     if (!length.ok()) return length.status();
     if (static_cast<size_t>(length->front().integer) != copy.value.size()) differs = "length";
@@ -413,9 +419,9 @@ Status RespKeyServer::build(StagedCopy& staged, const KeyCopy& copy, KeyServer& 
       ", so it was dropped; if the key was written meanwhile, run again");
 }
 
-Traffic RespKeyServer::traffic() const {
-  const Traffic usual = router_.traffic();
-  const Traffic patient = patient_router_ ? patient_router_->traffic() : Traffic();
+WireTraffic RespKeyServer::traffic() const {
+  const WireTraffic usual = router_.traffic();
+  const WireTraffic patient = patient_router_ ? patient_router_->traffic() : WireTraffic();
   return {usual.bytes + patient.bytes, usual.round_trips + patient.round_trips};
 }
 

@@ -36,17 +36,19 @@ class RespKeyServer final : public KeyServer {
   bool has_exact_expiry() const override { return has_exact_expiry_; }
   Result<KeyPage> scan(const std::string& from) override;
   Result<std::vector<bool>> exist(Keys keys) override;
-  Result<std::vector<KeyState>> look(Keys keys) override;
+  Result<std::vector<KeyOutline>> look(Keys keys) override;
   Result<std::vector<std::optional<std::string>>> values(Keys keys) override;
-  Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyState> states) override;
-  Result<CollectionFacts> facts(const std::string& key, const KeyState& state) override;
+  Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyOutline> states) override;
+  Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) override;
+  Status elements(const std::string& key, const KeyOutline& state,
+                  const ElementSink& sink) override;
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys keys,
-                                                     std::span<const KeyState> states) override;
+                                                     std::span<const KeyOutline> states) override;
   Result<std::vector<std::string>> write(std::span<const KeyCopy> keys, bool only_absent) override;
   Status spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) override;
   Result<std::string> rebuild(const KeyCopy& copy, KeyServer& from, bool only_absent) override;
   Result<std::vector<std::string>> erase(Keys keys) override;
-  Traffic traffic() const override;
+  WireTraffic traffic() const override;
 
   /// For what isn't about keys (tools/cli/compare/server_survey.h).
   RespRouter& router() { return router_; }
@@ -62,8 +64,8 @@ class RespKeyServer final : public KeyServer {
         clock_(clock) {}
 
   Status find_abilities();
-  Status tell_types(Keys keys, std::span<const RespReply> lengths, std::vector<KeyState>* states);
-  Status tell_sizes(Keys keys, std::vector<KeyState>* states);
+  Status tell_types(Keys keys, std::span<const RespReply> lengths, std::vector<KeyOutline>* states);
+  Status tell_sizes(Keys keys, std::vector<KeyOutline>* states);
   Status learn_limits();
   Status open_patient_router();
   Status build(StagedCopy& staged, const KeyCopy& copy, KeyServer& from);

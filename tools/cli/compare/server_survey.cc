@@ -7,7 +7,6 @@
 #include "tools/cli/node_status.h"
 
 namespace syntropy {
-namespace {
 
 Result<std::map<std::string, std::string>> libraries_of_node(RespRouter& router, size_t node) {
   const Result<RespReply> reply = router.ask_node(node, {"FUNCTION", "LIST", "WITHCODE"});
@@ -26,8 +25,6 @@ Result<std::map<std::string, std::string>> libraries_of_node(RespRouter& router,
   }
   return libraries;
 }
-
-}  // namespace
 
 Result<DatabaseSurvey> survey_databases(RespRouter& router) {
   DatabaseSurvey survey;

@@ -26,8 +26,10 @@ Result<bool> is_cluster(RespRouter& router);
 /// The usual ones, where the server doesn't tell.
 Result<ServerLimits> request_limits(RespRouter& router);
 
-/// The code of each library of functions, by name; none if the server has no functions. The code is
-/// empty if the primaries of a cluster don't all have the same. kInvalidArgument: the user may not ask.
+/// The code of each library of functions, by name; none if the server has no functions.
+/// kInvalidArgument: the user may not ask.
+Result<std::map<std::string, std::string>> libraries_of_node(RespRouter& router, size_t node);
+/// The same of all primaries. The code is empty if they don't all have the same.
 Result<std::map<std::string, std::string>> load_libraries(RespRouter& router);
 /// Loads the code at all primaries, or deletes the library if there is no code. Returns a primary's
 /// refusal; empty: there was none.

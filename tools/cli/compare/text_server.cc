@@ -34,22 +34,22 @@ Result<std::vector<bool>> TextServer::exist(Keys keys) {
   return found;
 }
 
-Result<std::vector<KeyState>> TextServer::look(Keys keys) {
+Result<std::vector<KeyOutline>> TextServer::look(Keys keys) {
   const auto texts = values(keys);
   if (!texts.ok()) return texts.status();
-  std::vector<KeyState> states;
+  std::vector<KeyOutline> states;
   for (const std::optional<std::string>& text : *texts) {
-    states.push_back(text ? KeyState{KeyState::Form::kString, text->size()} : KeyState{});
+    states.push_back(text ? KeyOutline{KeyOutline::Form::kString, text->size()} : KeyOutline{});
   }
   return states;
 }
 
 Result<std::vector<KeyContents>> TextServer::contents(Keys /*keys*/,
-                                                      std::span<const KeyState> /*states*/) {
+                                                      std::span<const KeyOutline> /*states*/) {
   return no_collection();
 }
 
-Result<CollectionFacts> TextServer::facts(const std::string& /*key*/, const KeyState& /*state*/) {
+Result<CollectionFacts> TextServer::facts(const std::string& /*key*/, const KeyOutline& /*state*/) {
   return no_collection();
 }
 
@@ -59,7 +59,7 @@ Status TextServer::spell(const KeyCopy& /*copy*/, const std::string& /*name*/,
 }
 
 Result<std::vector<std::optional<KeyCopy>>> TextServer::copies(Keys keys,
-                                                               std::span<const KeyState> states) {
+                                                               std::span<const KeyOutline> states) {
   auto texts = values(keys);
   if (!texts.ok()) return texts.status();
   std::vector<std::optional<KeyCopy>> copies(keys.size());

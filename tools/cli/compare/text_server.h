@@ -30,17 +30,17 @@ class TextServer final : public KeyServer {
   bool has_exact_expiry() const override { return true; }
   Result<KeyPage> scan(const std::string& from) override;
   Result<std::vector<bool>> exist(Keys keys) override;
-  Result<std::vector<KeyState>> look(Keys keys) override;
+  Result<std::vector<KeyOutline>> look(Keys keys) override;
   Result<std::vector<std::optional<std::string>>> values(Keys keys) override;
-  Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyState> states) override;
-  Result<CollectionFacts> facts(const std::string& key, const KeyState& state) override;
+  Result<std::vector<KeyContents>> contents(Keys keys, std::span<const KeyOutline> states) override;
+  Result<CollectionFacts> facts(const std::string& key, const KeyOutline& state) override;
   Result<std::vector<std::optional<KeyCopy>>> copies(Keys keys,
-                                                     std::span<const KeyState> states) override;
+                                                     std::span<const KeyOutline> states) override;
   Status spell(const KeyCopy& copy, const std::string& name, const CommandSink& sink) override;
   Result<std::vector<std::string>> write(std::span<const KeyCopy> keys, bool only_absent) override;
   Result<std::string> rebuild(const KeyCopy& copy, KeyServer& from, bool only_absent) override;
   Result<std::vector<std::string>> erase(Keys keys) override;
-  Traffic traffic() const override { return {}; }
+  WireTraffic traffic() const override { return {}; }
 
  private:
   const Load load_;

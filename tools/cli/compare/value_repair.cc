@@ -121,10 +121,10 @@ Status ValueRepair::take_rows(RowOutcome* rows) {
   for (auto& [owner, difference] : rows->differences) {
     const auto swapped = databases.find(owner.database);
     const uint16_t db = swapped == databases.end() ? owner.database : swapped->second;
-    if (is_rearranged(db)) continue;
+    if (is_rearranged(db) || (db == kLibraryDb && !plan_.has_libraries)) continue;
     ValueQuery query{db, owner.key, std::move(difference.subkeys), 0, plan_.max_elements};
     if (a_.physical.empty()) {
-      report(query, difference.kind, {});
+      if (Status told = report(query, difference.kind, {}); !told.ok()) return told;
       continue;
     }
     suspects.push_back({std::move(query)});
@@ -200,8 +200,10 @@ Status ValueRepair::examine(std::vector<Suspect> suspects, bool skips_keys_of_a)
       ++outcome_.equal_by_value;
       continue;
     }
-    report(query, kind_between(a, b),
-           a.is_broken ? "unreadable at A" : (b.is_broken ? "unreadable at B" : ""));
+    const Status told =
+        report(query, kind_between(a, b),
+               a.is_broken ? "unreadable at A" : (b.is_broken ? "unreadable at B" : ""));
+    if (!told.ok()) return told;
     // A broken string is named as a failure, unless the other side can replace it.
     if (plan_.push && (!a.is_blank || (a.is_broken && !b.is_live))) to_b.push_back(query);
     if (plan_.pull && (!b.is_blank || (b.is_broken && !a.is_live))) to_a.push_back(query);
@@ -210,12 +212,21 @@ Status ValueRepair::examine(std::vector<Suspect> suspects, bool skips_keys_of_a)
   return pushed.ok() ? copy(b_, a_, std::move(to_a)) : pushed;
 }
 
-void ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::string_view why) {
+Status ValueRepair::report(const ValueQuery& key, Difference::Kind kind, std::string_view why) {
   ++outcome_.counts[static_cast<size_t>(kind)];
-  if (key.db == kLibraryDb && key.key.starts_with(kLibraryPrefix)) {
-    return found_({kind, key.key.substr(kLibraryPrefix.size()), std::string(kLibraryNote)});
+  Difference difference{kind, key.key, in_database(key.db, why)};
+  if (key.db == kLibraryDb && key.key.starts_with(kLibraryPrefix))
+    difference = {kind, key.key.substr(kLibraryPrefix.size()), std::string(kLibraryNote)};
+  size_t& to_explain = plan_.explained_keys[static_cast<size_t>(kind)];
+  if (to_explain != 0 && !a_.physical.empty() && why.empty()) {
+    --to_explain;
+    Result<KeyExplanation> explanation =
+        explain_rows(a_.values, b_.values, key, plan_.explained_sides, plan_.explained_elements);
+    if (!explanation.ok()) return explanation.status();
+    difference.explanation = *std::move(explanation);
   }
-  found_({kind, key.key, in_database(key.db, why)});
+  found_(difference);
+  return {};
 }
 
 Status ValueRepair::copy(End& from, End& to, std::vector<ValueQuery> queries) {

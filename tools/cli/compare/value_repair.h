@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "server/cluster/trees/value_exchange.h"
+#include "tools/cli/compare/explain/row_explanation.h"
 #include "tools/cli/compare/key_repair.h"
 #include "tools/cli/compare/row_comparison.h"
 
@@ -32,6 +33,11 @@ struct ValueRepairPlan {
   bool pull = false;                                  // A takes B's values
   bool push = false;                                  // B takes A's values
   uint64_t max_elements = ValueQuery().max_elements;  // of a collection, in one commit
+  bool has_libraries = true;                          // false: they are left out
+  /// How many more keys of each kind get an explanation, and how many elements that names.
+  std::array<size_t, Difference::kKinds> explained_keys{};
+  size_t explained_elements = 0;
+  WrittenSides explained_sides = {};  // of the repair that an explanation tells of
 
   bool mends() const { return pull || push; }
 };
@@ -81,7 +87,7 @@ class ValueRepair {
 
   Status examine(std::vector<Suspect> suspects, bool skips_keys_of_a);
   Status ask_digests(End& end, ValueDigest Suspect::*digest, std::span<Suspect* const> suspects);
-  void report(const ValueQuery& key, Difference::Kind kind, std::string_view why);
+  Status report(const ValueQuery& key, Difference::Kind kind, std::string_view why);
   Status copy(End& from, End& to, std::vector<ValueQuery> queries);
   Result<ValueChange> copy_later_pages(End& from, End& to, ValueQuery query, ValueChange so_far);
   void count(const ValueImage& image, ValueChange change, const End& from, const End& to);

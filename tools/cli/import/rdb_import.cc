@@ -106,7 +106,7 @@ Status RdbImport::take(Event event, const RdbReader::Entry& entry) {
   ++met_;
   if (!goes) return {};
   database_ = entry.database;
-  const RespCommand& command = batch_.emplace_back(write_command(entry));
+  const RespCommand& command = batch_.emplace_back(restore_command_of(entry, options_.replace));
   for (const std::string& word : command) batch_bytes_ += word.size();
   return {};
 }
@@ -126,7 +126,7 @@ Status RdbImport::take_piece(Event event, const RdbReader::Entry& entry) {
 
 Status RdbImport::write_piece(const RdbReader::Entry& entry) {
   large_key_ = LargeKey::kWriting;
-  const Result<RespReply> reply = ask(entry.database, write_command(entry));
+  const Result<RespReply> reply = ask(entry.database, restore_command_of(entry, options_.replace));
   if (!reply.ok()) return reply.status();
   if (reply->is_error() || entry.is_last) count_reply(entry.key, *reply);
   if (!reply->is_error()) return {};
@@ -154,20 +154,19 @@ Result<RespReply> RdbImport::ask(uint32_t database, RespCommand command) {
 }
 
 // The expiry comes with the last piece, so that the key can't expire between two.
-RespCommand RdbImport::write_command(const RdbReader::Entry& entry) const {
+RespCommand restore_command_of(const RdbReader::Entry& entry, bool replaces) {
   const bool expires = entry.expires_at_ms && entry.is_last;
   const std::string expiry = std::to_string(expires ? *entry.expires_at_ms : 0);
   if (entry.value.type == ValueShape::kString) {
     RespCommand command = {"SET", entry.key, entry.value.text};
     if (expires) command.insert(command.end(), {"PXAT", expiry});
-    if (!options_.replace) command.emplace_back("NX");
+    if (!replaces) command.emplace_back("NX");
     return command;
   }
   if (entry.value.is_empty())  // the last piece
     return expires ? RespCommand{"PEXPIREAT", entry.key, expiry} : RespCommand{"TYPE", entry.key};
   RespCommand command = {"RESTORE", entry.key, expiry, encode_dump_value(entry.value), "ABSTTL"};
-  if (!entry.is_first || options_.replace)
-    command.emplace_back(entry.is_first ? "REPLACE" : "APPEND");
+  if (!entry.is_first || replaces) command.emplace_back(entry.is_first ? "REPLACE" : "APPEND");
   return command;
 }
 

@@ -56,6 +56,9 @@ struct RdbImportCounts {
   std::vector<std::string> failures;  // why, the first of them, with their keys
 };
 
+/// The command that writes a key of a dump, or a piece of it, to a Syntropy node.
+RespCommand restore_command_of(const RdbReader::Entry& entry, bool replaces);
+
 class RdbImport {
  public:
   /// Longest key or value that is taken, as a node's `proto-max-bulk-len` is by default.
@@ -89,7 +92,6 @@ class RdbImport {
   Status write_piece(const RdbReader::Entry& entry);
   Status drop_large_key(const RdbReader::Entry& entry);
   Result<RespReply> ask(uint32_t database, RespCommand command);
-  RespCommand write_command(const RdbReader::Entry& entry) const;
   void count_reply(const std::string& key, const RespReply& reply);
   Status write_batch();
 

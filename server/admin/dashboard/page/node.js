@@ -51,6 +51,10 @@ function summary(node, info) {
         synced ? `${duration(value('server_time_usec') / 1e6 - synced / 1000)} ago` : 'none yet',
         info.aof_last_write_status === 'ok' ? '' : 'failed',
       ],
+      [
+        'Last backup',
+        info.backup_age_seconds ? `${duration(value('backup_age_seconds'))} ago` : 'none yet',
+      ],
       ['Snapshots', info.snapshots, info.snapshot_last],
     ),
     facts(

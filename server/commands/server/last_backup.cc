@@ -1,0 +1,31 @@
+#include "server/commands/server/last_backup.h"
+
+#include <string>
+
+#include "server/services/health/health_board.h"
+#include "storage/engine/engine.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/local_records.h"
+
+namespace syntropy {
+namespace {
+
+std::string last_backup_record_key() { return meta_key("backup/last"); }
+
+}  // namespace
+
+void load_last_backup(const ServerContext& server) {
+  std::string record;
+  if (!server.engine.get(last_backup_record_key(), ReadTier::kDisk, &record).ok()) return;
+  if (const Result<uint64_t> time_ms = decode_u64(record); time_ms.ok())
+    server.health->set_last_backup_ms(*time_ms);
+}
+
+Status note_last_backup(const ServerContext& server, uint64_t time_ms) {
+  server.health->set_last_backup_ms(time_ms);
+  const std::unique_ptr<EngineBatch> batch = server.engine.new_batch();
+  batch->put(last_backup_record_key(), encode_u64(time_ms));
+  return server.engine.write(*batch);
+}
+
+}  // namespace syntropy

@@ -1,0 +1,19 @@
+// The newest moment that a backup holds, as `syntropy backup` has told this node. It is on the node's
+// HealthBoard, and in the store for the next start.
+//
+// Thread safety: any thread that may read the disk.
+#pragma once
+
+#include <cstdint>
+
+#include "server/execution/context.h"
+#include "storage/base/status.h"
+
+namespace syntropy {
+
+/// Puts what the store remembers on the board.
+void load_last_backup(const ServerContext& server);
+/// `time_ms`: Unix time. Errors are the engine's.
+Status note_last_backup(const ServerContext& server, uint64_t time_ms);
+
+}  // namespace syntropy

@@ -1,0 +1,24 @@
+// The files of a backup in a bucket of an S3-compatible service (docs/backup-format.md).
+//
+// An object can't be appended to. So a large file is a sequence of *segments*, each an object whose name
+// ends with its offset. The last segment is written again, longer, while it is small. A file that another
+// tool has uploaded as one object is read as well.
+//
+// The lock is a lease: an object that names its holder and the time. The holder renews it while it works,
+// and fails once it finds another name there.
+//
+// Thread safety: as a BackupStore.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "tools/cli/backup/backup_store.h"
+
+namespace syntropy {
+
+/// `url` is "s3://bucket[/prefix]", and `endpoint` as in S3Options. Sends nothing yet.
+/// kInvalidArgument: the URL or the credentials can't be used.
+Result<std::unique_ptr<BackupStore>> make_s3_store(const std::string& url, std::string endpoint);
+
+}  // namespace syntropy
