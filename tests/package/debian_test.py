@@ -49,7 +49,7 @@ class Packages(unittest.TestCase):
     def test_from_installation_to_purge(self):
         try:
             for step in (self.install, self.check_library, self.add_instance, self.check_hardening,
-                         self.write, self.rotate_log, self.crash, self.upgrade,
+                         self.write, self.archive, self.rotate_log, self.crash, self.upgrade,
                          self.upgrade_while_disabled, self.remove, self.purge):
                 print(step.__name__, flush=True)
                 step()
@@ -102,6 +102,15 @@ class Packages(unittest.TestCase):
             self.ask(unit, f'eval "{script}" 0 {unit}')
             self.sh(f'syntropy verify "$(syntropy snapshot -p {port} --timeout 120)"')
 
+    def archive(self):
+        self.assertEqual(self.sh("systemd-analyze verify --man=no syntropy-archive.service 2>&1"),
+                         "")
+        self.sh("""cd /etc/syntropy
+                   echo 'ARCHIVE_OPTIONS=/var/lib/syntropy-backups -p 7380' >archive.env
+                   systemctl enable --now syntropy-archive""")
+        wait_for(lambda: "backup_age_seconds:" in self.ask("syntropy@second", "info"), "a backup")
+        self.sh("syntropy backup verify /var/lib/syntropy-backups; rm /etc/syntropy/archive.env")
+
     def rotate_log(self):
         self.sh("""logrotate --force /etc/logrotate.d/syntropy-server
                    test -s /var/log/syntropy/syntropy.log.1""")
@@ -132,7 +141,7 @@ class Packages(unittest.TestCase):
         self.sh("systemctl enable --now syntropy")
 
     def remove(self):
-        running = [self.pid(unit) for unit in PORTS]
+        running = [self.pid(unit) for unit in (*PORTS, "syntropy-archive")]
         self.sh(f"dpkg --remove {NAMES}")
         for pid in running:
             self.sh(f"test ! -e /proc/{pid}")
@@ -143,7 +152,8 @@ class Packages(unittest.TestCase):
     def purge(self):
         self.assertIn("/var/lib/syntropy are kept", self.sh(f"dpkg --purge {NAMES}"))
         left = self.sh("find /etc /usr /var -name '*syntropy*' -prune | sort").split()
-        self.assertEqual(left, ["/etc/syntropy", "/var/lib/syntropy", "/var/lib/syntropy-second"])
+        self.assertEqual(left, ["/etc/syntropy", "/var/lib/syntropy", "/var/lib/syntropy-backups",
+                                "/var/lib/syntropy-second"])
         self.assertEqual(self.sh("ls /etc/syntropy"), "second.conf")
         self.sh("dpkg -i /packages/syntropy-server_*.deb")
         self.assertEqual(self.ask("syntropy", "dbsize"), str(KEYS))

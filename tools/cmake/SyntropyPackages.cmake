@@ -4,14 +4,17 @@
 set(syntropy_support ${PROJECT_SOURCE_DIR}/tools/package_support)
 set(syntropy_units ${PROJECT_BINARY_DIR}/package/systemd)
 
-# Both units come from one text, so that they are hardened alike.
-function(syntropy_unit file description config_name folder_name)
-  configure_file(${syntropy_support}/syntropy.service.in ${syntropy_units}/${file} @ONLY)
+# All units are hardened alike.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${syntropy_support}/hardening.conf)
+function(syntropy_unit file template description config_name folder_name)
+  file(READ ${syntropy_support}/hardening.conf hardening)
+  configure_file(${syntropy_support}/${template}.service.in ${syntropy_units}/${file} @ONLY)
   install(FILES ${syntropy_units}/${file} DESTINATION /lib/systemd/system
           COMPONENT server EXCLUDE_FROM_ALL)
 endfunction()
-syntropy_unit(syntropy.service "Syntropy key-value store" syntropy syntropy)
-syntropy_unit(syntropy@.service "Syntropy key-value store (%i)" %i syntropy-%i)
+syntropy_unit(syntropy.service syntropy "Syntropy key-value store" syntropy syntropy)
+syntropy_unit(syntropy@.service syntropy "Syntropy key-value store (%i)" %i syntropy-%i)
+syntropy_unit(syntropy-archive.service syntropy-archive "Syntropy archiver" "" syntropy-backups)
 
 install(TARGETS syntropy RUNTIME DESTINATION bin COMPONENT tools EXCLUDE_FROM_ALL)
 install(TARGETS syntropyd RUNTIME DESTINATION bin COMPONENT server EXCLUDE_FROM_ALL)
