@@ -1,5 +1,6 @@
 """Random steps for a current Redis: those of the other generators, and the newer commands."""
 
+import itertools
 import math
 import random
 
@@ -89,6 +90,17 @@ def as_dense(sketch):
     return sketch[:4] + bits.to_bytes((6 * index + 7) // 8, "little")
 
 
+def with_ties_by_id(reply):
+    """Of XREADGROUP with CLAIM, whose order among equal idle times differs (docs/streams.md)."""
+    kind, items = reply
+    if not isinstance(items, list):
+        return reply
+    if not all(isinstance(entry, list) and len(entry) == 4 for _, entry in items):
+        return kind, list(map(with_ties_by_id, items))
+    return kind, [item for idle, ties in itertools.groupby(items, lambda item: item[1][2])
+                  for item in (ties if idle[1] == b"0" else sorted(ties))]
+
+
 def compare_with_current(args, left, right):
     """rules.compare() for a reference of version 7.4 or later."""
     name = rules.name_of(args)
@@ -98,6 +110,8 @@ def compare_with_current(args, left, right):
         return None
     if name == b"GET" and left[0] == right[0] == "$" and (left[1] or b"").startswith(b"HYLL"):
         left, right = (("$", text and as_dense(text)) for _, text in (left, right))
+    if name == b"XREADGROUP" and b"CLAIM" in args:
+        left, right = with_ties_by_id(left), with_ties_by_id(right)
     if name.startswith((b"Z", b"BZ", b"GEO")) and \
             have_same_numbers(left, right, 1e-16 if name.startswith(b"GEO") else 0):
         return None
