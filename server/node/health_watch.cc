@@ -78,7 +78,9 @@ void HealthWatch::committing(const CommitView& commit) {
     newest.stamp = std::max(newest.stamp, stamp);
   }
   if (flushed.empty()) return;
-  flush_ = fmt::format("The {} was at {}", flush_name(flushed), moment_text(newest.wall_ms()));
+  // A replica may apply a flush late, and a restarted node's stamps are ahead of the date.
+  const uint64_t time_ms = std::min(newest.wall_ms(), server_.clock.wall_ms());
+  flush_ = fmt::format("The {} was at {}", flush_name(flushed), moment_text(time_ms));
   server_.health->deletions().excuse();
 }
 

@@ -270,6 +270,17 @@ class SingleNode(BackupCase):
         self.restore(self.source, "--before", "1.1", "--missing")
         self.assertEqual(self.client.integer("DBSIZE"), 3000)
 
+    def test_the_log_has_the_time_of_a_flush_though_the_stamps_are_ahead(self):
+        run(self.client, "SET k v")
+        self.source.kill()
+        before = now_ms()
+        run(self.connect(self.source.start()), "FLUSHDB")
+        after = now_ms()
+        text = wait_until(lambda: re.search("database 0 was at (.*) UTC", self.source.log_tail()),
+                          SETTLE_TIMEOUT_S, "it is logged")[1]
+        logged = round(datetime.datetime.fromisoformat(text + "+00:00").timestamp() * 1000)
+        self.assertTrue(before <= logged <= after, (before, logged, after))
+
     def test_a_node_knows_the_age_of_its_last_backup(self):
         self.assertNotIn("backup_age", self.client.text("INFO", "persistence"))
         self.create(self.source)
