@@ -94,6 +94,8 @@ class InABucket(BackupCase):
                                   ({"AWS_ACCESS_KEY_ID": ""}, "set AWS_ACCESS_KEY_ID"),
                                   ({"SYNTROPY_BACKUP_KEY_FILE": ""}, "is encrypted")):
             self.assertIn(text, cli("backup", "list", self.folder, **environment)[2])
+        self.key.write_text(f" {self.key.read_text().strip()}  \r\n\r\n", encoding="utf-16")
+        self.tool("backup", "list", self.folder)
         for secret, text in (("short", "at least 32"), ("x" * 32, "another key")):
             self.key.write_text(secret)
             self.assertIn(text, self.tool("backup", "list", self.folder, code=2))

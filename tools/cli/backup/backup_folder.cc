@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <boost/algorithm/string/trim.hpp>
+
 #include "server/config/secrets.h"
 #include "storage/base/text.h"
 #include "storage/log/backup_item.h"
@@ -17,6 +19,7 @@ constexpr char kCipherHeaderFile[] = "backup.encryption";
 
 Result<std::string> read_backup_key(const std::string& path) {
   Result<std::string> secret = read_secret_file(path);
+  if (secret.ok()) boost::algorithm::trim(*secret);
   if (secret.ok() && secret->size() >= BackupCipher::kMinSecretBytes) return secret;
   return Status::invalid_argument(
       fmt::format("{}: {}. Make a key with: openssl rand -hex 32", path,

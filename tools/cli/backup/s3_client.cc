@@ -3,15 +3,15 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/property_tree/xml_parser.hpp>
 #include <chrono>
 #include <cstdlib>
 #include <sstream>
 #include <thread>
+
+#include "server/services/access/user.h"
 
 namespace syntropy {
 
@@ -49,12 +49,6 @@ std::string url_escaped(std::string_view text, std::string_view kept = {}) {
     escaped += is_plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<uint8_t>(c));
   }
   return escaped;
-}
-
-std::string sha256_hex(std::string_view bytes) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), digest.data());
-  return fmt::format("{:02x}", fmt::join(digest, ""));
 }
 
 // Empty if the text is no XML.

@@ -92,7 +92,7 @@ void ChangeTracker::change(DatabaseKey key, const RespCommand& replay, StreamPoi
   if (equals_ignoring_case(replay[0], "pexpireat"))
     copy.expires_at_ms = std::max<uint64_t>(leading_number<uint64_t>(replay[2]), 1);
   note_touched(key);
-  for (const std::string& word : replay) replay_bytes_ += word.size() + sizeof(word);
+  for (const std::string& word : replay) replay_bytes_ += word.size() + sizeof(std::string);
   replays_.push_back({std::move(key), replay});
 }
 
