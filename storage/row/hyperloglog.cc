@@ -337,15 +337,18 @@ uint64_t HyperLogLog::estimate_of(std::string_view canonical) {
     RowDigest digest;
     uint64_t estimate = 0;
   };
-  constexpr size_t kRemembered = 4096;
-  thread_local std::vector<Known> remembered(kRemembered);
+  // A set-associative cache. In each set, the newest entry is the first.
+  constexpr size_t kSets = 1024;
+  thread_local std::vector<std::array<Known, 8>> remembered(kSets);
   const RowDigest digest = digest_row(0, canonical);
-  Known& known = remembered[digest.low % kRemembered];
-  if (known.digest.low != digest.low || known.digest.high != digest.high) {
-    known = {digest, estimate_from(is_dense(canonical) ? count_dense(canonical.data())
-                                                       : count_sparse(canonical))};
+  std::array<Known, 8>& set = remembered[digest.low % kSets];
+  for (const Known& known : set) {
+    if (known.digest.low == digest.low && known.digest.high == digest.high) return known.estimate;
   }
-  return known.estimate;
+  std::shift_right(set.begin(), set.end(), 1);
+  set.front() = {digest, estimate_from(is_dense(canonical) ? count_dense(canonical.data())
+                                                           : count_sparse(canonical))};
+  return set.front().estimate;
 }
 
 std::string HyperLogLog::encode() const {
