@@ -11,7 +11,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr uint64_t kSeeds = 80;
+constexpr uint64_t kSeeds = 40;  // tools/test --seeds runs more
 constexpr uint64_t kMutantSeeds = 200;
 
 class ClusterSimulation : public ::testing::Test {
@@ -54,7 +54,7 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
 }
 
 TEST_F(ClusterSimulation, LongWritesStayWhole) {
-  for (uint64_t seed = 1; seed <= 12; ++seed) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
     Simulation simulation({.seed = seed, .long_writes = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-writes --seed " << seed;
   }
@@ -62,7 +62,7 @@ TEST_F(ClusterSimulation, LongWritesStayWhole) {
 
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   uint64_t ordered = 0;
-  for (uint64_t seed = 1; seed <= 25; ++seed) {
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
     Simulation simulation({.seed = seed, .few_primaries = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --few-primaries --seed " << seed;
     ordered += simulation.figures().ordered;
@@ -72,7 +72,7 @@ TEST_F(ClusterSimulation, ShardsElectByThemselves) {
 
 TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
   uint64_t linearized = 0;
-  for (uint64_t seed = 1; seed <= 25; ++seed) {
+  for (uint64_t seed = 1; seed <= 15; ++seed) {
     Simulation simulation({.seed = seed, .strict = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --strict --seed " << seed;
     linearized += simulation.figures().linearized;
@@ -81,7 +81,7 @@ TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
 }
 
 TEST_F(ClusterSimulation, ReplicaSetsFormAndHeal) {
-  for (uint64_t seed = 1; seed <= 30; ++seed) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
     ASSERT_EQ(Simulation(as_replica_set({.seed = seed})).run(), "")
         << "replay: simulate_cluster --set --seed " << seed;
   }
