@@ -19,7 +19,7 @@ from bench_support.shared import report
 from bench_support.shared.generator import Generator
 from bench_support.shared.program import Flags, Options, data_folder, execute
 from bench_support.throughput import (contenders, in_memory, large_values, larger_than_memory,
-                                      memory, recovery, replica, sizes, workloads)
+                                      memory, overview, recovery, replica, sizes, workloads)
 from bench_support.throughput.contenders import IN_MEMORY, KVROCKS, PEERS, REDIS, VALKEY
 from bench_support.throughput.turns import NOMINAL_KEYS, Bench
 
@@ -32,6 +32,8 @@ class Mode(NamedTuple):
 
 DEFAULT_MODE = Mode(in_memory.measure, tuple(PEERS))
 MODES = {
+    "--overview": Mode(overview.measure, tuple(PEERS),
+                       "the README's table: a failover, four rates and the disk (as root)"),
     "--larger-than-memory": Mode(larger_than_memory.measure, (KVROCKS,),
                                  "load, overwrite and get four million values of 1 KiB (as root)"),
     "--sizes": Mode(sizes.measure, (VALKEY, KVROCKS), "an element's bytes on disk and in memory"),
