@@ -1,4 +1,4 @@
-# A replica set of three. See docs/seeds.md.
+# A replica set of three. See docs/containers.md.
 #
 #   export CLUSTER_SECRET=$(openssl rand -hex 32) PASSWORD=change-me
 #   docker compose up -d

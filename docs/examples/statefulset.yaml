@@ -1,4 +1,4 @@
-# A replica set of three. See docs/seeds.md.
+# A replica set of three. See docs/containers.md.
 #
 #   kubectl create secret generic shop --from-literal=secret=$(openssl rand -hex 32) \
 #       --from-literal=password=change-me
@@ -58,15 +58,15 @@ spec:
             - --seeds=shop-0.shop-members,shop-1.shop-members,shop-2.shop-members
             - --cluster-secret-file=/run/shop/secret
             - --requirepass=$(PASSWORD)
-            - --probe-port=7381
+            - --probe-port=8380
           env:
             - name: PASSWORD
               valueFrom:
                 secretKeyRef: {name: shop, key: password}
           livenessProbe:
-            httpGet: {path: /livez, port: 7381}
+            httpGet: {path: /livez, port: 8380}
           readinessProbe:
-            httpGet: {path: /readyz, port: 7381}
+            httpGet: {path: /readyz, port: 8380}
             periodSeconds: 2
           volumeMounts:
             - {name: data, mountPath: /var/lib/syntropy}

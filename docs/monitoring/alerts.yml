@@ -29,7 +29,7 @@ groups:
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} does not answer."}
   - alert: SyntropyNeedsAttention
-    expr: syntropy_problem{kind=~"disk-low|write-stall|clients-near-limit|not-following|old-version|proof-old|snapshot-failed"}
+    expr: syntropy_problem{kind=~"disk-low|write-stall|clients-near-limit|not-following|old-version|proof-old|snapshot-failed|backup-old"}
     for: 10m
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}
