@@ -10,7 +10,7 @@ from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.server import AS_REDIS_7_0, find_redis_server
-from harness.streams import load_stream, steady, whole_stream
+from harness.streams import MISCOUNTED, load_stream, steady, whole_stream
 
 STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else 8000
 KEYS = ["list", "short-list", "scores", "few-scores", "stream"]
@@ -63,7 +63,7 @@ class BesideRedis(CompareCase):
                 connection.call("HELLO", protocol)
             # In a transaction nothing waits.
             self.assert_same(protocol, STEPS, lambda side, command: steady(self.both[side].pipeline(
-                [["MULTI"], command, ["EXEC"]])[2]))
+                [["MULTI"], command, ["EXEC"]])[2], MISCOUNTED))
         self.server.stop()
         code, text, error = cli("verify", self.server.directory)
         self.assertEqual(code, 0, text + error)

@@ -212,7 +212,7 @@ class KeyByKey(RepairCase):
             self.connect(b).pipeline(commands)
             code, text, _ = cli("compare", url(a), url(b), "--recheck-delay", 1)
             self.assertEqual(code, 1, text)
-            self.assertRegex(text, f'"{name}"  {why}.*\nDIFFERENT: 1 key')
+            self.assertRegex(text, f'"{name}"  {why}.*\n(  .*\n)*DIFFERENT: 1 key')
             self.assertEqual(cli("repair", url(a), url(b), "--delete", "--recheck-delay", 1)[0], 0)
         self.assert_holds(b, expected)
 

@@ -13,6 +13,7 @@ FOLDERS = TOP_FOLDERS + ("docs", ".ci")
 TOP_FILES = ("CMakeLists.txt", "CMakePresets.json", "README.md", "LICENSE", ".clang-tidy", ".clang-format")
 TEXT = (".cc", ".h", ".py", ".js", ".mjs", ".cmake", ".in", ".txt", ".md", ".sh", ".json", ".proto",
         ".supp", ".conf", ".service", ".svg", ".yml", ".yaml", ".html", ".css")
+PICTURES = (".png",)  # pages link to them; they count as files without text
 NOT_OURS = ("node_modules", "__pycache__")
 # Generated or data: long by nature.
 ANY_LENGTH = ("package-lock.json",)
@@ -32,6 +33,8 @@ def read_tree(top):
                 # Scripts that are run by name have no extension.
                 if name.endswith(TEXT) or ("." not in name and folder in ("tools", ".ci")):
                     add(files, top, path)
+                elif name.endswith(PICTURES):
+                    files[path.replace(os.sep, "/")] = ""
     return files
 
 

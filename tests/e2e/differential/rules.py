@@ -7,7 +7,7 @@ OBJECT ENCODING is compared for values as they were set: how Redis holds one tha
 place depends on how it came about, and nothing but memory follows from it.
 """
 
-from harness.streams import steady
+from harness.streams import MISCOUNTED, steady
 
 TOLERANCE_S = 15  # between the two servers' turns; a loaded machine has taken 5 s
 UNIT_PER_SECOND = {b"TTL": 1, b"EXPIRETIME": 1, b"PTTL": 1000, b"PEXPIRETIME": 1000}
@@ -21,10 +21,6 @@ SHAPE_ONLY_SUBCOMMANDS = {
 }
 # The set of commands differs, and texts that are Redis' own are not ours.
 OWN_LISTS = {(b"COMMAND", b"LIST"), (b"COMMAND", b"DOCS"), (b"SLOWLOG", b"GET")}
-
-
-# Redis 7.0 counts these wrongly after entries were deleted or trimmed.
-MISCOUNTED = {("$", b"entries-read"), ("$", b"lag")}
 
 
 def name_of(args, index=0):

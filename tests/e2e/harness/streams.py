@@ -3,6 +3,9 @@
 UNSTEADY = {("$", name) for name in (b"idle", b"inactive", b"seen-time", b"active-time",
                                      b"radix-tree-keys", b"radix-tree-nodes")}
 NEVER = (":", b"-1")
+# Redis 7.0 counts these wrongly after entries were deleted or trimmed. current_test.py checks them.
+LAG = ("$", b"lag")
+MISCOUNTED = {("$", b"entries-read"), LAG}
 
 
 def steady(reply, ignored=()):
@@ -19,7 +22,8 @@ def steady(reply, ignored=()):
 
 
 def whole_stream(connection, key):
-    return steady(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+    """All that the stream stores. A group's lag is computed from that."""
+    return steady(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0), {LAG})
 
 
 def load_stream(connection, key, entries=500):
