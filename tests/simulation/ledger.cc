@@ -155,7 +155,7 @@ std::string Ledger::add(Write write, WriterId writer, Engine& engine, Number* nu
   if (write.kind == Write::Kind::kIncrement) write.entry = entry_of(*row, writer);
   *number = writes_.size();
   if (write.kind == Write::Kind::kErase) {
-    std::vector<Number>& erased = erased_[write.row_key];  // the newest version first
+    std::vector<Number>& erased = erased_[write.row_key].numbers;
     const auto is_older = [&](Number other) { return writes_[other].version < write.version; };
     erased.insert(std::ranges::find_if(erased, is_older), *number);
   }
@@ -210,14 +210,19 @@ std::string Ledger::state_of(const std::string& row_key, Engine& engine) const {
 }
 
 void Ledger::find_again(Engine& engine) {
-  for (const auto& [row_key, erased] : erased_) {
-    for (const Number number : erased) {
-      Write& write = writes_[number];
-      if (!write.lost) continue;
-      const std::optional<std::string> value = row_of(engine, row_key);
-      const Result<RowView> row = decode_row(value.value_or(""));
-      if (row.ok() && row->version == write.version) write.lost = false;
-    }
+  std::erase_if(lost_erasures_, [&](const Number number) {
+    Write& write = writes_[number];
+    const std::optional<std::string> value = row_of(engine, write.row_key);
+    const Result<RowView> row = decode_row(value.value_or(""));
+    if (row.ok() && row->version == write.version) write.lost = false;
+    return !write.lost;
+  });
+}
+
+void Ledger::lose(Write& write) {
+  write.lost = true;
+  if (write.kind == Write::Kind::kErase && !write.rowless) {
+    lost_erasures_.insert(static_cast<Number>(&write - writes_.data()));
   }
 }
 
@@ -226,20 +231,22 @@ void Ledger::note_purges(size_t node, Engine& engine,
   const std::optional<std::string> record = row_of(engine, purged_record_key());
   if (!record) return;
   const HlcStamp watermark = watermark_in(*record);
-  for (auto& [row_key, erased] : erased_) {
-    const auto covered = std::ranges::find_if(erased, [&](const Number number) {
-      return !writes_[number].lost && writes_[number].version.stamp <= watermark;
-    });
+  const auto is_above = [&](Number number) { return writes_[number].version.stamp > watermark; };
+  for (auto& [row_key, erasures] : erased_) {
+    auto& [erased, keepers] = erasures;
+    const auto covered = std::find_if(std::ranges::partition_point(erased, is_above), erased.end(),
+                                      [&](const Number number) { return !writes_[number].lost; });
     if (covered == erased.end()) continue;
     const Write* const newest = &writes_[*covered];
+    if (newest->gone && keepers.contains(node)) continue;
+    if (!owns(newest->key)) continue;
     const bool known = std::any_of(erased.begin(), covered, [&](const Number number) {
       return writes_[number].gone && newest->version < writes_[number].version;
     });
     if (known) continue;  // of a later one
-    if (newest->gone && keepers_[row_key].contains(node)) continue;
-    if (!owns(newest->key) || row_of(engine, row_key)) continue;
-    if (!newest->gone) keepers_[row_key].clear();
-    keepers_[row_key].insert(node);
+    if (row_of(engine, row_key)) continue;
+    if (!newest->gone) keepers.clear();
+    keepers.insert(node);
     if (newest->gone) continue;
     for (Write& write : writes_) {
       if (write.row_key == row_key && deletes(*newest, write)) write.gone = true;
@@ -251,7 +258,7 @@ void Ledger::note_purges(size_t node, Engine& engine,
 bool Ledger::superseded(const Write& write, Engine& engine) const {
   const auto at = erased_.find(write.row_key);
   return at != erased_.end() &&
-         std::any_of(at->second.begin(), at->second.end(), [&](const Number number) {
+         std::ranges::any_of(at->second.numbers, [&](const Number number) {
            const Write& erased = writes_[number];
            return deletes(erased, write) && knows_purge(engine, erased);
          });
@@ -259,8 +266,11 @@ bool Ledger::superseded(const Write& write, Engine& engine) const {
 
 void Ledger::disk_changed(size_t node, Engine& engine) {
   // What had been deleted there before, and was gone for that reason, may be forgotten with it.
-  for (Write& write : writes_) write.lost = write.lost || (write.rowless && write.node == node);
-  for (auto& [row_key, keepers] : keepers_) {
+  for (Write& write : writes_) {
+    if (write.rowless && write.node == node) lose(write);
+  }
+  for (auto& [row_key, erasures] : erased_) {
+    std::set<size_t>& keepers = erasures.keepers;
     const auto forgotten = [&](const Write& write) {
       return write.row_key == row_key && write.gone && !knows_purge(engine, write);
     };
@@ -271,7 +281,7 @@ void Ledger::disk_changed(size_t node, Engine& engine) {
     for (Write& write : writes_) {
       if (!forgotten(write)) continue;
       write.gone = false;
-      write.lost = true;
+      lose(write);
     }
   }
 }
@@ -285,7 +295,7 @@ void Ledger::brought_back(Engine& engine) {
     brought_back_.emplace(write.row_key, row->version);
     if (!write.gone) continue;
     write.gone = false;
-    write.lost = true;
+    lose(write);
   }
 }
 
@@ -334,7 +344,7 @@ size_t Ledger::give_up(const std::vector<Number>& held, const std::vector<Engine
     const bool kept = std::any_of(others.begin(), others.end(),
                                   [&](Engine* other) { return has_write(*other, write); });
     if (write.gone || kept) continue;
-    write.lost = true;
+    lose(write);
     ++lost;
   }
   return lost;

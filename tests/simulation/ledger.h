@@ -122,6 +122,13 @@ class Ledger {
   std::string state_of(const std::string& row_key, Engine& engine) const;
 
  private:
+  // The deletions of one row.
+  struct Erasures {
+    std::vector<Number> numbers;  // the newest version first
+    std::set<size_t> keepers;     // the nodes that know that it was purged
+  };
+
+  void lose(Write& write);
   bool superseded(const Write& write, Engine& engine) const;
   std::string check_row(const std::string& row_key, Engine& engine,
                         const std::vector<Number>& numbers, bool is_set_aside) const;
@@ -131,8 +138,8 @@ class Ledger {
   void note(Number number);
 
   std::vector<Write> writes_;
-  std::map<std::string, std::vector<Number>> erased_;              // by row key
-  std::map<std::string, std::set<size_t>> keepers_;                // of what was purged, the same
+  std::map<std::string, Erasures> erased_;                         // by row key
+  std::set<Number> lost_erasures_;                                 // those of them that are lost
   std::set<std::pair<std::string, Version>> brought_back_;         // rows that may return
   std::map<std::string, HlcStamp> flushed_;                        // up to where, by key
   std::map<std::pair<std::string, Version>, Number> put_;          // by row key and version
