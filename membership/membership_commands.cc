@@ -85,6 +85,12 @@ void Membership::on_meet(const NodeId& from, const Meet& meet, std::string_view 
 }
 
 void Membership::join_anew(uint64_t forgotten, TimeMs now) {
+  // The shard may have purged without this replica, whose election would bring deleted keys back. So
+  // its copy is incomplete until it has caught up. The members of a strict shard refuse it themselves.
+  if (role_.primary && !group_.is_strict()) {
+    group_.lose_data();
+    replication_.complete = false;
+  }
   joined_ = std::max(wall_ms_, forgotten + 1);
   introduce(now);
   tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
@@ -192,6 +198,9 @@ HlcStamp Membership::clock_bound_in_shard() const {
 
 void Membership::set_replication(const OwnReplication& replication, TimeMs now) {
   replication_ = replication;
+  const bool is_returning = role_.primary && group_.state().recovering && !group_.is_strict() &&
+                            group_.known().reads_terms && has_forgotten(self_);
+  if (is_returning) replication_.complete = false;  // see join_anew()
   const LogMark mark{replication.term, replication.offset, !replication.owes};
   if (group_.set_mark(replication.complete ? std::optional(mark) : std::nullopt)) {
     group_due_ = election_due_ = true;

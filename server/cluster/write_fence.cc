@@ -9,6 +9,16 @@ namespace {
 
 constexpr TimeMs kCheckMs = 1;  // between two checks whether an older Routing is in use
 
+bool owns_any(const Routing& routing, const SlotRanges& slots) {
+  for (const SlotRange& range : slots.ranges()) {
+    for (unsigned slot = range.first; slot <= range.last; ++slot) {
+      const Routing::Node* const owner = routing.owner_of(static_cast<uint16_t>(slot));
+      if (owner != nullptr && owner->id == routing.self) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 bool WriteFence::next_routing(const std::shared_ptr<const Routing>& outdated,
@@ -57,6 +67,13 @@ bool WriteFence::release() {
   on_held_ = {};
   check_at_ = UINT64_MAX;
   return true;
+}
+
+bool WriteFence::may_be_read(const SlotRanges& slots) const {
+  return std::ranges::any_of(outdated_, [&](const auto& outdated) {
+    const std::shared_ptr<const Routing> routing = outdated.lock();
+    return routing != nullptr && owns_any(*routing, slots);
+  });
 }
 
 void WriteFence::forget_unused() {

@@ -13,6 +13,9 @@
 //   3. hold_fenced()    the log is fenced, and the caller of hold() is told
 //   4. release()
 //
+// A read has no commit that could be refused. So the rows of a slot that has gone stay until no thread
+// uses a Routing by which this node owned it: may_be_read().
+//
 // Invariant: the generation never falls, and the log is never fenced beyond it.
 //
 // Thread safety: none. It does no I/O.
@@ -57,6 +60,9 @@ class WriteFence {
   void hold_fenced(uint64_t generation);
   /// False if no slots were held.
   bool release();
+
+  /// Whether a request that a replaced Routing has admitted for one of `slots` may still be running.
+  bool may_be_read(const SlotRanges& slots) const;
 
  private:
   void forget_unused();

@@ -60,7 +60,7 @@ bool LongWriteClients::request(const Admitted& admitted, const std::string& key)
     }
     writer.finish();
   };
-  return write_through_spool(node, admitted.generation, key, command).ok();
+  return write_through_spool(node, admitted.routing->generation, key, command).ok();
 }
 
 std::string LongWriteClients::check(SimNode& owner, const std::string& key) {

@@ -160,12 +160,17 @@ void Observer::served(SimNode& node, uint16_t slot, bool forced) {
   Service& last = service_[slot];
   // Who was forgotten, and hasn't heard of it, has lost its slots to whoever claimed them before.
   const bool member = node.membership().members().find(last.node) != nullptr;
-  if (epoch < last.epoch && last.node != node.id() && member && !forced && !may_be_split_) {
+  // A node that has forgotten the winner of an election doesn't wait for the end of its leases.
+  const bool is_outcast = last.server != nullptr && last.server->up() &&
+                          last.server->membership().has_forgotten(node.id()) &&
+                          last.server->membership().members().find(node.id()) == nullptr;
+  const bool may_overlap = !member || is_outcast || forced || may_be_split_;
+  if (epoch < last.epoch && last.node != node.id() && !may_overlap) {
     violation_(node.name() + " serves slot " + std::to_string(slot) + " in epoch " +
                std::to_string(epoch) + " after another did so in epoch " +
                std::to_string(last.epoch));
   }
-  if (epoch >= last.epoch) last = {epoch, node.id()};
+  if (epoch >= last.epoch) last = {epoch, node.id(), &node};
 }
 
 }  // namespace syntropy::testing

@@ -70,6 +70,7 @@ class Observer {
   struct Service {
     uint64_t epoch = 0;
     NodeId node;
+    SimNode* server = nullptr;  // that node
   };
 
   void sent_to_shard(SimNode& from, const ShardMessage& message);

@@ -31,8 +31,7 @@ std::optional<Admitted> admit_at(SimNode& node, std::string_view key, const Wish
     admission = admit(request, own_client(), state);
   }
   if (admission.action != Admission::Action::kRun) return std::nullopt;
-  return Admitted{&node, routing->generation, node.began(),
-                  guarantee_of(request, wish.acks, *routing), routing->quorum.is_strict()};
+  return Admitted{&node, routing, node.began(), guarantee_of(request, wish.acks, *routing)};
 }
 
 std::optional<Admitted> admit_anywhere(World& world, std::string_view key, const Wish& wish) {
@@ -50,8 +49,8 @@ bool may_still_execute(const Admitted& request) {
 }
 
 Status execute_admitted(const Admitted& request, const std::function<void(Tick&)>& command) {
-  return request.node->write(request.generation, [&](Tick& tick) {
-    if (request.is_strict) tick.note_expired_keys();
+  return request.node->write(request.routing->generation, [&](Tick& tick) {
+    if (request.routing->quorum.is_strict()) tick.note_expired_keys();
     command(tick);
   });
 }

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -22,10 +23,9 @@ namespace syntropy::testing {
 /// A request that a node has admitted.
 struct Admitted {
   SimNode* node = nullptr;
-  uint64_t generation = 0;  // Routing::generation at that moment
-  TimeMs began = 0;         // SimNode::began() at that moment
+  std::shared_ptr<const Routing> routing;  // that has admitted it; a thread keeps it, too
+  TimeMs began = 0;                        // SimNode::began() at that moment
   Guarantee guarantee = {};
-  bool is_strict = false;  // the shard, at that moment
 };
 
 /// What kind of request a client sends.

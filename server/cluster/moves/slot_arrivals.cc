@@ -225,6 +225,11 @@ void SlotMover::remove_step() {
     pump(transport_.now());
     return events_.pumped();
   }
+  if (events_.may_be_read(rest)) {
+    constexpr TimeMs kRetryMs = 10;
+    removal_.next_at = transport_.now() + kRetryMs;
+    return;
+  }
   removal_.serial = ++serial_;
   removal_.next_at = UINT64_MAX;
   const SlotRange range = removal_.slots.ranges().front();

@@ -21,7 +21,8 @@
 //      unheard would come too late, and what has been deleted since would come back with it.
 //      Nor while one of the target's shard is: it would take old rows that it doesn't know for such
 //      as were purged there (storage/merge/row_purger.h).
-//   2. Rows are removed only of slots that this node neither owns nor is about to get.
+//   2. Rows are removed only of slots that this node neither owns nor is about to get, and that no
+//      request still reads.
 //   3. Rows are on disk here before the target gets them. Should this shard lose them with the power
 //      and the move come to nothing, it would take them, when they come back, for purged.
 //   4. A strict shard sends only committed rows. It confirms and grants only what its committed config
@@ -82,6 +83,8 @@ class SlotMover final : public SlotMoves {
     /// Whether what membership has to remember is durable, and told to those who serve clients: no
     /// request that they judged by what was before is executed any more.
     std::function<bool()> persist;
+    /// Whether a request that was admitted while this node owned one of the slots may still be running.
+    std::function<bool(const SlotRanges&)> may_be_read;
     /// Tells when all that this node's log has is on disk here and held by all of this shard.
     std::function<void(std::function<void(const Status&)>)> secure;
     /// Tells when no failover can take back what the log has now; at once unless the shard is strict.

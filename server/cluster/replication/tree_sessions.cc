@@ -123,7 +123,10 @@ class TreeSessions::Answers final : public RowAnswers {
     if (builder.empty()) return {};
     Result<std::string> record = builder.take();
     if (!record.ok()) return record.status();
-    return sessions_.applier_.take_over(*record, sender_).status();
+    const Status taken = sessions_.applier_.take_over(*record, sender_).status();
+    // A node of another shard may discard its rows when its copy begins.
+    const bool is_last_copy = sender_.slot_owner == RowSender::SlotOwner::kUnknown;
+    return taken.ok() && is_last_copy ? sessions_.keyspace_.engine().sync() : taken;
   }
 
   TreeSessions& sessions_;
@@ -228,13 +231,16 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   Status clear_way(const StoreMarks& theirs) {
     Keyspace& keyspace = sessions_.keyspace_;
     switch (flow_) {
-      case RowFlow::kPull:
       case RowFlow::kPush:
       case RowFlow::kBoth:
       case RowFlow::kList:
         break;
       case RowFlow::kDiscard:
         return sessions_.applier_.begin_discard();
+      case RowFlow::kPull:
+        // Without a common log it may come from another shard, whose flushes don't count here.
+        if (!keyspace.replication_log()->position().history.empty()) break;
+        [[fallthrough]];
       case RowFlow::kPullAfterDiscard: {
         // What a flush has killed may be gone from the disk, so the flush can't be undone.
         const Result<bool> is_flushed = has_later_flush(keyspace.coverage(), theirs.flushes);

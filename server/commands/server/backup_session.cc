@@ -220,7 +220,9 @@ bool BackupSession::is_recording() {
     ended_ = Status::unavailable("this node is no longer a primary");
     is_demoted_ = true;
   }
-  if (ended_.ok() && std::exchange(checked_, routing) != routing) check_routing(*routing);
+  if (ended_.ok() && std::exchange(checked_, routing->serial) != routing->serial) {
+    check_routing(*routing);
+  }
   return ended_.ok();
 }
 

@@ -120,9 +120,9 @@ class BackupSession final : public CommitListener {
   bool is_demoted_ = false;  // it has ended, and the record is still given out
   LogPosition position_;     // as last seen while this node wrote the log
   uint64_t whole_from_ = 0;  // of a standby: the offset behind which its record lacks nothing
-  std::shared_ptr<const Routing> checked_;  // the last one in which the node had slots_
-  uint64_t now_ms_ = 0;                     // Unix time that never goes back
-  std::string staged_;                      // of the commit that is under way
+  std::optional<uint64_t> checked_;  // serial of the last Routing in which the node had slots_
+  uint64_t now_ms_ = 0;              // Unix time that never goes back
+  std::string staged_;               // of the commit that is under way
   CommitRecord record_;
 };
 

@@ -173,6 +173,25 @@ TEST_F(MajorityTest, ForgottenMemberLeavesWithoutANewTerm) {
   EXPECT_EQ(node(0).cluster().replication().term, 1u);
 }
 
+TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
+  form(3, 4);
+  ASSERT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+  forget(1, 3);
+  ASSERT_TRUE(run_until([&] { return members(0) == 1; }, kFailoverMs));
+  ASSERT_TRUE(erase(node(0), key_).ok());
+  ASSERT_TRUE(run_until([&] { return !has_row(node(0), key_); }, kFailoverMs)) << "it is purged";
+  node(0).kill();
+  ASSERT_TRUE(node(1).membership().meet(node(3).host(), SimNode::kBusPort, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  EXPECT_FALSE(run_until([&] { return node(3).serves(0); }, 10'000));
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, kFailoverMs));
+  run(1000);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
+  EXPECT_EQ(get(node(3), key_), Reply::kAbsent);
+}
+
 TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {
   form(1, 3);
   node(0).kill();

@@ -193,6 +193,17 @@ TEST_F(SlotMoverTest, WriteThatWasJudgedBeforeTheSlotsWereGivenIsRefused) {
   EXPECT_TRUE(node(0).serves(0)) << "all else goes on";
 }
 
+TEST_F(SlotMoverTest, RowsStayForAReadThatWasAdmittedBeforeTheSlotsWereGiven) {
+  fill();
+  std::shared_ptr<const Routing> of_reader = node(0).cluster().gate().routing();
+  move();
+  ASSERT_TRUE(run_until([&] { return owns(1) && !owns(0); }, kLongMs));
+  run(3000);
+  for (const std::string& key : keys_) EXPECT_TRUE(has_row(node(0), key)) << key;
+  of_reader.reset();
+  EXPECT_TRUE(run_until([&] { return moved(); }, kLongMs));
+}
+
 TEST_F(SlotMoverTest, SlotsThatWereGivenAreGrantedAfterARestart) {
   fill();
   move();
@@ -245,6 +256,19 @@ TEST_F(LoneSlotMoverTest, RowsOfALostSlotAreHandedOverThoughTheLastSlotsWereGive
   node(0).cluster().mover().start(node(0).membership().epochs().slots, node(1).id());
   ASSERT_TRUE(run_until([&] { return node(0).membership().primary() == node(1).id(); }, kLongMs));
   EXPECT_TRUE(run_until([&] { return has_row(node(1), key); }, kLongMs)) << "which passes it on";
+}
+
+TEST_F(LoneSlotMoverTest, NodeThatJoinsAnotherShardGetsRowsThatAreOlderThanItsOwnFlush) {
+  const std::string key = keys_in(node(1).membership().epochs().slots, 1).front();
+  ASSERT_TRUE(put(node(1), key).ok());
+  run(100);
+  ASSERT_TRUE(node(0).write(node(0).generation(), [](Tick& tick) { tick.flush_db(0); }).ok());
+  fill();
+  node(0).cluster().mover().start(node(0).membership().epochs().slots, node(1).id());
+  ASSERT_TRUE(run_until([&] { return node(0).membership().primary() == node(1).id(); }, kLongMs));
+  ASSERT_TRUE(run_until([&] { return at_rest() && has_row(node(0), key); }, kLongMs));
+  EXPECT_EQ(node(0).keyspace().key_count(0), keys_.size() + 1);
+  EXPECT_EQ(node(1).keyspace().key_count(0), keys_.size() + 1);
 }
 
 TEST_F(SlotMoverTest, SlotThatAnOperatorHasJustAssignedMovesBackWithoutDelay) {
