@@ -225,7 +225,7 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     shard_stale_ = shard_stale_ || was_strict != group_.is_strict();
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
-    if (lost_data_.may_vote(now) || !std::holds_alternative<VoteRequest>(election)) {
+    if (!std::holds_alternative<VoteRequest>(election) || may_vote(now)) {
       election_.step(from, election, now);
     }
   }

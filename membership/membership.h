@@ -246,6 +246,7 @@ class Membership final : private Roster, private ElectionView {
   VoterSet voters() const override;
   std::shared_ptr<RosterCache> cache() const override;
   bool lease_withheld(const NodeId& id) const override;
+  bool may_be_replaced(const NodeId& id) const override { return election_.is_open(id); }
 
   // ElectionView
   NodeId primary_of(const NodeId& node) const override;
@@ -260,6 +261,7 @@ class Membership final : private Roster, private ElectionView {
   LineageId lineage_of(const NodeId& primary) const override;
   Preference preference_of(const NodeId& replica) const override;
 
+  bool may_vote(TimeMs now) const;
   TimeMs node_timeout_ms() const { return options_.detector.node_timeout; }
   void tell(EntryKey key, std::string_view value, TimeMs now);
   void tell_role(TimeMs now);

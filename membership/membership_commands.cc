@@ -529,6 +529,14 @@ bool Membership::lease_withheld(const NodeId& id) const {
   return member != nullptr && hollow(**member);
 }
 
+// Its vote must not make a majority with that of a primary which it may have helped to replace.
+bool Membership::may_vote(TimeMs now) const {
+  const bool is_in_doubt =
+      !detector_.with_majority() && slots().owner_count() > 2 &&
+      std::ranges::any_of(slots().owners(), [this](const auto& id) { return may_be_replaced(id); });
+  return lost_data_.may_vote(now) && !is_in_doubt;
+}
+
 NodeId Membership::primary_of(const NodeId& node) const {
   if (node == self_) return role_.primary;
   const MemberRecordPtr* found = members().find(node);

@@ -192,6 +192,23 @@ TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
   EXPECT_EQ(get(node(3), key_), Reply::kAbsent);
 }
 
+TEST_F(MajorityTest, PrimaryThatMayHaveBeenReplacedMakesNoMajority) {
+  form(3, 6);
+  node(0).kill();
+  ASSERT_TRUE(run_until([&] { return !node(3).membership().primary(); }, kFailoverMs));
+  // Node 1 has voted, and doesn't hear the result.
+  for (const size_t a : {0, 1, 5}) {
+    for (const size_t b : {2, 3, 4}) cut(a, b);
+  }
+  const auto serves = [&](size_t index, uint16_t slot) { return node(index).serves(slot); };
+  ASSERT_TRUE(run_until([&] { return serves(4, 6000); }, kFailoverMs));
+  node(0).start();
+  EXPECT_FALSE(
+      run_until([&] { return serves(0, 0) || serves(1, 6000) || serves(5, 12'000); }, kFailoverMs));
+  for (const size_t a : {0, 1, 5}) heal(a);
+  EXPECT_TRUE(run_until([&] { return at_rest(); }, kFailoverMs));
+}
+
 TEST_F(MajorityTest, TakeoverWithoutAMajorityResetsTheMembers) {
   form(1, 3);
   node(0).kill();
