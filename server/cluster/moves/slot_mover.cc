@@ -273,17 +273,23 @@ void SlotMover::act(Export& moving, const SlotExport::Ready& ready) {
   if (ready.resume) events_.release();
   if (ready.restamp) restamp(serial, *ready.restamp, moving.session->slots(), {});
   if (ready.ask) {
-    work_.read([this, serial, work = *ready.ask] {
+    work_.read([this, serial, is_move = moving.number.has_value(), work = *ready.ask] {
       Result<RowStep> step = ask_work(work);
       // Before rows go: see invariant 3.
       const bool rows_go = step.ok() && step->pushed != 0 && !step->requests.empty();
       const Status synced = rows_go ? keyspace_.engine().sync() : Status();
       if (!synced.ok()) step = synced;
-      transport_.post([this, serial, step, rows_go] {
+      transport_.post([this, serial, step, rows_go, is_move] {
         if (!rows_go) return asked(serial, step);
-        events_.commit([this, serial, step](const Status& committed) {
-          asked(serial, committed.ok() ? step : Result<RowStep>(committed));
+        const auto go_on = [this, serial, step](const Status& safe) {
+          asked(serial, safe.ok() ? step : Result<RowStep>(safe));
+        };
+        if (!is_move || membership().group().is_strict()) return events_.commit(go_on);
+        // See invariant 5.
+        events_.complete(options_.exports.silence_ms / 2, [this, go_on](const Status& all) {
+          transport_.post([go_on, all] { go_on(all); });
         });
+        events_.pumped();
       });
     });
   }

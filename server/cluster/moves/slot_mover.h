@@ -27,6 +27,8 @@
 //      and the move come to nothing, it would take them, when they come back, for purged.
 //   4. A strict shard sends only committed rows. It confirms and grants only what its committed config
 //      says (membership/shard/shard_slots.h), and it takes no spare rows of other nodes.
+//   5. A shard that merges moves only rows that all its nodes have. After a failover the target offers
+//      them to the successor one by one, which would tear a transaction that the successor lacks.
 //
 // Thread safety: the loop's, but for what SlotMoves says otherwise.
 #pragma once

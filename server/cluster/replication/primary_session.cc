@@ -237,10 +237,8 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   ack_.following = message.following;
   ack_.applied = std::max(ack_.applied, message.applied);
   ack_.acknowledged = std::max(ack_.acknowledged, message.acknowledged);
-  if (message.promise.term > ack_.promise.term) ack_.promise = message.promise;
-  if (message.promise.term == ack_.promise.term && !message.promise.recovering) {
-    ack_.promise.recovering = false;
-  }
+  // A replica begins to recover within a session if another node had forgotten it.
+  if (message.promise.term >= ack_.promise.term) ack_.promise = message.promise;
   if (!ack_.following) return;
   state_ = State::kStreaming;
   if (options_.check_interval_ms != 0 && check_at_ == UINT64_MAX && check_ended_) check_at_ = now;

@@ -192,6 +192,18 @@ TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
   EXPECT_EQ(get(node(3), key_), Reply::kAbsent);
 }
 
+TEST_F(MajorityTest, ReplicaThatRejoinsBeforeItsPrimaryHasForgottenItCountsAgain) {
+  form(3, 4);
+  cut(1, 0);
+  cut(1, 2);
+  forget(1, 3);
+  ASSERT_TRUE(node(1).membership().meet(node(3).host(), SimNode::kBusPort, node(1).now()).ok());
+  node(1).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return !node(3).is_member(); }, kFailoverMs));
+  heal(1);
+  EXPECT_TRUE(run_until([&] { return all_are_members(); }, kFailoverMs));
+}
+
 TEST_F(MajorityTest, PrimaryThatMayHaveBeenReplacedMakesNoMajority) {
   form(3, 6);
   node(0).kill();

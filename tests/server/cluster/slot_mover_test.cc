@@ -68,6 +68,16 @@ TEST_F(SlotMoverTest, NoRowGoesWhileItsOwnerCannotSync) {
   for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(1), key)) << key;
 }
 
+TEST_F(SlotMoverTest, NoRowGoesThatAReplicaOfItsOwnerLacks) {
+  network_.cut(node(0).host(), node(3).host());
+  fill();
+  move();
+  run(900);
+  for (const std::string& key : keys_) EXPECT_FALSE(has_row(node(1), key)) << key;
+  network_.heal(node(0).host(), node(3).host());
+  EXPECT_TRUE(run_until([&] { return moved(); }, kLongMs));
+}
+
 // From then on its owner doesn't look any more whether the target has them.
 TEST_F(SlotMoverTest, SlotsAreGivenWhenTheirRowsAreOnTheTargetsDiskAndOnItsReplica) {
   fill();
