@@ -141,6 +141,7 @@ class Files(MovingCase):
         for name in ("dump.rdb", "appendonly.aof", "appendonlydir/appendonly.aof.manifest"):
             self.write(name, EMPTY_DUMP)
         node = self.start_server(directory=self.folder)
+        self.addCleanup(node.kill)  # before its folder is removed
         for name in ("dump.rdb", "appendonly.aof", "appendonlydir"):
             self.assertIn(f"syntropy import {self.folder}/{name} -p {node.port}", node.log_tail())
         self.connect(node).text("SET", "k", "v")
