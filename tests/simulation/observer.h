@@ -91,6 +91,7 @@ class Observer {
   std::map<uint16_t, Service> service_;
   std::set<std::pair<NodeId, uint64_t>> asked_shard_;  // candidates, with their epochs
   bool may_be_split_ = false;
+  std::set<NodeId> changed_disks_;
   std::map<std::pair<NodeId, NodeId>, Term> promises_;  // by node and shard
 };
 
