@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "storage/base/slot.h"
-#include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
@@ -295,17 +294,6 @@ void Clients::acknowledge(Ledger::Number number) {
   ++world_.figures().acknowledged;
 }
 
-// A change of the members counts once it is stored: until then no other node hears of it.
-size_t Clients::members_in_force(SimNode& node) {
-  const ShardGroup& group = node.membership().group();
-  std::string stored;
-  const bool is_stored =
-      !node.engine().get(meta_key("cluster/shard"), ReadTier::kDisk, &stored).ok() ||
-      stored == encode(group.state());
-  return (is_stored ? group.leadership().config : decode_shard_state(stored)->config)
-      .members.size();
-}
-
 // A shard keeps the size that it was set up with, whoever is down, until an operator changes it or its
 // nodes forget it with their disks.
 size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
@@ -313,7 +301,7 @@ size_t Clients::copies_needed(SimNode& node, WriteAcks acks) {
   const Past& past = world_.past();
   if (past.took_over || !past.forgotten.empty() || past.changed_disks != 0 ||
       world_.figures().moves != 0) {
-    members = std::max<size_t>(1, members_in_force(node));
+    members = std::max<size_t>(1, node.membership().group().leadership().config.members.size());
   }
   const size_t nodes = acks == WriteAcks::kAll ? members : members / 2 + 1;
   if (!world_.options().witness) return nodes;

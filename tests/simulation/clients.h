@@ -45,7 +45,6 @@ class Clients {
   void execute(const Admitted& request, const std::string& key);
   void change_element(Tick& tick, const std::string& key, Write* write);
   void acknowledge(Ledger::Number number);
-  static size_t members_in_force(SimNode& node);
   size_t copies_needed(SimNode& node, WriteAcks acks);
   void await_copies(SimNode& node, Ledger::Number number, const Guarantee& guarantee);
 

@@ -44,7 +44,6 @@ void Observer::sent_to_shard(SimNode& from, const ShardMessage& message) {
 
 void Observer::disk_changed(const NodeId& node,
                             const std::function<uint64_t(const NodeId&)>& known_epoch) {
-  changed_disks_.insert(node);
   std::erase_if(votes_, [&](const auto& vote) { return vote.first.first == node; });
   std::erase_if(promises_, [&](const auto& promise) { return promise.first.first == node; });
   std::erase_if(service_, [&](const auto& service) {
@@ -161,20 +160,12 @@ void Observer::served(SimNode& node, uint16_t slot, bool forced) {
   Service& last = service_[slot];
   // Who was forgotten, and hasn't heard of it, has lost its slots to whoever claimed them before.
   const bool member = node.membership().members().find(last.node) != nullptr;
-  // A node that has forgotten the winner of an election doesn't wait for the end of its leases.
-  const bool is_outcast = last.server != nullptr && last.server->up() &&
-                          last.server->membership().has_forgotten(node.id()) &&
-                          last.server->membership().members().find(node.id()) == nullptr;
-  // The only owner of slots needs no lease. With an older disk it can't tell that it isn't the last survivor.
-  const bool is_alone =
-      changed_disks_.contains(node.id()) && node.membership().slots().owner_count() == 1;
-  const bool may_overlap = !member || is_outcast || is_alone || forced || may_be_split_;
-  if (epoch < last.epoch && last.node != node.id() && !may_overlap) {
+  if (epoch < last.epoch && last.node != node.id() && member && !forced && !may_be_split_) {
     violation_(node.name() + " serves slot " + std::to_string(slot) + " in epoch " +
                std::to_string(epoch) + " after another did so in epoch " +
                std::to_string(last.epoch));
   }
-  if (epoch >= last.epoch) last = {epoch, node.id(), &node};
+  if (epoch >= last.epoch) last = {epoch, node.id()};
 }
 
 }  // namespace syntropy::testing

@@ -70,7 +70,6 @@ class Observer {
   struct Service {
     uint64_t epoch = 0;
     NodeId node;
-    SimNode* server = nullptr;  // that node
   };
 
   void sent_to_shard(SimNode& from, const ShardMessage& message);
@@ -91,7 +90,6 @@ class Observer {
   std::map<uint16_t, Service> service_;
   std::set<std::pair<NodeId, uint64_t>> asked_shard_;  // candidates, with their epochs
   bool may_be_split_ = false;
-  std::set<NodeId> changed_disks_;
   std::map<std::pair<NodeId, NodeId>, Term> promises_;  // by node and shard
 };
 

@@ -80,7 +80,6 @@ void Simulation::look() {
     world_.note_purges(*node);
     look_at_deletions(*node);
     note_moves(*node);
-    note_forgetting(*node);
     if (world_.options().world_fault == WorldFault::kAllHeard && node->up()) {
       (void)node->keyspace().all_heard(UINT64_MAX);
     }
@@ -120,21 +119,6 @@ void Simulation::note_moves(SimNode& node) {
       world_.trace(node.name() + " has moved slots " + move.slots.text());
       ++world_.figures().moved;
     }
-  }
-}
-
-// A FORGET that was sent to a node that was cut off takes effect later. What only the forgotten replica
-// has by then is given up too.
-void Simulation::note_forgetting(SimNode& node) {
-  if (!node.up() || !world_.past().forgotten.contains(node.index())) return;
-  SimNode* const primary = world_.find(node.membership().primary());
-  if (primary == nullptr || !primary->up()) return;
-  const Membership& seen = primary->membership();
-  if (!seen.has_forgotten(node.id()) || seen.members().find(node.id()) != nullptr) {
-    outcasts_.erase(node.index());
-  } else if (outcasts_.insert(node.index()).second) {
-    world_.figures().lost_with_disks +=
-        world_.ledger().give_up(world_.held_by(node), world_.other_stores(node));
   }
 }
 

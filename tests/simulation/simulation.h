@@ -35,7 +35,6 @@ class Simulation {
   void look_at_comparisons(SimNode& node);
   void look_at_deletions(SimNode& node);
   void note_moves(SimNode& node);
-  void note_forgetting(SimNode& node);
 
   void set_up();
   void create_cluster();
@@ -52,7 +51,6 @@ class Simulation {
   Clients clients_{world_};
   Troubles troubles_{world_};
   std::set<std::string> moved_;  // moves that came to their end
-  std::set<size_t> outcasts_;    // replicas whose primaries have forgotten them
 };
 
 }  // namespace syntropy::testing
