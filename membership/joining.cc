@@ -14,10 +14,17 @@ constexpr size_t kEnoughAnswers = 3;
 constexpr int kEnoughPushes = 20;
 // How many node timeouts a node that has lost its disk waits for most owners of slots.
 constexpr TimeMs kMajorityWaitTimeouts = 4;
+// How long the only owner of slots waits for silent replicas.
+constexpr TimeMs kReplicaWaitTimeouts = 10;
+constexpr TimeMs kMaxReplicaWaitMs = 20'000;
 
 }  // namespace
 
 TimeMs Joining::wait_ms() const { return std::min(node_timeout_ms_, kMaxWaitMs); }
+
+TimeMs Joining::replica_wait_end() const {
+  return started_at_ + std::min(kReplicaWaitTimeouts * node_timeout_ms_, kMaxReplicaWaitMs);
+}
 
 void Joining::listen(Disk disk) {
   assert(!listening_ && answered_.empty());
@@ -27,6 +34,7 @@ void Joining::listen(Disk disk) {
 }
 
 bool Joining::may_serve(TimeMs now) const {
+  if (!silent_replicas_.empty() && now < replica_wait_end()) return false;
   return !listening_ || disk_ == Disk::kEmpty || now >= first_wait_end();
 }
 
@@ -51,6 +59,7 @@ bool Joining::on_gossip(const NodeId& from, const GossipMessage& message) {
       ack != nullptr ? ack->deep && !ack->more : std::holds_alternative<GossipAgree>(message);
   if (!full) return false;
   has_full_answer_ = true;
+  silent_replicas_.clear();
   witnesses_.heard(from);
   return true;
 }
@@ -78,11 +87,13 @@ bool Joining::heard_enough(const NodeId& from, const GossipMessage& message, siz
 void Joining::tick(TimeMs now) {
   witnesses_.tick(now);
   if (now >= first_wait_end()) first_wait_over_ = true;
+  if (now >= replica_wait_end()) silent_replicas_.clear();
 }
 
 TimeMs Joining::next_deadline() const {
   const bool waits = listening_ && !first_wait_over_;
-  return std::min(witnesses_.next_deadline(), waits ? first_wait_end() : UINT64_MAX);
+  return std::min({witnesses_.next_deadline(), waits ? first_wait_end() : UINT64_MAX,
+                   silent_replicas_.empty() ? UINT64_MAX : replica_wait_end()});
 }
 
 }  // namespace syntropy

@@ -12,12 +12,16 @@
 //
 // The second is a node timeout if that is shorter. Leases wait too (detector/witnesses.h).
 //
+// The only owner of slots needs no lease, so nothing else keeps it from serving beside a successor.
+// If its replicas could have elected one, it waits longer, and for a full answer.
+//
 // Thread safety: belongs to one thread.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "membership/detector/witnesses.h"
 #include "membership/gossip/gossip.h"
@@ -37,6 +41,11 @@ class Joining {
 
   /// Called at most once, at the start.
   void listen(Disk disk);
+  /// Called after listen(). may_serve() waits for a full answer, or until each of them has refused a
+  /// connection. It waits ten node timeouts, and 20 seconds at most.
+  void await_replicas(std::set<NodeId> replicas) { silent_replicas_ = std::move(replicas); }
+  /// The node's host is there, and its process isn't.
+  void on_refusal(const NodeId& node) { silent_replicas_.erase(node); }
   void stop_listening() { listening_ = false; }
   bool listening() const { return listening_; }
   bool may_serve(TimeMs now) const;
@@ -46,6 +55,8 @@ class Joining {
   bool accepts_unknown(size_t members) const;
   /// A message of an unknown node was accepted.
   void on_unknown_sender(TimeMs now);
+  /// Whether it still listens, and only a lost disk explains such a message.
+  bool awaits_past() const { return listening_ && unknown_sender_at_ && !met_at_; }
   /// A node has introduced itself (CLUSTER MEET).
   void on_meet(TimeMs now);
   /// Returns whether `message` is an answer that holds all that its sender knows and we didn't.
@@ -61,6 +72,7 @@ class Joining {
  private:
   TimeMs wait_ms() const;
   TimeMs first_wait_end() const { return started_at_ + wait_ms(); }
+  TimeMs replica_wait_end() const;
 
   const NodeId self_;
   const TimeMs started_at_;
@@ -73,6 +85,7 @@ class Joining {
   std::optional<TimeMs> met_at_;             // first, and only with an empty disk
   std::optional<TimeMs> unknown_sender_at_;  // the first one
   std::set<NodeId> answered_;
+  std::set<NodeId> silent_replicas_;
   Witnesses witnesses_;
 };
 

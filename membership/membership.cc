@@ -3,6 +3,7 @@
 #include "membership/membership.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -38,6 +39,13 @@ Joining::Disk what_disk_knows(const MembershipState& state) {
                                                 : Joining::Disk::kEmpty;
 }
 
+bool knows_others(const MemberList& members, const NodeId& self) {
+  for (const MemberRecordPtr& member : members) {
+    if (member->id != self && !member->entries.empty()) return true;
+  }
+  return false;
+}
+
 // Whether the node holds requests from its start, though its disk may not know of a strict shard.
 bool awaits_strict(const MembershipOptions& options, const MembershipState& state) {
   return options.wants_strict && !state.ownership.slots.empty();
@@ -57,7 +65,14 @@ Membership::Membership(const MembershipOptions& options, const MembershipState& 
   forgotten_.start(now, node_timeout_ms());
   const Joining::Disk disk = what_disk_knows(state);
   joining_.listen(disk);
-  for (const ReplicaView& replica : replicas_of(self_)) progress_.add_peer(replica.id);
+  std::set<NodeId> replicas;
+  for (const ReplicaView& replica : replicas_of(self_)) replicas.insert(replica.id);
+  for (const NodeId& replica : replicas) progress_.add_peer(replica);
+  // One replica alone elects nobody, and a strict shard has leases of its own.
+  if (slots().owners() == std::vector{self_} && replicas.size() > 1 && !group_.is_strict()) {
+    joining_.await_replicas(std::move(replicas));
+    gossip_.look_deep();
+  }
   gossip_.listen(now);
   // A salvaged store may be from before this node met the others. A replica compares its rows with
   // those of its primary anyway.
@@ -205,6 +220,8 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     const auto* push = std::get_if<GossipPush>(gossip);
     if (push != nullptr && !push->your_host.empty()) learn_host(push->your_host, now);
     gossip_.step(from, *gossip, now);
+    // An answer that has told of no other node was meant for this node's former life.
+    if (joining_.awaits_past() && !knows_others(members(), self_)) return pump(now);
     if (joining_.on_gossip(from, *gossip)) behind_ = false;
     // Whoever answers has told what it remembers of this node beyond its disk.
     if (joining_.listening()) {
@@ -312,6 +329,7 @@ void Membership::lose_time(TimeMs span, TimeMs now) {
 void Membership::unreachable(const NodeId& node, TimeMs now) {
   if (members().find(node) == nullptr) return;
   detector_.unreachable(node, now);
+  joining_.on_refusal(node);
   pump(now);
 }
 

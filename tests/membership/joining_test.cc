@@ -46,6 +46,26 @@ TEST_F(JoiningTest, AfterASecondTheNodeMayServeAndOneAnswerIsEnough) {
   EXPECT_TRUE(receive(1, GossipAgree{}, 1000));
 }
 
+TEST_F(JoiningTest, SilentReplicasAreAwaitedForTwentySecondsAtMost) {
+  joining_.set_node_timeout(15'000);
+  joining_.listen(Joining::Disk::kOtherMembers);
+  joining_.await_replicas({id_of(1), id_of(2)});
+  joining_.tick(1000);
+  EXPECT_EQ(joining_.next_deadline(), 20'000u);
+  EXPECT_FALSE(joining_.may_serve(19'999));
+  EXPECT_TRUE(joining_.may_serve(20'000));
+}
+
+TEST_F(JoiningTest, ReplicasThatRefuseConnectionsAreNotAwaited) {
+  joining_.listen(Joining::Disk::kOtherMembers);
+  joining_.await_replicas({id_of(1), id_of(2)});
+  joining_.on_refusal(id_of(1));
+  EXPECT_FALSE(joining_.may_serve(1000));
+  joining_.on_refusal(id_of(2));
+  EXPECT_FALSE(joining_.may_serve(999));
+  EXPECT_TRUE(joining_.may_serve(1000));
+}
+
 TEST_F(JoiningTest, AnEmptyDiskThatWasMetWaitsASecondForNodesThatRememberIt) {
   joining_.listen(Joining::Disk::kEmpty);
   EXPECT_TRUE(joining_.may_serve(0));

@@ -1,4 +1,4 @@
-// A primary that returns with a disk from before its last lineage. No offset shows that loss.
+// Nodes that return with an older or an empty disk, where no offset shows the loss.
 #include <gtest/gtest.h>
 
 #include "tests/membership/three_primaries.h"
@@ -28,17 +28,67 @@ TEST_F(OlderDiskTest, PrimaryFromAnEarlierLineageLearnsHowFarItsReplicasClockHas
   EXPECT_GT(cluster.node(0).lost_clock(), reached);
 }
 
-// Node 0 has missed the election, so it tells node 1 an older past than node 2 knows.
-TEST(EmptyDisk, WinnerThatLearnsAnOlderPastIsRemindedOfItsSlots) {
-  SmallCluster cluster(3);
-  cluster.meet_all();
-  cluster.run_for(3'000);
-  ASSERT_TRUE(cluster.node(0).add_slots(SlotRanges::all(), cluster.now()).ok());
-  for (size_t i = 0; i < 3; ++i) {
-    ASSERT_TRUE(i == 0 || cluster.node(i).replicate(cluster.id(0), cluster.now()).ok());
-    cluster.settle(i);
-    cluster.run_for(2'000);
+// Node 0 owns all slots, and nodes 1 and 2 are its replicas.
+class OneShardTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster.meet_all();
+    cluster.run_for(3'000);
+    ASSERT_TRUE(cluster.node(0).add_slots(SlotRanges::all(), cluster.now()).ok());
+    for (size_t i = 0; i < 3; ++i) {
+      ASSERT_TRUE(i == 0 || cluster.node(i).replicate(cluster.id(0), cluster.now()).ok());
+      cluster.settle(i);
+      cluster.run_for(2'000);
+    }
   }
+  bool serves(size_t i) {
+    return !cluster.node(i).primary() &&
+           cluster.node(i).health(cluster.now()) == ClusterHealth::kOk;
+  }
+
+  SmallCluster cluster{3};
+};
+
+TEST_F(OneShardTest, ReplacedPrimaryWithAnOlderDiskDoesNotServeWhileTheOthersAreSlow) {
+  const MembershipState older = cluster.stored(0);
+  cluster.kill(0);
+  ASSERT_TRUE(cluster.node(1).fail_over(FailoverMode::kTakeover, cluster.now()).ok());
+  cluster.settle(1);
+  cluster.run_for(1'000);
+  cluster.cut(0, 1);
+  cluster.cut(0, 2);
+  cluster.restart_with(0, older);
+  EXPECT_FALSE(cluster.run_until([&] { return serves(0); }, 4'000));
+  cluster.heal();
+  EXPECT_FALSE(cluster.run_until([&] { return serves(0); }, 5'000));
+  EXPECT_EQ(cluster.node(0).primary(), cluster.id(1));
+}
+
+TEST_F(OneShardTest, LastSurvivorServesAfterItsRestart) {
+  for (size_t i = 0; i < 3; ++i) cluster.kill(i);
+  cluster.restart(0);
+  EXPECT_TRUE(cluster.run_until([&] { return serves(0); }, 21'000));
+}
+
+// The primary stood still, and now answers what the replica had asked before it lost its disk.
+TEST_F(OneShardTest, EmptyDiskTakesNoAnswerToItsFormerLifeForItsPast) {
+  cluster.kill(1);
+  cluster.cut(1, 0);
+  cluster.cut(1, 2);
+  cluster.restart_empty(1);
+  for (int answers = 0; answers < 2; ++answers) {
+    cluster.node(1).step(cluster.id(0), GossipMessage(GossipAgree{}), "", cluster.now());
+    cluster.settle(1);
+    cluster.run_for(1'500);
+  }
+  EXPECT_TRUE(cluster.node(1).is_listening());
+  cluster.heal();
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(1).is_listening(); }));
+  EXPECT_EQ(cluster.node(1).primary(), cluster.id(0));
+}
+
+// Node 0 has missed the election, so it tells node 1 an older past than node 2 knows.
+TEST_F(OneShardTest, WinnerThatLearnsAnOlderPastIsRemindedOfItsSlots) {
   cluster.cut(0, 1);
   cluster.cut(0, 2);
   ASSERT_TRUE(cluster.node(1).fail_over(FailoverMode::kTakeover, cluster.now()).ok());
