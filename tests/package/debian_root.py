@@ -1,9 +1,10 @@
-"""An empty Debian 12 system in a folder, booted with its own systemd and without a network."""
+"""An empty Debian 12 system in a folder, booted with its own systemd, in a network of its own."""
 
 import contextlib
 import os
 import shutil
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -70,9 +71,9 @@ def bootstrap(root, packages):
 
 
 @contextlib.contextmanager
-def child_cgroups():
+def child_cgroups(name):
     """If no systemd gives the container a scope, these keep it apart from other processes."""
-    folders = [] if HOST_HAS_SYSTEMD else [parent / NAME for parent in own_cgroups()]
+    folders = [] if HOST_HAS_SYSTEMD else [parent / name for parent in own_cgroups()]
     try:
         for folder in folders:
             folder.mkdir(exist_ok=True)
@@ -84,9 +85,9 @@ def child_cgroups():
                     os.rmdir(path)
 
 
-def find_init(container):
+def find_init(container, console):
     """The process id of the container's systemd once it takes requests, else None."""
-    assert container.poll() is None, "systemd-nspawn has ended, see above"
+    assert container.poll() is None, f"systemd-nspawn has ended:\n{console.read_text()}"
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             status = (process / "status").read_text()
@@ -97,22 +98,24 @@ def find_init(container):
 
 
 @contextlib.contextmanager
-def booted(root):
-    """Yields a function that runs a bash script in the system and returns what it printed."""
-    with child_cgroups() as cgroups:
+def booted(root, suffix="", options=("--private-network",)):
+    """Yields a function that runs a bash script in the system and returns what it printed.
+
+    Systems that run at the same time need different suffixes. `options` go to systemd-nspawn."""
+    with child_cgroups(NAME + suffix) as cgroups, tempfile.NamedTemporaryFile() as console:
         def join_cgroups():
             for folder in cgroups:
                 Path(folder, "cgroup.procs").write_text("0")
 
         container = subprocess.Popen(
             ["setpriv", "--pdeathsig=TERM", "systemd-nspawn", "--quiet", f"--directory={root}",
-             f"--machine={NAME}", "--private-network", "--register=no",
+             f"--machine={NAME}{suffix}", *options, "--register=no",
              "--link-journal=no", "--console=passive", "--rlimit=NOFILE=1024:4096",
              *([] if HOST_HAS_SYSTEMD else ["--keep-unit"]), "--boot", "systemd.unit=basic.target",
              "systemd.show_status=no", "systemd.mask=timers.target"],
-            stdin=subprocess.DEVNULL, preexec_fn=join_cgroups)
+            stdin=subprocess.DEVNULL, stdout=console, stderr=console, preexec_fn=join_cgroups)
         try:
-            init = wait_for(lambda: find_init(container), "systemd to start")
+            init = wait_for(lambda: find_init(container, Path(console.name)), "systemd to start")
 
             def shell(script):
                 return run("nsenter", f"--target={init}", "--all", "--root", "--wd",
