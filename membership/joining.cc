@@ -49,6 +49,11 @@ void Joining::on_unknown_sender(TimeMs now) {
   witnesses_.await(self_, now + wait_ms());
 }
 
+bool Joining::awaits_past(TimeMs now) const {
+  return listening_ && unknown_sender_at_ && !met_at_ &&
+         now < *unknown_sender_at_ + kMajorityWaitTimeouts * node_timeout_ms_;
+}
+
 void Joining::on_meet(TimeMs now) {
   if (listening_ && disk_ == Disk::kEmpty && !met_at_) met_at_ = now;
 }

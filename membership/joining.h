@@ -55,8 +55,8 @@ class Joining {
   bool accepts_unknown(size_t members) const;
   /// A message of an unknown node was accepted.
   void on_unknown_sender(TimeMs now);
-  /// Whether it still listens, and only a lost disk explains such a message.
-  bool awaits_past() const { return listening_ && unknown_sender_at_ && !met_at_; }
+  /// Whether only a lost disk explains such a message, and the wait for the others isn't over.
+  bool awaits_past(TimeMs now) const;
   /// A node has introduced itself (CLUSTER MEET).
   void on_meet(TimeMs now);
   /// Returns whether `message` is an answer that holds all that its sender knows and we didn't.

@@ -39,13 +39,6 @@ Joining::Disk what_disk_knows(const MembershipState& state) {
                                                 : Joining::Disk::kEmpty;
 }
 
-bool knows_others(const MemberList& members, const NodeId& self) {
-  for (const MemberRecordPtr& member : members) {
-    if (member->id != self && !member->entries.empty()) return true;
-  }
-  return false;
-}
-
 // Whether the node holds requests from its start, though its disk may not know of a strict shard.
 bool awaits_strict(const MembershipOptions& options, const MembershipState& state) {
   return options.wants_strict && !state.ownership.slots.empty();
@@ -220,8 +213,8 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     const auto* push = std::get_if<GossipPush>(gossip);
     if (push != nullptr && !push->your_host.empty()) learn_host(push->your_host, now);
     gossip_.step(from, *gossip, now);
-    // An answer that has told of no other node was meant for this node's former life.
-    if (joining_.awaits_past() && !knows_others(members(), self_)) return pump(now);
+    // An answer without this node's past was meant for its former life.
+    if (joining_.awaits_past(now) && gossip_.own()->entries.empty()) return pump(now);
     if (joining_.on_gossip(from, *gossip)) behind_ = false;
     // Whoever answers has told what it remembers of this node beyond its disk.
     if (joining_.listening()) {

@@ -76,11 +76,12 @@ TEST_F(OneShardTest, EmptyDiskTakesNoAnswerToItsFormerLifeForItsPast) {
   cluster.cut(1, 0);
   cluster.cut(1, 2);
   cluster.restart_empty(1);
-  for (int answers = 0; answers < 2; ++answers) {
-    cluster.node(1).step(cluster.id(0), GossipMessage(GossipAgree{}), "", cluster.now());
-    cluster.settle(1);
-    cluster.run_for(1'500);
-  }
+  const MemberRecordPtr primary = *cluster.node(0).members().find(cluster.id(0));
+  GossipAck answer;
+  answer.deltas = {{primary->id, 0, primary->entries, nullptr}};
+  answer.deep = true;
+  cluster.node(1).step(cluster.id(0), GossipMessage(answer), "", cluster.now());
+  cluster.settle(1);
   EXPECT_TRUE(cluster.node(1).is_listening());
   cluster.heal();
   ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(1).is_listening(); }));

@@ -193,7 +193,8 @@ class OneNode(Example):
         a.stop("syntropy")
         self.check(transcript("cli", "verify /var/lib")[0][0], "sound: no problems")
         a.sh("rm $(ls /var/lib/syntropy/*.sst | tail -1)")
-        self.confirm(transcript("cli", "syntropy salvage")[0][0], "the node can be started")
+        self.confirm("umask 077; " + transcript("cli", "syntropy salvage")[0][0],
+                     "the node can be started")
         a.sh("systemctl start syntropy")
         self.assertEqual(a.ask("PING"), "PONG")
 

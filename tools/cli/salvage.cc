@@ -1,5 +1,6 @@
 // `syntropy salvage`: a store that opens, of what is left of one that doesn't.
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -46,6 +47,14 @@ Status ask(const SalvageOptions& options) {
   const int answer = std::getchar();
   if (answer == 'y' || answer == 'Y') return {};
   return Status::invalid_argument("nothing was changed");
+}
+
+/// A node could not read the files that root has made, if root's umask is strict.
+Status become_owner_of(const std::string& dir) {
+  struct stat folder = {};
+  if (::geteuid() != 0 || ::stat(dir.c_str(), &folder) != 0 || folder.st_uid == 0) return {};
+  if (::setegid(folder.st_gid) == 0 && ::seteuid(folder.st_uid) == 0) return {};
+  return Status::io_error("cannot act as the owner of " + dir + ": run this command as that user");
 }
 
 void print_lost(const RocksSalvage& salvage, const std::string& dir) {
@@ -117,6 +126,7 @@ int salvage(const SalvageOptions& options) {
   for (const std::string& text : *damage) print_line("damage", text);
   const Status agreed = ask(options);
   if (!agreed.ok()) return report_failure(agreed);
+  if (const Status owns = become_owner_of(options.dir); !owns.ok()) return report_failure(owns);
   progress.show("merging what is left", 0, 0);
   Result<std::unique_ptr<RocksSalvage>> begun = RocksSalvage::begin(options.dir);
   progress.clear();
