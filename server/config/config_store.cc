@@ -7,11 +7,14 @@
 #include <span>
 #include <string_view>
 
+#include "server/config/contradictions.h"
 #include "server/config/glob.h"
 #include "server/config/options.h"
 #include "server/config/paths.h"
 #include "server/config/rewrite.h"
+#include "server/config/seeds.h"
 #include "server/config/values.h"
+#include "storage/base/text.h"
 
 namespace syntropy {
 namespace {
@@ -21,9 +24,36 @@ Status set_failed(std::string_view name, std::string_view reason) {
       fmt::format("CONFIG SET failed (possibly related to argument '{}') - {}", name, reason));
 }
 
+bool names(const std::vector<ConfigStore::Pair>& pairs, std::string_view name) {
+  return std::ranges::any_of(pairs, [name](const ConfigStore::Pair& pair) {
+    return equals_ignoring_case(pair.first, name) && !pair.second.empty();
+  });
+}
+
+/// Whether a standalone node has had no use for the option yet.
+bool is_for_members(const Option& option) {
+  return option.name.starts_with("replica-set") || option.name.starts_with("cluster-");
+}
+
+/// Gives a standalone node that becomes a member the defaults of a set, where it has the usual ones.
+Status complete_membership(const std::vector<ConfigStore::Pair>& pairs, const Config& previous,
+                           Config& next) {
+  Config others = next;
+  others.cluster = previous.cluster;
+  if (others != previous)
+    return Status::invalid_argument("it goes only with options of the set: send the others first");
+  apply_declared_defaults(next, [&](std::string_view name) {
+    const Option& option = *find_option(name);
+    return name == "bind" || names(pairs, name) || option.get(previous) != option.get(Config());
+  });
+  const std::vector<std::string> found = contradictions(next);
+  return found.empty() ? Status() : Status::invalid_argument(found.front());
+}
+
 /// Checks the names of all pairs before any value is looked at, as Redis does. The options, in the
 /// order of the pairs.
-Result<std::vector<const Option*>> resolve(const std::vector<ConfigStore::Pair>& pairs) {
+Result<std::vector<const Option*>> resolve(const std::vector<ConfigStore::Pair>& pairs,
+    bool becomes_member) {
   std::vector<const Option*> options;
   for (const auto& [name, value] : pairs) {
     const Option* option = find_option(name);
@@ -31,7 +61,8 @@ Result<std::vector<const Option*>> resolve(const std::vector<ConfigStore::Pair>&
       return Status::invalid_argument(
           fmt::format("Unknown option or number of arguments for CONFIG SET - '{}'", name));
     }
-    if (!option->changeable) return set_failed(name, "can't set immutable config");
+    if (!option->changeable && !(becomes_member && is_for_members(*option)))
+      return set_failed(name, "can't set immutable config");
     if (std::find(options.begin(), options.end(), option) != options.end()) {
       return set_failed(name, "duplicate parameter");
     }
@@ -132,9 +163,10 @@ std::vector<ConfigStore::Pair> ConfigStore::get(const std::vector<std::string>& 
 
 Status ConfigStore::set(const std::vector<Pair>& pairs) {
   const std::lock_guard lock(write_mutex_);
-  const auto options = resolve(pairs);
-  if (!options.ok()) return options.status();
   const Snapshot previous = current();
+  const bool becomes_member = !previous->cluster.has_peers() && names(pairs, "replica-set");
+  const auto options = resolve(pairs, becomes_member);
+  if (!options.ok()) return options.status();
   std::vector<Change> changes;
   auto next = std::make_shared<Config>(*previous);
   for (std::size_t i = 0; i < pairs.size(); ++i) {
@@ -143,6 +175,10 @@ Status ConfigStore::set(const std::vector<Pair>& pairs) {
       return set_failed(pairs[i].first, made.message());
     }
     if (change.option->get(*previous) != change.option->get(*next)) changes.push_back(change);
+  }
+  if (becomes_member) {
+    const Status completed = complete_membership(pairs, *previous, *next);
+    if (!completed.ok()) return set_failed("replica-set", completed.message());
   }
   if (*next == *previous) return {};
   if (const Status refusal = apply_change(listeners_, *previous, *next); !refusal.ok()) {

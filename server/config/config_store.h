@@ -47,7 +47,8 @@ class ConfigStore {
   std::vector<Pair> get(const std::vector<std::string>& patterns) const;
 
   /// Sets all pairs or none. The message of a failure is the complete error text that CONFIG SET
-  /// answers, without its `ERR ` prefix.
+  /// answers, without its `ERR ` prefix. A standalone node takes `replica-set`, and with it the
+  /// `cluster-` options that are otherwise read only at the start.
   Status set(const std::vector<Pair>& pairs);
 
   /// Writes the current values into the configuration file: see server/config/rewrite.h. The

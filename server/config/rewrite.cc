@@ -214,9 +214,12 @@ Result<std::string> rewritten_config_text(std::string_view text, const std::stri
   }
   std::string rewritten(decoded->starts_with(kByteOrderMark) ? kByteOrderMark : "");
   rewritten += join_lines(lines);
-  const auto loaded = load_config_text(rewritten, path);
-  if (!loaded.ok()) return loaded.status();
-  append_missing(config, *loaded, usual_end(lines), &rewritten);
+  // Twice, because an appended 'replica-set' or 'seeds' changes the defaults of other options.
+  for (int round = 0; round < 2; ++round) {
+    const auto loaded = load_config_text(rewritten, path);
+    if (!loaded.ok()) return loaded.status();
+    append_missing(config, *loaded, usual_end(lines), &rewritten);
+  }
   const auto verified = load_config_text(rewritten, path);
   if (!verified.ok()) return verified.status();
   for (const Option& option : all_options()) {

@@ -97,6 +97,7 @@ struct ContextAtomic : std::atomic<T> {
   ContextAtomic(T value) : std::atomic<T>(value) {}
   ContextAtomic(const ContextAtomic& other) : std::atomic<T>(other.load()) {}
   using std::atomic<T>::operator=;
+  T operator->() const { return this->load(); }
 };
 
 struct ServerContext {
@@ -141,11 +142,12 @@ struct ServerContext {
   std::function<Status()> reload_certificates = {};
   /// In a cluster: CLUSTER SECRET. Sets the secret if one is given, and returns it.
   std::function<Result<std::string>(std::optional<std::string_view>)> cluster_secret = {};
-  /// Null unless the node is part of a cluster or of a replica set.
-  Cluster* cluster = nullptr;
-  bool is_set = false;  // `cluster` is a replica set
+  /// Null unless the node is part of a cluster or of a replica set. A standalone node may get this and
+  /// the next two later, in this order, while no request runs.
+  ContextAtomic<Cluster*> cluster = nullptr;
+  ContextAtomic<bool> is_set = false;  // `cluster` is a replica set
   /// Null unless in a cluster: what clients that know none have for others goes by it.
-  ProxyPool* proxy = nullptr;
+  ContextAtomic<ProxyPool*> proxy = nullptr;
   /// Null in a cluster.
   Follower* follower = nullptr;
   /// Null while the node starts.

@@ -19,6 +19,7 @@
 #include "server/cluster/sets/relay_links.h"
 #include "server/network/io_balance.h"
 #include "server/network/io_thread.h"
+#include "server/network/standstill.h"
 
 namespace syntropy {
 
@@ -42,6 +43,10 @@ class IoPool {
   /// Takes over a socket that doesn't block, from this node's proxy or the program that embeds the node.
   /// That client gets all rights, and is not among the registered clients.
   void serve_own(Descriptor socket, const std::shared_ptr<Client>& client);
+  /// Holds each thread between two of its ticks.
+  void hold(Standstill& standstill) {
+    for (const auto& thread : threads_) thread->post(standstill.job());
+  }
   /// They take the batches of a replica set to the threads.
   RelayLinks::Events relay_events();
 

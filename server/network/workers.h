@@ -4,6 +4,7 @@
 // Thread safety: any thread.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <mutex>
@@ -25,13 +26,17 @@ class Workers {
   /// Runs `job(ThreadStats&)` on one of the threads, soon.
   template <class Job>
   void post(Job job) {
+    ++jobs_;
     boost::asio::post(pool_, [this, job = std::move(job)]() mutable {
       const size_t slot = take_slot();
       job(stats_.slot(slot));
       std::lock_guard lock(mutex_);
       free_slots_.push_back(slot);
+      --jobs_;
     });
   }
+  /// Those that run, or wait for a thread.
+  size_t jobs() const { return jobs_; }
 
   /// Finishes what was posted and ends the threads.
   void stop() { pool_.join(); }
@@ -45,6 +50,7 @@ class Workers {
   }
 
   ServerStats& stats_;
+  std::atomic<size_t> jobs_{0};
   std::mutex mutex_;
   std::vector<size_t> free_slots_;  // as many as threads
   boost::asio::thread_pool pool_;

@@ -81,9 +81,7 @@ Status check_identity(const Config& config, const MembershipState& state) {
 
 // A standalone store keeps the order of its databases to itself. As a row, it reaches the replicas.
 Status share_database_order(Keyspace& keyspace, Random& random) {
-  if (!keyspace.replication_log()->position().history.empty()) return {};
   if (std::ranges::is_sorted(keyspace.database_mapping())) return {};
-  if (keyspace.replication_log()->position().owed) return {};  // the order has come with a copy
   const Status begun = LogApplier(keyspace).begin_lineage(LineageId::random(random));
   if (!begun.ok()) return begun;
   Tick tick(keyspace);
@@ -91,6 +89,20 @@ Status share_database_order(Keyspace& keyspace, Random& random) {
   tick.begin_write();
   tick.swap_dbs(0, 0);
   return tick.commit();
+}
+
+// Gives a store that was standalone what a member needs. Other stores stay as they are.
+Status adopt_store(const Config& config, Keyspace& keyspace, Random& random) {
+  if (!config.cluster.is_set()) return {};
+  if (const ReplicationLog* const log = keyspace.replication_log()) {
+    const LogPosition position = log->position();
+    const bool was_standalone = position.history.empty() && !position.owed;
+    return was_standalone ? share_database_order(keyspace, random) : Status();
+  }
+  ReplicationLogOptions options;
+  options.backlog_bytes = config.replication.backlog_size;
+  const Status started = keyspace.start_replication(options, LineageId::random(random));
+  return started.ok() ? share_database_order(keyspace, random) : started;
 }
 
 MembershipOptions membership_options(const Config& config) {
@@ -177,11 +189,8 @@ Result<std::unique_ptr<ClusterService>> ClusterService::open(const Config& confi
   std::unique_ptr<ClusterService> service(new ClusterService(parts));
   const Result<StateStore::Stored> stored =
       ClusterNode::identity(parts.keyspace.engine(), service->random_);
-  Status fits = stored.ok() ? check_identity(config, stored->membership) : stored.status();
-  if (fits.ok() && config.cluster.is_set())
-    fits = share_database_order(parts.keyspace, service->random_);
+  const Status fits = stored.ok() ? check_identity(config, stored->membership) : stored.status();
   if (!fits.ok()) return fits;
-  if (config.cluster.is_set()) parts.pubsub.keep_messages();
   BusOptions bus;
   bus.self = stored->membership.id;
   Result<std::unique_ptr<AsioTransport>> transport = make_transport(config, &bus);
@@ -279,8 +288,7 @@ void ClusterService::close_clients(bool is_set) const {
   }
 }
 
-Status ClusterService::start(const Config& config, uint16_t client_port) {
-  client_port_ = client_port;
+Status ClusterService::listen(const Config& config) {
   const auto bus_port = static_cast<uint16_t>(config.effective_cluster_port());
   Status refused;
   for (const BindAddress& address : config.network.bind) {
@@ -295,11 +303,17 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
       listening_.push_back(*host);
     }
   }
-  if (transport_->port() == 0) {
-    return refused.ok()
-               ? Status::invalid_argument("the cluster has no address to listen on ('bind')")
-               : refused;
-  }
+  if (transport_->port() != 0) return Status();
+  return refused.ok() ? Status::invalid_argument("the cluster has no address to listen on ('bind')")
+                      : refused;
+}
+
+Status ClusterService::start(const Config& config, uint16_t client_port) {
+  client_port_ = client_port;
+  const bool founds = parts_.keyspace.replication_log() == nullptr && holds_keys(parts_.keyspace);
+  if (const Status adopted = adopt_store(config, parts_.keyspace, random_); !adopted.ok())
+    return adopted;
+  if (config.cluster.is_set()) parts_.pubsub.keep_messages();
   work_ = std::make_unique<StoreThreads>(parts_.durability);
   node_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, parts_.keyspace, parts_.trees, *work_, parts_.clock, random_},
@@ -308,6 +322,13 @@ Status ClusterService::start(const Config& config, uint16_t client_port) {
   const Status started = node_->start();
   if (!started.ok()) return started;
   started_ = true;
+  // Its clients must not wait for seeds, which may be down or wrong.
+  if (founds) {
+    node_->post([&node = *node_] {
+      (void)node.membership().add_slots(SlotRanges::all(), node.now());
+      node.obey_membership();
+    });
+  }
   spdlog::info("cluster: node {}, bus port {}", identity_.membership.id.hex(), transport_->port());
   return Status();
 }

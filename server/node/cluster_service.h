@@ -1,7 +1,7 @@
 // ClusterService: the cluster of a server (server/node/server.h): the bus on sockets, the threads that
 // change and read the store, and the ClusterNode that drives both, as the configuration says.
 //
-//   open(): who is this node -> listen on the bus -> start() -> ... -> stop()
+//   open(): who is this node -> listen() on the bus -> start() -> ... -> stop()
 //
 // Thread safety: by the thread that owns the server; cluster() gives what is safe for any thread.
 #pragma once
@@ -38,7 +38,7 @@ class ClusterService {
     decltype(BroadcastListeners::hear_users) hear_users;
   };
 
-  /// The keyspace must be replicated. Errors name the option and say what can be done.
+  /// Errors name the option and say what can be done.
   static Result<std::unique_ptr<ClusterService>> open(const Config& config, const Parts& parts);
   ~ClusterService();
 
@@ -47,7 +47,9 @@ class ClusterService {
   /// Refuses a store that has keys which this kind of node would not serve.
   static Status check_databases(const Config& config, const Keyspace& keyspace);
 
-  /// Listens on the bus and takes part. `client_port`: where clients are served.
+  Status listen(const Config& config);
+  /// Takes part. `client_port`: where clients are served. A standalone store becomes a replicated one,
+  /// while no request may run. If it holds keys, the node founds its replica set at once.
   Status start(const Config& config, uint16_t client_port);
   /// Nothing is answered any more; who waits for copies is told so. I/O threads and workers must
   /// have stopped.

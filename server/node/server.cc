@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <csignal>
 #include <filesystem>
+#include <thread>
 
 #include "rpc/crypto.h"
 #include "server/commands/table.h"
@@ -16,6 +18,7 @@
 #include "server/node/health_watch.h"
 #include "server/node/log.h"
 #include "server/node/peer_rows.h"
+#include "server/services/access/access_control.h"
 #include "server/services/clients/key_watch.h"
 #include "server/services/scripts/scripting.h"
 #include "server/services/stats/traffic.h"
@@ -38,6 +41,28 @@ constexpr uint64_t kExpireStep = 1000;      // keys per commit: the writers' loc
 constexpr uint64_t kExpireSpanUs = 50'000;  // in one round of the timer
 constexpr uint64_t kSettleIntervalMs = 1000;
 constexpr uint64_t kRebalanceIntervalMs = 500;
+// When a standalone node becomes a member of a replica set.
+constexpr std::chrono::milliseconds kCompactionWait{10'000};
+constexpr std::chrono::milliseconds kLongestStandstill{200};
+constexpr int kStandstillAttempts = 5;
+
+using Deadline = std::chrono::steady_clock::time_point;
+
+Deadline from_now(std::chrono::milliseconds span) { return std::chrono::steady_clock::now() + span; }
+
+bool holds_by(const std::function<bool()>& condition, Deadline deadline) {
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
+  return true;
+}
+
+bool is_compacting(const Engine& engine) {
+  return std::ranges::any_of(engine.stats().more, [](const auto& figure) {
+    return figure.first == "rocksdb_running_compactions" && figure.second != "0";
+  });
+}
 
 SyncPolicy sync_policy(FsyncPolicy policy) {
   switch (policy) {
@@ -131,8 +156,11 @@ Result<std::unique_ptr<Server>> Server::open(const Config& config, const std::st
   if (!opened.ok()) return opened;
   server->make_services();
   if (const Status guarded = server->open_access(); !guarded.ok()) return guarded;
-  const Status clustered = server->open_cluster();
-  if (!clustered.ok()) return clustered;
+  if (settled.cluster.has_peers()) {
+    Result<std::unique_ptr<ClusterService>> cluster = server->open_cluster(settled);
+    if (!cluster.ok()) return cluster.status();
+    server->cluster_ = std::move(*cluster);
+  }
   const Status started = server->snapshots_->start();
   if (!started.ok()) return started;
   return server;
@@ -247,7 +275,10 @@ void Server::make_services() {
   mender_ = std::make_unique<StoreMender>(
       *engine_, trees_.get(),
       StoreMender::Peers{
-          [this] { return proxy_ ? shard_peers(cluster_->cluster()) : std::vector<std::string>(); },
+          [this] {
+            return context_->proxy != nullptr ? shard_peers(*context_->cluster)
+                                              : std::vector<std::string>();
+          },
           [this](const std::string& peer, const TreeLeaf& leaf) {
             return fetch_leaf(*proxy_, peer, leaf);
           }});
@@ -261,6 +292,7 @@ void Server::make_services() {
 }
 
 Status Server::apply(const Config& previous, const Config& next) {
+  if (next.cluster.is_set() && !previous.cluster.is_set()) return become_member(next);
   if (next.clients.max_clients > descriptors_.clients) {
     return Status::invalid_argument(
         "The operating system is not able to handle the specified number of clients, try with " +
@@ -292,37 +324,77 @@ Status Server::apply(const Config& previous, const Config& next) {
   return Status();
 }
 
-Status Server::open_cluster() {
-  const auto config = config_.current();
-  if (!config->cluster.has_peers()) return Status();
-  if (const Status fits = ClusterService::check_databases(*config, *keyspace_); !fits.ok())
+Result<std::unique_ptr<ClusterService>> Server::open_cluster(const Config& config) {
+  if (const Status fits = ClusterService::check_databases(config, *keyspace_); !fits.ok())
     return fits;
   if (!trees_) {
     return Status::invalid_argument(
         "a cluster node needs its trees to catch up: 'merkle-trees no' is only for standalone "
         "nodes");
   }
-  Result<std::unique_ptr<ClusterService>> cluster = ClusterService::open(
-      *config, {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
-                threads_->relay_events(),
-                [this](std::string_view message) { return hear_users(message); }});
-  if (!cluster.ok()) return cluster.status();
-  cluster_ = std::move(*cluster);
-  return Status();
+  return ClusterService::open(config,
+                              {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
+                               threads_->relay_events(),
+                               [this](std::string_view message) { return hear_users(message); }});
 }
 
-Status Server::start_cluster() {
-  if (!cluster_) return Status();
-  const Status started = cluster_->start(*config_.current(), port());
+Status Server::start_cluster(const Config& config) {
+  const Status started = cluster_->start(config, port());
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
-  context_->is_set = config_.current()->cluster.is_set();
+  context_->is_set = config.cluster.is_set();
+  context_->cluster_secret = [this](std::optional<std::string_view> next) {
+    return cluster_->secret(*config_.current(), next);
+  };
   hold_notifications(*context_);
   proxy_ = std::make_unique<ProxyPool>(*context_, [this](Descriptor socket) {
     threads_->serve_own(std::move(socket), std::make_shared<Client>());
   });
   context_->proxy = proxy_.get();
   return Status();
+}
+
+// CONFIG SET replica-set, on a worker.
+Status Server::become_member(const Config& config) {
+  if (!context_->shutdown)
+    return Status::invalid_argument("an embedded node must be opened with these options");
+  if (keyspace_->replication_log() != nullptr)
+    return Status::invalid_argument("this node was a member before: restart it with these options");
+  Result<std::unique_ptr<ClusterService>> cluster = open_cluster(config);
+  Status done = cluster.ok() ? (*cluster)->listen(config) : cluster.status();
+  if (!done.ok()) return done;
+  // From now on the trees count dead rows too, so no compaction may still be dropping them.
+  purge_.set_mode(PurgePolicy::Mode::kNever);
+  done = holds_by([this] { return !is_compacting(*engine_); }, from_now(kCompactionWait))
+             ? start_cluster_between_requests(std::move(*cluster), config)
+             : Status::unavailable("the store is being compacted: try again");
+  if (keyspace_->replication_log() == nullptr) purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  if (!done.ok()) return done;
+  spdlog::warn("this node is now a member of the replica set '{}'", config.cluster.replica_set);
+  if (const Status shared = context_->access->share(user_broadcast()); !shared.ok())
+    spdlog::error("the users of this node don't reach the other members: {}", shared.message());
+  return done;
+}
+
+Status Server::start_cluster_between_requests(std::unique_ptr<ClusterService> cluster,
+                                              const Config& config) {
+  for (int attempt = 0; attempt < kStandstillAttempts; ++attempt) {
+    if (attempt != 0) std::this_thread::sleep_for(kLongestStandstill);
+    const Deadline deadline = from_now(kLongestStandstill);
+    Standstill standstill;
+    threads_->hold(standstill);
+    asio::post(loop_, standstill.job());
+    const auto is_only_job = [this] { return workers_->jobs() == 1; };
+    if (!standstill.await(deadline) || !holds_by(is_only_job, deadline)) continue;
+    if (keyspace_->spools().pending_count() != 0) continue;
+    if (follower_->mode() != Follower::Mode::kNone)
+      return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
+    cluster_ = std::move(cluster);
+    Status started = start_cluster(config);
+    if (!started.ok()) cluster_.reset();
+    return started;
+  }
+  return Status::unavailable("a long request is running: try again, and not in a transaction");
 }
 
 Status Server::start_follower() {
@@ -342,7 +414,8 @@ Status Server::listen() {
   listener_ = std::make_unique<Listener>(loop_, *context_, slot, *threads_);
   const Status opened = listener_->open(*config);
   if (!opened.ok()) return opened;
-  const Status clustered = start_cluster();
+  Status clustered = cluster_ ? cluster_->listen(*config) : Status();
+  if (cluster_ && clustered.ok()) clustered = start_cluster(*config);
   if (!clustered.ok()) return clustered;
   const Status followed = start_follower();
   if (!followed.ok()) return followed;

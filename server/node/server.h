@@ -79,13 +79,17 @@ class Server {
   Status open_store();
   Status open_trees();
   void make_services();
-  Status open_cluster();
-  Status start_cluster();
+  Result<std::unique_ptr<ClusterService>> open_cluster(const Config& config);
+  Status start_cluster(const Config& config);
+  Status become_member(const Config& config);
+  Status start_cluster_between_requests(std::unique_ptr<ClusterService> cluster,
+                                        const Config& config);
   Status start_follower();
   Status apply(const Config& previous, const Config& next);
 
   // server_access.cc
   Status open_access();
+  std::function<void(std::string)> user_broadcast();
   Status apply_access(const Config& previous, const Config& next);
   Status move_listener(const Config& previous, const Config& next);
   Status use_certificates(const Config& config);

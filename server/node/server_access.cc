@@ -12,18 +12,16 @@ namespace syntropy {
 Status Server::open_access() {
   const auto config = config_.current();
   context_->reload_certificates = [this] { return use_certificates(*config_.current()); };
-  std::function<void(std::string)> broadcast;
-  if (config->cluster.has_peers()) {
-    broadcast = [this](std::string message) {
-      if (cluster_) cluster_->tell_users(std::move(message));
-    };
-    context_->cluster_secret = [this](std::optional<std::string_view> next) {
-      return cluster_->secret(*config_.current(), next);
-    };
-  }
   certificate_files_ = certificate_files_state(*config);
-  const Status opened = context_->access->open(command_catalog(), broadcast);
+  const Status opened = context_->access->open(
+      command_catalog(), config->cluster.has_peers() ? user_broadcast() : nullptr);
   return opened.ok() ? use_certificates(*config) : opened;
+}
+
+std::function<void(std::string)> Server::user_broadcast() {
+  return [this](std::string message) {
+    if (cluster_) cluster_->tell_users(std::move(message));
+  };
 }
 
 Status Server::use_certificates(const Config& config) {

@@ -324,9 +324,23 @@ class Sets(Example):
             machine.serve(start, folder="/root")
         self.a.await_output(client, "OK")
 
+    def test_from_a_standalone_node(self):
+        _, *others = self.with_secret(3)
+        self.a.sh("""cp secret /etc/syntropy; echo 'bind *' >>/etc/syntropy/syntropy.conf
+                     systemctl start syntropy""")
+        self.a.fill()
+        commands = example("replica-set", "CONFIG SET").replace("FILE", "/etc/syntropy/secret")
+        self.assertEqual(self.check(commands), "OK\nOK")
+        for machine in others:
+            machine.serve(example("replica-set", "syntropyd").replace("FILE", "/root/secret"))
+        self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
+        self.a.sh("systemctl restart syntropy")
+        self.a.await_output("redis-cli -p 7379 INFO replication", "master_link_status:up")
+        self.assertEqual(self.a.ask("DBSIZE"), "100")
+
     def test_set_aside_and_the_switch_to_strict(self):
         machines = self.with_secret(3)
-        start = example("replica-set", "--replica-set").replace("FILE", "secret")
+        start = example("replica-set", "syntropyd").replace("FILE", "secret")
         for machine in machines:
             machine.serve(f"{start} --cluster-consistency merge --protected-mode no",
                           folder="/root")

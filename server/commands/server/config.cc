@@ -15,6 +15,7 @@
 #include "server/services/access/access_control.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
+#include "storage/base/text.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
@@ -61,6 +62,13 @@ void config_set_command(Call& call) {
   reply_ok_or_error(call, error_text(reloads ? call.server.reload_certificates() : set));
 }
 
+// To become a member of a replica set, the node holds all I/O threads.
+bool set_is_light(std::span<const std::string_view> args, const Client& /*client*/,
+                  const ServerContext& /*server*/) {
+  return std::ranges::none_of(
+      args, [](std::string_view arg) { return equals_ignoring_case(arg, "replica-set"); });
+}
+
 void config_rewrite_command(Call& call) {
   reply_ok_or_error(call, error_text(call.server.access->rewrite_config()));
 }
@@ -100,13 +108,14 @@ const CommandSpec kConfigSubcommands[] = {
      .tips = kToAllNodes},
     {.name = "set",
      .arity = -4,
-     .flags = kAdminFlags,
+     .flags = kAdminFlags | kWorker,
      .handler = config_set_command,
      .since = "2.0.0",
      .summary = "Changes one or more options atomically.",
      .complexity = "O(N) when N is the number of configuration parameters provided",
      .syntax = "parameter value [parameter value ...]",
-     .tips = kToAllNodes},
+     .tips = kToAllNodes,
+     .is_light = set_is_light},
 };
 
 const CommandSpec kConfigSpecs[] = {

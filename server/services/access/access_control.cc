@@ -75,6 +75,20 @@ Status AccessControl::open(CommandCatalog catalog, std::function<void(std::strin
   return broadcast_ ? restore() : Status();
 }
 
+Status AccessControl::share(std::function<void(std::string)> broadcast) {
+  const auto lock = enter();
+  broadcast_ = std::move(broadcast);
+  const Result<Users> configured = read_users(*config_.current(), catalog_);
+  if (!configured.ok()) return configured.status();
+  Users changed = users_;
+  for (const auto& [name, user] : *configured) changed.emplace(name, nullptr);
+  std::erase_if(changed, [&](const auto& entry) {
+    return rules_of(entry.second) == rules_of(user_in(*configured, entry.first));
+  });
+  const Status committed = commit(changed);
+  return committed.ok() ? note_configured(*configured) : committed;
+}
+
 // A stored change wins over the configuration, unless that user was edited there since.
 Status AccessControl::restore() {
   const Result<UserChanges> stored = read_changes(path(kChangesFile));

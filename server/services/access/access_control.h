@@ -35,6 +35,8 @@ class AccessControl {
   AccessControl(ConfigStore& config, Clock& clock);
   /// Reads the files; errors name them. `broadcast` sends a message to all nodes. It is empty outside of a cluster.
   Status open(CommandCatalog catalog, std::function<void(std::string)> broadcast);
+  /// A standalone node has become a member. The users that differ from its files become changes.
+  Status share(std::function<void(std::string)> broadcast);
 
   /// Grows when the rights of a user change. Cheap enough for each command.
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }

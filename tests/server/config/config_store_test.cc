@@ -34,6 +34,21 @@ TEST(ConfigGet, NamesPatternsAliasesAndCase) {
   EXPECT_THAT(store.get({}), IsEmpty());
 }
 
+TEST(ConfigSet, AStandaloneNodeTakesTheOptionsOfASetOnce) {
+  ConfigStore store{Config()};
+  EXPECT_FALSE(store.set({{"cluster-secret", "s"}}).ok());
+  EXPECT_FALSE(store.set({{"replica-set", ""}, {"cluster-secret", "s"}}).ok());
+  EXPECT_THAT(message(store.set({{"replica-set", "shop"}})), ::testing::HasSubstr("need 'seeds'"));
+  EXPECT_THAT(message(store.set({{"replica-set", "shop"}, {"seeds", "a"}, {"timeout", "5"}})),
+              ::testing::HasSubstr("only with options of the set"));
+  ASSERT_TRUE(store.set({{"cluster-node-timeout", "700"}}).ok());
+  ASSERT_TRUE(store.set({{"replica-set", "shop"}, {"seeds", "a"}, {"cluster-secret", "s"}}).ok());
+  EXPECT_TRUE(store.current()->cluster.strict);
+  EXPECT_EQ(store.current()->cluster.node_timeout_ms, 700u);
+  EXPECT_EQ(store.current()->network.bind, Config().network.bind);
+  EXPECT_FALSE(store.set({{"replica-set", "other"}}).ok());
+}
+
 TEST(ConfigGet, StarGivesEveryOptionButThoseOfFilesOnly) {
   const ConfigStore store{Config()};
   const auto all = store.get({"*"});

@@ -53,6 +53,15 @@ TEST(RewriteText, ChangedValuesStandWhereTheyStood) {
             "# a\ntimeout 6\n# b\nport 1\n");
 }
 
+TEST(RewriteText, ANewMemberKeepsTheValuesThatASetHasOtherDefaultsFor) {
+  const std::string text = rewritten("", {{"replica-set", "shop"},
+                                          {"seeds", "a,b,c"},
+                                          {"cluster-secret", "s"},
+                                          {"cluster-consistency", "merge"}});
+  EXPECT_THAT(text, HasSubstr("cluster-consistency merge"));
+  EXPECT_THAT(text, HasSubstr("bind 127.0.0.1"));
+}
+
 TEST(RewriteText, ValueBackAtItsDefaultKeepsItsLine) {
   EXPECT_EQ(rewritten("timeout 5\nport 1\n", {{"timeout", "0"}}), "timeout 0\nport 1\n");
 }
