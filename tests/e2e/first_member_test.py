@@ -100,8 +100,9 @@ class FirstMember(BackupCase):
         self.archive(self.first.server)
         run(client, self.join)
         change_all_types(client)
-        other = self.members.start().replicas()[0]
-        self.await_archived()
+        other, third = self.members.start().replicas()
+        wait_until(lambda: all("backup|keep" in node.text("INFO", "commandstats")
+                               for node in (other, third)), 30, "the archiver has found them")
         self.first.kill()
         run(self.connect(other.server), "SET later 1")
         self.await_archived()

@@ -51,7 +51,6 @@ Archiver::Archiver(BackupFolder& folder, uint64_t number, BlockWriter changes,
       tell_(tell),
       changes_(std::move(changes)),
       finder_(impatient(frozen.topology.shards[0].primary), {.lists_slotless = true}),
-      looks_around_(frozen.topology.is_cluster || !frozen.topology.shards[0].replicas.empty()),
       all_owned_ms_(steady_ms()) {
   for (size_t i = 0; i < frozen.links.size(); ++i) {
     shards_.push_back({.primary = frozen.links[i],

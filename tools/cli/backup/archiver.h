@@ -66,7 +66,7 @@ class Archiver {
   const Tell& tell_;
   BlockWriter changes_;
   TopologyFinder finder_;
-  bool looks_around_;  // there are several nodes, and they have standbys
+  bool looks_around_ = true;  // until finish(): even a standalone node may get replicas
   std::vector<Shard> shards_;
   ArchiveOrder order_;
   ArchiveEvents events_;
