@@ -12,6 +12,7 @@ syntropy_test(
     cluster/health_log_test.cc
     dispatch/interleaving_test.cc
     network/io_balance_test.cc
+    network/standstill_test.cc
     network/io_pool_test.cc
     network/io_thread_test.cc
     network/listener_test.cc

@@ -76,6 +76,26 @@ TEST(SharedUsers, ADeletionOutlivesTheFileUntilThatIsEdited) {
   EXPECT_TRUE(node.access->find("ann")->accepts("new"));
 }
 
+TEST(SharedUsers, ANodeThatWasStandaloneSharesWhatDiffersFromItsFiles) {
+  std::vector<std::string> sent;
+  NodeWithUsers first;
+  NodeWithUsers other;
+  first.config.security.users = other.config.security.users = {{"ann", "on"}, {"bob", "on"}};
+  first.config.security.require_pass = "only here";
+  first.config.storage.dir = first.dir / ".";
+  first.access.emplace(first.store.emplace(first.config), first.clock);
+  ASSERT_TRUE(first.access->open({}, nullptr).ok());
+  ASSERT_TRUE(first.access->set_user("cat", split_words("on")).ok());
+  ASSERT_EQ(*first.access->delete_users(split_words("bob")), 1U);
+  other.start(&sent);
+  ASSERT_TRUE(first.access->share([](const std::string&) {}).ok());
+  other.hear(first, first.access->probe());
+  EXPECT_NE(other.access->find("ann"), nullptr);
+  EXPECT_EQ(other.access->find("bob"), nullptr);
+  EXPECT_NE(other.access->find("cat"), nullptr);
+  EXPECT_TRUE(other.access->default_user()->is_open());
+}
+
 TEST(SharedUsers, ARuleOfANewerVersionTurnsTheUserOff) {
   std::vector<std::string> sent;
   NodeWithUsers node;
