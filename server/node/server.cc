@@ -128,6 +128,17 @@ std::string own_path() {
   return std::filesystem::read_symlink("/proc/self/exe", ignored).string();
 }
 
+// Only a node of a cluster has others that hold what it holds.
+StoreMender::Peers shard_as_peers(const ServerContext& server) {
+  return {[&server] {
+            return server.proxy != nullptr ? shard_peers(*server.cluster)
+                                           : std::vector<std::string>();
+          },
+          [&server](const std::string& peer, const TreeLeaf& leaf) {
+            return fetch_leaf(*server.proxy, peer, leaf);
+          }};
+}
+
 // An older version opens a standalone store that was stopped cleanly, and knows no spools.
 void finish_spools(Keyspace& keyspace) {
   SpoolApplier applier(keyspace);
@@ -271,17 +282,7 @@ void Server::make_services() {
   health_watch_ = std::make_unique<HealthWatch>(*context_);
   context_->trees = trees_.get();
   context_->apply_spools = [this] { apply_spools(); };
-  // Only a node of a cluster has others that hold what it holds.
-  mender_ = std::make_unique<StoreMender>(
-      *engine_, trees_.get(),
-      StoreMender::Peers{
-          [this] {
-            return context_->proxy != nullptr ? shard_peers(*context_->cluster)
-                                              : std::vector<std::string>();
-          },
-          [this](const std::string& peer, const TreeLeaf& leaf) {
-            return fetch_leaf(*proxy_, peer, leaf);
-          }});
+  mender_ = std::make_unique<StoreMender>(*engine_, trees_.get(), shard_as_peers(*context_));
   workers_ = std::make_unique<Workers>(*stats_, io_threads, workers);
   threads_ = std::make_unique<IoPool>(io_threads, config->general.io_threads != 0, *context_,
                                       *durability_, *workers_, stall_until_us_);

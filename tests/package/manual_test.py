@@ -332,7 +332,7 @@ class Sets(Example):
         commands = example("replica-set", "CONFIG SET").replace("FILE", "/etc/syntropy/secret")
         self.assertEqual(self.check(commands), "OK\nOK")
         for machine in others:
-            machine.serve(example("replica-set", "syntropyd").replace("FILE", "/root/secret"))
+            machine.serve(example("replica-set", "syntropyd").replace("FILE", "../secret"))
         self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
         self.a.sh("systemctl restart syntropy")
         self.a.await_output("redis-cli -p 7379 INFO replication", "master_link_status:up")
@@ -382,7 +382,7 @@ class Sets(Example):
         status, client = lines("secure-installation", "cluster status")
         self.a.await_output(client, "OK")
         self.a.await_output(f"{status} && echo healthy", "healthy")
-        self.check("curl -sf --cacert ca.crt -u admin:$(cat admin.password) https://localhost:8379/")
+        self.check("curl -sf --cacert ca.crt -u admin:$(cat admin.password) https://localhost:8379")
         self.a.sh("cp backup.key backup.password /etc/syntropy")
         self.check(example("secure-installation", "archive.env"))
         self.a.await_output("syntropy backup list /var/lib/syntropy-backups "
@@ -424,8 +424,8 @@ class Clusters(Example):
         for port in (7382, 7379):
             self.a.stop(units[port])
             self.start_cluster_node(port)
-            self.a.await_output(example("operating", "syntropy cluster status") + " && echo healthy",
-                                "healthy")
+            status = example("operating", "syntropy cluster status")
+            self.a.await_output(f"{status} && echo healthy", "healthy")
             if port == 7382:
                 self.check(example("operating", "cluster failover"), "done")
         self.check(example("operating", "syntropy compare"), "\nequal")
