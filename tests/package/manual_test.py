@@ -19,9 +19,9 @@ from manual_pages import TOP, example, lines, transcript, untaken
 
 BUILD = Path(sys.argv.pop())
 HOSTS = f"""127.0.0.1 localhost
-{netns.SUBNET}.1 a.example new node-host db1 one
-{netns.SUBNET}.2 b.example old old-host redis-host db2 other
-{netns.SUBNET}.3 c.example
+{netns.SUBNET}.1 a.example a shop-0.shop-members new node-host db1 one
+{netns.SUBNET}.2 b.example b shop-1.shop-members old old-host redis-host db2 other
+{netns.SUBNET}.3 c.example c shop-2.shop-members
 """
 OPEN = "--bind '*' --protected-mode no"
 CLUSTER_IS_OK = "cluster_state:ok"
@@ -365,6 +365,25 @@ class Sets(Example):
         for machine in machines:
             self.assertEqual(machine.ask(example("consistency", "CONFIG SET")), "OK")
         self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
+
+    def start_as_containers(self, file):
+        """No engine runs: the image's entry point gets the options that the file lists."""
+        options = re.findall(r"^ +- (--\S+)$", (TOP / "docs/examples" / file).read_text(), re.M)
+        line = " ".join(options).replace("$(PASSWORD)", "$PASSWORD")
+        for machine in self.with_secret(3):
+            machine.sh("mkdir /run/shop; cp secret /run/shop")
+            machine.write("image.conf", "bind * -::*\ndir /var/lib/syntropy")
+            machine.serve("CLUSTER_SECRET=$(cat secret) PASSWORD=change-me\n"
+                          f"syntropyd image.conf {line}", folder="/root")
+        self.a.await_output("redis-cli -u redis://default:change-me@b:7379 SET k v", "OK")
+
+    def test_the_options_of_the_compose_file(self):
+        self.start_as_containers("compose.yaml")
+
+    def test_the_options_and_probes_of_the_stateful_set(self):
+        self.start_as_containers("statefulset.yaml")
+        for path in ("livez", "readyz"):
+            self.a.await_output(f"curl -sf b:8380/{path} && echo passed", "passed")
 
     def test_a_cluster_by_seeds(self):
         for machine in self.with_secret(9):
