@@ -20,15 +20,15 @@ x-member: &member
 services:
   a:
     <<: *member
-    volumes: ["a:/var/lib/syntropy"]
+    volumes: ["data-a:/var/lib/syntropy"]
   b:
     <<: *member
-    volumes: ["b:/var/lib/syntropy"]
+    volumes: ["data-b:/var/lib/syntropy"]
   c:
     <<: *member
-    volumes: ["c:/var/lib/syntropy"]
+    volumes: ["data-c:/var/lib/syntropy"]
 
 volumes:
-  a:
-  b:
-  c:
+  data-a:
+  data-b:
+  data-c:
