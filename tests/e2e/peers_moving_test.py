@@ -105,7 +105,7 @@ class MovingIn(MovingCase):
         self.catch_up(node, source)
         self.assertEqual(list(read_contents(node.port)), [(0, b"kept")])
 
-    def test_an_option_that_we_lack_stops_the_link_and_is_named(self):
+    def test_options_of_newer_versions_are_followed(self):
         for name, command in (("redis-8.8", "BITOP DIFF d a b"),
                               ("redis-8.8", "ZUNIONSTORE d 1 z AGGREGATE COUNT"),
                               ("valkey-9.1", "GEOSEARCHSTORE d z BYPOLYGON 3 0 0 9 0 0 9")):
@@ -114,8 +114,9 @@ class MovingIn(MovingCase):
             client.pipeline([("MSET", "a", 3, "b", 1), ("GEOADD", "z", 1, 1, "m")])
             self.follow(node, source)
             client.text(*command.split())
-            error = self.wait_for_field(node, "redis_link", "stopped".__eq__)["redis_error"]
-            self.assertIn(f"'{command.split()[0].lower()}' for the key \"d\", which failed", error)
+            self.catch_up(node, source)
+            self.assertIn((0, b"d"), read_contents(node.port))
+            self.assertEqual(read_contents(node.port), read_contents(source.port))
 
     def test_aofs_and_dumps_are_imported(self):
         for name in ("redis-6.2", "redis-7.0", "redis-8.8", "valkey-9.1"):
