@@ -7,10 +7,14 @@
 x-member: &member
   image: syntropy
   command:
-    - --replica-set=shop
-    - --seeds=a,b,c
-    - --cluster-secret=${CLUSTER_SECRET:?}
-    - --requirepass=${PASSWORD:?}
+    - --replica-set
+    - "shop"
+    - --seeds
+    - "a,b,c"
+    - --cluster-secret
+    - "${CLUSTER_SECRET:?}"
+    - --requirepass
+    - "${PASSWORD:?}"
   networks:
     default:
       aliases: [shop]

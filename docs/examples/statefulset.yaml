@@ -54,11 +54,16 @@ spec:
         - name: syntropy
           image: syntropy  # where you have pushed it
           args:
-            - --replica-set=shop
-            - --seeds=shop-0.shop-members,shop-1.shop-members,shop-2.shop-members
-            - --cluster-secret-file=/run/shop/secret
-            - --requirepass=$(PASSWORD)
-            - --probe-port=8380
+            - --replica-set
+            - "shop"
+            - --seeds
+            - "shop-0.shop-members,shop-1.shop-members,shop-2.shop-members"
+            - --cluster-secret-file
+            - "/run/shop/secret"
+            - --requirepass
+            - "$(PASSWORD)"
+            - --probe-port
+            - "8380"
           env:
             - name: PASSWORD
               valueFrom:

@@ -335,8 +335,8 @@ class Sets(Example):
             machine.serve(example("replica-set", "syntropyd").replace("FILE", "../secret"))
         self.a.await_output("redis-cli -p 7379 INFO replication", "shard_consistency:strict")
         self.a.sh("systemctl restart syntropy")
-        self.a.await_output("redis-cli -p 7379 INFO replication", "master_link_status:up")
         self.assertEqual(self.a.ask("DBSIZE"), "100")
+        self.a.await_output("syntropy cluster status | grep -c replica", "2")
 
     def test_set_aside_and_the_switch_to_strict(self):
         machines = self.with_secret(3)
@@ -368,8 +368,9 @@ class Sets(Example):
 
     def start_as_containers(self, file):
         """No engine runs: the image's entry point gets the options that the file lists."""
-        options = re.findall(r"^ +- (--\S+)$", (TOP / "docs/examples" / file).read_text(), re.M)
-        line = " ".join(options).replace("$(PASSWORD)", "$PASSWORD")
+        text = (TOP / "docs/examples" / file).read_text()
+        words = re.findall(r'^ +- (--\S+|".*")$', text, re.M)
+        line = " ".join(words).replace("$(PASSWORD)", "$PASSWORD")
         for machine in self.with_secret(3):
             machine.sh("mkdir /run/shop; cp secret /run/shop")
             machine.write("image.conf", "bind * -::*\ndir /var/lib/syntropy")
