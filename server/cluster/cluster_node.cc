@@ -428,7 +428,8 @@ void ClusterNode::wake_mover() {
 // Only with what is stored. Returns whether the log commits by another rule now.
 bool ClusterNode::obey_group(TimeMs at) {
   const Leadership& decided = membership_->group().leadership();
-  replication_.set_shard(membership_->self(), membership_->promise(), decided);
+  replication_.set_shard(membership_->self(), membership_->promise(), decided,
+                         has_outsiders(*membership_));
   if (decided.mode != std::exchange(logged_mode_, decided.mode)) {
     spdlog::warn("cluster: the consistency mode of this shard is {}",
                  consistency_name(decided.mode));

@@ -594,7 +594,7 @@ void ReplicationDriver::note_ack(StreamId stream, Downstream& replica) {
 }
 
 void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
-                                  const Leadership& leadership) {
+                                  const Leadership& leadership, bool has_outsiders) {
   self_ = self;
   const bool is_strict = leadership.mode == Consistency::kStrict;
   const bool has_changed = promise != promise_ || is_strict != is_strict_;
@@ -605,7 +605,8 @@ void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
     upstream_.session->set_strict(is_strict, transport_.now());
     pump(transport_.now());
   }
-  if (!leading() || leadership == leadership_) return;
+  if (!leading() || (leadership == leadership_ && has_outsiders == has_outsiders_)) return;
+  has_outsiders_ = has_outsiders;
   if (leadership.term != leadership_.term || leadership.config.empty())
     acks_.tracker.fail_commits();
   leadership_ = leadership;
@@ -635,8 +636,10 @@ void ReplicationDriver::advance_commit_point() {
   }
   if (point != acks_.tracker.commit_point()) set_commit_point(point);
   // A primary that asks for a term, or doesn't know its members yet, may have replicas too.
-  const bool may_be_merged = lineage_term_ == 0 && point.all != CommitPoint::kWholeLog;
-  keyspace_.units().set_floor(may_be_merged ? point.all.value_or(0) : std::optional<uint64_t>());
+  // An outsider may lack any of the log, and may yet be elected by the former members.
+  const uint64_t floor = has_outsiders_ ? 0 : point.all.value_or(0);
+  const bool may_be_merged = lineage_term_ == 0 && floor != CommitPoint::kWholeLog;
+  keyspace_.units().set_floor(may_be_merged ? floor : std::optional<uint64_t>());
 }
 
 void ReplicationDriver::set_commit_point(const CommitPoint& point) {

@@ -163,8 +163,10 @@ class ReplicationDriver final : private CommitListener {
   void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done);
   /// The members that haven't acknowledged the log up to `offset` in this term.
   std::vector<NodeId> lacking(uint64_t offset) const;
-  /// What the shard's group has decided and stored. `self` is this node.
-  void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership);
+  /// What the shard's group has decided and stored. `self` is this node. `has_outsiders`: a node of
+  /// the shard is no member, as after a takeover.
+  void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership,
+                 bool has_outsiders);
   const Leadership& leadership() const { return leadership_; }
   LogProgress progress() const;
   /// Whether each of these nodes follows this one by the log.
@@ -308,6 +310,7 @@ class ReplicationDriver final : private CommitListener {
   Promise promise_;
   bool is_strict_ = false;  // as stored
   Leadership leadership_;
+  bool has_outsiders_ = false;
   WitnessFeed witnesses_;
   std::optional<WitnessLog> witness_log_;  // set if this node is a witness
   std::vector<NodeId> in_other_zones_;

@@ -65,6 +65,28 @@ TEST_F(SetAsideTest, TransactionWithoutAConflictAppearsAtOnce) {
   EXPECT_TRUE(node(3).set_aside().empty());
 }
 
+// Nodes 1 and 2 replicate node 0.
+class SetAsideInOneShardTest : public SetAsideTest {
+ protected:
+  void SetUp() override { form(1, 3); }
+};
+
+TEST_F(SetAsideInOneShardTest, OnlyMemberAfterATakeoverHandsOverItsTransactionsWhole) {
+  cut_off(1);
+  run(5000);
+  ASSERT_TRUE(node(1).membership().fail_over(FailoverMode::kTakeover, node(1).now()).ok());
+  run(1000);
+  ASSERT_EQ(node(1).membership().group().leadership().config.members.size(), 1u);
+  transact(node(1), {"{b}a", "{b}b"});
+  ASSERT_TRUE(node(2).membership().fail_over(FailoverMode::kDefault, node(2).now()).ok());
+  ASSERT_TRUE(run_until([&] { return node(2).serves(0); }, kLongMs));
+  transact(node(2), {"{b}a", "{b}c"});
+  heal(1);
+  ASSERT_TRUE(run_until([&] { return node(1).membership().primary() && at_rest(); }, kLongMs));
+  EXPECT_FALSE(has_row(node(2), "{b}b"));
+  EXPECT_EQ(node(2).set_aside().size(), 1u);
+}
+
 TEST_F(SetAsideTest, TransactionWithAHigherVersionStillConflicts) {
   ASSERT_TRUE(put(node(0), "{b}shared").ok());
   run(100);
