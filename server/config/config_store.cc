@@ -53,7 +53,7 @@ Status complete_membership(const std::vector<ConfigStore::Pair>& pairs, const Co
 /// Checks the names of all pairs before any value is looked at, as Redis does. The options, in the
 /// order of the pairs.
 Result<std::vector<const Option*>> resolve(const std::vector<ConfigStore::Pair>& pairs,
-    bool becomes_member) {
+                                           bool becomes_member) {
   std::vector<const Option*> options;
   for (const auto& [name, value] : pairs) {
     const Option* option = find_option(name);

@@ -1,7 +1,8 @@
 """Runs the examples of the README and the manual: manual_test.py [cases] <folder of this build>.
 
 Each case boots Debian systems with the packages, and reads its commands from the pages. A run of
-all cases fails if a page has an example that no case has taken. tools/test --manual starts it.
+all cases fails if an example is left that no case has taken, and that the lists below don't
+excuse. tools/test --manual starts it.
 """
 
 import re
@@ -24,7 +25,6 @@ HOSTS = f"""127.0.0.1 localhost
 {netns.SUBNET}.3 c.example c shop-2.shop-members
 """
 OPEN = "--bind '*' --protected-mode no"
-CLUSTER_IS_OK = "cluster_state:ok"
 # Pages whose blocks are formats, pictures, figures, or steps for those who change the code.
 NOT_FOR_USERS = {"adding-a-command", "adding-a-type", "architecture", "backup-format", "bus",
                  "membership", "merkle", "performance", "replication", "resp", "row-format"}
@@ -390,7 +390,7 @@ class Sets(Example):
         for machine in self.with_secret(9):
             machine.serve(example("seeds", "--seeds").replace("FILE", "secret"), folder="/root")
         self.a.await_output("redis-cli -p 7379 CLUSTER NODES | grep -c slave", "6")
-        self.a.await_output("redis-cli -p 7379 CLUSTER INFO", CLUSTER_IS_OK)
+        self.a.await_output("redis-cli -p 7379 CLUSTER INFO", "cluster_state:ok")
 
     def test_a_secure_installation_and_a_new_secret(self):
         machines = self.boot(3)
@@ -483,5 +483,5 @@ if __name__ == "__main__":
         sys.exit(f"cannot boot Debian systems here: {why}")
     if not unittest.main(exit=False).result.wasSuccessful():
         sys.exit(1)
-    if len(sys.argv) == 1 and (left := examples_left()):
+    if set(sys.argv[1:]) <= {"-v"} and (left := examples_left()):
         sys.exit("No case runs these examples:\n" + "\n".join(left))
