@@ -261,7 +261,7 @@ void Keyspace::refresh_clock() {
 
 void Keyspace::date_unheard() {
   const std::lock_guard lock(shared_.lock);
-  shared_.versions.advance_past_last_writer();
+  shared_.versions.date_unheard();
 }
 
 uint64_t Keyspace::key_count(uint16_t db) const {

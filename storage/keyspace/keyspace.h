@@ -128,6 +128,8 @@ class Keyspace {
   HlcStamp unheard_up_to() const { return shared_.versions.unheard_up_to(); }
   /// From now on there may be such rows, whatever their stamps. Any thread; doesn't wait.
   void expect_unheard() { shared_.versions.expect_unheard(); }
+  /// VersionClock::set_writers_overlap().
+  void set_writers_overlap(bool overlap) { shared_.versions.set_writers_overlap(overlap); }
   /// The same, and those that were written until now are older than what is written from now on.
   void date_unheard();
   /// Every other node holds all that was here when the clock stood at `proved`, and nothing else.

@@ -3,10 +3,17 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "storage/row/local_records.h"
 
 namespace syntropy {
+namespace {
+
+// A clock that is further ahead has a wrong date, or stands still after a restart.
+constexpr uint64_t kMaxSkewMs = 1000;
+
+}  // namespace
 
 VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drift_ms)
     : clock_(clock),
@@ -16,8 +23,12 @@ VersionClock::VersionClock(Clock& clock, const Stored& stored, uint64_t max_drif
       committed_(highest()),
       committed_last_(last()) {}
 
+uint64_t VersionClock::paced_wall_ms() const {
+  return clock_.wall_ms() + (writers_overlap_.load(std::memory_order_relaxed) ? lead_ms_ : 0);
+}
+
 HlcStamp VersionClock::stamp_above(HlcStamp floor) {
-  const uint64_t wall_ms = clock_.wall_ms();
+  const uint64_t wall_ms = paced_wall_ms();
   while (true) {
     if (!hlc_.wants_bound(wall_ms)) {
       if (std::optional<HlcStamp> stamp = hlc_.next_above(floor, wall_ms)) {
@@ -32,17 +43,24 @@ HlcStamp VersionClock::stamp_above(HlcStamp floor) {
   }
 }
 
+// An earlier stamp that came quickly says more about the other clock than one that was held up. If stamps
+// stay late by more than a second, that clock was set back, or stands still. But right after a silence
+// they are a backlog, and the rest of it may never come.
+void VersionClock::time_remote(HlcStamp remote) {
+  constexpr uint64_t kLongestDelayUs = 1'000'000;
+  const uint64_t now_us = clock_.boottime_us();
+  const uint64_t due_us = newest_remote_at_us_ + 1000 * (hlc_ms(remote) - hlc_ms(newest_remote_));
+  const bool ends_silence = now_us - std::exchange(heard_at_us_, now_us) > kLongestDelayUs;
+  if (ends_silence && !is_late_) backlog_until_us_ = now_us + kLongestDelayUs;
+  is_late_ = due_us < now_us && now_us - due_us > kLongestDelayUs;
+  const bool was_held_up = due_us < now_us && (!is_late_ || now_us < backlog_until_us_);
+  newest_remote_at_us_ = was_held_up ? due_us : now_us;
+  newest_remote_ = remote;
+  newest_remote_wall_ms_ = clock_.wall_ms();
+}
+
 void VersionClock::follow(HlcStamp remote) {
-  if (remote > newest_remote_) {
-    // An earlier stamp that came quickly says more about the other clock than one that was held up. A
-    // greater gap means that it was set back, or stands still.
-    constexpr uint64_t kLongestDelayUs = 1'000'000;
-    const uint64_t now_us = clock_.boottime_us();
-    const uint64_t due_us = newest_remote_at_us_ + 1000 * (hlc_ms(remote) - hlc_ms(newest_remote_));
-    newest_remote_at_us_ = due_us < now_us && now_us - due_us <= kLongestDelayUs ? due_us : now_us;
-    newest_remote_ = remote;
-    newest_remote_wall_ms_ = clock_.wall_ms();
-  }
+  if (remote > newest_remote_) time_remote(remote);
   if (remote <= hlc_.last()) return;
   const uint64_t wall_ms = clock_.wall_ms();
   if (!hlc_.observe(remote, wall_ms)) {
@@ -63,17 +81,37 @@ void VersionClock::note_ahead(HlcStamp stamp) {
   ahead_unsaved_ = true;
 }
 
-void VersionClock::advance_past_last_writer() {
-  if (newest_remote_ != 0) {
-    const uint64_t wall_ms = clock_.wall_ms();
-    // Of time for which this machine was frozen the date alone knows (server/cluster/clock_watch.h).
-    const uint64_t passed_us =
-        std::max(clock_.boottime_us() - newest_remote_at_us_,
-                 1000 * (wall_ms - std::min(wall_ms, newest_remote_wall_ms_)));
-    constexpr uint64_t kTransitMs = 20;  // from the other node's clock to this store, across zones
-    const uint64_t by_now_ms = hlc_ms(newest_remote_) + passed_us / 1000 + kTransitMs;
-    follow(hlc_stamp(std::min(by_now_ms, kHlcMaxMs), 0));
+// 0: no stamp has come.
+uint64_t VersionClock::remote_ms_by_now() const {
+  constexpr uint64_t kTransitMs = 20;  // from the other node's clock to this store, across zones
+  if (newest_remote_ == 0) return 0;
+  const uint64_t wall_ms = clock_.wall_ms();
+  // Of time for which this machine was frozen the date alone knows (server/cluster/clock_watch.h).
+  const uint64_t passed_us = std::max(clock_.boottime_us() - newest_remote_at_us_,
+                                      1000 * (wall_ms - std::min(wall_ms, newest_remote_wall_ms_)));
+  return std::min(hlc_ms(newest_remote_) + passed_us / 1000 + kTransitMs, kHlcMaxMs);
+}
+
+void VersionClock::advance_past_last_writer(HlcStamp known) {
+  // `known` may be old, and must not pass for a sign that the other clock stands still.
+  uint64_t remote_ms = remote_ms_by_now();
+  follow(known);
+  remote_ms = std::max(remote_ms, remote_ms_by_now());
+  follow(hlc_stamp(remote_ms, 0));
+  // A greater lead would add up from one writer to the next.
+  lead_ms_ = std::min(remote_ms - std::min(remote_ms, clock_.wall_ms()), kMaxSkewMs);
+  begin_unheard();
+}
+
+void VersionClock::date_unheard() {
+  const uint64_t remote_ms = remote_ms_by_now();
+  if (remote_ms <= std::max(hlc_ms(highest()), clock_.wall_ms()) + kMaxSkewMs) {
+    follow(hlc_stamp(remote_ms, 0));
   }
+  begin_unheard();
+}
+
+void VersionClock::begin_unheard() {
   const HlcStamp now = stamp_above(0);
   reign_floor_ = ahead_stamp_;
   unheard_since_.store(now);
@@ -81,7 +119,7 @@ void VersionClock::advance_past_last_writer() {
 }
 
 void VersionClock::refresh(Engine& engine) {
-  const uint64_t wall_ms = clock_.wall_ms();
+  const uint64_t wall_ms = paced_wall_ms();
   // A write that came to nothing may have left a bound unsaved. It must not replace a later one.
   const HlcStamp bound =
       hlc_.wants_bound(wall_ms) ? hlc_.bound_to_persist(wall_ms) : unsaved_bound_;
@@ -103,7 +141,11 @@ void VersionClock::expect_unheard() {
 bool VersionClock::all_heard(HlcStamp proved) {
   HlcStamp up_to = unheard_up_to_.load();
   // If more is expected meanwhile, that stays.
-  return proved >= unheard_since_.load() && unheard_up_to_.compare_exchange_strong(up_to, 0);
+  if (proved < unheard_since_.load() || !unheard_up_to_.compare_exchange_strong(up_to, 0)) {
+    return false;
+  }
+  writers_overlap_ = false;
+  return true;
 }
 
 void VersionClock::save(EngineBatch& batch) const {

@@ -40,7 +40,14 @@ class VersionClock {
   void follow(HlcStamp remote);
   /// This node becomes the writer. The former one's clock may be ahead of ours, and what it still
   /// hands over must be older than what is written here. Until then there are unheard rows.
-  void advance_past_last_writer();
+  /// `known`: a stamp that other clocks have reached at some time; it is followed too.
+  void advance_past_last_writer(HlcStamp known = 0);
+  /// The same for the present writer, when others may have written rows that it lacks. It doesn't jump by
+  /// more than a second: its replicas couldn't foresee that, and a successor would write below it.
+  void date_unheard();
+  /// Whether the former writer may go on writing, as after a takeover. If so, this clock keeps pace with
+  /// that writer's until all_heard(), up to a second ahead of the date. Any thread.
+  void set_writers_overlap(bool overlap) { writers_overlap_ = overlap; }
   /// Moves the clock to the present, as a write does. Nothing happens if its bound can't be stored.
   void refresh(Engine& engine);
 
@@ -77,6 +84,10 @@ class VersionClock {
   uint64_t worst_drift_ms() const { return worst_drift_ms_.load(std::memory_order_relaxed); }
 
  private:
+  uint64_t paced_wall_ms() const;
+  uint64_t remote_ms_by_now() const;
+  void begin_unheard();
+  void time_remote(HlcStamp remote);
   void note_ahead(HlcStamp stamp);
 
   Clock& clock_;
@@ -88,6 +99,11 @@ class VersionClock {
   HlcStamp newest_remote_ = 0;  // the greatest stamp of another node that came since the start
   uint64_t newest_remote_at_us_ = 0;    // and when: boot time...
   uint64_t newest_remote_wall_ms_ = 0;  // ...and the date
+  uint64_t heard_at_us_ = 0;            // boot time at which it really came
+  uint64_t backlog_until_us_ = 0;       // a stamp that is late until then was held up on its way
+  bool is_late_ = false;                // the last stamp came later than any transit explains
+  uint64_t lead_ms_ = 0;                // of the former writer's clock over this node's date
+  std::atomic<bool> writers_overlap_{false};
   HlcStamp reign_floor_ = 0;
   HlcStamp handed_over_ = 0;
   std::atomic<HlcStamp> committed_;

@@ -191,10 +191,7 @@ Status LogApplier::move(std::optional<HlcStamp> writes_above, Make&& make) {
   Tick tick(keyspace_);
   tick.begin_command(0, ReadTier::kDisk);
   tick.begin_write();  // the log stands still from here on
-  if (writes_above) {
-    RowMerger(tick).observe(*writes_above);
-    RowMerger(tick).advance_past_last_writer();
-  }
+  if (writes_above) RowMerger(tick).advance_past_last_writer(*writes_above);
   LogChange change;
   change.kind = LogChange::Kind::kMove;
   change.position = make();

@@ -35,7 +35,9 @@ class RowMerger {
   /// have given until now, what never came here included. That one's clock may be ahead of ours,
   /// and what it still hands over is older than what is written here from now on. Until it has, there
   /// are unheard rows (storage/keyspace/keyspace.h).
-  void advance_past_last_writer() { shared_.versions.advance_past_last_writer(); }
+  void advance_past_last_writer(HlcStamp known = 0) {
+    shared_.versions.advance_past_last_writer(known);
+  }
   /// Another node's clock has come to `stamp`: what is written here from now on is above it.
   void observe(HlcStamp stamp) { shared_.versions.follow(stamp); }
   /// merge_row() for what somebody hands over who was away: but for what was purged here meanwhile. That is

@@ -24,6 +24,7 @@ syntropy_test(
           keyspace/purge_test.cc
           log/replication_log_test.cc
           log/unit_table_test.cc
+          keyspace/version_clock_test.cc
           merge/late_writes_test.cc
           engine/rocks_compaction_test.cc
           engine/rocks_damage_test.cc
