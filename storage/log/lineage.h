@@ -57,6 +57,9 @@ void encode_history(const History& history, std::string* out);
 /// kCorruption when the bytes are not exactly one history.
 Result<History> decode_history(std::string_view bytes);
 
+/// The lineage of the byte at `offset`. None if the history begins later.
+LineageId lineage_at(const History& history, uint64_t offset);
+
 /// Where a node stands.
 struct LogPosition {
   /// May name lineages that start above `offset`: those of the primary that it follows, whose log
@@ -70,6 +73,9 @@ struct LogPosition {
 
   /// Of the bytes up to `offset`; none when there is no history.
   LineageId lineage() const;
+  /// The history of the units that the node holds. A node without a history has copied them, from the log
+  /// to which it owes its rows. A lineage stands for all bytes before it, too.
+  History history_of_units() const;
   /// Everything up to the point is part of this position's log.
   bool contains(const LogPoint& point) const;
   /// Up to where both logs are the same; nullopt when they share no lineage.

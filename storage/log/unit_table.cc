@@ -1,6 +1,7 @@
 #include "storage/log/unit_table.h"
 
 #include <memory>
+#include <utility>
 
 #include "storage/row/local_keys.h"
 
@@ -18,6 +19,21 @@ std::string unit_record_key(uint64_t offset) {
 
 uint64_t offset_of_unit_record(std::string_view key) {
   return load_be<uint64_t>(key.data() + key.size() - sizeof(uint64_t));
+}
+
+// The value of a checked record, in which each unit has a first origin.
+Result<std::string> with_origins(std::string_view value, const LogPoint& origin) {
+  Result<std::vector<Unit>> units = UnitTable::decode(value);
+  if (!units.ok()) return units.status();
+  uint64_t floor = 0;
+  ByteReader(value).read_varint64(&floor);
+  std::string named;
+  put_varint64(&named, floor);
+  for (Unit& unit : *units) {
+    if (!unit.first_origin) unit.first_origin = origin;
+    encode_unit(unit, &named);
+  }
+  return named;
 }
 
 }  // namespace
@@ -99,6 +115,31 @@ Result<std::vector<Unit>> UnitTable::decode(std::string_view value) {
     }
   }
   return units;
+}
+
+Status UnitTable::store_origins(Engine& engine, const History& history) {
+  constexpr size_t kBatchBytes = size_t{1} << 20;
+  if (history.empty()) return {};
+  for (std::optional<uint64_t> next = history.front().start; next;) {
+    const std::unique_ptr<EngineBatch> batch = engine.new_batch();
+    size_t bytes = 0;
+    const auto add = [&](std::string_view key, std::string_view value) {
+      const uint64_t offset = offset_of_unit_record(key);
+      if (bytes >= kBatchBytes) {
+        next = offset;
+        return Status::unavailable("the batch is full");
+      }
+      const Result<std::string> named = with_origins(value, {lineage_at(history, offset), offset});
+      if (!named.ok()) return named.status();
+      bytes += named->size();
+      batch->put(key, *named);
+      return Status();
+    };
+    Status done = walk(engine, nullptr, *std::exchange(next, std::nullopt), add);
+    if ((done.ok() || next) && bytes != 0) done = engine.write(*batch);
+    if (!done.ok()) return done;
+  }
+  return {};
 }
 
 Result<std::vector<UnitTable::LoggedUnit>> UnitTable::read(Engine& engine, uint64_t offset) {

@@ -9,8 +9,8 @@
 // A record goes when it is below a floor and kMinAgeMs old, because a replica with `everysec` may lose
 // what it has acknowledged. Beyond kMaxBytes the oldest records go whatever the floor is.
 //
-// Thread safety: is_recording(), set_floor() and end() from any thread; read() while nothing commits to the
-// log; all else under the keyspace's lock, held exclusively.
+// Thread safety: is_recording(), set_floor() and end() from any thread; read() and store_origins() while
+// nothing commits to the log; all else under the keyspace's lock, held exclusively.
 #pragma once
 
 #include <atomic>
@@ -24,6 +24,7 @@
 
 #include "storage/base/status.h"
 #include "storage/engine/engine.h"
+#include "storage/log/lineage.h"
 #include "storage/row/unit.h"
 
 namespace syntropy {
@@ -65,6 +66,9 @@ class UnitTable {
   /// Shows the records from `offset` on, until an error of `visit`. `snapshot` may be null.
   static Status walk(Engine& engine, const EngineSnapshot* snapshot, uint64_t offset,
                      const Visitor& visit);
+  /// Stores Unit::first_origin in each unit that lacks it, for a log that is about to drop `history`. Takes
+  /// several writes, and may be repeated. Errors as read().
+  static Status store_origins(Engine& engine, const History& history);
   /// The units of a record's value, or kCorruption.
   static Result<std::vector<Unit>> decode(std::string_view value);
   /// The offset of the last record plus 1. 0: there is none.

@@ -31,14 +31,6 @@ class UnitGroups {
   std::vector<size_t> parents_;
 };
 
-LineageId lineage_at(const History& history, uint64_t offset) {
-  LineageId found;
-  for (const Lineage& lineage : history) {
-    if (lineage.start <= offset) found = lineage.id;
-  }
-  return found;
-}
-
 bool read_bundle(ByteReader* reader, Bundle* bundle) {
   uint64_t count = 0;
   for (reader->read_varint64(&count); count != 0; --count) {

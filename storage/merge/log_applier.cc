@@ -211,15 +211,22 @@ Status LogApplier::begin_lineage(const LineageId& id, HlcStamp lost_clock) {
   const Status checked = check_stamp(lost_clock, "clock");
   if (!checked.ok()) return checked;
   LogPosition before = log().position();
+  before.history = before.history_of_units();
   before.offset =
       std::max(before.offset, keyspace_.units().end());  // with those that it has copied
-  const bool has_units = keyspace_.units().end() != 0 && keyspace_.formats().allows(FormatLevel::kTerms);
-  Status begun = move(lost_clock, [&] {
+  const bool orphans_units = before.owed && keyspace_.units().end() != 0 &&
+                             keyspace_.formats().allows(FormatLevel::kTerms);
+  // This node may be replaced, and its successor must know which of the units it has.
+  Status begun =
+      orphans_units ? UnitTable::store_origins(keyspace_.engine(), before.history) : Status();
+  if (!begun.ok()) return begun;
+  begun = move(lost_clock, [&] {
     LogPosition position = log().position();
+    if (orphans_units) position.offset = before.offset;  // or the move would cut them off
     position.begin_lineage(id);
     return position;
   });
-  if (!begun.ok() || !before.owed || !has_units) return begun;
+  if (!begun.ok() || !orphans_units) return begun;
   return commit(std::nullopt, [&](Tick& tick) { return note_units_as_merged(tick, before); });
 }
 

@@ -33,7 +33,8 @@ Status append_stored_row(Engine& engine, std::string row_key, std::vector<Encode
 Result<RowStep> BundleQuestions::begin(const StoreMarks& theirs, const LogPoint& source) {
   Result<std::vector<UnitTable::LoggedUnit>> units = UnitTable::read(keyspace_.engine(), offset_);
   if (!units.ok()) return units.status();
-  bundles_ = make_bundles(std::move(*units), keyspace_.replication_log()->position().history);
+  bundles_ =
+      make_bundles(std::move(*units), keyspace_.replication_log()->position().history_of_units());
   row_keys_.resize(bundles_.size());
   std::map<LineageId, uint64_t> ends;
   for (size_t i = 0; i < bundles_.size(); ++i) {

@@ -156,6 +156,26 @@ TEST_F(SetAsideTest, PrimaryWithoutItsHistorySetsNothingAsideThatItHas) {
   EXPECT_TRUE(node(3).set_aside().empty());
 }
 
+TEST_F(SetAsideTest, ReplicaWhoseFirstCopyBreaksOffHasNothingSetAsideThatThePrimaryHas) {
+  transact(node(0), {"{b}a", "{b}b"});
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}b"); }, kLongMs));
+  cut_off(3);
+  LogRecordBuilder copied;
+  ASSERT_TRUE(UnitTable::walk(node(3).engine(), nullptr, 0, [&](auto key, auto value) {
+                copied.add_unit_record(key, value);
+                return Status();
+              }).ok());
+  // The primary has lost the end of the log from which the replica has copied.
+  const LogPoint lost{node(0).log().position().lineage(), node(0).log().offset() + 1'000'000};
+  ASSERT_TRUE(LogApplier(node(3).keyspace()).follow({}, 0, lost, {}, *copied.take()).ok());
+  node(3).kill();
+  transact(node(0), {"{b}a", "{b}c"});
+  heal(3);
+  node(3).start();
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}c") && at_rest(); }, kLongMs));
+  EXPECT_TRUE(node(0).set_aside().empty());
+}
+
 TEST_F(SetAsideTest, ReplicaThatHasCopiedATransactionHandsItOverWhole) {
   node(3).kill();
   for (const std::string& key : keys_in({{0, 5000}}, 3000)) ASSERT_TRUE(put(node(0), key).ok());
