@@ -1,6 +1,7 @@
 #include "storage/merge/late_writes.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -97,6 +98,42 @@ bool includes(const std::optional<RowView>& own, const RowView& late) {
   return joined == alone;
 }
 
+// Rule 7: `own` as it must be before `late` is merged. Both are collections in one row. Unset: it is so.
+std::optional<std::string> settle_old_elements(const RowView& own, const RowView& late,
+                                               HlcStamp watermark) {
+  const CollectionView view = *parse_collection(own);
+  CollectionHead head = view.head;
+  std::map<std::string_view, ElementView> successors;
+  ElementReader presents(view.elements);
+  ElementReader lates(parse_collection(late)->elements);
+  for (ElementView element; lates.next(&element);) {
+    const RowView row = element.row();
+    const HlcStamp newest = *newest_stamp_of(row);
+    if (newest > watermark || row.version <= head.cleared) continue;
+    if (const auto present = presents.find(element.name)) {
+      const RowView former = *decode_row(*present);
+      if (former.kind == RowKind::kString && former.version < row.version &&
+          newest <= own.version.stamp) {
+        successors.emplace(element.name, element);
+      }
+    } else if (!element.is_tombstone() && !view.head.has_seen(last_write(row))) {
+      head.purged = std::max(head.purged, newest);
+    }
+  }
+  if (head.purged == view.head.purged && successors.empty()) return std::nullopt;
+  CollectionBuilder builder(view.elements.size());
+  ElementReader owns(view.elements);
+  for (ElementView element; owns.next(&element);) {
+    if (const auto next = successors.find(element.name); next != successors.end())
+      element = next->second;
+    builder.add(element.name, element.value, element.row());
+  }
+  std::string settled;
+  // A head may not be newer than its row, and the merge brings this version anyway.
+  builder.finish(own.kind, std::max(own.version, late.version), std::move(head), &settled);
+  return settled;
+}
+
 }  // namespace
 
 // Unset: the row is ill-formed, flushed, or of no database that clients have.
@@ -123,6 +160,20 @@ Status LateWrites::before_row(std::string_view row_key, std::string_view row_val
   if (own->kind != late.kind || !is_collection(own->kind))
     return before_value(key, row_key, *own, late);
   return has_all_rules_ ? before_collection({key.db, key.key, own->kind}, *own, late) : Status();
+}
+
+// The stored head is told what was purged. So the sender drops the elements too, when it gets that head.
+Status LateWrites::before_outdated_row(std::string_view row_key, std::string_view row_value,
+                                       HlcStamp restarted_at) {
+  const auto decoded = decode_late(row_key, row_value);
+  if (!decoded || !is_collection(decoded->second.kind)) return {};
+  const auto& [key, late] = *decoded;
+  const std::optional<RowView> own = stored(key.db, row_key);
+  if (!own || own->kind != late.kind || is_spread(*own)) return store_.rows().outcome();
+  HlcStamp watermark = store_.databases().purged_up_to();
+  if (restarted_at != 0) watermark = std::min(watermark, restarted_at);
+  const std::optional<std::string> settled = settle_old_elements(*own, late, watermark);
+  return settled ? RowMerger(tick_).merge_row(row_key, *settled).status() : Status();
 }
 
 void LateWrites::after_row(std::string_view row_key, std::string_view row_value,

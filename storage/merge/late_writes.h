@@ -12,6 +12,9 @@
 //   5. A write that loses against one which hasn't seen it is set aside (set_aside.h). That includes
 //      a deletion, which may have moved the value elsewhere.
 //   6. So is a write that this shard has never seen, and takes for one that it has purged.
+//   7. An element that is as old as the purge watermark is treated as a key would be. If it is missing here,
+//      it stays out: a client may have deleted it since, without a tombstone. If an older one is here, it
+//      replaces that one.
 //
 // Rules 2 to 6 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
@@ -39,6 +42,10 @@ class LateWrites {
 
   /// Passes over an ill-formed row, which the merge reports.
   Status before_row(std::string_view row_key, std::string_view row_value);
+  /// Rule 7, between before_row() and RowMerger::merge_unless_purged() of the same row, whose slot
+  /// this shard must own. `restarted_at` as in RowSender: what the sender has written since then may be newer than its stamp says.
+  Status before_outdated_row(std::string_view row_key, std::string_view row_value,
+                             HlcStamp restarted_at);
   /// Rule 6, after before_row() and RowMerger::merge_unless_purged() of the same row.
   /// `restarted_at` as in RowSender. Errors stay in the tick.
   void after_row(std::string_view row_key, std::string_view row_value, HlcStamp restarted_at);

@@ -167,7 +167,12 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, 
   const bool may_be_outdated =
       !sender.purged_further && sender.purged < tick.store().databases().purged_up_to();
   if (sender.slot_owner == RowSender::SlotOwner::kThisShard && may_be_outdated) {
-    Status merged = RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
+    const Result<RowKeyView> key = decode_row_key(item.row_key);
+    Status merged = key.ok() && sender.own_slots.contains(key->slot)
+                        ? late.before_outdated_row(item.row_key, item.row_value, sender.restarted_at)
+                        : Status();
+    if (merged.ok())
+      merged = RowMerger(tick).merge_unless_purged(item.row_key, item.row_value).status();
     if (merged.ok()) late.after_row(item.row_key, item.row_value, sender.restarted_at);
     return merged;
   }

@@ -32,6 +32,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/lineage.h"
@@ -75,6 +76,9 @@ struct RowSender {
   /// Its watermark. If this node's is no greater, the sender has no row that a purged one had deleted,
   /// so every row is taken. This node may lack an old row because it was promoted during a copy.
   HlcStamp purged = 0;
+  /// The slots that this shard owns, if the sender is one of its nodes. Of any other slot, this node may have
+  /// a part of a collection, and what that part lacks is not purged.
+  SlotRanges own_slots = {};
 
   bool operator==(const RowSender&) const = default;
 };

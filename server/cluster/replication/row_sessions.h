@@ -129,6 +129,8 @@ class RowSessions {
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.
   virtual HlcStamp purged_for_sure() const = 0;
+  /// The slots of other shards, as StoreMarks::foreign.
+  virtual SlotRanges foreign() const = 0;
 };
 
 }  // namespace syntropy

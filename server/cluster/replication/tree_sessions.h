@@ -28,7 +28,7 @@ class TreeSessions final : public RowSessions {
 
   /// Any thread. StoreMarks::foreign, from now on.
   void set_foreign(SlotRanges slots);
-  SlotRanges foreign() const;
+  SlotRanges foreign() const override;
 
   std::shared_ptr<RowAnswers> answers(const RowSender& sender) override;
   std::shared_ptr<RowQuestions> questions(RowFlow flow, const SlotRanges& slots) override;

@@ -140,5 +140,68 @@ TEST_P(LateWritesTest, DeletionIsStampedAboveAnIncrementFromAClockFarAhead) {
 
 INSTANTIATE_TEST_SUITE_P(SmallAndLarge, LateWritesTest, ::testing::Bool());
 
+// The old primary was forgotten, and the new one has purged beyond its last writes to the hash "h".
+class OutdatedCollectionTest : public ::testing::Test {
+ protected:
+  using What = ElementChange::What;
+
+  static testing::Change change(testing::MergingNode& node, std::string_view field, What what) {
+    node.clock().advance_ms(10);
+    return node.run([&](Tick& tick) {
+      ElementChange one{field, what, what == What::kPut ? "v" : ""};
+      tick.change_elements(0, "h", RowKind::kHash, {&one, 1});
+    });
+  }
+  void SetUp() override {
+    change(old_, "a", What::kPut);
+    new_.merge(change(old_, "b", What::kPut));
+    new_.clock().advance_ms(1000);
+  }
+  void purge() {
+    new_.run([&](Tick& tick) {
+      RowPurger(tick).raise_purge_watermark(hlc_stamp(new_.clock().wall_ms(), 0));
+    });
+  }
+  // Returns the fields that both nodes then have.
+  std::string hand_over(const SlotRanges& own_slots = SlotRanges::all()) {
+    LogRecordBuilder record;
+    for (const auto& [key, value] : old_.rows()) record.add_row(key, value);
+    EXPECT_TRUE(
+        LogApplier(new_.keyspace()).take_over(*record.take(), {.own_slots = own_slots}).ok());
+    old_.merge({new_.rows(), {}});
+    EXPECT_EQ(old_.rows(), new_.rows());
+    std::string fields;
+    new_.run([&](Tick& tick) {
+      for (const char* field : {"a", "b", "c", "d"}) {
+        if (CollectionReader(tick, 0, "h", RowKind::kHash).find(field)) fields += field;
+      }
+    });
+    return fields;
+  }
+
+  testing::MergingNode old_{100};
+  testing::MergingNode new_{200};
+};
+
+TEST_F(OutdatedCollectionTest, ElementThatIsMissingHereStaysOut) {
+  change(old_, "c", What::kPut);
+  purge();
+  EXPECT_EQ(hand_over(), "ab");
+}
+
+// The row will be offered to the slot's owner, which would drop the element too.
+TEST_F(OutdatedCollectionTest, ElementOfAnotherShardIsNotTakenForPurged) {
+  change(old_, "c", What::kPut);
+  purge();
+  EXPECT_EQ(hand_over({}), "abc");
+}
+
+TEST_F(OutdatedCollectionTest, RemovalOfAnElementThatIsHereCounts) {
+  change(old_, "a", What::kRemove);
+  purge();
+  change(new_, "d", What::kPut);
+  EXPECT_EQ(hand_over(), "bd");
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -76,6 +76,7 @@ class ShardSimulation {
       return fresh_.questions(flow, slots);
     }
     HlcStamp purged_for_sure() const override { return fresh_.purged_for_sure(); }
+    SlotRanges foreign() const override { return fresh_.foreign(); }
 
    private:
     class Answers;
