@@ -52,5 +52,6 @@ syntropy_library(
           formation/formation.cc
           formation/placement.cc
           formation/shard_upkeep.cc
+          given_slots.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_membership 6)

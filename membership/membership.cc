@@ -16,22 +16,6 @@ namespace {
 // How many versions are reserved at once: with an entry every second, a write to the disk an hour.
 constexpr EntryVersion kVersionBlock = 4096;
 
-MemberList stored_members(const MembershipState& state) {
-  MemberList members;
-  if (state.own != nullptr) members.put(state.own);
-  for (const MemberRecordPtr& member : state.others) members.put(member);
-  return members;
-}
-
-SlotMap stored_map(const MembershipState& state) {
-  SlotMap map;
-  for (const MemberRecordPtr& member : state.others) {
-    const Result<SlotsFact> fact = decode_fact<SlotsFact>(member->value(EntryKey::kSlots));
-    if (fact.ok()) map.set_claim(member->id, fact->epoch, fact->slots);
-  }
-  return map;
-}
-
 Joining::Disk what_disk_knows(const MembershipState& state) {
   if (!state.others.empty()) return Joining::Disk::kOtherMembers;
   const bool told = state.own != nullptr && !state.own->entries.empty();
@@ -229,10 +213,7 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
   } else if (const auto* note = std::get_if<ProgressNote>(&message)) {
     on_note(from, *note, now);
   } else if (const auto* shard = std::get_if<ShardMessage>(&message)) {
-    const bool was_strict = group_.is_strict();
-    if (!joining_.listening()) group_.step(from, *shard, now);
-    group_due_ = true;
-    shard_stale_ = shard_stale_ || was_strict != group_.is_strict();
+    on_shard_message(from, *shard, now);
   } else if (!joining_.listening()) {
     const auto& election = std::get<ElectionMessage>(message);
     if (!std::holds_alternative<VoteRequest>(election) || may_vote(now)) {
@@ -240,6 +221,19 @@ void Membership::step(const NodeId& from, const Message& message, std::string_vi
     }
   }
   pump(now);
+}
+
+void Membership::on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now) {
+  const bool was_strict = group_.is_strict();
+  const std::vector<NodeId> nodes = group_.state().config.nodes();
+  if (!joining_.listening()) group_.step(from, message, now);
+  group_due_ = true;
+  if (was_strict != group_.is_strict()) shard_stale_ = true;
+  if (group_.is_strict() || nodes == group_.state().config.nodes()) return;
+  given_.review();
+  // The config decides whether a second owner of slots belongs to the shard.
+  const NodeId owner = owner_in_shard(/*but=*/role_.primary ? role_.primary : self_);
+  if (owner) shard_stale_ = true;
 }
 
 // What a peer says of it: taken where nothing is known, else for the owner to look into.
@@ -519,7 +513,7 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
     detector_.member_removed(id, now);
     ownership_.remove(id);
     ready_.removed.push_back(id);
-    shards_changed_ = true;
+    given_.review();
     ready_.store = ready_.routing_changed = election_due_ = true;
     return;
   }
@@ -537,7 +531,7 @@ void Membership::on_change(const MemberChange& change, TimeMs now) {
   if (change.keys.contains(EntryKey::kIncarnation)) detector_.incarnation_changed(id, now);
   if (id == self_) return on_own_change(change, now);
   if (change.keys.contains(EntryKey::kRole)) {
-    shards_changed_ = true;
+    given_.review();
     if (shard_of(id) != role_.shard) progress_.remove_peer(id);
     if (primary_of(id) == self_) progress_.add_peer(id);
   }
@@ -591,7 +585,7 @@ void Membership::on_forgotten(const MemberRecord& lister, TimeMs now) {
     forgotten_.keep_out(stamp, now, node_timeout_ms());
     if (stamp.node != self_ || joined_ > stamp.stamp) continue;
     ready_.forgotten = true;
-    if (slots().owns_slots(self_)) join_anew(stamp.stamp, now);
+    if (slots().owns_slots(self_) || has_last_copy(self_)) stay_member(stamp.stamp, now);
   }
 }
 
@@ -638,25 +632,22 @@ bool Membership::pump_detector(TimeMs now) {
   return true;
 }
 
-// Slots stay when no node is left of the shard that they were given to. Not while this node may have
-// been replaced: its new epoch would take all of its slots back from who writes to them.
 bool Membership::pump_given(TimeMs now) {
-  if (role_.primary || epochs().given.empty()) shards_changed_ = false;
-  if (!shards_changed_ || joining_.listening() || health(now) == ClusterHealth::kCutOff) {
+  if (!given_.is_due() || joining_.listening()) return false;
+  const bool is_cut_off = !epochs().given.empty() && health(now) == ClusterHealth::kCutOff;
+  const GivenSlots::Step step = given_.next_step(role_, members(), is_cut_off);
+  if (step == GivenSlots::Step::kNone) return false;
+  if (step == GivenSlots::Step::kGiveToOwnShard) {
+    ownership_.give(epochs().slots, role_.shard);
+  } else if (!group_.is_strict()) {
+    ownership_.take_back();
+  } else if (custodian_.take_back().ok()) {
+    group_due_ = true;
+  } else {
+    given_.review();
     return false;
   }
-  shards_changed_ = false;
-  for (const MemberRecordPtr& member : members()) {
-    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (!role.ok() || role->shard == epochs().given_to) return false;
-  }
-  if (!group_.is_strict()) {
-    ownership_.take_back();
-    return true;
-  }
-  shards_changed_ = !custodian_.take_back().ok();
-  group_due_ = group_due_ || !shards_changed_;
-  return !shards_changed_;
+  return true;
 }
 
 bool Membership::pump_ownership(TimeMs now) {
@@ -673,6 +664,7 @@ bool Membership::pump_ownership(TimeMs now) {
     }
     detector_.electorate_changed(voters, now);
     election_due_ = shard_stale_ = true;
+    given_.review();
     for (const SlotMove& move : ownership.moves) {
       if (move.from) forgotten_.reconsider(move.from);
     }
@@ -686,16 +678,6 @@ bool Membership::pump_ownership(TimeMs now) {
     become_replica(follow, now);
   }
   return ownership.publish || !ownership.moves.empty() || static_cast<bool>(follow);
-}
-
-// The primary of this node's shard that owns slots. No node: there is none.
-NodeId Membership::owner_in_shard() const {
-  NodeId owner;
-  for (const NodeId& other : slots().owners()) {
-    const std::optional<MemberView> view = member(other);
-    if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
-  }
-  return owner;
 }
 
 // Whoever missed the moment in which its slots, or those of its primary, went to a replica.
@@ -715,11 +697,7 @@ bool Membership::pump_election(TimeMs now) {
   ElectionReady election = election_.take_ready();
   for (auto& [to, message] : election.send) ready_.sends.push_back({to, std::move(message)});
   for (const ElectionEvent& event : election.events) {
-    if (event.kind == ElectionEvent::kWon) {
-      custodian_.trim_claim();
-      become_primary(now);
-      ready_.promoted_over = event.primary;
-    }
+    if (event.kind == ElectionEvent::kWon) on_won(event, now);
     if (event.kind == ElectionEvent::kKept) {
       ready_.kept_epoch = event.epoch;
       doubted_ = false;  // until the others have had the time to hear of it
@@ -733,6 +711,20 @@ bool Membership::pump_election(TimeMs now) {
   return !election.events.empty() || !election.send.empty();
 }
 
+// On the smaller side of a partition, the voters may have been replaced without knowing it. The other side then
+// goes on with the former primary, and may have been told to forget this node.
+void Membership::on_won(const ElectionEvent& event, TimeMs now) {
+  custodian_.trim_claim();
+  become_primary(now);
+  ready_.promoted_over = event.primary;
+  const auto is_silent = [this](const NodeId& node) { return liveness(node) != Liveness::kAlive; };
+  const bool took_over = event.epoch % kElectionStep != 0;
+  const bool is_outnumbered =
+      !took_over && !group_.is_strict() && are_most_shards_silent(members(), slots(), is_silent);
+  if (is_outnumbered) renew_join_stamp(joined_, now);
+  ready_.has_rival = took_over || is_outnumbered;
+}
+
 // Tells the group what the other cores know.
 void Membership::update_group() {
   if (std::exchange(shard_stale_, false)) {
@@ -742,7 +734,7 @@ void Membership::update_group() {
       return failed(node) ? Presence::kHollow : Presence::kInReach;
     };
     group_.set_known(
-        known_shard(self_, role_, group_.is_strict(), members(), slots(), presence_of));
+        known_shard(self_, role_, group_.state().config, members(), slots(), presence_of));
     group_due_ = true;
   }
   ShardWishes wishes{options_.wants_strict,

@@ -14,8 +14,9 @@
 //                                   |  ShardGroup       the shard's members and term
 //                                   |  SlotCustodian    the slots of a strict shard
 //
-// Five smaller parts keep the rest of its state:
+// Smaller parts keep the rest of its state:
 //   Joining           how long it listens after a start, before it tells anything
+//   GivenSlots        when it gives slots away or takes them back by itself
 //   LostData          what it does if its disk is empty or older than what it had told
 //   ForgottenMembers  which nodes CLUSTER FORGET has removed
 //   MemberAddresses   its own address, and the members that aren't at theirs
@@ -38,6 +39,7 @@
 #include "membership/detector/roster.h"
 #include "membership/election/election.h"
 #include "membership/forgotten_members.h"
+#include "membership/given_slots.h"
 #include "membership/gossip/gossip.h"
 #include "membership/joining.h"
 #include "membership/lost_claims.h"
@@ -154,7 +156,8 @@ class Membership final : private Roster, private ElectionView {
   /// `port`: for clients, if it is known. Operators are told whom this node is trying to meet.
   Status meet(std::string host, uint16_t bus_port, TimeMs now, uint16_t port = 0);
   /// The whole cluster forgets it. kNotFound: unknown; kInvalidArgument: this node, its primary, or
-  /// one that owns slots and isn't FAIL. If it is elected meanwhile, it joins anew.
+  /// one that isn't FAIL and owns slots or has the last copy of its shard's data. If it comes to be such
+  /// a node meanwhile, it joins anew.
   Status forget(const NodeId& node, TimeMs now);
   Status add_slots(const SlotRanges& slots, TimeMs now);
   Status del_slots(const SlotRanges& slots, TimeMs now);
@@ -225,6 +228,8 @@ class Membership final : private Roster, private ElectionView {
   bool yields_to_twin() const { return twin_; }
   /// Whether the cluster was told to forget it, as far as this view goes.
   bool has_forgotten(const NodeId& id) const { return forgotten_.stamp_of(id) != 0; }
+  /// Whether nodes that haven't heard of a CLUSTER FORGET could elect a node that has left this shard.
+  bool may_elect_forgotten() const;
   /// Its disk is empty or old, or a part of it was lost.
   bool has_lost_data() const { return lost_data_.active(); }
   /// A stamp that its former rows don't exceed, nor those of its shard if it has lost data. What it
@@ -272,6 +277,8 @@ class Membership final : private Roster, private ElectionView {
   void tell_place(TimeMs now);
   void tell_progress(TimeMs now);
   ReplicationFact own_replication_fact() const;
+  void on_shard_message(const NodeId& from, const ShardMessage& message, TimeMs now);
+  void on_won(const ElectionEvent& event, TimeMs now);
   void on_note(const NodeId& from, const ProgressNote& note, TimeMs now);
   void compare_with_past(const ReplicationFact& told, TimeMs now);
   HlcStamp clock_bound_in_shard() const;
@@ -279,7 +286,7 @@ class Membership final : private Roster, private ElectionView {
   void become_replica(const NodeId& primary, TimeMs now);
   bool hollow(const MemberRecord& record) const;
   bool covered() const;
-  NodeId owner_in_shard() const;
+  NodeId owner_in_shard(const NodeId& but = {}) const;
   NodeId end_of_chain(NodeId node) const;
   void recall();
   void look_for_past(const Entry& entry, TimeMs now);
@@ -290,8 +297,12 @@ class Membership final : private Roster, private ElectionView {
   void ask_witness(TimeMs now);
   void introduce(TimeMs now);
   void send_meets(TimeMs now);
+  void begin_meet(std::string host, uint16_t port, uint16_t bus_port, TimeMs now);
   bool needed(const NodeId& node) const;
+  bool has_last_copy(const NodeId& node) const;
   void join_anew(uint64_t forgotten, TimeMs now);
+  void renew_join_stamp(uint64_t forgotten, TimeMs now);
+  void stay_member(uint64_t forgotten, TimeMs now);
   void reserve_versions();
 
   void pump(TimeMs now);
@@ -327,6 +338,7 @@ class Membership final : private Roster, private ElectionView {
   Election election_;
   ShardGroup group_;
   SlotCustodian custodian_{ownership_, group_, [this](const NodeId& id) { return shard_of(id); }};
+  GivenSlots given_{ownership_, group_.state().config};
   Joining joining_;
   LostData lost_data_;
   LostClaims lost_claims_;
@@ -350,7 +362,6 @@ class Membership final : private Roster, private ElectionView {
   bool doubted_ = false;  // ElectionView::doubted
   std::optional<TimeMs> doubted_since_;
   bool election_due_ = false;   // something that ElectionView tells has changed
-  bool shards_changed_ = true;  // a node has gone, or to another shard, since slots were given
   bool has_log_ = false;        // set_progress() was called
   bool group_due_ = false;      // the group was told something, and tick() must follow
   bool shard_stale_ = true;     // KnownShard may have changed

@@ -29,13 +29,17 @@ Status Membership::meet(std::string host, uint16_t bus_port, TimeMs now, uint16_
     return Status::invalid_argument("not a node address: '" + host + "', bus port " +
                                     std::to_string(bus_port));
   }
-  uint64_t token = 0;
-  while (token == 0) token = random_.next();
-  const TimeMs patience = std::max(kMinMeetMs, node_timeout_ms());
-  pending_meets_.push_back({std::move(host), port, bus_port, token, now, now + patience});
-  send_meets(now);
+  begin_meet(std::move(host), port, bus_port, now);
   pump(now);
   return Status();
+}
+
+void Membership::begin_meet(std::string host, uint16_t port, uint16_t bus_port, TimeMs now) {
+  uint64_t token = 0;
+  while (token == 0) token = random_.next();
+  const TimeMs timeout_ms = std::max(kMinMeetMs, node_timeout_ms());
+  pending_meets_.push_back({std::move(host), port, bus_port, token, now, now + timeout_ms});
+  send_meets(now);
 }
 
 void Membership::send_meets(TimeMs now) {
@@ -91,15 +95,57 @@ void Membership::join_anew(uint64_t forgotten, TimeMs now) {
     group_.lose_data();
     replication_.complete = false;
   }
+  renew_join_stamp(forgotten, now);
+}
+
+void Membership::renew_join_stamp(uint64_t forgotten, TimeMs now) {
   joined_ = std::max(wall_ms_, forgotten + 1);
   introduce(now);
   tell(EntryKey::kJoined, encode_join_stamp(joined_), now);
   ready_.store = true;
 }
 
+// This node is needed, and hears that it was forgotten. Nodes that took it for FAIL, or don't know that it is
+// needed, have removed it. They take nothing from it but an introduction.
+void Membership::stay_member(uint64_t forgotten, TimeMs now) {
+  constexpr size_t kMeets = 3;
+  renew_join_stamp(forgotten, now);
+  if (group_.is_strict() || (!role_.primary && health(now) != ClusterHealth::kCutOff)) return;
+  size_t begun = 0;
+  for (const MemberRecordPtr& member : members()) {
+    const auto address = told<AddressFact>(*member, EntryKey::kAddress);
+    if (member->id == self_ || address.host.empty() || detector_.is_failed(member->id)) continue;
+    begin_meet(address.host, address.port, address.bus_port, now);
+    if (++begun == kMeets) return;
+  }
+}
+
 // It has what others need: perhaps it was elected while somebody was told to forget it.
 bool Membership::needed(const NodeId& node) const {
-  return slots().owns_slots(node) && !detector_.is_failed(node);
+  return (slots().owns_slots(node) || has_last_copy(node)) && !detector_.is_failed(node);
+}
+
+// Whether the node's primary has lost its data, and no other replica could take its place.
+bool Membership::has_last_copy(const NodeId& node) const {
+  const MemberRecordPtr* const primary = members().find(primary_of(node));
+  if (primary == nullptr || group_.is_strict()) return false;
+  // This node's own record doesn't say so while it listens.
+  if (!((*primary)->id == self_ ? lost_data_.active() : hollow(**primary))) return false;
+  const auto has_copy = [&](const NodeId& replica) {
+    if (primary_of(replica) != (*primary)->id || detector_.is_failed(replica)) return false;
+    const MemberView view = *member(replica);
+    return view.replication.complete && !view.place.is_witness;
+  };
+  return has_copy(node) && std::none_of(members().begin(), members().end(), [&](const auto& other) {
+           return other->id != node && has_copy(other->id);
+         });
+}
+
+bool Membership::may_elect_forgotten() const {
+  if (group_.counts_departed()) return true;
+  const auto is_silent = [this](const NodeId& node) { return liveness(node) != Liveness::kAlive; };
+  return !group_.is_strict() && forgotten_.has_any() &&
+         may_elect_unseen(members(), slots(), is_silent);
 }
 
 Status Membership::forget(const NodeId& node, TimeMs now) {
@@ -107,7 +153,12 @@ Status Membership::forget(const NodeId& node, TimeMs now) {
   if (node == role_.primary) return Status::invalid_argument("a replica can't forget its primary");
   const MemberRecordPtr* record = members().find(node);
   if (record == nullptr) return unknown_node(node);
-  if (needed(node)) return Status::invalid_argument("the node owns slots: move them first");
+  if (needed(node)) {
+    return Status::invalid_argument(
+        slots().owns_slots(node)
+            ? "the node owns slots: move them first"
+            : "the node has the last copy of its shard's data, which its primary has lost");
+  }
   const uint64_t stamp = std::max(wall_ms_, join_stamp(**record));
   forgotten_.add_own({node, stamp});
   tell(EntryKey::kForgotten, encode(forgotten_.own()), now);
@@ -339,10 +390,21 @@ NodeId Membership::primary_of_shard(const NodeId& shard) const {
   for (const MemberRecordPtr& member : members()) {
     const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
     if (!role.ok() || role->shard != shard || !role->is_primary()) continue;
+    if (member->id == self_ && epochs().given_to == shard) continue;  // it has a successor
     // A primary that was replaced, and hasn't heard of it, owns nothing any more.
     if (!found || slots().owns_slots(member->id)) found = member->id;
   }
   return found;
+}
+
+// The primary of this node's shard that owns slots, other than `but`. No node: there is none.
+NodeId Membership::owner_in_shard(const NodeId& but) const {
+  NodeId owner;
+  for (const NodeId& other : slots().owners()) {
+    const std::optional<MemberView> view = other == but ? std::nullopt : member(other);
+    if (view && view->role.is_primary() && view->role.shard == role_.shard) owner = other;
+  }
+  return owner;
 }
 
 Status Membership::set_config_epoch(uint64_t epoch, TimeMs now) {

@@ -39,6 +39,8 @@ struct MembershipReady {
   NodeId promoted_over;
   /// With `promoted_over`: the members of the shard have elected it, without the primaries.
   bool elected_by_shard = false;
+  /// With `promoted_over`: no lease has stopped the former primary, because of a takeover or a partition.
+  bool has_rival = false;
   bool shard_changed = false;  // promise() or leadership()
   bool members_reset = false;  // ShardReady::reset
   /// Claimed its own slots anew under this epoch (nothing else changes): others had voted to replace

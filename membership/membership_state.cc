@@ -70,6 +70,22 @@ bool read_member(ByteReader* reader, MemberRecordPtr* member) {
 
 }  // namespace
 
+MemberList stored_members(const MembershipState& state) {
+  MemberList members;
+  if (state.own != nullptr) members.put(state.own);
+  for (const MemberRecordPtr& member : state.others) members.put(member);
+  return members;
+}
+
+SlotMap stored_map(const MembershipState& state) {
+  SlotMap map;
+  for (const MemberRecordPtr& member : state.others) {
+    const Result<SlotsFact> fact = decode_fact<SlotsFact>(member->value(EntryKey::kSlots));
+    if (fact.ok()) map.set_claim(member->id, fact->epoch, fact->slots);
+  }
+  return map;
+}
+
 std::string encode(const MembershipState& state) {
   std::string out(1, static_cast<char>(kFormat));
   out.append(state.id.bytes());

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "membership/base/entry.h"
+#include "membership/base/member_list.h"
 #include "membership/shard/shard_state.h"
 #include "membership/slots/ownership.h"
 #include "storage/base/hlc.h"
@@ -38,6 +39,11 @@ struct MembershipState {
   HlcStamp lost_clock = 0;  // Membership::lost_clock()
   ShardState shard;
 };
+
+/// The stored records, with the node's own.
+MemberList stored_members(const MembershipState& state);
+/// The stored claims of the other members.
+SlotMap stored_map(const MembershipState& state);
 
 std::string encode(const MembershipState& state);
 /// kCorruption when the bytes are not what encode() writes.

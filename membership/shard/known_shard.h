@@ -11,6 +11,7 @@
 
 #include "membership/base/facts.h"
 #include "membership/base/member_list.h"
+#include "membership/shard/shard_config.h"
 #include "membership/slots/slot_map.h"
 
 namespace syntropy {
@@ -42,14 +43,25 @@ struct KnownShard {
 /// What the failure detector and gossip say of a node.
 enum class Presence : uint8_t { kInReach, kHollow, kSilent };
 
-/// Whether the node with the role `other` may hold rows of the shard of `self`, whose role is `own`.
+/// Whether the node with the role `other` may hold rows of the shard of `self`, whose role is `own` and
+/// whose stored config is `config`.
 bool is_in_shard(const NodeId& self, const RoleFact& own, const NodeId& node, const RoleFact& other,
-                 const SlotMap& slots);
+                 const ShardConfig& config, const SlotMap& slots);
 
 /// `role` is that of `self`, whose record may not say so yet. In a strict shard, a node that can't read
 /// terms is silent. Takes time in proportion to `members`.
-KnownShard known_shard(const NodeId& self, const RoleFact& role, bool is_strict,
+KnownShard known_shard(const NodeId& self, const RoleFact& role, const ShardConfig& config,
                        const MemberList& members, const SlotMap& slots,
                        const std::function<Presence(const NodeId&)>& presence_of);
+
+/// Whether most nodes are silent in most shards that have slots. Takes time in proportion to `members`.
+bool are_most_shards_silent(const MemberList& members, const SlotMap& slots,
+                            const std::function<bool(const NodeId&)>& is_silent);
+
+/// Whether the silent nodes could elect a primary among themselves. That needs the votes of most shards,
+/// and a shard has one there if a silent node claims its slots, or if most of its nodes are silent.
+/// Takes time in proportion to `members`.
+bool may_elect_unseen(const MemberList& members, const SlotMap& slots,
+                      const std::function<bool(const NodeId&)>& is_silent);
 
 }  // namespace syntropy

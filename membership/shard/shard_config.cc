@@ -53,6 +53,10 @@ std::vector<NodeId> ShardConfig::nodes() const {
   return both;
 }
 
+bool ShardConfig::contains(const NodeId& node) const {
+  return std::ranges::binary_search(members, node) || std::ranges::binary_search(former, node);
+}
+
 bool ShardConfig::has_majority(const NodeTest& test) const {
   const auto holds = [&](const auto& set) { return 2 * count_in(set, test) > set.size(); };
   return holds(members) && (former.empty() || holds(former));

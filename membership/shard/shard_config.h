@@ -91,6 +91,8 @@ struct ShardConfig {
   bool is_joint() const { return !former.empty(); }
   /// The nodes of both sets, ascending.
   std::vector<NodeId> nodes() const;
+  /// Whether the node is in either set.
+  bool contains(const NodeId& node) const;
 
   /// Whether `test` holds for a majority of each set. False for the empty config.
   bool has_majority(const NodeTest& test) const;

@@ -29,6 +29,7 @@ syntropy_library(
           sets/relay_links.cc
           sets/seeding.cc
           sets/succession.cc
+          shard_peers.cc
   LINK syntropy_membership
        syntropy_moves
        syntropy_routing

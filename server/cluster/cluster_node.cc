@@ -82,8 +82,8 @@ ClusterNode::ClusterNode(const Parts& parts, const ClusterNodeOptions& options,
                     .name = [this](const NodeId& node) { return node_name(*membership_, node); },
                     .others_of_shard =
                         [this] {
-                          const bool is_known = !membership_->group().counts_departed();
-                          return is_known ? others_of_shard() : std::nullopt;
+                          const bool is_known = !membership_->may_elect_forgotten();
+                          return is_known ? others_of_shard(*membership_, now()) : std::nullopt;
                         },
                     .leaving = [this] { return mover_.leaving(); },
                     .settled = [this] { on_settled(); },
@@ -348,6 +348,7 @@ void ClusterNode::obey_membership() {
       break;
     }
   }
+  if (unstored_) replication_.expect_config(membership_->group().leadership().config);
   if (!membership_->primary()) lead_if_due(at);
   const bool has_settled = membership_->has_settled_slots();
   if (!std::exchange(has_settled_slots_, has_settled) && has_settled) wake_mover();
@@ -406,8 +407,12 @@ void ClusterNode::obey(const MembershipReady& ready, TimeMs at) {
   log_membership(ready, *membership_, gate().routing().get());
   if (ready.routing_changed || !ready.moves.empty()) routing_due_ = true;
   if (!ready.moves.empty()) wake_mover();
-  expect_unheard(ready);
-  if (ready.follow) change_role(*ready.follow);
+  const auto is_proved = [this](const NodeId& node) { return replication_.proved(node); };
+  if (peers_.may_bring_rows(*membership_, ready, now(), is_proved)) replication_.expect_unheard();
+  if (ready.follow) {
+    keyspace_.set_writers_overlap(ready.has_rival && !*ready.follow);
+    change_role(*ready.follow);
+  }
   if (ready.pause_writes_until != 0) pause_writes(ready.pause_writes_until, at);
   if (ready.resume_writes) resume_writes();
   for (const NodeId& node : ready.removed) {
@@ -574,45 +579,6 @@ LeaseEnd ClusterNode::lease_end(TimeMs until) const {
   return {until, clock_watch_.wall_ms_at(until)};
 }
 
-// Who may hold rows of this shard: replicas, and a primary that was replaced and isn't back yet.
-std::optional<std::vector<NodeId>> ClusterNode::others_of_shard() const {
-  // Who is cut off, or has only begun to listen, may not have heard of all.
-  if (membership_->health(now()) != ClusterHealth::kOk) return std::nullopt;
-  RoleFact own;
-  own.shard = membership_->shard();
-  std::vector<NodeId> others;
-  for (const MemberRecordPtr& member : membership_->members()) {
-    if (member->id == membership_->self() || membership_->place_of(member->id).is_witness) continue;
-    const auto role = decode_fact<RoleFact>(member->value(EntryKey::kRole));
-    if (!role.ok()) return std::nullopt;
-    const bool stays = membership_->group().is_strict() && role->shard == own.shard;
-    if (stays || is_in_shard(membership_->self(), own, member->id, *role, membership_->slots())) {
-      others.push_back(member->id);
-    }
-  }
-  return others;
-}
-
-// A primary goes on, and others may have rows by now that it hasn't: a replica that had its place for
-// a while, the former owner of a slot, a node that is new in the shard.
-void ClusterNode::expect_unheard(const MembershipReady& ready) {
-  if (membership_->primary()) return known_others_.clear();
-  const NodeId& self = membership_->self();
-  bool expected = ready.kept_epoch != 0 ||
-                  std::any_of(ready.moves.begin(), ready.moves.end(),
-                              [&](const SlotMove& move) { return move.to == self && move.from; });
-  if (ready.routing_changed) {
-    if (std::optional<std::vector<NodeId>> others = others_of_shard()) {
-      for (const NodeId& node : *others) {
-        const auto known = std::find(known_others_.begin(), known_others_.end(), node);
-        expected = expected || (known == known_others_.end() && !replication_.proved(node));
-      }
-      known_others_ = std::move(*others);
-    }
-  }
-  if (expected) replication_.expect_unheard();
-}
-
 void ClusterNode::await(const Copies& copies, uint64_t timeout_ms,
                         std::function<void(const Status&)> done) {
   post([this, copies, timeout_ms, done = std::move(done)] {
@@ -734,7 +700,7 @@ void ClusterNode::release_slots() {
 void ClusterNode::await_shard(TimeMs most_ms, std::function<void(const Status&)> done) {
   const Status away = Status::unavailable(
       "a node of this shard is away: wait for it, or remove it with CLUSTER FORGET");
-  const std::optional<std::vector<NodeId>> others = others_of_shard();
+  const std::optional<std::vector<NodeId>> others = others_of_shard(*membership_, now());
   if (!others || !replication_.followed_by(*others)) return done(away);
   if (most_ms == 0) return done(Status());
   replication_.wait(log().offset(), others->size(), now() + most_ms,

@@ -47,6 +47,7 @@
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/sets/relay_links.h"
 #include "server/cluster/sets/seeding.h"
+#include "server/cluster/shard_peers.h"
 #include "server/cluster/state_store.h"
 #include "server/cluster/write_fence.h"
 #include "storage/base/clock.h"
@@ -178,8 +179,6 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void publish_lease(TimeMs at);
   LeaseEnd lease_end(TimeMs until) const;
   void rearm();
-  std::optional<std::vector<NodeId>> others_of_shard() const;
-  void expect_unheard(const MembershipReady& ready);
 
   Transport& transport_;
   Keyspace& keyspace_;
@@ -194,6 +193,7 @@ class ClusterNode final : public Cluster, private TransportHandler {
   SlotMover mover_;
   WriteFence fence_;
   QuorumWatch quorum_;
+  ShardPeers peers_;
   Seeding seeding_{transport_, keyspace_, random_};
   Succession succession_{transport_};
   RelayLinks relay_{transport_, options_.relay, [this] { obey_membership(); }};
@@ -203,7 +203,6 @@ class ClusterNode final : public Cluster, private TransportHandler {
   StateStore::Keep joining_;          // until the log has changed its role
   NodeId shard_;                      // when the role changed last
   NodeId target_shard_;               // of a move, when the formats were limited last
-  std::vector<NodeId> known_others_;  // others_of_shard(), when that could be told last
   MembershipReady ready_;
   bool lead_due_ = false;  // a primary since the start, that hasn't served yet
   bool started_ = false;

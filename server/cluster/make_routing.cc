@@ -70,13 +70,6 @@ ShardPlaces shard_places(const Membership& membership) {
   return places;
 }
 
-bool has_outsiders(const Membership& membership) {
-  const std::vector<NodeId>& members = membership.group().leadership().config.members;
-  return std::ranges::any_of(membership.group().known().nodes, [&](const KnownShard::Node& node) {
-    return !std::ranges::binary_search(members, node.id);
-  });
-}
-
 std::shared_ptr<Routing> make_routing(const Membership& membership, const RoutingOptions& options,
                                       const SlotRanges& held, uint64_t generation, Quorum quorum) {
   auto routing = std::make_shared<Routing>();

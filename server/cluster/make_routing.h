@@ -27,7 +27,4 @@ struct ShardPlaces {
 };
 ShardPlaces shard_places(const Membership& membership);
 
-/// Whether a node of this primary's shard is not among its members.
-bool has_outsiders(const Membership& membership);
-
 }  // namespace syntropy

@@ -194,7 +194,9 @@ void SlotMover::sweep(TimeMs now) {
   if (spare.empty() || membership.health(now) == ClusterHealth::kCutOff) return;
   for (const SlotRange& range : spare.ranges()) {
     const NodeId owner = membership.slots().owner(range.first);
-    if (!owner || owner == membership.self()) continue;
+    // Another owner in this shard is about to give its slots to this node, and shares this log.
+    if (!owner || owner == membership.self() || membership.group().known().find(owner) != nullptr)
+      continue;
     hand_over_.emplace(transport_);
     hand_over_->owner = owner;
     open(&*hand_over_, spare.intersection(membership.slots().slots_of(owner)),

@@ -171,8 +171,12 @@ void SlotMover::begin_next(TimeMs now) {
   const OwnershipState& own = membership().epochs();
   Export next(transport_);
   if (!own.given.empty()) {
-    // Before a restart.
+    // Before a restart, or to a successor (membership/given_slots.h).
     next.shard = own.given_to;
+    if (next.shard == membership().shard()) {
+      spdlog::warn("this node was replaced, and gives its successor the remaining slots {}",
+                   own.given.text());
+    }
     SlotMigration migration;
     migration.exports = true;
     migration.slots = own.given;
@@ -206,7 +210,11 @@ void SlotMover::look_at_claims() {
     // By a grant it is the target's, or another has taken them.
     if (!session.cancel("the slots now belong to another node")) session.taken();
   } else if (!own.contains(session.slots())) {
-    (void)session.cancel("some of the slots now belong to another node");
+    const bool goes_on = !session.cancel("some of the slots now belong to another node");
+    // The successor would refuse the grant. The next one names only the slots that are left.
+    if (goes_on && export_->shard == membership().shard()) session.taken();
+  } else if (membership().epochs().given_to == membership().shard()) {
+    (void)session.cancel("this node was replaced");
   } else if (export_->shard == membership().shard()) {
     (void)session.cancel("the target is now in this node's shard");
   } else if (!membership().primary_of_shard(export_->shard)) {

@@ -615,6 +615,12 @@ void ReplicationDriver::set_shard(const NodeId& self, const Promise& promise,
   show();
 }
 
+void ReplicationDriver::expect_config(const ShardConfig& config) {
+  const auto is_new = [this](const NodeId& node) { return !leadership_.config.contains(node); };
+  if (leadership_.config.empty() || std::ranges::none_of(config.members, is_new)) return;
+  set_shard(self_, promise_, {.mode = leadership_.mode}, /*has_outsiders=*/true);
+}
+
 void ReplicationDriver::advance_commit_point() {
   const LogProgress present = progress();
   CommitPoint point = commit_point(self_, leadership_, present);

@@ -167,6 +167,9 @@ class ReplicationDriver final : private CommitListener {
   /// the shard is no member, as after a takeover.
   void set_shard(const NodeId& self, const Promise& promise, const Leadership& leadership,
                  bool has_outsiders);
+  /// The group has decided on this config, and it can't be stored now. If it has a new member, nothing commits
+  /// until the next set_shard().
+  void expect_config(const ShardConfig& config);
   const Leadership& leadership() const { return leadership_; }
   LogProgress progress() const;
   /// Whether each of these nodes follows this one by the log.

@@ -30,4 +30,6 @@ syntropy_test(
     replica_set_test.cc
     strict_test.cc
     given_slots_clock_test.cc
+    forgotten_node_test.cc
+    replaced_primary_test.cc
   LINK simulation)

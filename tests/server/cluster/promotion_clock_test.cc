@@ -65,6 +65,19 @@ TEST_F(PromotionClockTest, WritesWinOverAClockThatWasSeenThroughASlowLink) {
   EXPECT_GT(hlc_ms(stamp_of_a_write(replica(), key_)), former_ms);
 }
 
+TEST_F(PromotionClockTest, AfterATakeoverWritesWinOverAFasterClockThatGoesOn) {
+  primary().clock().jump_to_ms(200);
+  ASSERT_TRUE(put(primary(), key_).ok());
+  run(100);
+  cut_off(3);
+  ASSERT_TRUE(replica().membership().fail_over(FailoverMode::kTakeover, replica().now()).ok());
+  replica().cluster().obey_membership();
+  run(2000);
+  const HlcStamp earlier = stamp_of_a_write(primary(), key_);
+  run(10);
+  EXPECT_GT(stamp_of_a_write(replica(), key_), earlier);
+}
+
 TEST_F(PromotionClockTest, AWrongDateInAnotherShardIsNotFollowed) {
   constexpr int64_t kHourMs = 3'600'000;
   other().clock().jump_to_ms(kHourMs);
