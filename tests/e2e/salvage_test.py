@@ -289,6 +289,9 @@ class LogOfAClusterNode(SalvageCase):
         self.node.server.shut_down()  # its id and its role are in a table file then
         self.node.start()
         self.cluster.wait_ok()
+        # The state is ok a moment before a restarted primary has taken up its log.
+        wait_until(lambda: self.cluster[0].call("EXISTS", key(0))[0] != "-", SETTLE_TIMEOUT_S,
+                   "the primary serves")
         self.node.text("CONFIG", "SET", "appendfsync", "always")
         for begin in range(0, KEYS, BATCH):
             self.fill(self.cluster[0].text, map(key, range(begin, begin + BATCH)), "value")
