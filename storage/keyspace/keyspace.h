@@ -128,10 +128,10 @@ class Keyspace {
   HlcStamp unheard_up_to() const { return shared_.versions.unheard_up_to(); }
   /// From now on there may be such rows, whatever their stamps. Any thread; doesn't wait.
   void expect_unheard() { shared_.versions.expect_unheard(); }
-  /// VersionClock::set_writers_overlap().
-  void set_writers_overlap(bool overlap) { shared_.versions.set_writers_overlap(overlap); }
   /// The same, and those that were written until now are older than what is written from now on.
   void date_unheard();
+  /// VersionClock::set_writers_overlap().
+  void set_writers_overlap(bool overlap) { shared_.versions.set_writers_overlap(overlap); }
   /// Every other node holds all that was here when the clock stood at `proved`, and nothing else.
   /// False: that was before there was reason to expect unheard rows.
   bool all_heard(HlcStamp proved) { return shared_.versions.all_heard(proved); }

@@ -43,7 +43,8 @@ class LateWrites {
   /// Passes over an ill-formed row, which the merge reports.
   Status before_row(std::string_view row_key, std::string_view row_value);
   /// Rule 7, between before_row() and RowMerger::merge_unless_purged() of the same row, whose slot
-  /// this shard must own. `restarted_at` as in RowSender: what the sender has written since then may be newer than its stamp says.
+  /// this shard must own. `restarted_at` as in RowSender: what the sender has written since then
+  /// may be newer than its stamp says.
   Status before_outdated_row(std::string_view row_key, std::string_view row_value,
                              HlcStamp restarted_at);
   /// Rule 6, after before_row() and RowMerger::merge_unless_purged() of the same row.
