@@ -24,21 +24,36 @@ constexpr auto kMemberCommands = std::to_array<std::string_view>(
      "readonly",       "readwrite",    "reconcile",  "replconf",    "replicaof",
      "role",           "save",         "sentinel",   "shutdown",    "slaveof",
      "slowlog",        "sync",         "commandlog", "hotkeys"});
+// These change nothing outside of their connection.
 constexpr auto kDatalessCommands = std::to_array<std::string_view>(
     {"auth", "client|getname", "client|setinfo", "client|setname", "command", "echo", "hello",
      "ping", "quit", "reset", "select", "time"});
+constexpr auto kTransactionCommands =
+    std::to_array<std::string_view>({"discard", "exec", "multi", "unwatch", "watch"});
 
-// Beside those that read or write rows, these change nothing outside of their connection.
-constexpr auto kRepeatableCommands = std::to_array<std::string_view>(
-    {"discard", "echo", "exec", "multi", "ping", "select", "time", "unwatch", "watch"});
+// The request's subcommand, or else the command itself.
+const CommandSpec& spec_of(const CommandSpec& command, std::span<const std::string_view> args) {
+  const bool has_subcommand = !command.subcommands.empty() && args.size() > 1;
+  const CommandSpec* const found = has_subcommand ? find_subcommand(command, args[1]) : nullptr;
+  return found != nullptr ? *found : command;
+}
+
+bool is_among(std::span<const std::string_view> names, const CommandSpec& command,
+              const CommandSpec& spec) {
+  return std::ranges::any_of(names, [&](std::string_view name) {
+    return name == full_name(command) || name == full_name(spec);
+  });
+}
 
 // Job queues publish their events in the transaction that stores them. As with a script, the log
 // says whether that has happened.
-bool is_repeatable(const CommandSpec& command, bool follows_queued_write) {
+bool is_repeatable(const CommandSpec& command, std::span<const std::string_view> args,
+                   bool follows_queued_write) {
   const std::string_view name = full_name(command);
   if (name == "publish" || name == "spublish") return follows_queued_write;
   return (command.flags & (kReadOnly | kWrite | kRunsScript)) != 0 ||
-         std::ranges::count(kRepeatableCommands, name) != 0;
+         std::ranges::count(kTransactionCommands, name) != 0 ||
+         is_among(kDatalessCommands, command, spec_of(command, args));
 }
 
 // Applications set this option, and expect it where their keys are.
@@ -49,15 +64,10 @@ bool is_about_notifications(const CommandSpec& spec, std::span<const std::string
 }
 
 Venue venue_of(const CommandSpec& command, std::span<const std::string_view> args) {
-  const bool has_subcommand = !command.subcommands.empty() && args.size() > 1;
-  const CommandSpec* const found = has_subcommand ? find_subcommand(command, args[1]) : nullptr;
-  const CommandSpec& spec = found != nullptr ? *found : command;
+  const CommandSpec& spec = spec_of(command, args);
   if (takes_keys(spec) || is_about_notifications(spec, args)) return Venue::kPrimary;
-  const auto is_named = [&](std::string_view name) {
-    return name == full_name(command) || name == full_name(spec);
-  };
-  if (std::ranges::any_of(kMemberCommands, is_named)) return Venue::kMember;
-  return std::ranges::any_of(kDatalessCommands, is_named) ? Venue::kEither : Venue::kPrimary;
+  if (is_among(kMemberCommands, command, spec)) return Venue::kMember;
+  return is_among(kDatalessCommands, command, spec) ? Venue::kEither : Venue::kPrimary;
 }
 
 Venue venue_for(const Client& client, const CommandSpec* command,
@@ -119,10 +129,11 @@ Relay::Route Relay::route(Client& client, std::span<const std::string_view> args
     case Venue::kPrimary:
       break;
   }
-  return pass_on(client, command, bytes, routing);
+  return pass_on(client, command, args, bytes, routing);
 }
 
-Relay::Route Relay::pass_on(Client& client, const CommandSpec* command, std::string_view bytes,
+Relay::Route Relay::pass_on(Client& client, const CommandSpec* command,
+                            std::span<const std::string_view> args, std::string_view bytes,
                             const Routing& routing) {
   if (resumption_.open_bytes() >= kWindowBytes) return Route::kAfterReplies;
   if (link_ == 0) {
@@ -133,7 +144,7 @@ Relay::Route Relay::pass_on(Client& client, const CommandSpec* command, std::str
   output_.requests.append(bytes);
   if (command != nullptr) follow_transaction(*command);
   resumption_.note_request(
-      bytes, command == nullptr || is_repeatable(*command, queued_ == Queued::kWrite));
+      bytes, command == nullptr || is_repeatable(*command, args, queued_ == Queued::kWrite));
   return Route::kTaken;
 }
 

@@ -82,8 +82,8 @@ class Relay {
   bool is_stranded(const Client& client, const Routing& routing) const;
 
  private:
-  Route pass_on(Client& client, const CommandSpec* command, std::string_view bytes,
-                const Routing& routing);
+  Route pass_on(Client& client, const CommandSpec* command, std::span<const std::string_view> args,
+                std::string_view bytes, const Routing& routing);
   void pass_transaction(Client& client);
   void follow_transaction(const CommandSpec& command);
 

@@ -123,6 +123,17 @@ class Resumption(E2ETest):
         self.members.start()
         self.assertEqual(self.primary.text("GET", "k"), "3")
 
+    def test_a_client_that_connects_during_the_failover_logs_in(self):
+        os.kill(self.primary.server.pid(), signal.SIGSTOP)
+        os.waitpid(self.primary.server.pid(), os.WUNTRACED)
+        client = self.client()
+        replies = client.pipeline([("AUTH", "default", "any"), ("HELLO", 3),
+                                   ("CLIENT", "SETNAME", "worker"), ("INCR", "k"),
+                                   ("CLIENT", "GETNAME")])
+        self.assertEqual([kind for kind, _ in replies[:3]], ["+", "%", "+"])
+        self.assertEqual(replies[3:], [(":", b"2"), ("$", b"worker")])
+        os.kill(self.primary.server.pid(), signal.SIGCONT)
+
     def test_a_transaction_may_publish_what_it_has_written(self):
         writer, publisher = self.client(), self.client()
         os.kill(self.primary.server.pid(), signal.SIGSTOP)

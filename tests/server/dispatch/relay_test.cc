@@ -31,6 +31,13 @@ class RelayTest : public ::testing::Test {
     relay_.resumption().note_answered(relay_.output().requests.size());
     relay_.set_bond({hold});
   }
+  bool may_repeat(const std::vector<std::vector<std::string_view>>& requests) {
+    for (const auto& request : requests) EXPECT_EQ(send(request), Route::kTaken);
+    relay_.resumption().bind(1);
+    const bool may = relay_.resumption().may_repeat_all();
+    answer(Hold::kNone);
+    return may;
+  }
 
   Routing routing_;
   Client client_;
@@ -69,16 +76,18 @@ TEST_F(RelayTest, WithoutAPrimaryOnlyRequestsForDataWait) {
 }
 
 TEST_F(RelayTest, APublishMayRunAgainOnlyBehindAWriteOfItsTransaction) {
-  const auto may_repeat = [&](const std::vector<std::vector<std::string_view>>& requests) {
-    for (const auto& request : requests) EXPECT_EQ(send(request), Route::kTaken);
-    relay_.resumption().bind(1);
-    const bool may = relay_.resumption().may_repeat_all();
-    answer(Hold::kNone);
-    return may;
-  };
   EXPECT_TRUE(may_repeat({{"MULTI"}, {"INCR", "k"}, {"PUBLISH", "c", "m"}, {"EXEC"}}));
   EXPECT_FALSE(may_repeat({{"INCR", "k"}, {"PUBLISH", "c", "m"}}));
   EXPECT_FALSE(may_repeat({{"MULTI"}, {"GET", "k"}, {"PUBLISH", "c", "m"}, {"EXEC"}}));
+}
+
+TEST_F(RelayTest, TheGreetingOfAClientMayRunAgain) {
+  EXPECT_TRUE(may_repeat({{"AUTH", "shop", "secret"},
+                          {"HELLO", "3"},
+                          {"CLIENT", "SETINFO", "LIB-NAME", "library"},
+                          {"CLIENT", "SETNAME", "worker"},
+                          {"SELECT", "1"}}));
+  EXPECT_FALSE(may_repeat({{"CLIENT", "KILL", "USER", "shop"}}));
 }
 
 TEST_F(RelayTest, AFullWindowHoldsRequestsBack) {
