@@ -3,6 +3,15 @@
 #include <algorithm>
 
 namespace syntropy::testing {
+namespace {
+
+// A contact is a node that has written to this one, and whose record hasn't come yet.
+bool knows_only_contacts(const MembershipState& state) {
+  return std::ranges::all_of(state.others,
+                             [](const MemberRecordPtr& other) { return other->entries.empty(); });
+}
+
+}  // namespace
 
 void ProcessTrouble::start_again(SimNode& node) {
   if (node.up() || world_.over()) return;
@@ -13,7 +22,8 @@ void ProcessTrouble::start_again(SimNode& node) {
   const bool found = std::ranges::count_if(world_.nodes(), [](const auto& other) {
                        return other->running() && other->with_majority();
                      }) > 1;
-  if (knows && world_.troubled() && found && world_.random().one_in(6)) node.change_address();
+  const bool may_move = knows && world_.troubled() && found && world_.random().one_in(6);
+  if (may_move && !knows_only_contacts((*stored)->membership)) node.change_address();
   world_.trace(node.name() + " starts at " + node.host());
   links_.reconnect(node);
   world_.observer().restarted(node);
