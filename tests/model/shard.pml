@@ -172,11 +172,11 @@ inline lose_disk() {
 #define MAY_SERVE(v) (IS_OTHER(v) && leads[SELF] && log_term[v % NODES] <= term[SELF])
 
 #define STEP(guard, effect) :: d_step { guard -> effect; observe() }
-/* No two nodes ask for the same term. Where all nodes are alike, they take their first terms in the
- * order of their numbers. */
+/* No two nodes ask for the same term. The first members are alike and have the lowest numbers, so
+ * they take their first terms in the order of their numbers. */
 #define ASK(t) \
   STEP(t <= TERMS && !(used_terms & BIT(t)) && t > promised[SELF] && t > config_term[SELF] && \
-       members[SELF] != 0 && !recovering[SELF] && (FIRST != BIT(NODES) - 1 || SELF < t), \
+       members[SELF] != 0 && !recovering[SELF] && (!(FIRST & BIT(SELF)) || SELF < t), \
        used_terms = used_terms | BIT(t); resign(SELF); term[SELF] = t; votes[SELF] = BIT(SELF))
 #define DEAL_WITH(v) \
   STEP(IS_OTHER(v) && term[SELF] != 0, call(v % NODES)) \
