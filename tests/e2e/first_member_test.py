@@ -60,6 +60,14 @@ class FirstMember(BackupCase):
             self.assertEqual(list(map(int, map(plain, replies))), list(range(1, len(replies) + 1)))
         return [str(len(results[key][0])) for key in ("n", "m")]
 
+    def await_user(self, name):
+        """Users reach a new member apart from its rows. After CAPA, it answers ACL itself."""
+        for node in self.members.replicas():
+            client = self.connect(node.server)
+            client.text("CLIENT", "CAPA", "redirect")
+            wait_until(lambda c=client: name in plain(c.call("ACL", "USERS")), 30,
+                       "each member has the user")
+
     def test_no_client_notices_and_all_survives_a_failover(self):
         self.client("SET swapped 1", "SWAPDB 0 7", "SET gone 1", "DEL gone", "SET short 1 PX 1",
                     "ACL SETUSER shop on >secret ~* +@all")
@@ -84,9 +92,10 @@ class FirstMember(BackupCase):
             code, text, error = cli(*tool)
             self.assertEqual(code, 0, text + error)
 
+        self.await_user("shop")
         self.first.kill()
         client = self.connect(other.server)
-        wait_until(lambda: client.call("AUTH", "shop", "secret") == OK, 30, "it has the user")
+        self.assertEqual(client.call("AUTH", "shop", "secret"), OK)
         self.assertEqual(plain(client.call("MGET", "n", "m", "gone", "short", "queued")),
                          [*counts, None, None, "1"])
         self.assertEqual(client.integer("SCARD", "large"), 20_000)
