@@ -8,7 +8,7 @@
 //   simulate_cluster ... --strict         cluster-consistency strict
 //   simulate_cluster ... --set            replica sets of either mode, half of them with a witness
 //
-// Ends with 1 at the first violation, whose seed it prints.
+// Ends with 1 at the first violation, whose seed it prints. Progress goes to standard error.
 #include <spdlog/spdlog.h>
 
 #include <chrono>
@@ -24,6 +24,8 @@ namespace {
 using syntropy::testing::Simulation;
 using syntropy::testing::SimulationFigures;
 using syntropy::testing::SimulationOptions;
+
+constexpr uint64_t kSeedsPerReport = 500;
 
 struct Arguments {
   uint64_t from = 1;
@@ -91,6 +93,19 @@ void print(uint64_t seeds, const SimulationFigures& sum, double seconds) {
       number(sum.moves), number(sum.rest_ms), number(sum.trace_hash));
 }
 
+double seconds_since(std::chrono::steady_clock::time_point start) {
+  return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+}
+
+void report_progress(const Arguments& arguments, uint64_t done, double seconds) {
+  const double left =
+      seconds / static_cast<double>(done) * static_cast<double>(arguments.seeds - done);
+  std::fprintf(stderr, "%llu of %llu seeds from %llu are done, about %.0f min left\n",
+               static_cast<unsigned long long>(done),
+               static_cast<unsigned long long>(arguments.seeds),
+               static_cast<unsigned long long>(arguments.from), left / 60);
+}
+
 }  // namespace
 
 int main(int count, char** words) {
@@ -108,6 +123,7 @@ int main(int count, char** words) {
   SimulationFigures sum;
   uint64_t violations = 0;
   for (uint64_t i = 0; i < arguments.seeds; ++i) {
+    if (i != 0 && i % kSeedsPerReport == 0) report_progress(arguments, i, seconds_since(began));
     SimulationOptions options;
     options.seed = arguments.from + i;
     options.trace = arguments.one;
@@ -144,7 +160,6 @@ int main(int count, char** words) {
     ++violations;
     if (!arguments.keep_going) break;
   }
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
-  print(arguments.seeds, sum, took.count());
+  print(arguments.seeds, sum, seconds_since(began));
   return violations == 0 ? 0 : 1;
 }
