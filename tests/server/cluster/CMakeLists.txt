@@ -32,4 +32,5 @@ syntropy_test(
     given_slots_clock_test.cc
     forgotten_node_test.cc
     replaced_primary_test.cc
+    moved_node_test.cc
   LINK simulation)

@@ -1,6 +1,7 @@
-// A primary gains a slot while it is being replaced, so its successor doesn't claim that slot.
+// A primary gains slots while it is being replaced, so its successor doesn't claim those slots.
 #include <gtest/gtest.h>
 
+#include <initializer_list>
 #include <string>
 
 #include "tests/server/cluster/quorum_scene.h"
@@ -8,19 +9,26 @@
 namespace syntropy::testing {
 namespace {
 
-// Node 3 has replaced node 0, which is cut off, and has written to one of its old slots and to the new one.
+// Node 3 has replaced node 0, which is cut off, and has written to one of its old slots and to a new one.
 class ReplacedPrimaryTest : public QuorumScene {
  protected:
   void SetUp() override {
     form(3, 4);
     cut_off(0);
-    ASSERT_TRUE(node(0).membership().set_slot_owner(slot_, node(0).id(), node(0).now()).ok());
-    ASSERT_TRUE(node(0).membership().bump_epoch(node(0).now()).ok());
-    node(0).cluster().obey_membership();
+    seize(0, {slot_, empty_slot_});
     ASSERT_TRUE(put(node(0), key_).ok() && put(node(0), gained_key_).ok());
     ASSERT_TRUE(run_until([&] { return node(3).serves(0); }, kFailoverMs));
   }
 
+  // CLUSTER SETSLOT NODE for each slot, and CLUSTER BUMPEPOCH.
+  void seize(size_t index, std::initializer_list<uint16_t> slots) {
+    SimNode& taker = node(index);
+    for (const uint16_t slot : slots) {
+      ASSERT_TRUE(taker.membership().set_slot_owner(slot, taker.id(), taker.now()).ok());
+    }
+    ASSERT_TRUE(taker.membership().bump_epoch(taker.now()).ok());
+    taker.cluster().obey_membership();
+  }
   bool has_given() { return !node(0).membership().epochs().given.empty(); }
   void expect_one_shard() {
     const auto is_one = [&] { return node(0).membership().primary() == node(3).id() && at_rest(); };
@@ -31,6 +39,7 @@ class ReplacedPrimaryTest : public QuorumScene {
 
   const std::string gained_key_ = keys_in({{6000, 6099}}, 1).front();
   const uint16_t slot_ = slot_of(gained_key_);
+  const uint16_t empty_slot_ = 7000;
 };
 
 TEST_F(ReplacedPrimaryTest, GivesTheSlotToItsSuccessorAndHandsItsWritesOver) {
@@ -52,6 +61,19 @@ TEST_F(ReplacedPrimaryTest, StaysAMemberUntilItsSuccessorHasTheSlot) {
   heal(0);
   node(0).start();
   expect_one_shard();
+}
+
+TEST_F(ReplacedPrimaryTest, GivesWhatIsLeftWhenAnotherShardTakesOneOfTheSlots) {
+  heal(0);
+  cut(0, 3);
+  ASSERT_TRUE(run_until([&] { return has_given(); }, kFailoverMs));
+  run(2000);
+  ASSERT_TRUE(node(0).membership().epochs().given.contains(empty_slot_));
+  seize(2, {empty_slot_});
+  run(2000);
+  heal(0);
+  expect_one_shard();
+  EXPECT_TRUE(node(2).serves(empty_slot_));
 }
 
 TEST_F(ReplacedPrimaryTest, TakesTheSlotBackWhenItsSuccessorIsForgotten) {
