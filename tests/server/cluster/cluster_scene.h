@@ -70,6 +70,13 @@ class ClusterScene : public ::testing::Test {
     return network_.run_until(done, network_.now() + ms);
   }
 
+  /// CLUSTER MEET, sent to node `at`.
+  void meet(size_t at, size_t whom) {
+    SimNode& from = node(at);
+    ASSERT_TRUE(from.membership().meet(node(whom).host(), SimNode::kBusPort, from.now()).ok());
+    from.cluster().obey_membership();
+  }
+
   /// Neither hears the other nodes nor is heard by them.
   void cut_off(size_t index) {
     for (const auto& other : nodes_) {

@@ -84,8 +84,7 @@ TEST_F(ForgottenNodeTest, PrimaryThatCannotStoreItsReturnCommitsNothingAlone) {
   forget(0, 3);
   run(3000);
   ASSERT_EQ(members(0), 1u);
-  ASSERT_TRUE(node(1).membership().meet(node(3).host(), SimNode::kBusPort, node(1).now()).ok());
-  node(1).cluster().obey_membership();
+  meet(1, 3);
   ASSERT_TRUE(
       run_until([&] { return !node(0).cluster().replication().replicas.empty() && knows(0, 3); },
                 kFailoverMs));

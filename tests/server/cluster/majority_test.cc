@@ -181,8 +181,7 @@ TEST_F(MajorityTest, ForgottenReplicaIsElectedOnlyWhenItHasCaughtUp) {
   ASSERT_TRUE(erase(node(0), key_).ok());
   ASSERT_TRUE(run_until([&] { return !has_row(node(0), key_); }, kFailoverMs)) << "it is purged";
   node(0).kill();
-  ASSERT_TRUE(node(1).membership().meet(node(3).host(), SimNode::kBusPort, node(1).now()).ok());
-  node(1).cluster().obey_membership();
+  meet(1, 3);
   EXPECT_FALSE(run_until([&] { return node(3).serves(0); }, 10'000));
   node(0).start();
   ASSERT_TRUE(run_until([&] { return at_rest() && all_are_members(); }, kFailoverMs));
@@ -197,8 +196,7 @@ TEST_F(MajorityTest, ReplicaThatRejoinsBeforeItsPrimaryHasForgottenItCountsAgain
   cut(1, 0);
   cut(1, 2);
   forget(1, 3);
-  ASSERT_TRUE(node(1).membership().meet(node(3).host(), SimNode::kBusPort, node(1).now()).ok());
-  node(1).cluster().obey_membership();
+  meet(1, 3);
   ASSERT_TRUE(run_until([&] { return !node(3).is_member(); }, kFailoverMs));
   heal(1);
   EXPECT_TRUE(run_until([&] { return all_are_members(); }, kFailoverMs));

@@ -14,12 +14,6 @@ class MovedNodeTest : public QuorumScene {
  protected:
   void SetUp() override { form(3, 4); }
 
-  void meet(size_t at, size_t whom) {
-    const Status begun =
-        node(at).membership().meet(node(whom).host(), SimNode::kBusPort, node(at).now());
-    ASSERT_TRUE(begun.ok());
-    node(at).cluster().obey_membership();
-  }
   // Each node knows where each node is now, and node 3 follows node 0.
   bool is_mended() {
     const auto is_found = [this](const auto& sought) {

@@ -9,7 +9,7 @@
 namespace syntropy::testing {
 namespace {
 
-// Node 3 has replaced node 0, which is cut off, and has written to one of its old slots and to a new one.
+// Node 0 is cut off, and has written to an old slot and to a new one. Node 3 has replaced it.
 class ReplacedPrimaryTest : public QuorumScene {
  protected:
   void SetUp() override {
