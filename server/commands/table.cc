@@ -40,15 +40,17 @@ struct ShortName {
 
   explicit ShortName(std::string_view name) : size(name.size()) {
     assert(size <= kMaxShortName);
-    for (size_t at = 0; at < size; at += kWord)
-      words[at / kWord] = lower_bytes(leading_word(name.data() + at, std::min(size - at, kWord)));
+    words[0] = word_at(name, 0);
+    for (size_t at = kWord; at < size; at += kWord) words[at / kWord] = word_at(name, at);
   }
 
-  size_t used() const { return (size + kWord - 1) / kWord; }
+  static uint64_t word_at(std::string_view name, size_t at) {
+    return lower_bytes(leading_word(name.data() + at, std::min(name.size() - at, kWord)));
+  }
+  // Few names begin with the same 16 bytes.
   uint64_t hash() const {
-    uint64_t h = size;
-    for (size_t i = 0; i < used(); ++i) h = std::rotl((h ^ words[i]) * 0x9e3779b97f4a7c15, 29);
-    return h ^ (h >> 32);
+    const uint64_t mixed = words[0] ^ std::rotl(words[1], 29);
+    return (mixed ^ mixed >> 32) * 0x9e3779b97f4a7c15 >> 40;
   }
   bool operator==(const ShortName& other) const {
     return size == other.size && words[0] == other.words[0] &&

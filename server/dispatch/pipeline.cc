@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "server/commands/table.h"
+#include "storage/row/counter.h"
+#include "storage/row/long_string.h"
 #include "storage/row/stream_elements.h"
 
 namespace syntropy {
@@ -17,6 +19,12 @@ constexpr size_t kKeptArgs = 1024;
 constexpr size_t kMaxAhead = 256;
 // Requests, and arguments of one request, that warm() takes on.
 constexpr size_t kMaxWarm = 64;
+
+void warm_bit(std::string_view offset, Tick& tick) {
+  const auto bit = static_cast<uint64_t>(parse_integer(offset).value_or(0));
+  tick.warm_summary(RowKind::kLongString);
+  tick.warm_part(RowKind::kLongString, piece_name(bit / 8 / kPieceBytes));
+}
 
 // Returns the request's command, or null if there is none.
 const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
@@ -33,9 +41,9 @@ const CommandSpec* warm_rows(uint16_t db, std::span<const std::string_view> args
     tick.warm_index(is_stream ? RowKind::kStream : RowKind::kList);
     if (is_stream && writes) tick.warm_part(RowKind::kStream, kStreamMetaName);
   });
-  if ((spec->flags & kEndsInMember) != 0 && arity_allows(*spec, args.size())) {
-    tick.warm_part(RowKind::kSortedSet, args.back());
-  }
+  if (!arity_allows(*spec, args.size())) return spec;
+  if ((spec->flags & kEndsInMember) != 0) tick.warm_part(RowKind::kSortedSet, args.back());
+  if (spec->name == "setbit" || spec->name == "getbit") warm_bit(args[2], tick);
   return spec;
 }
 

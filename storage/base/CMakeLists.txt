@@ -8,6 +8,7 @@ syntropy_library(
           slot.cc
           slot_ranges.cc
           row_block.cc
+          splice.cc
   LINK syntropy::xxhash)
 
 # Not every system builds xxHash with it.

@@ -41,6 +41,12 @@ uint16_t crc16(std::string_view bytes) {
           kTables[4][p[3]] ^ kTables[3][p[4]] ^ kTables[2][p[5]] ^ kTables[1][p[6]] ^
           kTables[0][p[7]];
   }
+  if (left >= kSlices / 2) {
+    crc = kTables[3][p[0] ^ (crc >> 8)] ^ kTables[2][p[1] ^ (crc & 0xFF)] ^ kTables[1][p[2]] ^
+          kTables[0][p[3]];
+    p += kSlices / 2;
+    left -= kSlices / 2;
+  }
   for (; left > 0; ++p, --left) crc = ((crc << 8) & 0xFFFF) ^ kTables[0][(crc >> 8) ^ *p];
   return static_cast<uint16_t>(crc);
 }

@@ -47,6 +47,19 @@ enum class PriorValue : uint8_t {
   kSimilar,  // if there is a value, the new one has long stretches of it, maybe at other offsets
 };
 
+/// A new value for a key whose stored value the writer has at hand.
+struct BlockChange {
+  RowRef base;     // what the store has
+  RowRef current;  // what it is to have; it may be a partial block over `base`
+  /// Set by write(): the stored block has taken the new value, and is `current` now. `base` has the old
+  /// value then, unless it is partial.
+  bool is_in_place = false;
+
+  void make_whole() {
+    if (current->is_partial()) current = current->make_whole();
+  }
+};
+
 /// Changes that become visible together. Filled by one thread; reusable after clear().
 class EngineBatch {
  public:
@@ -58,6 +71,12 @@ class EngineBatch {
     put(block->key(), block->value());
   }
   virtual void erase_block(const RowRef& block, PriorValue /*prior*/) { erase(block->key()); }
+  /// put_block() of `change->current`, which is not partial any more once it is written. `change` must
+  /// stay until then. The batch has no other change of the key.
+  virtual void replace_block(BlockChange* change, PriorValue prior) {
+    change->make_whole();
+    put_block(change->current, prior);
+  }
   virtual void clear() = 0;
   virtual bool empty() const = 0;
   /// About the bytes of its keys and values.

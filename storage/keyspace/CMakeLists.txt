@@ -1,48 +1,50 @@
 # Databases of keys, and the ticks that read and write them.
 syntropy_library(
   syntropy_keyspace
-  SOURCES commit/change_report.cc
+  SOURCES # Every write runs through these. They fill the first lump, so their calls are inlined.
+          tick.cc
+          tick_write.cc
+          tick_store.cc
+          tick_rows.cc
+          tick_expiry.cc
+          overlay.cc
           collection_writer.cc
-          commit/commit_listener.cc
-          commit/commit_view.cc
-          commit/database_order.cc
-          commit/derived_events.cc
-          dead_space.cc
-          field_expiry.cc
-          format_gate.cc
+          version_clock.cc
           key_counts.cc
-          cache/key_uses.cc
-          keyspace.cc
-          libraries.cc
-          purge.cc
-          store_home.cc
+          field_expiry.cc
+          commit/tick_commit.cc
+          commit/change_report.cc
+          # The others.
+          large/listing_batch.cc
           large/order_index.cc
           large/order_node.cc
-          overlay.cc
           large/part_check.cc
           large/part_directory.cc
           large/part_expiry.cc
           large/parts.cc
+          large/string_pieces.cc
+          cache/key_uses.cc
           cache/row_cache.cc
           cache/uncached_keys.cc
+          commit/commit_listener.cc
+          commit/commit_view.cc
+          commit/database_order.cc
+          commit/derived_events.cc
           commit/row_changes.cc
-          shared_state.cc
           commit/size_changes.cc
+          dead_space.cc
+          format_gate.cc
+          keyspace.cc
+          libraries.cc
+          purge.cc
+          shared_state.cc
           size_ledger.cc
-          large/string_pieces.cc
-          tick.cc
-          commit/tick_commit.cc
-          tick_expiry.cc
-          tick_rows.cc
-          tick_scan.cc
-          tick_store.cc
-          tick_write.cc
-          version_clock.cc
-          large/listing_batch.cc
           spool/element_sorter.cc
           spool/spool_applier.cc
           spool/spool_table.cc
           spool/spool_writer.cc
+          store_home.cc
+          tick_scan.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_keyspace 12 keyspace.cc cache/row_cache.cc)

@@ -51,21 +51,23 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   if (terms_.version.stamp <= terms_.cleared.stamp) {
     terms_.version.stamp = store_.stamp_above(terms_.cleared.stamp);
   }
-  RowRef block;
-  const auto room = [this, &block](size_t bytes, uint32_t elements) -> char* {
-    if (!fits_row(bytes, elements)) return nullptr;
-    block = RowBlock::make_draft(at_.hash, at_.row_key, bytes);
-    return block->draft();
+  const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
+    if (edited.living == 0 && !terms_.has_copies) {
+      if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
+    } else if (!fits_row(bytes, edited.count)) {
+      return false;
+    } else if (present) {
+      store_.splice_row(at_, splices);
+    } else {
+      RowRef block = RowBlock::make_draft(at_.hash, at_.row_key, bytes);
+      write_spliced({}, splices, {block->draft(), bytes});
+      store_.write_block(at_, std::move(block));
+    }
+    return true;
   };
-  const EditedCollection edited = edit_collection(owner_.kind, present, changes, terms_, room);
-  if (edited.changed == 0) return 0;
-  if (edited.living == 0 && !terms_.has_copies) {
-    if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-  } else if (block) {
-    store_.write_block(at_, std::move(block));
-  } else {
-    spread(*decode_row(edited.row));
-  }
+  const EditedCollection edited =
+      edit_collection(owner_.kind, present, changes, terms_, std::cref(take));
+  if (!edited.row.empty()) spread(*decode_row(edited.row));
   return edited.changed;
 }
 

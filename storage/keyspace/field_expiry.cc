@@ -79,13 +79,13 @@ bool dies_with_last_field(const RowView& row) {
 }
 
 void index_field_expiry(TickStore& store) {
-  const auto has_fields = [](const RowRef& block) {
-    if (!block || block->value().empty()) return false;
-    const Result<RowView> row = decode_row(block->value());
-    return row.ok() && kind_entry(row->kind).elements_expire;
+  const auto may_expire = [](const RowRef& block) {
+    if (!block || block->value_bytes() == 0) return false;
+    const Result<RowView> row = decode_row(block->leading_bytes());
+    return row.ok() && kind_entry(row->kind).elements_expire && has_expiring_elements(*row);
   };
-  store.rows().overlay().for_each([&](const Overlay::Entry& entry) {
-    if (has_fields(entry.current) || has_fields(entry.base)) index_small_hash(store, entry);
+  store.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) {
+    if (may_expire(entry.current) || may_expire(entry.base)) index_small_hash(store, entry);
   });
 }
 

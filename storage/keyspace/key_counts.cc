@@ -25,7 +25,7 @@ void KeyCounts::add(Overlay::Entry& entry) {
     entry.expiring_delta = entry.base_expiring ? -1 : 0;
   }
   if (!entry.removed()) {
-    Result<RowView> row = decode_row(entry.current->value());
+    Result<RowView> row = decode_row(entry.current->leading_bytes());
     assert(row.ok());
     if (store_.counts(*row, entry.db, entry.current->key())) {
       ++entry.keys_delta;
@@ -79,7 +79,9 @@ void KeyCounts::measure() {
   for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
     if (databases_.changes().flush_stamp[db] != 0) delta_of(static_cast<uint16_t>(db));
   }
-  rows_.overlay().for_each([&](Overlay::Entry& entry) { add(entry); });
+  // After a flush, the life of a collection may depend on its elements.
+  if (databases_.rearranged()) rows_.overlay().make_whole();
+  rows_.overlay().for_each_as_written([&](Overlay::Entry& entry) { add(entry); });
   for (DueKey& due : expiry_.drained()) {
     due.leaves_count = false;
     if (due.stamp <= databases_.flush_stamp(due.db)) continue;

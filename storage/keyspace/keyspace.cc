@@ -291,6 +291,15 @@ Status Keyspace::fetch(const std::vector<std::string>& row_keys) {
   return Status();
 }
 
+Result<RowRef> Keyspace::committed_row(const std::string& row_key) {
+  const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
+  RowCache::Lookup cached = shared_.cache.lookup(hash, row_key);
+  if (cached.row || cached.absent) return std::move(cached.row);
+  const Result<std::optional<std::string>> value = read_record(shared_.engine, row_key);
+  if (!value.ok()) return value.status();
+  return *value ? RowBlock::make(hash, row_key, **value) : RowRef();
+}
+
 Status Keyspace::start_replication(const ReplicationLogOptions& options, const LineageId& first) {
   const std::lock_guard lock(shared_.lock);
   if (log_) return {};
@@ -345,6 +354,11 @@ FrozenRows Keyspace::freeze(const std::function<void(uint64_t commit)>& frozen) 
   rows.clock = shared_.versions.last();
   if (frozen) frozen(rows.commit);
   return rows;
+}
+
+void Keyspace::between_commits(const std::function<void()>& call) {
+  const std::shared_lock lock(shared_.lock);
+  call();
 }
 
 Status Keyspace::mark_clean() {

@@ -108,6 +108,9 @@ class Keyspace {
   /// memory. The first error ends it.
   Status fetch(const std::vector<std::string>& row_keys);
 
+  /// The committed row at an encoded key; empty if there is none. May read the disk, and fills no cache.
+  Result<RowRef> committed_row(const std::string& row_key);
+
   /// Until then (Unix time) rows may have been drained before their time; 0: none were.
   uint64_t overrun_ms() const { return shared_.expiry.overrun_ms.load(); }
   /// True: another node has been proved to have all rows of some slots, and is about to own them. Then
@@ -161,6 +164,8 @@ class Keyspace {
   /// All rows as of now, and what listeners are told of. `frozen` is called at that very moment,
   /// while nothing is committed.
   FrozenRows freeze(const std::function<void(uint64_t commit)>& frozen);
+  /// Calls `call` while nothing is committed. Writers wait for it.
+  void between_commits(const std::function<void()>& call);
   /// Whose rows the database's are: SWAPDB exchanges these numbers.
   uint16_t physical_database(uint16_t db) const {
     return shared_.databases.physical[db].load(std::memory_order_relaxed);

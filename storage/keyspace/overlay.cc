@@ -33,15 +33,33 @@ Overlay::Entry* Overlay::find(uint64_t hash, std::string_view row_key) {
   const uint32_t index = table_[slot_of(hash, row_key)].entry;
   if (index == 0) return nullptr;
   Entry& entry = entries_[index - 1];
-  return entry.current ? &entry : nullptr;
+  if (!entry.current) return nullptr;
+  make_whole(entry);
+  return &entry;
 }
 
-Overlay::Entry& Overlay::set(const Entry& fresh, RowRef current, HlcStamp removed_up_to) {
+void Overlay::make_whole(Entry& entry) {
+  if (!entry.current || !entry.current->is_partial()) return;
+  bytes_ -= std::min(bytes_, entry.current->footprint());
+  entry.make_whole();
+  bytes_ += entry.current->footprint();
+}
+
+void Overlay::make_whole() {
+  for (const uint32_t number : partial_) make_whole(entries_[number]);
+  partial_.clear();
+}
+
+Overlay::Entry& Overlay::set(Entry fresh, RowRef current, HlcStamp removed_up_to) {
   if (table_.size() < 2 * (entries_.size() + 1)) grow();
   const size_t slot = slot_of(current->hash(), current->key());
   bytes_ += current->footprint();
+  if (current->is_partial()) {
+    const uint32_t taken = table_[slot].entry;
+    partial_.push_back(taken != 0 ? taken - 1 : static_cast<uint32_t>(entries_.size()));
+  }
   if (table_[slot].entry == 0) {
-    entries_.push_back(fresh);
+    entries_.push_back(std::move(fresh));
     table_[slot] = {static_cast<uint32_t>(current->hash()), static_cast<uint32_t>(entries_.size())};
     entries_.back().current = std::move(current);
     entries_.back().removed_up_to = removed_up_to;
@@ -56,8 +74,10 @@ Overlay::Entry& Overlay::set(const Entry& fresh, RowRef current, HlcStamp remove
     if (set_again_.size() > entries_.size()) stop_tracking();
   }
   Entry& entry = entries_[index];
+  assert(!entry.current || !current->is_partial());
+  make_whole(entry);
   if (!entry.current) {  // an undone entry comes to life again
-    entry = fresh;
+    entry = std::move(fresh);
     ++live_;
     undo_.push_back({index, RowRef(), 0});
     entry.saved_at = undo_.size();
@@ -72,19 +92,15 @@ Overlay::Entry& Overlay::set(const Entry& fresh, RowRef current, HlcStamp remove
   return entry;
 }
 
-void Overlay::patch(const RowBlock& row, size_t offset, std::string_view bytes) {
-  assert(bytes.size() <= kMostPatchBytes && offset + bytes.size() <= row.value().size());
-  Entry* entry = find(row.hash(), row.key());
-  if (entry == nullptr) {
-    entry = &set({}, RowBlock::make(row.hash(), row.key(), row.value()));
-    if (row.was_checked()) entry->current->note_checked();
-  } else if (!is_saved(static_cast<uint32_t>(entry - entries_.data()))) {
-    undo_.push_back({kPatch, entry->current, 0, static_cast<uint32_t>(offset),
+void Overlay::patch(Entry& entry, size_t offset, std::string_view bytes) {
+  const std::string_view value = entry.current->value();
+  assert(bytes.size() <= kMostPatchBytes && offset + bytes.size() <= value.size());
+  if (!is_saved(static_cast<uint32_t>(&entry - entries_.data()))) {
+    undo_.push_back({kPatch, entry.current, 0, static_cast<uint32_t>(offset),
                      static_cast<uint32_t>(bytes.size())});
-    row.value().copy(undo_.back().bytes.data(), bytes.size(), offset);
+    value.copy(undo_.back().bytes.data(), bytes.size(), offset);
   }
-  assert(entry->current->value().size() == row.value().size());
-  bytes.copy(entry->current->draft() + offset, bytes.size());
+  bytes.copy(entry.current->draft() + offset, bytes.size());
 }
 
 // Whether undo_to() the last mark brings back what the row was then.
@@ -127,6 +143,7 @@ void Overlay::prefetch() const {
 }
 
 const Overlay::KeyOrder& Overlay::by_key() {
+  make_whole();
   for (; ordered_ < entries_.size(); ++ordered_) {
     const Entry& entry = entries_[ordered_];
     const RowRef& row = entry.current ? entry.current : entry.base;
@@ -153,6 +170,7 @@ void Overlay::clear() {
   // After a large tick, the small ones that follow must not each clear its table.
   const bool is_sparse = table_.size() > std::max(kInitialSlots, 32 * entries_.size());
   entries_.clear();
+  partial_.clear();
   by_key_.clear();
   ordered_ = 0;
   undo_.clear();

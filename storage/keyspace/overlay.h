@@ -7,6 +7,9 @@
 // A script may write millions of rows in one tick. So no command may loop over all entries: it uses
 // by_key() or for_each_changed(). A tick that calls neither pays nothing for them.
 //
+// A tick's first change of a long row may be a partial block (row_block.h). It is made whole when
+// anybody looks at the entry, except through the functions that say otherwise.
+//
 // Thread safety: one thread.
 #pragma once
 
@@ -19,14 +22,15 @@
 
 #include "storage/base/hlc.h"
 #include "storage/keyspace/cache/row_cache.h"
+#include "storage/engine/engine.h"
 
 namespace syntropy {
 
 class Overlay {
  public:
-  struct Entry {
-    RowRef base;                 // the committed row; empty when there was none
-    RowRef current;              // what the tick will write; of a removed row its key alone
+  /// `base` is the committed row; it is empty when there was none. `current` is what the tick will
+  /// write; of a removed row it has the key alone.
+  struct Entry : BlockChange {
     HlcStamp removed_up_to = 0;  // not 0: the row, of at most that stamp, is removed for good
     uint16_t db = 0;             // physical
     bool base_counted = false;   // the base was in the database's key count...
@@ -50,12 +54,11 @@ class Overlay {
 
   /// Sets the current row of an entry, which is made like `fresh` if there is none. The reference
   /// is valid until the next call. `removed_up_to` as in Entry.
-  Entry& set(const Entry& fresh, RowRef current, HlcStamp removed_up_to = 0);
+  Entry& set(Entry fresh, RowRef current, HlcStamp removed_up_to = 0);
 
   static constexpr size_t kMostPatchBytes = 12;
-  /// Replaces some bytes of the value of `row`, which is the current or the committed one. A current
-  /// row is changed in place, so who holds it sees the change.
-  void patch(const RowBlock& row, size_t offset, std::string_view bytes);
+  /// Replaces some bytes of an entry's current row in place, so who holds the row sees the change.
+  void patch(Entry& entry, size_t offset, std::string_view bytes);
 
   /// Everything set after mark() is undone by undo_to(mark). Marks may be nested. Of what a row was
   /// between two of them nothing is kept.
@@ -72,10 +75,19 @@ class Overlay {
   /// Entries in the order in which they were first written. Those undone are left out.
   template <class Visit>
   void for_each(Visit&& visit) {
+    make_whole();
+    for_each_as_written(visit);
+  }
+  /// The same, but partial blocks stay partial.
+  template <class Visit>
+  void for_each_as_written(Visit&& visit) {
     for (Entry& entry : entries_) {
       if (entry.current) visit(entry);
     }
   }
+
+  /// Leaves no block partial.
+  void make_whole();
 
   /// Row keys, with the numbers of their entries. An entry that was undone has no `current`.
   using KeyOrder = std::map<std::string, uint32_t, std::less<>>;
@@ -88,6 +100,7 @@ class Overlay {
   void track_changes();
   bool tracks_changes() const { return tracks_changes_; }
   /// While tracks_changes(): visits the entries that were set since track_changes(), some of them twice.
+  /// Partial blocks stay partial.
   template <class Visit>
   void for_each_changed(Visit&& visit) {
     for (const uint32_t number : set_again_) visit(entries_[number]);
@@ -112,12 +125,14 @@ class Overlay {
 
   size_t slot_of(uint64_t hash, std::string_view row_key) const;
   bool is_saved(uint32_t index) const;
+  void make_whole(Entry& entry);
   void grow();
   void stop_tracking();
 
   std::vector<Entry> entries_;
   std::vector<Slot> table_;  // open addressing
   std::vector<Undo> undo_;
+  std::vector<uint32_t> partial_;  // the entries that may be partial
   size_t marked_ = 0;
   size_t live_ = 0;
   size_t bytes_ = 0;

@@ -105,8 +105,8 @@ struct UnsettledPurge {
 
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
 struct PartLimits {
-  /// A collection with more elements, dead ones too, or with a longer row. A change copies the whole row,
-  /// and so does its write-back.
+  /// A collection with more elements, dead ones too, or with a longer row. A change walks the row, and its
+  /// write-back copies all of it.
   size_t elements = 512;
   size_t collection_bytes = size_t{16} << 10;
   /// A sorted set or list sooner: a read of a range sorts a sorted set, and a queue is changed often.

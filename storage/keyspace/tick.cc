@@ -158,25 +158,26 @@ DatabaseCounts Tick::counts_of(uint16_t db) {
 }
 
 void Tick::warm(uint16_t db, std::string_view key) {
-  const uint16_t physical_db = databases_.physical(db);
-  if (!warm_.empty() && is_first_row_key(warmed_key_, physical_db, key)) return;
-  warmed_key_.clear();
-  encode_row_key(physical_db, key, {}, &warmed_key_);
+  if (!turn_to_first_row_key(databases_.physical(db), key, &warmed_key_) && !warm_.empty()) return;
   warm_.push_back(XXH3_64bits(warmed_key_.data(), warmed_key_.size()));
 }
 
 void Tick::warm_part(RowKind kind, std::string_view name) {
   assert(!warm_.empty());
-  const std::string row_key = part_row_key(warmed_key_, kind, name);
-  warm_.push_back(XXH3_64bits(row_key.data(), row_key.size()));
+  set_part_row_key(warmed_key_, kind, name, &buffer_);
+  warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
+}
+
+void Tick::warm_summary(RowKind kind) {
+  assert(!warm_.empty());
+  set_part_record_key(kPartSummaryPrefix, warmed_key_, kind, &buffer_);
+  warm_.push_back(XXH3_64bits(buffer_.data(), buffer_.size()));
 }
 
 void Tick::warm_index(RowKind kind) {
-  assert(!warm_.empty());
-  for (const std::string& key : {part_record_key(kPartSummaryPrefix, warmed_key_, kind),
-                                 order_node_key(warmed_key_, kind)}) {
-    warm_.push_back(XXH3_64bits(key.data(), key.size()));
-  }
+  warm_summary(kind);
+  const std::string root = order_node_key(warmed_key_, kind);
+  warm_.push_back(XXH3_64bits(root.data(), root.size()));
 }
 
 void Tick::prefetch() {

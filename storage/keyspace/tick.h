@@ -90,7 +90,9 @@ class Tick {
   void warm(uint16_t db, std::string_view key);
   /// A part of the key that warm() was given last.
   void warm_part(RowKind kind, std::string_view name);
-  /// The summary and the root of the order index of that key, which is spread.
+  /// The summary of that key, which has parts...
+  void warm_summary(RowKind kind);
+  /// ...and also the root of its order index.
   void warm_index(RowKind kind);
   size_t warmed() const { return warm_.size(); }
   void prefetch();
@@ -123,8 +125,8 @@ class Tick {
   // --- reading ---------------------------------------------------------------------------------
 
   /// The live first row of the key: nullopt when absent, deleted, expired or flushed.
-  /// The view stays valid until the next begin_command(). If the value has parts, the lock is
-  /// taken shared, until end_shared(): storage/types/ reads such values.
+  /// The view stays valid until the next begin_command() or commit(). If the value has parts, the
+  /// lock is taken shared, until end_shared(): storage/types/ reads such values.
   std::optional<RowView> get(uint16_t db, std::string_view key);
 
   /// Whether the keys that are read or written from now on count as used (storage/keyspace/cache/key_uses.h).
@@ -313,6 +315,7 @@ class Tick {
                                               uint16_t end_slot);
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
+  void replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept);
   void bury_unheard(RowPlace& at);
   void note_expired(const RowPlace& at, const RowView& row);
   void note_use(const RowPlace& at, bool is_live);
@@ -336,6 +339,7 @@ class Tick {
   Savepoint command_began_;
   std::vector<uint64_t> warm_;
   std::string warmed_key_;  // a first row's
+  std::string buffer_;  // within one function
   Lookups lookups_;
   bool touching_ = false;
   uint64_t last_touched_ = 0;  // a hash: a command that looks at its key twice uses it once

@@ -24,7 +24,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   if (snapshot_ != nullptr) return load_frozen(hash, row_key, known);
   RowCache::Lookup cached = cache_.lookup(hash, row_key);
   *known = true;
-  if (cached.row || cached.absent) return cached.row;
+  if (cached.row || cached.absent) return std::move(cached.row);
   const Status read = engine_.get(row_key, tier, &scratch_);
   if (read.ok()) {
     RowRef row = RowBlock::make(hash, row_key, scratch_);
@@ -95,7 +95,10 @@ RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
 }
 
 RowRef TickRows::record(std::string_view key) {
-  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  return record(XXH3_64bits(key.data(), key.size()), key);
+}
+
+RowRef TickRows::record(uint64_t hash, std::string_view key) {
   if (const Overlay::Entry* const entry = records_.find(hash, key)) {
     return entry->removed() ? RowRef() : entry->current;
   }
@@ -105,23 +108,48 @@ RowRef TickRows::record(std::string_view key) {
   return stored;
 }
 
+RowRef TickRows::committed_record(uint64_t hash, std::string_view key) {
+  const Overlay::Entry* const entry = records_.find(hash, key);
+  bool known = false;
+  return entry != nullptr && entry->base ? entry->base : load(hash, key, tier_, &known);
+}
+
+// `base` counts only if the tick hasn't written the record before. It may be empty though there is one.
+void TickRows::write_record(RowRef base, RowRef record) {
+  Overlay::Entry fresh;
+  fresh.base = std::move(base);
+  record->note_checked();
+  const HlcStamp removed_up_to = record->value_bytes() == 0 ? kLastStamp : 0;
+  records_.set(std::move(fresh), std::move(record), removed_up_to);
+  ++epoch_;
+  touched_uncommitted_ = true;
+}
+
 void TickRows::set_record(std::string_view key, std::string_view value) {
   draft_record(key, value.size()).write_bytes(value);
 }
 
 ByteWriter TickRows::draft_record(std::string_view key, size_t value_bytes) {
-  RowRef record = RowBlock::make_draft(XXH3_64bits(key.data(), key.size()), key, value_bytes);
-  record->note_checked();
+  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  RowRef record = RowBlock::make_draft(hash, key, value_bytes);
   const ByteWriter value(record->draft());
-  ++epoch_;
-  records_.set({}, std::move(record), value_bytes == 0 ? kLastStamp : 0);
-  touched_uncommitted_ = true;
+  write_record(records_.find(hash, key) ? RowRef() : cache_.peek(hash, key), std::move(record));
   return value;
 }
 
-void TickRows::patch_record(const RowBlock& record, size_t offset, std::string_view patch) {
+void TickRows::splice_record(const RowRef& record, Splices splices) {
+  if (records_.find(record->hash(), record->key()) != nullptr) {
+    return write_record({}, record->make_spliced(splices));
+  }
+  write_record(record, record->make_partial(splices));
+}
+
+void TickRows::patch_record(const RowRef& record, size_t offset, std::string_view patch) {
+  Overlay::Entry* const entry = records_.find(record->hash(), record->key());
+  const Splice splice{offset, patch.size(), patch};
+  if (entry == nullptr) return write_record(record, record->make_partial({&splice, 1}));
+  records_.patch(*entry, offset, patch);
   ++epoch_;
-  records_.patch(record, offset, patch);
   touched_uncommitted_ = true;
 }
 
@@ -155,20 +183,28 @@ void TickRows::fail_at(std::string_view key, const Status& error) {
   error_ = Status(error.code(), std::string(error.message()) + " (key '" + shown + "')");
 }
 
-void TickRows::set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
+void TickRows::set(RowPlace& at, Overlay::Entry fresh, std::string_view value,
                    HlcStamp removed_up_to) {
-  set_block(at, fresh, RowBlock::make(at.hash, at.row_key, value), removed_up_to);
+  set_block(at, std::move(fresh), RowBlock::make(at.hash, at.row_key, value), removed_up_to);
 }
 
-void TickRows::set_block(RowPlace& at, const Overlay::Entry& fresh, RowRef row,
-                         HlcStamp removed_up_to) {
+void TickRows::set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to) {
   row->note_checked();
-  at.row = removed_up_to == 0 ? row : RowRef();
+  if (row->is_partial()) at.known = false;
+  at.row = removed_up_to == 0 && !row->is_partial() ? row : RowRef();
   at.written = true;
   if (&at != &located_ && at.hash == located_.hash) located_.known = false;
   at.removed_up_to = removed_up_to;
-  overlay_.set(fresh, std::move(row), removed_up_to);
+  overlay_.set(std::move(fresh), std::move(row), removed_up_to);
   touched_uncommitted_ = true;
+}
+
+void TickRows::release_rows() {
+  unpin();
+  forget_located();
+  located_.row = RowRef();
+  overlay_.forget_marks();
+  records_.forget_marks();
 }
 
 void TickRows::clear() {

@@ -65,22 +65,28 @@ class TickRows {
 
   /// Writes `value` at the place; if `removed_up_to` isn't 0, removes the row instead. `fresh` says
   /// what is replaced, and counts only if the tick hasn't written there before.
-  void set(RowPlace& at, const Overlay::Entry& fresh, std::string_view value,
-           HlcStamp removed_up_to = 0);
-  /// The same without a copy. `row` has the hash and the key of the place.
-  void set_block(RowPlace& at, const Overlay::Entry& fresh, RowRef row, HlcStamp removed_up_to = 0);
+  void set(RowPlace& at, Overlay::Entry fresh, std::string_view value, HlcStamp removed_up_to = 0);
+  /// The same without a copy. `row` has the hash and the key of the place. If it is partial, the place
+  /// is not known afterwards.
+  void set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
 
   // Part records (storage/row/part_records.h) are cached, committed and rolled back as rows are.
   /// Empty: there is none.
   RowRef record(std::string_view key);
+  /// The same for a caller that has the key's hash.
+  RowRef record(uint64_t hash, std::string_view key);
+  /// What record() gave before this tick wrote to the key.
+  RowRef committed_record(uint64_t hash, std::string_view key);
   /// An empty value erases it. Doesn't read what it replaces.
   void set_record(std::string_view key, std::string_view value);
   /// The same with a value of so many bytes, which the caller writes to the result at once.
   ByteWriter draft_record(std::string_view key, size_t value_bytes);
-  /// The same with Overlay::patch().
-  void patch_record(const RowBlock& record, size_t offset, std::string_view patch);
+  /// Changes a record that record() has given, and that was not written since.
+  void splice_record(const RowRef& record, Splices splices);
+  /// The same for a few bytes; see Overlay::patch().
+  void patch_record(const RowRef& record, size_t offset, std::string_view patch);
   Overlay& records() { return records_; }
 
   /// Shows the rows or part records from `begin` on, before `end`, in their order, until `visit` returns
@@ -107,6 +113,9 @@ class TickRows {
     const ReadTier tier_;
   };
 
+  /// Before a commit: drops all references to rows but the overlays' own, so that the engine may change
+  /// blocks in place. No view or savepoint is valid any more.
+  void release_rows();
   /// Drops all that was written.
   void clear();
 
@@ -128,6 +137,7 @@ class TickRows {
   void note_uncommitted() { touched_uncommitted_ = true; }
 
  private:
+  void write_record(RowRef base, RowRef record);
   RowRef load_frozen(uint64_t hash, std::string_view key, bool* known);
 
   Engine& engine_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/row/counter.h"
@@ -32,9 +33,7 @@ void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::
 
 // A command names its key several times.
 const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_view key) {
-  if (is_first_row_key(row_key_, physical_db, key)) return row_key_;
-  row_key_.clear();
-  encode_row_key(physical_db, key, {}, &row_key_);
+  turn_to_first_row_key(physical_db, key, &row_key_);
   return row_key_;
 }
 
@@ -80,23 +79,37 @@ bool TickStore::counts(const RowView& row, uint16_t physical_db, std::string_vie
 bool TickStore::is_counted(const RowView& row, uint16_t physical_db, std::string_view row_key) {
   if (!may_count(row, physical_db, row_key) || expiry_.drained_early(row, row_key)) return false;
   if (!is_spread(row)) return true;
-  const std::string key = part_record_key(kPartSummaryPrefix, row_key, row.kind);
-  bool known = false;
-  const RowRef committed =
-      rows_.load(XXH3_64bits(key.data(), key.size()), key, rows_.tier(), &known);
-  return decode_summary(committed).has_living(row, 0);
+  turn_to_summary(row_key, row.kind);
+  return decode_summary(rows_.committed_record(last_.hash, last_.key)).has_living(row, 0);
+}
+
+void TickStore::turn_to_summary(std::string_view head_row_key, RowKind kind) {
+  const std::string_view key = last_.key;
+  if (key.ends_with(static_cast<char>(kind)) &&
+      equal_short({key.data() + 1, key.size() - 2}, head_row_key)) {
+    return;
+  }
+  set_part_record_key(kPartSummaryPrefix, head_row_key, kind, &last_.key);
+  last_.hash = XXH3_64bits(last_.key.data(), last_.key.size());
+  last_.epoch = 0;
 }
 
 PartSummary TickStore::part_summary(std::string_view head_row_key, RowKind kind) {
-  const std::string_view key = last_.key;
-  if (!key.ends_with(static_cast<char>(kind)) || key.substr(1, key.size() - 2) != head_row_key) {
-    last_.key = part_record_key(kPartSummaryPrefix, head_row_key, kind);
-  } else if (last_.epoch == rows_.epoch()) {
-    return last_.summary;
-  }
-  last_.summary = decode_summary(rows_.record(last_.key));
+  turn_to_summary(head_row_key, kind);
+  if (last_.epoch == rows_.epoch()) return last_.summary;
+  last_.summary = decode_summary(rows_.record(last_.hash, last_.key));
   last_.epoch = rows_.ok() ? rows_.epoch() : 0;
   return last_.summary;
+}
+
+void TickStore::write_summary(std::string_view head_row_key, RowKind kind,
+                              const PartSummary& summary) {
+  turn_to_summary(head_row_key, kind);
+  if (summary.rows == 0) return rows_.set_record(last_.key, {});
+  write_part_summary(rows_.draft_record(last_.key, kPartSummaryRecordBytes),
+                     database_of_row(head_row_key), summary);
+  last_.summary = summary;
+  last_.epoch = rows_.ok() ? rows_.epoch() : 0;
 }
 
 PartSummary TickStore::decode_summary(const RowRef& record) {
@@ -181,8 +194,8 @@ Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
   fresh.base = replaced.row;
   fresh.db = replaced.db;
   if (!replaced.row) return fresh;
-  Result<RowView> base = decode_row(replaced.row->value());
   if (has_subkey(replaced.row_key)) return fresh;
+  Result<RowView> base = decode_row(replaced.row->value());
   fresh.base_counted = base.ok() && is_counted(*base, replaced.db, replaced.row_key);
   fresh.base_expires_at_ms = base.ok() ? base->expires_at_ms : 0;
   fresh.base_expiring = fresh.base_counted && fresh.base_expires_at_ms != 0;
@@ -190,9 +203,29 @@ Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
 }
 
 void TickStore::write_row(RowPlace& at, const RowView& row) {
-  encoded_.clear();
-  encode_row(row, &encoded_);
-  write_encoded(at, encoded_);
+  RowRef block = RowBlock::make_draft(at.hash, at.row_key, encoded_bytes(row));
+  ByteWriter writer(block->draft());
+  syntropy::write_row(&writer, row);
+  write_block(at, std::move(block));
+}
+
+void TickStore::splice_row(RowPlace& at, Splices splices) {
+  const RowBlock& row = *at.row.get();
+  // The replication log needs the whole row anyway.
+  if (at.written || shared_.has_copies() || row.value_bytes() < RowBlock::kMinPartialBytes) {
+    return write_block(at, row.make_spliced(splices));
+  }
+  RowRef partial = row.make_partial(splices);
+  write_block(at,
+              may_stay_partial(at, *partial.get()) ? std::move(partial) : partial->make_whole());
+}
+
+// Whether the commit finds all that it needs in the leading bytes.
+bool TickStore::may_stay_partial(const RowPlace& at, const RowBlock& partial) const {
+  const RowView after = *decode_row(partial.leading_bytes());
+  if (!is_collection(after.kind)) return true;
+  return !has_expiring_elements(after) && !has_expiring_elements(*decode_row(at.row->value())) &&
+         !has_older_elements(after, databases_.flush_stamp(at.db));
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
@@ -202,7 +235,7 @@ void TickStore::write_encoded(RowPlace& at, std::string_view row) {
 void TickStore::write_block(RowPlace& at, RowRef block) {
   constexpr RowKind kNone = RowKind::kTombstone;
   const RowKind had = at.row ? kind_of_parts(at.row->value()).value_or(kNone) : kNone;
-  const RowKind has = kind_of_parts(block->value()).value_or(kNone);
+  const RowKind has = kind_of_parts(block->leading_bytes()).value_or(kNone);
   set_row(at, std::move(block));
   if (had != kNone) follow_head(*this, at.row_key, had);
   if (has != kNone && has != had) follow_head(*this, at.row_key, has);
@@ -213,8 +246,8 @@ void TickStore::write_head(RowPlace& at, std::string_view row) {
 }
 
 void TickStore::set_row(RowPlace& at, RowRef block) {
-  admit_format(shared_, rows_, at, block->value());
-  note_filled(at.row_key, block->value());
+  admit_format(shared_, rows_, at, block->leading_bytes());
+  note_filled(at.row_key, block->leading_bytes());
   rows_.set_block(at, entry_over(at), std::move(block));
 }
 

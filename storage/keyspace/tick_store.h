@@ -52,6 +52,8 @@ class TickStore {
 
   /// As it is stored, flushed or not; all zero if there is none.
   PartSummary part_summary(std::string_view head_row_key, RowKind kind);
+  /// A summary without rows erases the record.
+  void write_summary(std::string_view head_row_key, RowKind kind, const PartSummary& summary);
   /// Has the commit count the key anew: a spread collection there has its first element, or lost its last.
   void count_anew(uint16_t physical_db, const std::string& head_row_key);
 
@@ -76,6 +78,9 @@ class TickStore {
   void write_encoded(RowPlace& at, std::string_view row);
   /// write_encoded() without a copy. `block` has the hash and the key of the place.
   void write_block(RowPlace& at, RowRef block);
+  /// write_encoded() of the place's row after the splices. A long row is not copied, and the place is
+  /// not known afterwards.
+  void splice_row(RowPlace& at, Splices splices);
   /// write_encoded(), where no part lives or dies by the change.
   void write_head(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
@@ -86,9 +91,11 @@ class TickStore {
 
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  void turn_to_summary(std::string_view head_row_key, RowKind kind);
   PartSummary decode_summary(const RowRef& record);
   void note_filled(std::string_view row_key, std::string_view row);
 
+  bool may_stay_partial(const RowPlace& at, const RowBlock& partial) const;
   void set_row(RowPlace& at, RowRef block);
   Overlay::Entry entry_over(const RowPlace& replaced);
 
@@ -99,12 +106,12 @@ class TickStore {
   KeyChanges changes_;
   // A command asks for one summary several times.
   struct {
-    uint64_t epoch = 0;
+    uint64_t epoch = 0;  // TickRows::epoch() at which `summary` holds; 0: it was not read
     std::string key;
+    uint64_t hash = 0;  // of `key`
     PartSummary summary;
   } last_;
-  std::string row_key_;  // buffers
-  std::string encoded_;
+  std::string row_key_;  // a buffer
 };
 
 }  // namespace syntropy

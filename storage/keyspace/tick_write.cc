@@ -12,12 +12,20 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
+#include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
 
 void Tick::write_key(RowPlace& at, const RowView& row) {
   ++key_changes_;
   store_to_write().write_row(at, row);
+}
+
+// `kept` is the end of the place's row.
+void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept) {
+  ++key_changes_;
+  const Splice splice{0, at.row->value_bytes() - kept.size(), beginning};
+  store_to_write().splice_row(at, {&splice, 1});
 }
 
 void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,
@@ -92,10 +100,10 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
     return true;
   }
   const Version version = store_.next_version(rows_.located());
+  RowPlace& at = rows_.located();
   if (is_collection(row->kind)) {
-    ++key_changes_;
-    store_.write_encoded(rows_.located(),
-                         expire_collection(*row, version, expires_at_ms, shared_.has_copies()));
+    const ExpiringHead changed = expire_head(*row, version, expires_at_ms, shared_.has_copies());
+    replace_beginning(at, changed.head, changed.elements);
     return true;
   }
   if (row->kind == RowKind::kString && !shared_.has_expiry_versions()) row->version = version;
@@ -104,7 +112,14 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
     rows_.fail(set);
     return false;
   }
-  write_key(rows_.located(), *row);
+  if (!payload.empty()) {
+    write_key(at, *row);
+    return true;
+  }
+  const std::string_view kept = std::exchange(row->payload, {});
+  buffer_.clear();
+  encode_row(*row, &buffer_);
+  replace_beginning(at, buffer_, kept);
   return true;
 }
 
@@ -119,7 +134,7 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
     counter.version = store_.origin_version(rows_.located());
   }
   const RowView zero{RowKind::kString, counter.version, 0, "0"};
-  std::string payload;
+  std::string& payload = buffer_;
   const HlcStamp stamp =
       store_.stamp_above(std::max(store_.write_floor(rows_.located()), counter.version.stamp));
   Result<int64_t> sum =

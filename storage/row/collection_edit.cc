@@ -178,18 +178,19 @@ std::vector<uint32_t> order_by_name(std::span<const ElementChange> changes) {
   return order;
 }
 
-// The elements of an edited row, before they are copied: stretches of the old row, and new bytes.
-class Stretches {
+// The elements of an edited row, as splices of the old ones. The caller names what stays and what is
+// new, in their order.
+class ElementSplices {
  public:
-  void reserve_new(size_t bytes) { new_bytes_.reserve(bytes); }
-  size_t bytes() const { return bytes_; }
+  explicit ElementSplices(std::string_view old_elements) : old_(old_elements) {}
 
+  void reserve_new(size_t bytes) { new_bytes_.reserve(bytes); }
+
+  /// `elements` are some of the old ones.
   void add_old(std::string_view elements) {
     if (elements.empty()) return;
-    Stretch& stretch = stretches_.emplace_back();
-    stretch.old = elements.data();
-    stretch.bytes = elements.size();
-    bytes_ += elements.size();
+    end_splice(static_cast<size_t>(elements.data() - old_.data()));
+    kept_to_ += elements.size();
   }
 
   void add_new(std::string_view name, std::string_view value) {
@@ -197,26 +198,42 @@ class Stretches {
     new_bytes_.resize(new_bytes_.size() + size, boost::container::default_init);
     ByteWriter writer(new_bytes_.data() + new_bytes_.size() - size);
     write_element(&writer, name, value);
-    if (stretches_.empty() || stretches_.back().old != nullptr) stretches_.emplace_back();
-    stretches_.back().bytes += size;
-    bytes_ += size;
   }
 
-  void write(ByteWriter* writer) const {
-    const char* next_new = new_bytes_.data();
-    for (const auto& [old, size] : stretches_)
-      writer->write_bytes({old != nullptr ? old : std::exchange(next_new, next_new + size), size});
+  /// The splices of the whole row. `head` replaces the `old_head_bytes` before the elements.
+  Splices finish(size_t old_head_bytes, std::string_view head) {
+    end_splice(old_.size());
+    splices_.push_back({0, old_head_bytes, head});
+    const char* added = new_bytes_.data();
+    for (const Gap& gap : gaps_) {
+      splices_.push_back({old_head_bytes + gap.offset, gap.dropped, {added, gap.added}});
+      added += gap.added;
+    }
+    return {splices_.data(), splices_.size()};
   }
 
  private:
-  struct Stretch {
-    const char* old = nullptr;  // null: the next of new_bytes_
-    size_t bytes = 0;
+  // A splice whose added bytes are the next of new_bytes_, which may still move.
+  struct Gap {
+    size_t offset;
+    size_t dropped;
+    size_t added;
   };
 
-  boost::container::small_vector<Stretch, 8> stretches_;
+  // Old elements go on at `offset`.
+  void end_splice(size_t offset) {
+    if (offset == kept_to_ && new_bytes_.size() == placed_) return;
+    gaps_.push_back({kept_to_, offset - kept_to_, new_bytes_.size() - placed_});
+    kept_to_ = offset;
+    placed_ = new_bytes_.size();
+  }
+
+  const std::string_view old_;
+  size_t kept_to_ = 0;  // in old_
+  size_t placed_ = 0;   // so many of new_bytes_ belong to gaps
   boost::container::small_vector<char, 256> new_bytes_;
-  size_t bytes_ = 0;
+  boost::container::small_vector<Gap, 4> gaps_;
+  boost::container::small_vector<Splice, 5> splices_;
 };
 
 // One edit: the elements of the old row and the changed ones, in the order of their names. It begins
@@ -242,12 +259,13 @@ class Edit {
     size_t new_bytes = 0;
     for (const ElementChange& change : changes)
       new_bytes += change.name.size() + change.value.size() + kElementBytes;
-    stretches_.reserve_new(new_bytes);
+    splices_.reserve_new(new_bytes);
 
     const std::vector<uint32_t> sorted = order_by_name(changes);
     const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
     ElementReader reader(old_elements_);
-    reader.prefetch();
+    // Otherwise only the elements up to the changed one are read.
+    if (terms_.has_copies || changes.size() > 1) reader.prefetch();
     for (size_t i = 0; i < changes.size();) {
       const std::string_view name = change_at(i)->name;
       const std::string_view ahead = reader.rest();
@@ -261,13 +279,13 @@ class Edit {
       changed_ += element_.changed();
       if (!element_.is_there()) continue;
       put_in(element_.row());
-      stretches_.add_new(name, element_.bytes());
+      splices_.add_new(name, element_.bytes());
     }
     keep(reader.rest());
   }
 
   EditedCollection finish(RowKind kind, const std::optional<RowView>& present,
-                          const RowRoom& room) {
+                          const RowTaker& take) {
     EditedCollection edited{{}, tally_.living - expired_, tally_.count, changed_};
     if (changed_ == 0) return edited;
     // Nobody else has what is older, except a node that was forgotten or has lost its disk.
@@ -279,11 +297,14 @@ class Edit {
     write_collection_head(&head_writer, kind, terms_.version, std::move(head_), tally_);
     const std::string_view head_bytes(head.data(), head_writer.end());
 
-    const size_t bytes = head_bytes.size() + stretches_.bytes();
-    char* const given = room ? room(bytes, tally_.count) : nullptr;
-    ByteWriter writer = given != nullptr ? ByteWriter(given) : append_room(&edited.row, bytes);
-    writer.write_bytes(head_bytes);
-    stretches_.write(&writer);
+    const size_t old_bytes = present ? encoded_bytes(*present) : 0;
+    const Splices splices = splices_.finish(old_bytes - old_elements_.size(), head_bytes);
+    const size_t bytes = spliced_bytes(old_bytes, splices);
+    if (take && take(bytes, edited, splices)) return edited;
+    std::string before;
+    if (present) encode_row(*present, &before);
+    edited.row.resize(bytes);
+    write_spliced(before, splices, edited.row);
     return edited;
   }
 
@@ -309,7 +330,7 @@ class Edit {
   // Old elements that no change is about.
   void keep(std::string_view elements) {
     if (any_may_be_dead_ || tombstones_ahead_ != 0) return keep_unless_forgotten(elements);
-    stretches_.add_old(elements);
+    splices_.add_old(elements);
   }
 
   void keep_unless_forgotten(std::string_view elements) {
@@ -319,10 +340,10 @@ class Edit {
       if (!any_may_be_dead_ && !old.is_tombstone()) continue;
       if (stays(*decode_row(old.value))) continue;
       const char* const end = reader.rest().data();
-      stretches_.add_old({from, end - element_bytes(old.name, old.value)});
+      splices_.add_old({from, end - element_bytes(old.name, old.value)});
       from = end;
     }
-    stretches_.add_old({from, elements.data() + elements.size()});
+    splices_.add_old({from, elements.data() + elements.size()});
   }
 
   bool stays(const RowView& row) {
@@ -344,7 +365,7 @@ class Edit {
   uint32_t tombstones_ahead_;   // old ones that take_out() hasn't had
   uint32_t living_before_;
 
-  Stretches stretches_;
+  ElementSplices splices_{old_elements_};
   ElementTally tally_;
   uint32_t expired_ = 0;    // of those that the tally calls living
   HlcStamp forgotten_ = 0;  // of the settled deaths the last
@@ -356,11 +377,11 @@ class Edit {
 [[gnu::flatten]] EditedCollection edit_collection(RowKind kind,
                                                   const std::optional<RowView>& present,
                                                   std::span<ElementChange> changes,
-                                                  const EditTerms& terms, const RowRoom& room) {
+                                                  const EditTerms& terms, const RowTaker& take) {
   Result<CollectionView> view = present ? parse_collection(*present) : CollectionView();
   Edit edit(*view, terms);
   edit.run(changes);
-  return edit.finish(kind, present, room);
+  return edit.finish(kind, present, take);
 }
 
 std::optional<std::string> edit_element(std::optional<std::string_view> present,
@@ -381,8 +402,8 @@ std::string edit_head(const RowView& present, CollectionHead head, bool was_empt
   return row;
 }
 
-std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
-                              bool has_copies) {
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
+                         bool has_copies) {
   CollectionView view = *parse_collection(row);
   view.head.expiry_version = version;
   view.head.expires_at_ms = expires_at_ms;
@@ -390,14 +411,23 @@ std::string expire_collection(const RowView& row, Version version, uint64_t expi
     view.head.see(row.version);
     view.head.see(version);
   }
-  CollectionBuilder builder(view.elements.size());
-  ElementReader reader(view.elements);
-  for (ElementView element; reader.next(&element);) {
-    builder.add(element.name, element.value, element.row());
+  ElementTally tally{.living = view.living, .count = view.count};
+  if (view.may_expire) {
+    tally = {};
+    ElementReader reader(view.elements);
+    for (ElementView element; reader.next(&element);) tally.add(element.row());
   }
-  std::string expiring;
-  builder.finish(row.kind, version, std::move(view.head), &expiring);
-  return expiring;
+  std::string head(max_head_bytes(view.head), '\0');
+  ByteWriter writer(head.data());
+  write_collection_head(&writer, row.kind, version, std::move(view.head), tally);
+  head.resize(static_cast<size_t>(writer.end() - head.data()));
+  return {std::move(head), view.elements};
+}
+
+std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
+                              bool has_copies) {
+  ExpiringHead changed = expire_head(row, version, expires_at_ms, has_copies);
+  return std::move(changed.head.append(changed.elements));
 }
 
 std::string renew_collection(const RowView& row, Version version, Version cleared,

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/base/splice.h"
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
 #include "storage/row/row.h"
@@ -47,21 +48,21 @@ struct EditTerms {
 };
 
 struct EditedCollection {
-  std::string row;      // encoded, unless a RowRoom took it; its version is that of the terms
+  std::string row;      // encoded, unless a RowTaker took it; its version is that of the terms
   uint32_t living = 0;  // elements; 0: the key is gone
   uint32_t count = 0;   // with the dead ones that the row keeps
   size_t changed = 0;   // changes that made a difference; 0: all is as it was, and no row is made
 };
 
-/// Gives memory for an edited row of so many bytes and elements, so that the row is copied only once.
-/// Null: the row goes into EditedCollection::row.
-using RowRoom = std::function<char*(size_t bytes, uint32_t count)>;
+/// Gets an edited row of so many bytes, as splices of the row before: of an empty one if there was
+/// none. They are valid during the call. False: the row goes into EditedCollection::row.
+using RowTaker = std::function<bool(size_t bytes, const EditedCollection& edited, Splices splices)>;
 
 /// Applies the changes in their order. `present`: a checked row of that kind; nullopt: there is none,
 /// or what is there says nothing of the new one.
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
                                  std::span<ElementChange> changes, const EditTerms& terms,
-                                 const RowRoom& room = {});
+                                 const RowTaker& take = {});
 
 /// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
 /// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to
@@ -74,7 +75,14 @@ std::optional<std::string> edit_element(std::optional<std::string_view> present,
 std::string edit_head(const RowView& present, CollectionHead head, bool was_empty,
                       const EditTerms& terms);
 
-/// The row with another expiry of its key; 0: none.
+/// The row with another expiry of its key, in two parts; 0: none.
+struct ExpiringHead {
+  std::string head;
+  std::string_view elements;  // those of the row before
+};
+ExpiringHead expire_head(const RowView& row, Version version, uint64_t expires_at_ms,
+                         bool has_copies);
+/// The same in one piece.
 std::string expire_collection(const RowView& row, Version version, uint64_t expires_at_ms,
                               bool has_copies);
 

@@ -88,14 +88,17 @@ Result<Wide> sum_of_row(const RowView& row) {
 // before that one; `is_there`: its entry is replaced.
 void put_entry(const RowView& row, uint32_t place, bool is_there, uint32_t count,
                const CounterEntry& own, std::string* payload) {
-  payload->assign(row.payload.substr(0, kHeadBytes));
-  put_varint32(payload, is_there ? count : count + 1);
+  const uint32_t new_count = is_there ? count : count + 1;
   const std::string_view entries = row.payload.substr(row.payload.size() - count * kEntryBytes);
-  payload->append(entries.substr(0, place * kEntryBytes));
-  put_fixed64_le(payload, own.writer);
-  put_fixed64_le(payload, own.stamp);
-  put_fixed64_le(payload, static_cast<uint64_t>(own.total));
-  payload->append(entries.substr((place + (is_there ? 1 : 0)) * kEntryBytes));
+  payload->resize(kHeadBytes + varint_size(new_count) + new_count * kEntryBytes);
+  ByteWriter writer(payload->data());
+  writer.write_bytes({row.payload.data(), kHeadBytes});
+  writer.write_varint(new_count);
+  writer.write_bytes(entries.substr(0, place * kEntryBytes));
+  writer.write_le<uint64_t>(own.writer);
+  writer.write_le<uint64_t>(own.stamp);
+  writer.write_le<uint64_t>(static_cast<uint64_t>(own.total));
+  writer.write_bytes(entries.substr((place + (is_there ? 1 : 0)) * kEntryBytes));
 }
 
 }  // namespace

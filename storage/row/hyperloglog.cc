@@ -4,12 +4,9 @@
 #include <bit>
 #include <cmath>
 #include <numbers>
-#include <optional>
 #include <utility>
-#include <vector>
 
 #include "storage/base/coding.h"
-#include "storage/base/row_digest.h"
 #include "storage/row/kinds.h"
 
 namespace syntropy {
@@ -58,14 +55,20 @@ uint8_t dense_register(const char* encoded, size_t index) {
   return static_cast<uint8_t>((dense_four(encoded, index) >> (6 * (index % 4))) & 0x3F);
 }
 
-// False if the register is that high already.
-bool raise_dense(char* encoded, Observation seen) {
-  const uint32_t present = dense_register(encoded, seen.index);
+// Where the word of dense_four() begins.
+size_t dense_word_offset(size_t index) { return kHeaderBytes - 1 + index / 4 * 3; }
+
+// False if the register in that word is that high already.
+bool raise_in_word(char* word, Observation seen) {
+  const size_t shift = 8 + 6 * (seen.index % 4);
+  const uint32_t present = load_le<uint32_t>(word) >> shift & 0x3F;
   if (present >= seen.rank) return false;
-  char* const word = encoded + kHeaderBytes - 1 + seen.index / 4 * 3;
-  store_le<uint32_t>(
-      word, load_le<uint32_t>(word) + ((seen.rank - present) << (8 + 6 * (seen.index % 4))));
+  store_le<uint32_t>(word, load_le<uint32_t>(word) + ((seen.rank - present) << shift));
   return true;
+}
+
+bool raise_dense(char* encoded, Observation seen) {
+  return raise_in_word(encoded + dense_word_offset(seen.index), seen);
 }
 
 // Neighbouring registers of one value.
@@ -104,36 +107,45 @@ struct SparsePlace {
   size_t offset = 0;  // of the register in the run
 };
 
-// Eight codes of one byte each, which are added up at once.
-struct EightCodes {
-  static constexpr size_t kBytes = 8;
+// Up to eight codes of one byte each, which are added up at once.
+struct ShortCodes {
+  size_t bytes = 0;
   size_t registers = 0;
-  size_t used = 0;  // registers that aren't zero
 };
 
-// nullopt: fewer codes are left, or one of them has two bytes.
-[[gnu::always_inline]] inline std::optional<EightCodes> peek_eight(std::string_view encoded,
-                                                                   size_t at) {
+// Those from `at` on, before a code of two bytes. None if fewer than eight bytes are left.
+[[gnu::always_inline]] inline ShortCodes peek_short_codes(std::string_view encoded, size_t at) {
   constexpr uint64_t kEachByte = 0x0101010101010101;
-  if (at + EightCodes::kBytes > encoded.size()) return std::nullopt;
+  constexpr uint64_t kEvenBytes = 0x00FF00FF00FF00FF;
+  if (at + sizeof(uint64_t) > encoded.size()) return {};
   const auto codes = load_le<uint64_t>(encoded.data() + at);
-  if ((codes & ~(codes >> 1) & 0x40 * kEachByte) != 0) return std::nullopt;
-  const auto sum = [](uint64_t bytes) {
-    constexpr uint64_t kEvenBytes = 0x00FF00FF00FF00FF;
-    return ((bytes + (bytes >> 8)) & kEvenBytes) * 0x0001000100010001 >> 48;
-  };
   const uint64_t has_value = codes >> 7 & kEachByte;
-  const uint64_t lengths = (codes & (0x3F * kEachByte ^ 0x3C * has_value)) + kEachByte;
-  return EightCodes{sum(lengths), sum(lengths & 0xFF * has_value)};
+  const uint64_t is_long = codes >> 6 & ~has_value & kEachByte;
+  const uint64_t before_long = (is_long & -is_long) - 1;
+  const uint64_t lengths =
+      ((codes & (0x3F * kEachByte ^ 0x3C * has_value)) + kEachByte) & before_long;
+  return {static_cast<size_t>(std::countr_zero(is_long)) / 8,
+          ((lengths & kEvenBytes) + (lengths >> 8 & kEvenBytes)) * 0x0001000100010001 >> 48};
 }
 
 SparsePlace find_sparse(std::string_view encoded, size_t index) {
-  for (size_t previous = kHeaderBytes, at = kHeaderBytes;;) {
-    if (const auto eight = peek_eight(encoded, at); eight && eight->registers <= index) {
-      index -= eight->registers;
-      at += EightCodes::kBytes;
+  size_t previous = kHeaderBytes;
+  size_t at = kHeaderBytes;
+  for (bool is_near = false;;) {
+    while (!is_near) {
+      const ShortCodes codes = peek_short_codes(encoded, at);
+      is_near = codes.registers > index;
+      if (is_near || codes.bytes == 0) break;
+      index -= codes.registers;
+      // The next read needn't wait for the count of bytes where the processor predicts this.
+      if (codes.bytes == sizeof(uint64_t)) [[likely]] {
+        at += sizeof(uint64_t);
+        previous = at - 1;
+        continue;
+      }
+      at += codes.bytes;
       previous = at - 1;
-      continue;
+      break;
     }
     const size_t begin = at;
     const RegisterRun run = read_run(encoded, &at);
@@ -143,17 +155,27 @@ SparsePlace find_sparse(std::string_view encoded, size_t index) {
   }
 }
 
+// Not below the number of registers that aren't zero. It takes the second byte of a long code for a code.
+size_t max_used_registers(std::string_view codes) {
+  constexpr uint64_t kEachByte = 0x0101010101010101;
+  size_t used = 0;
+  for (; codes.size() >= sizeof(uint64_t); codes.remove_prefix(sizeof(uint64_t))) {
+    const auto word = load_le<uint64_t>(codes.data());
+    const uint64_t has_value = word >> 7 & kEachByte;
+    used += ((word & 3 * has_value) + has_value) * kEachByte >> 56;
+  }
+  return used + 4 * codes.size();
+}
+
 // Whether one more register of a sparse one may be set.
 bool has_room_for_register(std::string_view encoded) {
-  if (4 * (encoded.size() - kHeaderBytes) < kMostSparseRegisters) return true;
+  const std::string_view codes = encoded.substr(kHeaderBytes);
+  if (4 * codes.size() < kMostSparseRegisters || max_used_registers(codes) < kMostSparseRegisters)
+    return true;
   size_t used = 0;
   for (size_t at = kHeaderBytes; at < encoded.size();) {
-    if (const auto eight = peek_eight(encoded, at)) {
-      used += eight->used;
-      at += EightCodes::kBytes;
-    } else if (const RegisterRun run = read_run(encoded, &at); run.value != 0) {
-      used += run.length;
-    }
+    const RegisterRun run = read_run(encoded, &at);
+    used += run.value != 0 ? run.length : 0;
   }
   return used < kMostSparseRegisters;
 }
@@ -201,14 +223,15 @@ bool walk_sparse(std::string_view encoded, const Visit& visit) {
   return index == kRegisters;
 }
 
-// The two series of Ertl's paper. Their terms vanish long before the last.
-constexpr int kTerms = 64;
+// The two series of Ertl's paper. Each ends when its terms no longer change the sum.
+constexpr int kMaxTerms = 64;
 
 double sigma(double x) {
   double sum = x;
-  for (int k = 0; k < kTerms; ++k) {
+  double weight = 1;
+  for (int k = 0; k < kMaxTerms; ++k, weight *= 2) {
     x *= x;
-    sum += std::ldexp(x, k);
+    if (const double before = std::exchange(sum, sum + x * weight); before == sum) break;
   }
   return sum;
 }
@@ -216,9 +239,11 @@ double sigma(double x) {
 double tau(double x) {
   if (x == 0) return 0;
   double sum = 1 - x;
-  for (int k = 1; k < kTerms; ++k) {
+  double weight = 0.5;
+  for (int k = 1; k < kMaxTerms; ++k, weight /= 2) {
     x = std::sqrt(x);
-    sum -= std::ldexp((1 - x) * (1 - x), -k);
+    const double before = std::exchange(sum, sum - (1 - x) * (1 - x) * weight);
+    if (before == sum) break;
   }
   return sum / 3;
 }
@@ -309,6 +334,15 @@ void HyperLogLog::add_to_dense(char* canonical, std::string_view element) {
   raise_dense(canonical, observe(element));
 }
 
+Splice HyperLogLog::dense_splice(std::string_view canonical, std::string_view element,
+                                 std::array<char, 4>* room) {
+  const Observation seen = observe(element);
+  const size_t offset = dense_word_offset(seen.index);
+  canonical.copy(room->data(), room->size(), offset);
+  raise_in_word(room->data(), seen);
+  return {offset, room->size(), {room->data(), room->size()}};
+}
+
 bool HyperLogLog::add_to(std::string* canonical, std::string_view element) {
   const Observation seen = observe(element);
   if (is_dense(*canonical)) return raise_dense(canonical->data(), seen);
@@ -333,22 +367,8 @@ uint64_t HyperLogLog::estimate() const {
 }
 
 uint64_t HyperLogLog::estimate_of(std::string_view canonical) {
-  struct Known {
-    RowDigest digest;
-    uint64_t estimate = 0;
-  };
-  // A set-associative cache. In each set, the newest entry is the first.
-  constexpr size_t kSets = 1024;
-  thread_local std::vector<std::array<Known, 8>> remembered(kSets);
-  const RowDigest digest = digest_row(0, canonical);
-  std::array<Known, 8>& set = remembered[digest.low % kSets];
-  for (const Known& known : set) {
-    if (known.digest.low == digest.low && known.digest.high == digest.high) return known.estimate;
-  }
-  std::shift_right(set.begin(), set.end(), 1);
-  set.front() = {digest, estimate_from(is_dense(canonical) ? count_dense(canonical.data())
-                                                           : count_sparse(canonical))};
-  return set.front().estimate;
+  return estimate_from(is_dense(canonical) ? count_dense(canonical.data())
+                                           : count_sparse(canonical));
 }
 
 std::string HyperLogLog::encode() const {

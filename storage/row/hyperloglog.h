@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/base/splice.h"
 #include "storage/base/status.h"
 
 namespace syntropy {
@@ -41,9 +42,12 @@ class HyperLogLog {
   static bool would_change(std::string_view canonical, std::string_view element);
   /// add(), in place. A dense one stays dense.
   static void add_to_dense(char* canonical, std::string_view element);
+  /// What add_to_dense() would do. The splice points into `room`.
+  static Splice dense_splice(std::string_view canonical, std::string_view element,
+                             std::array<char, 4>* room);
   /// add(), for one of either encoding.
   static bool add_to(std::string* canonical, std::string_view element);
-  /// estimate(). The format has no valid count, so each thread remembers its latest results.
+  /// estimate(). It reads all registers, because the canonical form has no valid count.
   static uint64_t estimate_of(std::string_view canonical);
 
  private:

@@ -27,8 +27,10 @@ Status check_joinable(const RowView& row) {
 
 std::string encode_joinable(RowKind kind, const Joinable& value) {
   assert(layout_of(kind) == Layout::kJoinable);
+  const RowView header{kind, value.version, value.expires_at_ms, {}};
   std::string row;
-  encode_row({kind, value.version, value.expires_at_ms, {}}, &row);
+  row.reserve(encoded_bytes(header) + 2 * sizeof(Version) + value.state.size());
+  encode_row(header, &row);
   put_version(&row, value.changed);
   put_version(&row, value.expiry_version);
   row.append(value.state);

@@ -21,12 +21,17 @@ constexpr size_t kSummaryBytes =
     (std::size(kNumbers) + 2 * std::size(kVersions)) * sizeof(uint64_t);
 static_assert(kPartSummaryRecordBytes == kPartRecordHeaderBytes + kSummaryBytes);
 
+void write_owner(char* room, char prefix, std::string_view head_row_key, RowKind kind) {
+  ByteWriter writer(room);
+  writer.write_le<uint8_t>(static_cast<uint8_t>(prefix));
+  writer.write_bytes(head_row_key);
+  writer.write_le<uint8_t>(static_cast<uint8_t>(kind));
+}
+
 // Zero bytes follow the owner.
 std::string key_of_owner(char prefix, std::string_view head_row_key, RowKind kind, size_t zeros) {
   std::string key(1 + head_row_key.size() + 1 + zeros, '\0');
-  key.front() = prefix;
-  head_row_key.copy(&key[1], head_row_key.size());
-  key[1 + head_row_key.size()] = static_cast<char>(kind);
+  write_owner(key.data(), prefix, head_row_key, kind);
   return key;
 }
 
@@ -34,6 +39,12 @@ std::string key_of_owner(char prefix, std::string_view head_row_key, RowKind kin
 
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind) {
   return key_of_owner(prefix, head_row_key, kind, 0);
+}
+
+void set_part_record_key(char prefix, std::string_view head_row_key, RowKind kind,
+                         std::string* key) {
+  key->resize(1 + head_row_key.size() + 1);
+  write_owner(key->data(), prefix, head_row_key, kind);
 }
 
 std::string order_node_key(std::string_view head_row_key, RowKind kind) {

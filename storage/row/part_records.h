@@ -41,6 +41,9 @@ inline bool is_part_record(std::string_view key) {
 
 /// The key of a summary or of a sweep record, and what the keys of pages and nodes begin with.
 std::string part_record_key(char prefix, std::string_view head_row_key, RowKind kind);
+/// The same into `*key`, whose memory it uses again.
+void set_part_record_key(char prefix, std::string_view head_row_key, RowKind kind,
+                         std::string* key);
 /// The key of a node of the order index. Its last four bytes are the node's number, which is 0.
 std::string order_node_key(std::string_view head_row_key, RowKind kind);
 /// The key of a page of the directory. Its last four bytes are the page's number, which is 0.

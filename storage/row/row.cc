@@ -31,6 +31,22 @@ void store_position(char* to, uint16_t slot, uint16_t db, uint32_t hash) {
   store_be<uint32_t>(to + 4, hash);
 }
 
+size_t part_row_key_bytes(std::string_view first_row_key, std::string_view name) {
+  return first_row_key.size() + sizeof(uint16_t) + 1 + name.size();
+}
+
+void write_part_row_key(char* to, std::string_view first_row_key, RowKind kind,
+                        std::string_view name) {
+  ByteWriter writer(to);
+  writer.write_bytes(first_row_key);
+  writer.write_bytes({first_row_key.data() + 2, sizeof(uint16_t)});  // the database
+  const char* const subkey = writer.end();
+  writer.write_le<uint8_t>(static_cast<uint8_t>(kind));
+  writer.write_bytes(name);
+  store_position(to, load_be<uint16_t>(first_row_key.data()), kPartsArea,
+                 part_hash(load_be<uint32_t>(first_row_key.data() + 4), {subkey, writer.end()}));
+}
+
 // What follows the user's key in a row key.
 std::string_view behind_key(std::string_view row_key) {
   ByteReader reader(row_key.substr(std::min(kPositionBytes, row_key.size())));
@@ -116,9 +132,7 @@ Result<RowKeyView> decode_row_key(std::string_view bytes) {
   return view;
 }
 
-bool has_subkey(std::string_view row_key) {
-  return load_be<uint16_t>(row_key.data() + 2) == kPartsArea && behind_key(row_key).size() > 2;
-}
+bool row_detail::ends_in_subkey(std::string_view row_key) { return behind_key(row_key).size() > 2; }
 
 uint16_t database_of_row(std::string_view row_key) {
   return load_be<uint16_t>(has_subkey(row_key) ? behind_key(row_key).data() : row_key.data() + 2);
@@ -143,23 +157,31 @@ void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, 
 }
 
 std::string part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name) {
-  const std::string_view db = first_row_key.substr(2, 2);
-  std::string row_key(first_row_key.size() + db.size() + 1 + name.size(), '\0');
-  ByteWriter writer(row_key.data());
-  writer.write_bytes(first_row_key);
-  writer.write_bytes(db);
-  const char* const subkey = writer.end();
-  writer.write_le<uint8_t>(static_cast<uint8_t>(kind));
-  writer.write_bytes(name);
-  store_position(row_key.data(), load_be<uint16_t>(first_row_key.data()), kPartsArea,
-                 part_hash(load_be<uint32_t>(first_row_key.data() + 4), {subkey, writer.end()}));
+  std::string row_key(part_row_key_bytes(first_row_key, name), '\0');
+  write_part_row_key(row_key.data(), first_row_key, kind, name);
   return row_key;
 }
 
-bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key) {
+void set_part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name,
+                      std::string* row_key) {
+  row_key->resize(part_row_key_bytes(first_row_key, name));
+  write_part_row_key(row_key->data(), first_row_key, kind, name);
+}
+
+bool turn_to_first_row_key(uint16_t db, std::string_view key, std::string* row_key) {
+  assert(key.size() <= UINT32_MAX);
   const size_t key_at = kPositionBytes + varint_size(key.size());
-  return row_key.size() == key_at + key.size() && load_be<uint16_t>(row_key.data() + 2) == db &&
-         equal_short({row_key.data() + key_at, key.size()}, key);
+  if (row_key->size() != key_at + key.size()) {
+    row_key->resize(key_at + key.size());
+  } else if (load_be<uint16_t>(row_key->data() + 2) == db &&
+             equal_short({row_key->data() + key_at, key.size()}, key)) {
+    return false;
+  }
+  store_position(row_key->data(), slot_of(key), db, row_hash(key));
+  ByteWriter writer(row_key->data() + kPositionBytes);
+  writer.write_varint(key.size());
+  writer.write_bytes(key);
+  return true;
 }
 
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out) {

@@ -57,6 +57,7 @@ inline constexpr size_t kHeaderBytes = 2 + 2 * sizeof(uint64_t);  // without an 
 [[gnu::cold]] Result<RowView> bad_format(char format);
 /// decode_row() of a whole header whose bits 0 to 6 name no kind.
 Result<RowView> decode_with_expiry_version(std::string_view bytes);
+bool ends_in_subkey(std::string_view row_key);
 
 }  // namespace row_detail
 
@@ -106,16 +107,22 @@ struct RowKeyView {
 Result<RowKeyView> decode_row_key(std::string_view bytes);
 
 /// True for the row of a part: its key, which must be a row key, has a subkey.
-bool has_subkey(std::string_view row_key);
+inline bool has_subkey(std::string_view row_key) {
+  return load_be<uint16_t>(row_key.data() + 2) == kPartsArea && row_detail::ends_in_subkey(row_key);
+}
 
 /// Appends the row key of (db, key, subkey) to `out`; computes slot and hash.
 void encode_row_key(uint16_t db, std::string_view key, std::string_view subkey, std::string* out);
 
 /// The row key of a part whose subkey is `kind` and `name`. Hashes the key no second time.
 std::string part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name);
+/// The same into `*row_key`, whose memory it uses again.
+void set_part_row_key(std::string_view first_row_key, RowKind kind, std::string_view name,
+                      std::string* row_key);
 
-/// Whether `row_key`, which is empty or that of a first row, is that of this key. Hashes nothing.
-bool is_first_row_key(std::string_view row_key, uint16_t db, std::string_view key);
+/// Makes `*row_key`, which is empty or that of a first row, that of this key, and uses its memory again.
+/// False: it was so already, and nothing was hashed.
+bool turn_to_first_row_key(uint16_t db, std::string_view key, std::string* row_key);
 
 /// Appends the bytes at which (slot, db, hash) begins: not above any row key of that position.
 void encode_row_position(uint16_t slot, uint16_t db, uint32_t hash, std::string* out);

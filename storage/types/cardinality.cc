@@ -1,6 +1,7 @@
 #include "storage/types/cardinality.h"
 
 #include <algorithm>
+#include <array>
 
 #include "storage/row/joinable.h"
 #include "storage/types/string_reader.h"
@@ -13,15 +14,23 @@ Status unite_string(StringReader& string, HyperLogLog* registers) {
   return string.exists() ? registers->unite(string.read(0, kEnoughBytes)) : Status();
 }
 
-// As write_state(), but the registers are copied only once: into the new row, where they are raised.
-void raise_in_new_row(Tick& tick, uint16_t db, std::string_view key, Joinable sketch,
-                      std::span<const std::string_view> elements) {
+// As write_state(), but the registers are copied once at most.
+void raise_dense_row(Tick& tick, uint16_t db, std::string_view key, Joinable sketch,
+                     std::span<const std::string_view> elements) {
   TickStore& store = tick.store_to_write();
   RowPlace& at = store.locate(db, key);
   sketch.changed = {store.stamp_above(std::max(store.write_floor(at), sketch.changed.stamp)),
                     store.shared().versions.writer()};
   const std::string_view registers = std::exchange(sketch.state, {});
   const std::string head = encode_joinable(RowKind::kSketch, sketch);
+  tick.set_changes(tick.take_changes() + 1);
+  if (elements.size() == 1) {
+    std::array<char, 4> room{};
+    Splice splices[] = {{0, at.row->value_bytes() - registers.size(), head},
+                        HyperLogLog::dense_splice(registers, elements.front(), &room)};
+    splices[1].offset += splices[0].dropped;
+    return store.splice_row(at, splices);
+  }
   RowRef block = RowBlock::make_draft(at.hash, at.row_key, head.size() + registers.size());
   ByteWriter writer(block->draft());
   writer.write_bytes(head);
@@ -29,7 +38,6 @@ void raise_in_new_row(Tick& tick, uint16_t db, std::string_view key, Joinable sk
   for (const std::string_view element : elements)
     HyperLogLog::add_to_dense(block->draft() + head.size(), element);
   store.write_block(at, std::move(block));
-  tick.set_changes(tick.take_changes() + 1);
 }
 
 bool observe_dense(Tick& tick, uint16_t db, std::string_view key, const Joinable& sketch,
@@ -38,7 +46,7 @@ bool observe_dense(Tick& tick, uint16_t db, std::string_view key, const Joinable
     return HyperLogLog::would_change(sketch.state, element);
   });
   if (news == elements.end()) return false;
-  raise_in_new_row(tick, db, key, sketch, {news, elements.end()});
+  raise_dense_row(tick, db, key, sketch, {news, elements.end()});
   return true;
 }
 
@@ -60,8 +68,13 @@ Status read_registers(Tick& tick, uint16_t db, std::string_view key, HyperLogLog
 Result<uint64_t> estimate_elements(Tick& tick, uint16_t db, std::string_view key) {
   const std::optional<StoredValue> value = find_value(tick, db, key);
   if (!value) return uint64_t{0};
-  if (value->row.kind == RowKind::kSketch)
-    return HyperLogLog::estimate_of(parse_joinable(value->row)->state);
+  if (value->row.kind == RowKind::kSketch) {
+    const RowBlock& block = *tick.store().rows().located().row.get();
+    if (const std::optional<uint64_t> known = block.memo()) return *known;
+    const uint64_t estimate = HyperLogLog::estimate_of(parse_joinable(value->row)->state);
+    block.set_memo(estimate);
+    return estimate;
+  }
   StringReader string(tick, *value);
   HyperLogLog registers;
   if (const Status read = unite_string(string, &registers); !read.ok()) return read;

@@ -48,26 +48,41 @@ void SpreadCollection::visit_part(std::string_view name, const RowPlace& at,
   if (!part->expired(tick_.now_ms())) visit(name, *part);
 }
 
-void SpreadCollection::visit_page(const PartDirectory::Page& page, const Visitor& visit) const {
+void SpreadCollection::visit_names(std::span<const std::string_view> names,
+                                   std::vector<RowPlace>* places, const Visitor& visit) const {
   if (!kind_entry(owner_.kind).has_values) {
-    for (const std::string_view name : page.names) visit_listed(name, visit);
+    for (const std::string_view name : names) visit_listed(name, visit);
     return;
   }
-  std::vector<RowPlace> places = parts_.prefetch(page.names);
-  for (size_t i = 0; i < places.size(); ++i) {
-    rows_.look_up(places[i]);
-    visit_part(page.names[i], places[i], visit);
+  places->resize(std::max(places->size(), names.size()));
+  parts_.prefetch(names, *places);
+  for (size_t i = 0; i < names.size(); ++i) {
+    RowPlace& at = (*places)[i];
+    rows_.look_up(at);
+    visit_part(names[i], at, visit);
+    at.row = RowRef();
   }
 }
 
 // Goes on after a miss, so that one fetch brings all that is missing.
 uint64_t SpreadCollection::walk_directory(uint64_t position, uint64_t count,
                                           const Visitor& visit) const {
+  // The parts of several pages are asked for together, so that the waits for their memory overlap.
+  constexpr size_t kNamesAtOnce = 24;
+  std::vector<std::string_view> names;
+  std::vector<RowRef> records;  // that the names point into
+  std::vector<RowPlace> places;
   for (uint64_t seen = 0; seen < count && position < PartDirectory::kEnd && rows_.error().ok();) {
-    const PartDirectory::Page page = parts_.directory().read_on(&position);
-    visit_page(page, visit);
+    PartDirectory::Page page = parts_.directory().read_on(&position);
     seen += std::max<size_t>(page.names.size(), 1);
+    names.insert(names.end(), page.names.begin(), page.names.end());
+    records.push_back(std::move(page.record));
+    if (names.size() < kNamesAtOnce) continue;
+    visit_names(names, &places, visit);
+    names.clear();
+    records.clear();
   }
+  visit_names(names, &places, visit);
   return position;
 }
 

@@ -41,7 +41,8 @@ class SpreadCollection {
   bool is_alive(const RowView& part, std::string_view row_key) const;
   void visit_listed(std::string_view name, const Visitor& visit) const;
   void visit_part(std::string_view name, const RowPlace& at, const Visitor& visit) const;
-  void visit_page(const PartDirectory::Page& page, const Visitor& visit) const;
+  void visit_names(std::span<const std::string_view> names, std::vector<RowPlace>* places,
+                   const Visitor& visit) const;
   uint64_t walk_directory(uint64_t position, uint64_t count, const Visitor& visit) const;
   bool fills_its_slot() const;
   void walk_slot(const Visitor& visit) const;

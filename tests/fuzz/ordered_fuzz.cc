@@ -13,10 +13,10 @@
 namespace syntropy {
 namespace {
 
-std::string spliced(const OrderNode& node, const OrderNode::Splice& splice) {
+std::string spliced(const OrderNode& node, const OrderNode::Edit& edit) {
   std::string bytes;
-  ByteWriter writer = append_room(&bytes, node.bytes_after(splice));
-  node.write_spliced(splice, &writer);
+  ByteWriter writer = append_room(&bytes, node.bytes_after(edit));
+  node.write_edited(edit, &writer);
   SYNTROPY_CHECK(writer.end() == bytes.data() + bytes.size());
   return bytes;
 }

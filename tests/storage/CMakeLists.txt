@@ -51,9 +51,11 @@ set_source_files_properties(keyspace/clock_records_test.cc types/collection_mode
                             engine/rocks_power_test.cc keyspace/row_cache_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
-syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/value_patch_test.cc
+syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/splice_test.cc
+                                          engine/value_patch_test.cc
               LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
                                    keyspace/dead_space_test.cc
               LINK memory_engine syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc types/costs_test.cc LINK memory_engine syntropy_types)
+syntropy_test(in_place_tests SOURCES keyspace/in_place_test.cc LINK memory_engine syntropy_types)

@@ -11,6 +11,7 @@ syntropy_library(
           tree_journal.cc
           tree_rows.cc
           tree_verifier.cc
+          unhashed_rows.cc
           value_exchange.cc
           slot_marks.cc
   LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash

@@ -6,30 +6,28 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <cassert>
 
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/coding.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
+#include "server/cluster/trees/covered_rows.h"
 
 namespace syntropy {
 namespace {
 
 constexpr auto kUpkeepInterval = std::chrono::milliseconds(20);
 constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while nothing changes
+// Unhashed rows are hashed so often, while they are still in memory.
+constexpr auto kHashingInterval = std::chrono::seconds(10);
 constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a failure
 // Changes that wait for the tree before writers have to help.
 constexpr size_t kMostNoted = size_t{1} << 21;
 // Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.
 constexpr size_t kMostSpare = size_t{1} << 16;
 constexpr const char* kBeingBuilt = "the trees are being built: try again later";
-
-RowMark mark_changed(const RowBlock& row) {
-  const auto slot = load_be<uint16_t>(row.key().data());
-  const auto hash = load_be<uint32_t>(row.key().data() + 2 * sizeof(uint16_t));
-  return mark_row(slot, hash, row.digest());
-}
 
 bool in(const SlotRange& range, const MarkChange& change) {
   const uint16_t slot = change.slot();
@@ -66,10 +64,9 @@ void RowTrees::committing(const CommitView& commit) {
   const auto& [killed, changes, keys] = commit.row_changes();
   killed_ = killed;
   marks_.clear();
+  const bool may_defer = hashers_ == 0 && killed == KilledRows::kNone;
   for (const RowChange& change : changes) {
-    MarkChange& mark = marks_.emplace_back();
-    if (change.before != nullptr) mark.before = mark_changed(*change.before);
-    if (change.after != nullptr) mark.after = mark_changed(*change.after);
+    if (const auto mark = unhashed_.stage(change, may_defer)) marks_.push_back(*mark);
   }
   for (const SlotKeys& slot : keys) marks_.push_back(MarkChange::of_keys(slot));
   const std::lock_guard lock(noted_mutex_);
@@ -101,23 +98,29 @@ void RowTrees::committed(const CommitView& commit, bool stored) {
   bool help = false;
   {
     const std::lock_guard lock(noted_mutex_);
+    stored ? unhashed_.commit() : unhashed_.abort();
     if (!stored) return journal_.undo();
     if (killed_ != KilledRows::kNone) {
+      unhashed_.clear();
       noted_.changes.clear();
       noted_.killed = killed_;
       if (reading_) reading_->spoiled = true;
     }
-    noted_.changes.insert(noted_.changes.end(), marks_.begin(), marks_.end());
+    note(marks_);
     noted_.commit = commit.number();
-    if (reading_) {
-      for (const MarkChange& change : marks_) {
-        if (in(reading_->range, change)) reading_->changes.push_back(change);
-      }
-    }
     help = noted_.changes.size() > kMostNoted;
   }
   if (!help) return;
   catch_up();
+}
+
+// With noted_mutex_.
+void RowTrees::note(std::span<const MarkChange> changes) {
+  noted_.changes.insert(noted_.changes.end(), changes.begin(), changes.end());
+  if (!reading_) return;
+  for (const MarkChange& change : changes) {
+    if (in(reading_->range, change)) reading_->changes.push_back(change);
+  }
 }
 
 // What is on disk says nothing any more.
@@ -129,9 +132,61 @@ void RowTrees::rows_reset(KilledRows killed) {
     journal_.clear();
   }
   has_file_ = false;
+  unhashed_.clear();
   noted_.changes.clear();
   noted_.killed = killed;
   if (reading_) reading_->spoiled = true;
+}
+
+// --- unhashed rows -------------------------------------------------------------------------------
+
+RowTrees::AllHashed::AllHashed(RowTrees& trees) : trees_(trees) {
+  ++trees.hashers_;
+  trees.hash_rows();
+}
+
+// Commits hash what they change by now. So a row that is still listed after it was read has not changed
+// meanwhile, and writers needn't wait while it is read and hashed.
+void RowTrees::hash_rows() {
+  constexpr size_t kRowsPerStep = 1024;  // writers wait for some tenths of a millisecond
+  const std::lock_guard one(hashing_mutex_);
+  std::vector<std::string> keys;
+  do {
+    std::vector<Result<RowMark>> marks;
+    marks.reserve(keys.size());
+    for (const std::string& key : keys) {
+      const Result<RowRef> row = keyspace_.committed_row(key);
+      marks.push_back(row.ok() && *row ? mark_of_row(key, (*row)->value())
+                                       : Status::unavailable("the row cannot be read"));
+    }
+    keyspace_.between_commits([&] {
+      for (size_t i = 0; i < keys.size(); ++i) note_hashed(keys[i], marks[i]);
+      keys = unhashed_.some_keys(kRowsPerStep);
+    });
+  } while (!keys.empty());
+}
+
+// The journal isn't told. It has the row's position, for which a start reads the leaf.
+void RowTrees::note_hashed(const std::string& row_key, const Result<RowMark>& mark) {
+  // Whoever sees that no row is listed finds the last change noted.
+  std::unique_lock noted(noted_mutex_);
+  const std::optional<RowMark> listed = unhashed_.remove(row_key);
+  if (!listed) return;
+  const MarkChange change{*listed, mark.ok() ? *mark : *listed};
+  note({&change, 1});
+  if (mark.ok()) return;
+  if (reading_) reading_->spoiled = true;
+  noted.unlock();
+  const auto lock = catch_up();
+  make_stale(change.slot());
+}
+
+FrozenRows RowTrees::freeze_rows(const std::function<void()>& at_that_moment) {
+  const AllHashed hashed(*this);
+  return keyspace_.freeze([&](uint64_t) {
+    assert(unhashed_.size() == 0);
+    at_that_moment();
+  });
 }
 
 // --- the tree ------------------------------------------------------------------------------------
@@ -175,6 +230,11 @@ void RowTrees::clear(bool stale) {
   outgrown_slots_ = 0;
 }
 
+void RowTrees::make_stale(uint16_t slot) {
+  stale_slots_ += !stale_[slot];
+  stale_[slot] = true;
+}
+
 void RowTrees::apply(const MarkChange& change) {
   const uint16_t slot = change.slot();
   if (change.is_of_keys()) {
@@ -208,6 +268,9 @@ void RowTrees::note_shrunk_slots() {
 }
 
 void RowTrees::Access::acquire() {
+  if (trees_->unhashed_.size() != 0) {
+    const AllHashed hashed(*trees_);
+  }
   lock_ = trees_->catch_up();
   trees_->tree_->sum_up();
 }
@@ -215,7 +278,7 @@ void RowTrees::Access::acquire() {
 bool RowTrees::at_hand() const {
   constexpr size_t kFew = 64;  // changes, or slots to be summed up
   const std::unique_lock tree(tree_mutex_, std::try_to_lock);
-  if (!tree.owns_lock() || tree_->unsettled() > kFew) return false;
+  if (!tree.owns_lock() || tree_->unsettled() > kFew || unhashed_.size() != 0) return false;
   const std::lock_guard noted(noted_mutex_);
   return noted_.killed == KilledRows::kNone && noted_.changes.size() <= kFew;
 }
@@ -277,12 +340,13 @@ Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
     const Status ready = make_ready();
     if (!ready.ok()) return ready;
   }
+  const AllHashed hashed(*this);
   {
     const Access before(*this);  // so that there is little left to do while writers wait
   }
   Frozen frozen;
   Status ready;
-  frozen.rows = keyspace_.freeze([&](uint64_t) {
+  frozen.rows = freeze_rows([&] {
     const Result<Access> access = this->access(slots);
     ready = access.status();
     if (ready.ok()) frozen.tree = std::make_unique<const Tree>(access->tree());
@@ -309,7 +373,7 @@ std::optional<SlotRange> RowTrees::next_to_read() {
 
 Status RowTrees::read_slots(const SlotRange& range) {
   const std::lock_guard one(read_mutex_);
-  const FrozenRows rows = keyspace_.freeze([&](uint64_t) {
+  const FrozenRows rows = freeze_rows([&] {
     const std::lock_guard lock(noted_mutex_);
     reading_ = Reading{range, false, {}};
   });
@@ -362,7 +426,7 @@ Status RowTrees::make_ready() {
 Result<RowTrees::FrozenLeaves> RowTrees::freeze_leaves(const SlotRange& range) {
   FrozenLeaves frozen;
   bool is_stale = false;
-  frozen.rows = keyspace_.freeze([&](uint64_t) {
+  frozen.rows = freeze_rows([&] {
     const auto lock = catch_up();
     for (unsigned slot = range.first; slot <= range.last; ++slot) {
       const std::span<const Summary> leaves = tree_->leaves(static_cast<uint16_t>(slot));
@@ -379,7 +443,7 @@ Result<RowTrees::FrozenLeaf> RowTrees::freeze_leaf(const TreeLeaf& leaf) {
   const uint16_t slot = slot_of_position(first_position(leaf.level, leaf.index));
   FrozenLeaf frozen;
   bool is_there = false;
-  frozen.rows = keyspace_.freeze([&](uint64_t) {
+  frozen.rows = freeze_rows([&] {
     const auto lock = catch_up();
     const std::span<const Summary> leaves = tree_->leaves(slot);
     is_there = !stale_[slot] && leaves.size() == size_t{1} << (leaf.level - kSlotLevel);
@@ -410,6 +474,7 @@ Status RowTrees::save() {
   std::string bytes;
   uint64_t commit = 0;
   {
+    const AllHashed hashed(*this);
     const auto lock = catch_up();
     commit = applied_;
     changes_since_save_ = 0;
@@ -454,6 +519,12 @@ bool RowTrees::save_due() {
 
 // Returns how long to wait for the next one.
 std::chrono::milliseconds RowTrees::upkeep() {
+  if (const auto now = std::chrono::steady_clock::now(); now - hashed_at_ >= kHashingInterval) {
+    hashed_at_ = now;
+    if (unhashed_.size() != 0) {
+      const AllHashed hashed(*this);
+    }
+  }
   std::optional<SlotRange> range;
   {
     const auto lock = catch_up();
@@ -490,6 +561,7 @@ RowTreesStats RowTrees::stats() const {
     stats.rows = tree_->rows();
     stats.stale_slots = stale_slots_;
   }
+  stats.unhashed_rows = unhashed_.size();
   stats.rebuilt_slots = rebuilt_slots_;
   stats.rows_read = rows_read_;
   stats.session_rows_read = session_rows_read_;

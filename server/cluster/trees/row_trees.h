@@ -6,7 +6,8 @@
 //   now and then: the tree ──> a file (tree_file.h); the journal begins anew
 //
 // Writers pay two hashes a row and a copy; what the tree costs is paid by a thread of its own, or
-// by whoever asks for the tree, which is up to date for him.
+// by whoever asks for the tree, which is up to date for him. A long row that changes again and again is
+// hashed only now and then (unhashed_rows.h). After a crash, the leaves of such rows are read anew.
 //
 // After a start the tree is what the file says and the journal has since. Where that isn't all (the
 // loss of power took the end of the journal, the disk was full, it is the first start with trees)
@@ -15,13 +16,13 @@
 //
 // TreeVerifier (tree_verifier.h) checks the rows against the tree.
 //
-// Locks, in the order in which they are taken: read_mutex_, the keyspace's, tree_mutex_,
-// noted_mutex_.
+// Locks, in the order in which they are taken: read_mutex_, hashing_mutex_, the keyspace's,
+// tree_mutex_, noted_mutex_.
 //
 // Invariants
 //   1. The tree with what is noted is the sum over the covered rows (storage/keyspace/commit/row_changes.h) of all
-//      slots that aren't stale.
-//   2. A file stands for a commit that is durable.
+//      slots that aren't stale. An unhashed row counts with its listed mark.
+//   2. A file stands for a commit that is durable, and has no unhashed row.
 //
 // Thread safety: any thread.
 #pragma once
@@ -35,6 +36,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <utility>
@@ -46,6 +48,7 @@
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/keyspace.h"
+#include "server/cluster/trees/unhashed_rows.h"
 
 namespace syntropy {
 
@@ -64,6 +67,7 @@ struct RowTreesStats {
   uint64_t rows = 0;  // in the tree
   uint64_t stale_slots = 0;
   uint64_t noted = 0;              // changes on their way to the tree
+  uint64_t unhashed_rows = 0;
   uint64_t rebuilt_slots = 0;      // since the start
   uint64_t rows_read = 0;          // for that
   uint64_t session_rows_read = 0;  // by reconcile sessions
@@ -171,6 +175,18 @@ class RowTrees final : private CommitListener {
     std::vector<MarkChange> changes;
   };
 
+  // While it lives, no row is unhashed. Its maker must not hold the keyspace's lock.
+  class AllHashed {
+   public:
+    explicit AllHashed(RowTrees& trees);
+    ~AllHashed() { --trees_.hashers_; }
+    AllHashed(const AllHashed&) = delete;
+    AllHashed& operator=(const AllHashed&) = delete;
+
+   private:
+    RowTrees& trees_;
+  };
+
   RowTrees(Keyspace& keyspace, const RowTreesOptions& options);
 
   void committing(const CommitView& commit) override;
@@ -180,6 +196,13 @@ class RowTrees final : private CommitListener {
   std::string file() const { return options_.dir + "/sums"; }
   Status load();
   bool load_file(uint64_t stored);
+  void correct_leaves(const std::vector<uint64_t>& positions);
+  void note(std::span<const MarkChange> changes);
+  void hash_rows();
+  void note_hashed(const std::string& row_key, const Result<RowMark>& mark);
+  /// Keyspace::freeze(), at a moment at which no row is unhashed.
+  FrozenRows freeze_rows(const std::function<void()>& at_that_moment);
+  void make_stale(uint16_t slot);
   /// The tree's lock, with all in it that was committed before; not settled.
   std::unique_lock<std::mutex> catch_up();
   void catch_up(Noted noted);
@@ -222,6 +245,10 @@ class RowTrees final : private CommitListener {
   KilledRows killed_ = KilledRows::kNone;
   std::vector<MarkChange> marks_;
 
+  UnhashedRows unhashed_;
+  std::atomic<uint32_t> hashers_{0};  // how many AllHashed there are
+  std::mutex hashing_mutex_;          // one hashes rows at a time
+
   std::mutex read_mutex_;  // one reads slots, verifies or saves at a time; taken before the others
 
   std::atomic<uint64_t> rebuilt_slots_{0};
@@ -232,6 +259,7 @@ class RowTrees final : private CommitListener {
 
   // Of the thread alone.
   uint64_t applied_at_upkeep_ = 0;
+  std::chrono::steady_clock::time_point hashed_at_ = std::chrono::steady_clock::now();
   std::chrono::milliseconds upkeep_interval_{1};  // grows while nothing changes
 
   std::mutex thread_mutex_;

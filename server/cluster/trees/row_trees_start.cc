@@ -3,11 +3,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/thread_role.h"
 #include "storage/row/local_keys.h"
+#include "server/cluster/trees/covered_rows.h"
 
 namespace syntropy {
 namespace {
@@ -85,14 +87,56 @@ bool RowTrees::load_file(uint64_t stored) {
   databases_ = file->databases;
   stale_ = std::move(file->stale);
   stale_slots_ = static_cast<uint64_t>(std::count(stale_.begin(), stale_.end(), true));
+  std::vector<uint64_t> unhashed;
   const Status replayed = journal_.replay(file->commit, stored, [&](const TreeCommit& commit) {
     if (commit.killed != KilledRows::kNone) clear(commit.killed == KilledRows::kSome);
     databases_ |= commit.databases;
-    for (const MarkChange& change : commit.changes) apply(change);
+    for (const MarkChange& change : commit.changes) {
+      if (const auto position = change.unhashed_position()) unhashed.push_back(*position);
+      apply(change);
+    }
     changes_since_save_ += commit.changes.size();
   });
-  if (!replayed.ok()) spdlog::warn("{}", replayed.message());
-  return replayed.ok();
+  if (!replayed.ok()) {
+    spdlog::warn("{}", replayed.message());
+    return false;
+  }
+  correct_leaves(unhashed);
+  return true;
+}
+
+// The journal lacks changes of rows at these positions. Their leaves are summed up from the rows. If
+// that would delay the start, their slots are read in the background instead.
+void RowTrees::correct_leaves(const std::vector<uint64_t>& positions) {
+  constexpr size_t kMaxReadBytes = size_t{1} << 30;
+  constexpr size_t kBytesPerSeek = size_t{16} << 10;  // take about as long
+  constexpr size_t kBytesPerRow = 1024;
+  std::set<std::pair<uint64_t, uint64_t>> leaves;  // the first position, and the end
+  for (const uint64_t position : positions) {
+    const unsigned level = kSlotLevel + tree_->depth(slot_of_position(position));
+    const uint64_t index = node_of(level, position);
+    leaves.emplace(first_position(level, index), first_position(level, index + 1));
+  }
+  const CoveredRows rows(keyspace_.engine(), nullptr, keyspace_.coverage(), databases());
+  size_t read_bytes = 0;
+  for (const auto& [first, end] : leaves) {
+    const uint16_t slot = slot_of_position(first);
+    if (stale_[slot]) continue;
+    const std::span<const Summary> of_slot = tree_->leaves(slot);
+    Summary difference = of_slot[first / (end - first) % of_slot.size()];
+    difference.rows = 0 - difference.rows;
+    const auto add = [&](const RowMark& mark, std::string_view, std::string_view value) {
+      difference.add(mark);
+      read_bytes += kBytesPerRow + value.size();
+      return true;
+    };
+    read_bytes += kBytesPerSeek;
+    if (read_bytes <= kMaxReadBytes && rows.visit(first, end, add).ok()) {
+      tree_->correct(first, difference);
+    } else {
+      make_stale(slot);
+    }
+  }
 }
 
 }  // namespace syntropy

@@ -13,7 +13,8 @@
 //   record  := commit:u64 databases:u64 count:u24 killed:u8 check:u32 change*count
 //                                                                              (little-endian)
 //   change  := element:u64 check:u64 element:u64 check:u64      before, after; element 0: no row.
-//              Both 0: the checks are by how much the slot's keys change in number, and the slot
+//              Both 0: the checks are by how much the slot's keys change in number, and the slot.
+//              Or they are 0, and slot + 2^16 * position + 2^63: a row there goes unhashed
 //   check   := the lower 32 bits of XXH3 over the rest of the record
 //   databases: of the rows, bit db % 64
 //   killed  := 0, 1 or 2: rows died with it that aren't named: none, some, all
@@ -26,6 +27,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -37,13 +39,24 @@
 
 namespace syntropy {
 
-/// What becomes of a row, or of a slot's number of keys.
+/// What becomes of a row, or of a slot's number of keys; or that a row's changes are not told from now on.
 struct MarkChange {
+  static constexpr uint64_t kUnhashed = uint64_t{1} << 63;
+
   RowMark before;  // element 0: no row
   RowMark after;
 
   static MarkChange of_keys(const SlotKeys& keys) {
     return {{0, static_cast<uint64_t>(keys.delta)}, {0, keys.slot}};
+  }
+  /// See unhashed_rows.h. It is_of_keys() too, and adds none.
+  static MarkChange of_unhashed(uint64_t position) {
+    return {{}, {0, kUnhashed | position << 16 | slot_of_position(position)}};
+  }
+  /// nullopt: it is another change.
+  std::optional<uint64_t> unhashed_position() const {
+    if (!is_of_keys() || (after.check & kUnhashed) == 0) return std::nullopt;
+    return (after.check & ~kUnhashed) >> 16;
   }
   bool is_of_keys() const { return before.element == 0 && after.element == 0; }
   int64_t keys_delta() const { return static_cast<int64_t>(before.check); }

@@ -4,6 +4,7 @@
 // Thread safety: the key never changes. DirtySet (dirty_set.h) says who may touch the rest.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -14,7 +15,7 @@ namespace syntropy {
 
 struct DirtyVersion {
   RowRef row = {};        // empty: the key is erased
-  uint64_t sequence = 0;  // of the commit that wrote it; 0: its first commit is still under way
+  uint64_t sequence = 0;  // of the commit that put `row` here; 0: that is still under way
   std::unique_ptr<DirtyVersion> older = {};
 };
 
@@ -27,6 +28,11 @@ struct DirtyEntry {
   uint32_t is_staged : 1 = 0;   // the commit that is under way has changed it
 
   std::string_view key() const { return {reinterpret_cast<const char*>(this + 1), key_bytes}; }
+
+  /// The commit that has last changed it, also in place. For the writer.
+  uint64_t changed_at() const {
+    return std::max(newest.sequence, newest.row ? newest.row->log_sequence() : 0);
+  }
 
   /// What a reader sees after the commit `sequence`. Null: the key was not dirty then.
   const DirtyVersion* at(uint64_t sequence) const {

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <array>
 #include <cassert>
 #include <iterator>
 #include <utility>
@@ -18,6 +19,13 @@ std::optional<RowRef> value_in_tables(const DirtySet::Tables& tables, uint64_t h
     if (version != nullptr) return version->row;
   }
   return std::nullopt;
+}
+
+// The change will put a new block into the table.
+void take_block(DirtyChange& change) {
+  if (change.replacement->current->is_partial()) change.partial = change.replacement->current;
+  change.replacement->make_whole();
+  change.block = std::exchange(change.replacement, nullptr)->current;
 }
 
 }  // namespace
@@ -58,30 +66,65 @@ DirtySet::Tables DirtySet::tables() const {
   return tables_;
 }
 
+bool DirtySet::suits_in_place(const BlockChange& change) const {
+  // To exchange longer values takes more time than to look the key up.
+  constexpr size_t kMaxExchangedBytes = 4096;
+  const RowBlock& current = *change.current.get();
+  return change.base->log_sequence() > active_since_ && change.base->fits(current) &&
+         (current.is_partial() || current.value_bytes() <= kMaxExchangedBytes);
+}
+
 void DirtySet::stage(std::span<DirtyChange> changes) {
+  for (DirtyChange& change : changes) {
+    if (change.replacement != nullptr && !suits_in_place(*change.replacement)) take_block(change);
+  }
   // Slots and entries lie far apart. The processor fetches those of a group all at once.
-  constexpr size_t kGroup = 32;
+  std::array<DirtyChange*, 32> room{};
   const std::lock_guard lock(mutex_);
   DirtyTable& table = *tables_.front();
-  while (!changes.empty()) {
-    const std::span<DirtyChange> group = changes.first(std::min(kGroup, changes.size()));
-    for (const DirtyChange& change : group) table.prefetch_slot(change.block->hash());
-    for (const DirtyChange& change : group) table.prefetch_entry(change.block->hash());
-    for (DirtyChange& change : group) {
-      change.entry = &table.find_or_add(change.block->hash(), change.block->key());
-      __builtin_prefetch(change.entry->newest.row.get());
+  for (auto next = changes.begin(); next != changes.end();) {
+    size_t size = 0;
+    for (; size < room.size() && next != changes.end(); ++next) {
+      if (next->replacement == nullptr) room[size++] = &*next;
     }
-    changes = changes.subspan(group.size());
+    const std::span<DirtyChange*> group = std::span(room).first(size);
+    for (const DirtyChange* change : group) table.prefetch_slot(change->block->hash());
+    for (const DirtyChange* change : group) table.prefetch_entry(change->block->hash());
+    for (DirtyChange* change : group) {
+      change->entry = &table.find_or_add(change->block->hash(), change->block->key());
+      __builtin_prefetch(change->entry->newest.row.get());
+    }
   }
 }
 
-void DirtySet::apply(std::span<const DirtyChange> changes, uint64_t sequence) {
+bool DirtySet::try_in_place(BlockChange& change, uint64_t sequence) const {
+  const RowBlock& stored = *change.base.get();
+  const bool is_in_snapshot = !snapshots_.empty() && snapshots_.back() >= stored.log_sequence();
+  if (is_in_snapshot || !stored.is_private() || !change.current->has_one_reference()) return false;
+  stored.take_value_of(*change.current.get());
+  stored.set_log_place(sequence, stored.log_number());
+  std::swap(change.base, change.current);
+  change.is_in_place = true;
+  return true;
+}
+
+void DirtySet::apply(std::span<DirtyChange> changes, uint64_t sequence) {
   const std::lock_guard lock(mutex_);
   assert(sequence > sequence_);
   DirtyTable& table = *tables_.front();
-  for (const DirtyChange& change : changes) {
-    change.entry->is_staged = false;
-    table.set(*change.entry, change.erases ? RowRef() : change.block, sequence, snapshots_);
+  for (DirtyChange& change : changes) {
+    if (change.replacement != nullptr) {
+      if (try_in_place(*change.replacement, sequence)) continue;
+      const RowBlock* const base = change.replacement->base.get();
+      take_block(change);
+      change.entry = table.find(base->hash(), base->key());
+      assert(change.entry != nullptr && change.entry->newest.row.get() == base);
+    }
+    DirtyEntry& entry = *change.entry;
+    entry.is_staged = false;
+    if (entry.newest.row) entry.newest.row->set_log_place(0, 0);
+    if (!change.erases) change.block->set_log_place(sequence, entry.number);
+    table.set(entry, change.erases ? RowRef() : change.block, sequence, snapshots_);
   }
   sequence_ = sequence;
 }
@@ -90,7 +133,7 @@ void DirtySet::push(std::shared_ptr<DirtyTable> table, uint64_t sequence) {
   const std::lock_guard lock(mutex_);
   assert(sequence >= sequence_);
   tables_.insert(tables_.begin(), std::move(table));
-  sequence_ = sequence;
+  sequence_ = active_since_ = sequence;
 }
 
 void DirtySet::retire_oldest() {

@@ -5,9 +5,14 @@
 // The rule for readers: a commit stages its keys, appends itself to the log, and only then applies
 // its values, all in one moment. So a reader sees whole commits, and only those that a sync covers.
 //
+// A key that the active table has already is changed in place, if no reader and no snapshot has its
+// block (row_block.h). The block knows the key's number, so the table isn't touched.
+//
 // Invariants
 //   1. A frozen table never changes.
 //   2. A frozen table leaves the stack only when the tables hold all of it.
+//   3. A block whose log sequence is above `active_since_` is the newest value of its key in the
+//      active table.
 //
 // Thread safety: one thread at a time stages, applies and pushes; it may read the entries of the
 // active table without the lock. All other functions are for any thread.
@@ -32,6 +37,9 @@ struct DirtyChange {
   bool erases = false;
   PriorValue prior = PriorValue::kUnknown;
   DirtyEntry* entry = nullptr;  // set by DirtySet::stage()
+  /// Not null: it stands in for `block` and `entry`. After stage(), it may be made in place.
+  BlockChange* replacement = nullptr;
+  RowRef partial = {};  // set by DirtySet::stage() if it has made `block` of a partial block
 };
 
 class DirtySet {
@@ -61,7 +69,7 @@ class DirtySet {
 
   /// `table` becomes the active one. It has the outcome of the commits up to `sequence`.
   DirtySet(std::shared_ptr<DirtyTable> table, uint64_t sequence)
-      : tables_{std::move(table)}, sequence_(sequence) {}
+      : tables_{std::move(table)}, sequence_(sequence), active_since_(sequence) {}
 
   /// nullopt: the key is not dirty, so the tables have its value. An empty reference: it is erased.
   std::optional<RowRef> find(std::string_view key) const;
@@ -70,10 +78,11 @@ class DirtySet {
   std::shared_ptr<const View> view(const std::function<void()>& at_that_moment);
   Tables tables() const;
 
-  /// Finds or makes the entry of each change in the active table. Readers see nothing of that.
+  /// Finds or makes the entry of each change in the active table, except of those that may be made in
+  /// place. Readers see nothing of that.
   void stage(std::span<DirtyChange> changes);
   /// Shows the staged changes to readers, as the commit `sequence`.
-  void apply(std::span<const DirtyChange> changes, uint64_t sequence);
+  void apply(std::span<DirtyChange> changes, uint64_t sequence);
   /// Freezes the active table. `table` takes its place, and has the commits up to `sequence`.
   void push(std::shared_ptr<DirtyTable> table, uint64_t sequence);
 
@@ -85,10 +94,14 @@ class DirtySet {
   size_t bytes() const;
 
  private:
+  bool suits_in_place(const BlockChange& change) const;
+  bool try_in_place(BlockChange& change, uint64_t sequence) const;
+
   mutable std::mutex mutex_;  // guards all below, and the active table
   Tables tables_;
   Tables retired_;
   uint64_t sequence_;                // the last commit that readers see
+  uint64_t active_since_;            // the last commit before those of the active table
   std::vector<uint64_t> snapshots_;  // the sequence number of each view, ascending
 };
 

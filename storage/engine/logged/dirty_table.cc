@@ -72,7 +72,7 @@ void DirtyTable::prefetch_entry(uint64_t hash) const {
     if (slots_[i].hash != hash >> 32) continue;
     const DirtyEntry* const entry = entry_at(slots_[i].place);
     __builtin_prefetch(entry);
-    __builtin_prefetch(entry + 1);
+    __builtin_prefetch(entry + 2);  // most keys end there
     return;
   }
 }

@@ -98,6 +98,13 @@ bool CommitBuilder::replace(uint32_t number, std::string_view before, std::strin
   return false;
 }
 
+bool CommitBuilder::splice(uint32_t number, std::string_view before, Splices splices) {
+  write_change(ChangeKind::kPatch, number);
+  const WrittenPatch patch = write_patch(before, splices, out_.end());
+  out_ = ByteWriter(out_.end() + patch.bytes);
+  return patch.moves_bytes;
+}
+
 std::string_view CommitBuilder::finish(CommitHeader header, LogPlace place) {
   char* const commit = room_.get();
   const auto bytes = static_cast<size_t>(out_.end() - commit);

@@ -83,6 +83,8 @@ class CommitBuilder {
   /// As put(), but writes a patch if that is shorter. Returns whether applying it moves bytes.
   bool replace(uint32_t number, std::string_view before, std::string_view after,
                PatchSearch search);
+  /// The same for a caller that knows the splices. They count as max_patch_bytes() in begin().
+  bool splice(uint32_t number, std::string_view before, Splices splices);
 
   /// Adds the header; its fields about the body are ignored. The result is valid until the next call.
   std::string_view finish(CommitHeader header, LogPlace place);

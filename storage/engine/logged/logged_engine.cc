@@ -35,6 +35,10 @@ class LoggedBatch final : public EngineBatch {
   void erase(std::string_view key) override { add(key, {}, true); }
   void put_block(const RowRef& block, PriorValue prior) override { add({block, false, prior}); }
   void erase_block(const RowRef& block, PriorValue prior) override { add({block, true, prior}); }
+  void replace_block(BlockChange* change, PriorValue prior) override {
+    bytes_ += change->current->key().size() + change->current->value_bytes();
+    changes_.push_back({.block = {}, .prior = prior, .replacement = change});
+  }
   void clear() override {
     constexpr size_t kMaxKeptChanges = size_t{1} << 15;
     changes_.clear();
@@ -325,7 +329,7 @@ Status LoggedEngine::write(EngineBatch& given) {
     const size_t entries_before = active_->entries();
     const double fill_before = fill_;
     dirty_.stage(batch.changes());
-    encode(batch.changes(), batch.bytes());
+    encode(batch.changes());
     const WriteAheadLog::Appended appended = log_->append(commit_);
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
@@ -339,14 +343,27 @@ Status LoggedEngine::write(EngineBatch& given) {
   return {};
 }
 
-void LoggedEngine::encode(std::span<DirtyChange> changes, size_t bytes) {
-  commit_.begin(changes.size(), bytes);
+void LoggedEngine::encode(std::span<const DirtyChange> changes) {
+  size_t bytes = 0;
   for (const DirtyChange& change : changes) {
+    const RowRef& block =
+        change.replacement != nullptr ? change.replacement->current : change.block;
+    bytes += block->is_partial() ? max_patch_bytes(block->splices())
+                                 : block->key().size() + block->value_bytes();
+    if (change.partial) bytes += max_patch_bytes(change.partial->splices());
+  }
+  commit_.begin(changes.size(), bytes);
+  replay_work_ += changes.size() * kReplayWorkPerChange;
+  for (const DirtyChange& change : changes) {
+    if (const BlockChange* const replacement = change.replacement) {
+      encode_patch(replacement->base->log_number(), replacement->base, replacement->current,
+                   change.prior);
+      continue;
+    }
     DirtyEntry& entry = *change.entry;
     const std::string_view value = change.block->value();
     const bool is_repeated = entry.is_staged != 0;
     entry.is_staged = 1;
-    replay_work_ += kReplayWorkPerChange;
     if (entry.newest.sequence == 0 && !is_repeated) {
       replay_work_ += kReplayWorkPerKey;
       entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
@@ -356,12 +373,21 @@ void LoggedEngine::encode(std::span<DirtyChange> changes, size_t bytes) {
     } else if (is_repeated || !entry.newest.row) {
       commit_.put(entry.number, value);
     } else {
-      const PatchSearch search =
-          change.prior == PriorValue::kSimilar ? PatchSearch::kThorough : PatchSearch::kQuick;
-      const bool moves = commit_.replace(entry.number, entry.newest.row->value(), value, search);
-      if (moves) replay_work_ += value.size() / 2;
+      const RowRef& before = entry.newest.row;
+      const bool has_splices = change.partial && change.partial->spliced_block() == before.get();
+      encode_patch(entry.number, before, has_splices ? change.partial : change.block, change.prior);
     }
   }
+}
+
+void LoggedEngine::encode_patch(uint32_t number, const RowRef& before, const RowRef& after,
+                                PriorValue prior) {
+  const PatchSearch search =
+      prior == PriorValue::kSimilar ? PatchSearch::kThorough : PatchSearch::kQuick;
+  const bool moves = after->is_partial()
+                         ? commit_.splice(number, before->value(), after->splices())
+                         : commit_.replace(number, before->value(), after->value(), search);
+  if (moves) replay_work_ += after->value_bytes() / 2;
 }
 
 void LoggedEngine::note_appended(size_t bytes) {
@@ -450,7 +476,7 @@ Status LoggedEngine::restart_log() {
   size_t bytes = 0;
   for (const std::shared_ptr<DirtyTable>& table : dirty_.tables()) {
     table->for_each([&](const DirtyEntry& entry) {
-      if (entry.newest.sequence <= durable) return;
+      if (entry.changed_at() <= durable) return;
       const std::string_view key = entry.key();
       DirtyEntry& copy = next->find_or_add(XXH3_64bits(key.data(), key.size()), key);
       if (copy.newest.sequence != 0) return;  // from a newer table

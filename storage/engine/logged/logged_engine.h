@@ -122,7 +122,8 @@ class LoggedEngine final : public Engine {
   Status degrade(const Status& cause);
 
   // Under write_mutex_.
-  void encode(std::span<DirtyChange> changes, size_t bytes);
+  void encode(std::span<const DirtyChange> changes);
+  void encode_patch(uint32_t number, const RowRef& before, const RowRef& after, PriorValue prior);
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
 

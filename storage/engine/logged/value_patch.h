@@ -19,6 +19,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
+#include "storage/base/splice.h"
 
 namespace syntropy {
 
@@ -37,6 +38,10 @@ struct WrittenPatch {
 /// nullopt: the patch would be no shorter than `after`.
 std::optional<WrittenPatch> write_patch(std::string_view before, std::string_view after,
                                         PatchSearch search, char* room);
+
+/// Writes the patch that the splices, one at least, make of `before`. `room` has max_patch_bytes().
+WrittenPatch write_patch(std::string_view before, Splices splices, char* room);
+size_t max_patch_bytes(Splices splices);
 
 /// Takes one patch off the reader, and applies it. False if the patch is ill-formed or doesn't fit the
 /// value, which may then be changed in part.

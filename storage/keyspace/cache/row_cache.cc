@@ -10,6 +10,8 @@
 namespace syntropy {
 namespace {
 
+using Cached = RowBlock::Cached;
+
 constexpr size_t kLine = 64;  // of the processor's caches
 
 // One row held, with a reference to its block; or none.
@@ -17,7 +19,9 @@ class Way {
  public:
   Way() = default;
   Way(uint64_t hash, RowRef row) : word_(hash & kTag) {
-    set(kLong, row->value().size() > 4 * kLine);
+    const size_t end = reinterpret_cast<uintptr_t>(row.get()) % kLine + row->footprint();
+    word_ |= std::min<size_t>((end - 1) / (2 * kLine), kLinePairs >> 1) << 1;
+    row->set_cached(Cached::kShown);
     word_ |= reinterpret_cast<uintptr_t>(row.detach());
   }
 
@@ -27,28 +31,26 @@ class Way {
   bool holds(const RowRef& row) const { return block() == row.get(); }
   RowRef take() {
     RowRef row = RowRef::adopt(block());
+    if (row) row->set_cached(Cached::kNo);
     word_ = 0;
     return row;
   }
 
   void prefetch() const {
     const char* const bytes = reinterpret_cast<const char*>(block());
-    const size_t lines = (word_ & kLong) != 0 ? 8 : 2;
+    const size_t lines = (word_ & kLinePairs) + 2;
     for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
   }
 
   bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
   void set_used(bool used) { set(kUsed, used); }
-  bool hidden() const { return (word_ & kHidden) != 0; }  // a commit is about to replace it
-  void set_hidden(bool hidden) { set(kHidden, hidden); }
 
  private:
   // Addresses have 48 bits, and blocks are aligned to 8 bytes.
   static constexpr uint64_t kTag = uint64_t{0xffff} << 48;
   static constexpr uint64_t kUsed = 1;
-  static constexpr uint64_t kHidden = 2;
-  static constexpr uint64_t kLong = 4;
-  static constexpr uint64_t kAddress = ~(kTag | kUsed | kHidden | kLong);
+  static constexpr uint64_t kLinePairs = 6;  // how many the block has beyond its first, up to three
+  static constexpr uint64_t kAddress = ~(kTag | kUsed | kLinePairs);
   static_assert(alignof(RowBlock) >= 8);
 
   void set(uint64_t flag, bool on) { word_ = on ? word_ | flag : word_ & ~flag; }
@@ -166,14 +168,15 @@ struct alignas(64) RowCache::Shard {
 
   // An empty way, made by evicting if need be. Null when commits are about to replace all of them.
   Way* room_in(Set& set) {
-    Way* victim = nullptr;
     for (Way& way : set.ways) {
       if (way.empty()) return &way;
-      if (way.hidden()) continue;
-      if (victim == nullptr || (victim->used() && !way.used())) victim = &way;
     }
-    if (victim != nullptr) evict(*victim);
-    return victim;
+    for (const bool used : {false, true}) {
+      for (Way& way : set.ways) {
+        if (way.used() == used && try_evict(way)) return &way;
+      }
+    }
+    return nullptr;
   }
 
   // Hidden rows stay, so that a commit finds what it hid. Bounded by two rounds.
@@ -182,20 +185,30 @@ struct alignas(64) RowCache::Shard {
     for (size_t patience = 2 * ways; is_overfull() && patience > 0; --patience) {
       hand = (hand + 1) % ways;
       Way& way = sets[hand / kWays].ways[hand % kWays];
-      if (way.empty() || way.hidden()) continue;
+      if (way.empty()) continue;
       if (way.used()) {
         way.set_used(false);
         continue;
       }
-      evict(way);
+      try_evict(way);
     }
   }
 
-  void evict(Way& way) {
+  bool try_evict(Way& way) {
+    if (!way.block()->leave_shown(Cached::kNo)) return false;
     const RowRef row = remove(way);
     leave_out(row);
     evicted.note_eviction(row->hash(), row->footprint());
     ++evictions;
+    return true;
+  }
+
+  // Ends what begin_commit() has begun for the key. Returns the way of the hidden row, if any.
+  Way* end_hiding(uint64_t hash, std::string_view key, const RowRef& base = RowRef()) {
+    Way* const way = find(hash, key, base);
+    ++stripe_of(hash).generation;
+    if (way == nullptr || way->block()->cached() != Cached::kHidden) --stripe_of(hash).committing;
+    return way;
   }
 
   void grow() {
@@ -236,14 +249,27 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
     ++shard.hits;
     return {RowRef(), true, stripe.generation};
   }
-  if (way == nullptr || way->hidden()) {
+  if (way == nullptr) {
     ++shard.misses;
-    if (way == nullptr) shard.evicted.note_miss(hash);
+    shard.evicted.note_miss(hash);
     return {RowRef(), false, stripe.generation};
+  }
+  RowRef row = way->block()->share_if_shown();
+  if (!row) {
+    ++shard.misses;
+    // A change in place moves no generation on, so this reader gets one that is over.
+    return {RowRef(), false, stripe.generation - 1};
   }
   ++shard.hits;
   way->set_used(true);
-  return {RowRef(way->block()), false, stripe.generation};
+  return {std::move(row), false, stripe.generation};
+}
+
+RowRef RowCache::peek(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  std::lock_guard lock(shard.mutex);
+  const Way* const way = shard.find(hash, key);
+  return way != nullptr ? RowRef(way->block()) : RowRef();
 }
 
 void RowCache::begin_empty() {
@@ -290,20 +316,19 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
 }
 
 void RowCache::begin_commit(uint64_t hash, std::string_view key, const RowRef& base) {
+  if (base && base->leave_shown(Cached::kHidden)) return;
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);
   ++shard.stripe_of(hash).generation;
   ++shard.stripe_of(hash).committing;
-  if (Way* way = shard.find(hash, key, base)) way->set_hidden(true);
+  if (Way* way = shard.find(hash, key, base)) way->block()->set_cached(Cached::kHiddenByKey);
 }
 
 void RowCache::end_commit(const RowRef& row, const RowRef& base) {
   Shard& shard = shard_of(row->hash());
   RowRef replaced;  // freed after the lock
   std::lock_guard lock(shard.mutex);
-  ++shard.stripe_of(row->hash()).generation;
-  --shard.stripe_of(row->hash()).committing;
-  Way* const way = shard.find(row->hash(), row->key(), base);
+  Way* const way = shard.end_hiding(row->hash(), row->key(), base);
   if (way != nullptr && shard.fits(row)) {
     replaced = shard.replace(*way, row);
     return;
@@ -317,20 +342,22 @@ void RowCache::end_commit(const RowRef& row, const RowRef& base) {
   shard.insert(row);
 }
 
+void RowCache::end_change(const RowRef& row) {
+  assert(row->cached() == Cached::kHidden);
+  row->set_cached(Cached::kShown);
+}
+
 void RowCache::end_removal(uint64_t hash, std::string_view key) {
   Shard& shard = shard_of(hash);
   RowRef removed;  // freed after the lock
   std::lock_guard lock(shard.mutex);
-  ++shard.stripe_of(hash).generation;
-  --shard.stripe_of(hash).committing;
-  if (Way* way = shard.find(hash, key)) removed = shard.remove(*way);
+  if (Way* way = shard.end_hiding(hash, key)) removed = shard.remove(*way);
 }
 
 void RowCache::abort_commit(uint64_t hash, std::string_view key) {
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);
-  --shard.stripe_of(hash).committing;
-  if (Way* way = shard.find(hash, key)) way->set_hidden(false);
+  if (Way* way = shard.end_hiding(hash, key)) way->block()->set_cached(Cached::kShown);
 }
 
 void RowCache::set_capacity(size_t capacity_bytes) {

@@ -12,6 +12,13 @@
 //      key's stripe, 1/64 of a shard, since the miss (its generation is unchanged) and none is
 //      under way there.
 //
+// A block says itself whether it is held (RowBlock::Cached), so a commit that has the held block hides
+// it, and shows it again after a change in place, without a search or a lock:
+//
+//   kNo ──insert──> kShown ──begin_commit──> kHidden        it is the commit's base
+//    ^                │    └───────────────> kHiddenByKey   it was searched; its stripe counts the commit
+//    └────evict───────┘     A hidden block is never evicted. The commit's end shows or drops it.
+//
 // Admission. A row that was read is held. A row that is written where none was is held while there
 // is room beyond kReadersBytes, so that what was written lately need not be read from a table file
 // when it is written or read again; and beyond that only while readers miss rows that are there:
@@ -82,18 +89,22 @@ class RowCache {
   /// The same for a commit of the key, which needs less. `is_new`: there is no such row yet.
   void prefetch_place(uint64_t hash, bool is_new) const;
 
+  /// For the writer: the block that is held, if any. Counts as no use.
+  RowRef peek(uint64_t hash, std::string_view key);
+
   /// The store has no rows. No commit is under way.
   void begin_empty();
 
   /// Takes in what the engine gave for a miss; drops it when a commit came between.
   void fill(const RowRef& row, uint32_t generation);
 
-  /// Hides the row of the key from readers until end_commit(), end_removal() or abort_commit(), one
-  /// of which must follow. `base`, here and below: the row to be replaced, or none. It may be another
-  /// copy than the one held.
+  /// Hides the row of the key from readers until one of the four functions below, which must follow.
+  /// `base`, here and below: the row to be replaced, or none. It may be another copy than the one held.
   void begin_commit(uint64_t hash, std::string_view key, const RowRef& base);
   /// Shows `row` in place of the hidden one. Without a `base` it is fresh, see "Admission".
   void end_commit(const RowRef& row, const RowRef& base);
+  /// The engine has changed the hidden block in place: shows it again.
+  void end_change(const RowRef& row);
   /// The commit removed the row: drops the hidden one.
   void end_removal(uint64_t hash, std::string_view key);
   /// The commit failed: shows the old row again.

@@ -44,10 +44,16 @@ bool ChangeReport::was_covered(const Overlay::Entry& entry) {
 const RowChanges& ChangeReport::collect() {
   changes_.rows.clear();
   const auto is_covered = [&](const Overlay::Entry& entry) {
-    const Result<RowView> row = decode_row(entry.current->value());
+    const Result<RowView> row = decode_row(entry.current->leading_bytes());
     return row.ok() && covers(*row, entry.db, entry.current->key(), expiry_.watermark());
   };
+  const bool counts_hold = !databases_.rearranged() && !expiry_.changed() &&
+                           shared_.expiry.overrun.until_ms == 0;
   for (const auto& [position, entry] : sorted_) {
+    if (counts_hold && entry->base_counted && entry->keys_delta == 0) {
+      changes_.rows.push_back({entry->base.get(), entry->current.get()});  // a key is covered
+      continue;
+    }
     RowChange change;
     if (was_covered(*entry)) change.before = entry->base.get();
     if (!entry->removed() && is_covered(*entry)) {

@@ -13,7 +13,8 @@
 
 namespace syntropy {
 
-/// The rows of a tick in the order of their keys, each with the first eight bytes of its key.
+/// The rows of a tick, each with the first eight bytes of its key. They are in the order of their keys if
+/// the tick makes a record of the replication log.
 using SortedRows = std::vector<std::pair<uint64_t, Overlay::Entry*>>;
 
 class ChangeReport {
@@ -21,7 +22,7 @@ class ChangeReport {
   /// Both must outlive this.
   ChangeReport(TickStore& store, const SortedRows& sorted) : store_(store), sorted_(sorted) {}
 
-  /// The rows are sorted, and KeyCounts has measured them. The result is valid until the next call.
+  /// KeyCounts has measured the rows. The result is valid until the next call.
   const RowChanges& collect();
 
  private:

@@ -10,8 +10,7 @@ namespace syntropy {
 
 const RowChanges& CommitView::row_changes() const {
   assert(number_ == store_.shared().commits + 1);  // it has a number, and is not written yet
-  if (row_changes_ == nullptr) row_changes_ = &report_->collect();
-  return *row_changes_;
+  return report_->collect();
 }
 
 // Unlike Tick::begin_command() this never moves the expiry watermark, which is in the batch already.

@@ -1,5 +1,5 @@
 // CommitView: one commit, as its listeners see it (commit_listener.h). The view is read-only. It
-// computes each answer when a listener first asks for it.
+// computes an answer only when a listener asks for it.
 //
 // Thread safety: the tick's thread. The view and its answers are valid during the listener's call.
 #pragma once
@@ -30,7 +30,7 @@ class CommitView {
 
   // --- for committing() --------------------------------------------------------------------------
 
-  /// The commit must have a number. May read the disk.
+  /// The commit must have a number. May read the disk. Valid until the next call of any function here.
   const RowChanges& row_changes() const;
   /// The databases after the commit, with its flushes and swaps.
   const TickDatabases& databases() const { return store_.databases(); }
@@ -63,7 +63,6 @@ class CommitView {
   TickStore& store_;
   ChangeReport* const report_;
   const uint64_t number_;
-  mutable const RowChanges* row_changes_ = nullptr;  // null: no listener has asked yet
   mutable bool has_derived_keys_ = false;
 };
 

@@ -67,7 +67,10 @@ class Deriver {
     for (const auto look :
          {&Deriver::look_at_birth, &Deriver::look_at_part, &Deriver::look_at_key}) {
       store_.rows().overlay().for_each([&](const Overlay::Entry& entry) {
-        if (turn_to(entry.current->key())) (this->*look)(entry);
+        if (!turn_to(entry.current->key())) return;
+        if (!entry.base || !entry.base->is_partial()) return (this->*look)(entry);
+        // Events were first wanted during this commit, so the row before is gone.
+        changed_.insert(key_.key);
       });
     }
     std::ranges::move(named_, std::back_inserter(changes_.events));

@@ -21,7 +21,7 @@
 
 namespace syntropy {
 
-/// A covered row before and after; null: there was, or is, none. Not both.
+/// A covered row before and after; null: there was, or is, none. Not both. `after` may be partial.
 struct RowChange {
   const RowBlock* before = nullptr;
   const RowBlock* after = nullptr;

@@ -27,7 +27,7 @@ class SizeMeter {
     const bool was_ok = after_.rows().error().ok();
     before_.rows().begin_command(ReadTier::kDisk);
     after_.rows().overlay().for_each([&](const Overlay::Entry& entry) { look_at_row(entry); });
-    after_.rows().records().for_each([&](const Overlay::Entry& entry) {
+    after_.rows().records().for_each_as_written([&](const Overlay::Entry& entry) {
       if (entry.current->key().front() != kPartSummaryPrefix) return;
       const Result<PartOwner> owner = owner_of_record(entry.current->key());
       if (owner.ok()) note_value(*owner);

@@ -1,5 +1,7 @@
 #include "storage/keyspace/commit/tick_commit.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <cassert>
 #include <mutex>
@@ -21,7 +23,7 @@ namespace {
 // Whether there is no row, or the tombstone of a key.
 bool is_deleted(const RowRef& block) {
   if (!block) return true;
-  const Result<RowView> row = decode_row(block->value());
+  const Result<RowView> row = decode_row(block->leading_bytes());
   return row.ok() && row->kind == RowKind::kTombstone && !has_subkey(block->key());
 }
 
@@ -34,10 +36,16 @@ uint64_t deleted_bytes_of(const Overlay::Entry& entry) {
   if (!entry.base) return 0;
   const size_t before = entry.base->value().size();
   if (entry.removed()) return entry.base->key().size() + before;
-  const size_t after = entry.current->value().size();
+  const size_t after = entry.current->value_bytes();
   if (after >= before) return 0;
   if (is_deleted(entry.current)) return entry.base->key().size() + before;
   return 2 * after < before ? before - after : 0;
+}
+
+// Views into `entry.current` are not valid afterwards.
+void put_entry(EngineBatch& batch, Overlay::Entry& entry, PriorValue prior) {
+  if (!entry.base || entry.unchanged()) return batch.put_block(entry.current, prior);
+  batch.replace_block(&entry, prior);
 }
 
 }  // namespace
@@ -57,7 +65,7 @@ void TickCommit::drop_transient_writes() {
       shared_.has_copies() || shared_.interest.in_transient_keys || shared_.interest.in_events != 0;
   if (is_heard || !rows_.records().empty() || databases_.changed() || expiry_.changed()) return;
   bool lasts = false;
-  rows_.overlay().for_each([&](const Overlay::Entry& entry) {
+  rows_.overlay().for_each_as_written([&](const Overlay::Entry& entry) {
     lasts = lasts || entry.db == kLibraryDb || !stays_deleted(entry);
   });
   if (!lasts) rows_.clear();
@@ -65,6 +73,9 @@ void TickCommit::drop_transient_writes() {
 
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
+  rows_.release_rows();
+  // Events are derived from the rows before and after, once these are written.
+  if (shared_.interest.in_events != 0) rows_.overlay().make_whole();
   index_field_expiry(store_);
   counts_.measure();
   ReplicationLog* const log = shared_.log.load();
@@ -80,8 +91,8 @@ Result<bool> TickCommit::write() {
 
 template <class Visit>
 void TickCommit::for_each_cached(const Visit& visit) {
-  rows_.overlay().for_each(visit);
-  rows_.records().for_each([&](Overlay::Entry& entry) {
+  rows_.overlay().for_each_as_written(visit);
+  rows_.records().for_each_as_written([&](Overlay::Entry& entry) {
     // Expiry records are only walked, and spool records are read once.
     const std::string_view key = entry.current->key();
     if (key.front() != kPartExpiryPrefix && !is_spool_record(key)) visit(entry);
@@ -140,16 +151,18 @@ Status TickCommit::write_batch() {
 }
 
 void TickCommit::fill_batch(EngineBatch& batch) {
-  // In the order of keys, as the replication log and the counts of slots want them. Their first eight
-  // bytes (slot, database, hash) nearly always tell them apart.
   sorted_.clear();
-  rows_.overlay().for_each([&](Overlay::Entry& entry) {
+  rows_.overlay().for_each_as_written([&](Overlay::Entry& entry) {
     sorted_.emplace_back(load_be<uint64_t>(entry.current->key().data()), &entry);
   });
-  std::sort(sorted_.begin(), sorted_.end(), [](const auto& a, const auto& b) {
-    if (a.first != b.first) return a.first < b.first;
-    return a.second->current->key() < b.second->current->key();
-  });
+  // A record of the replication log has them in the order of their keys. The first eight bytes (slot,
+  // database, hash) nearly always tell them apart.
+  if (shared_.has_copies() && !log_change_) {
+    std::sort(sorted_.begin(), sorted_.end(), [](const auto& a, const auto& b) {
+      if (a.first != b.first) return a.first < b.first;
+      return a.second->current->key() < b.second->current->key();
+    });
+  }
   uint64_t deleted_bytes = 0;
   for (const auto& [position, entry] : sorted_) {
     fill_row(batch, *entry);
@@ -170,13 +183,13 @@ void TickCommit::fill_batch(EngineBatch& batch) {
 
 void TickCommit::fill_part_records(EngineBatch& batch) {
   spool_records_.clear();
-  rows_.records().for_each([&](const Overlay::Entry& entry) {
+  rows_.records().for_each_as_written([&](Overlay::Entry& entry) {
     if (entry.current->key().front() == kSpoolPrefix) spool_records_.push_back(entry.current.get());
     if (entry.removed()) return batch.erase_block(entry.current, PriorValue::kUnknown);
-    batch.put_block(entry.current, PriorValue::kSimilar);
+    put_entry(batch, entry, PriorValue::kSimilar);
   });
   const auto is_head = [](const auto& row) {
-    return kind_of_parts(row.second->current->value()).has_value();
+    return kind_of_parts(row.second->current->leading_bytes()).has_value();
   };
   raises_format_ = !shared_.parts.any && (!rows_.records().empty() ||
                                           std::any_of(sorted_.begin(), sorted_.end(), is_head));
@@ -187,24 +200,32 @@ void TickCommit::fill_row(EngineBatch& batch, Overlay::Entry& entry) {
   const std::string_view row_key = entry.current->key();
   const uint64_t old_expiry = entry.base_expires_at_ms;
   // Where a file is damaged, a row may seem absent that is not (TickRows::load()).
-  const bool was_absent = !entry.base && !rows_.follows_log() && !ReadAroundDamage::active();
-  const PriorValue prior = was_absent ? PriorValue::kAbsent : PriorValue::kUnknown;
+  const auto absent_if = [&](bool seems_absent) {
+    const bool is_absent = seems_absent && !rows_.follows_log() && !ReadAroundDamage::active();
+    return is_absent ? PriorValue::kAbsent : PriorValue::kUnknown;
+  };
+  const PriorValue prior = absent_if(!entry.base);
   if (entry.removed()) {
     batch.erase_block(entry.current, prior);
     if (old_expiry != 0) batch.erase(expiry_key(old_expiry, row_key));
     return;
   }
-  Result<RowView> row = decode_row(entry.current->value());
+  Result<RowView> row = decode_row(entry.current->leading_bytes());
   assert(row.ok());
-  const bool is_edited = entry.base && is_collection(row->kind);
-  batch.put_block(entry.current, is_edited ? PriorValue::kSimilar : prior);
   const bool indexed = row->expires_at_ms != 0 && store_.counts(*row, entry.db, row_key);
   if (old_expiry != 0 && !(indexed && old_expiry == row->expires_at_ms)) {
     batch.erase(expiry_key(old_expiry, row_key));
   }
   if (indexed) {
-    batch.put(expiry_key(row->expires_at_ms, row_key), encode_u64(row->version.stamp));
+    // A counted row has had no other record. So those of a sliding expiry never reach the tables.
+    const bool is_new = entry.base_counted && old_expiry != row->expires_at_ms;
+    const std::string key = expiry_key(row->expires_at_ms, row_key);
+    batch.put_block(
+        RowBlock::make(XXH3_64bits(key.data(), key.size()), key, encode_u64(row->version.stamp)),
+        absent_if(is_new));
   }
+  const bool is_edited = entry.base && is_collection(row->kind);
+  put_entry(batch, entry, is_edited ? PriorValue::kSimilar : prior);
 }
 
 Status TickCommit::stage_log(ReplicationLog& log) {
@@ -275,8 +296,9 @@ void TickCommit::note_slots(SlotOffsets& offsets) const {
 // From those who read without the lock, until they are in the engine.
 void TickCommit::hide_rows() {
   RowCache& cache = shared_.cache;
-  for_each_cached(
-      [&](Overlay::Entry& entry) { cache.prefetch_place(entry.current->hash(), !entry.base); });
+  for_each_cached([&](Overlay::Entry& entry) {
+    if (!entry.base) cache.prefetch_place(entry.current->hash(), /*is_new=*/true);
+  });
   for_each_cached([&](Overlay::Entry& entry) {
     cache.begin_commit(entry.current->hash(), entry.current->key(), entry.base);
   });
@@ -286,11 +308,14 @@ void TickCommit::show_rows() {
   RowCache& cache = shared_.cache;
   // What is replaced is freed soon: its memory is asked for meanwhile.
   for_each_cached([&](Overlay::Entry& entry) {
+    if (entry.is_in_place) return;
     cache.prefetch_place(entry.current->hash(), !entry.base);
     __builtin_prefetch(entry.base.get(), 1);
   });
   for_each_cached([&](Overlay::Entry& entry) {
-    if (entry.removed()) {
+    if (entry.is_in_place) {
+      cache.end_change(entry.current);
+    } else if (entry.removed()) {
       cache.end_removal(entry.current->hash(), entry.current->key());
     } else {
       cache.end_commit(entry.current, entry.base);

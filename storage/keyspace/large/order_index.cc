@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/container/small_vector.hpp>
 #include <utility>
 
 #include "storage/base/compare_short.h"
@@ -9,7 +10,7 @@
 namespace syntropy {
 namespace {
 
-// A commit writes a node whole if anything below it has changed.
+// A node is written back whole if anything below it has changed.
 constexpr size_t kMostEntries = 40;
 constexpr size_t kMostEntryBytes = 2048;
 constexpr size_t kLeastToSplit = 4;  // however long the keys are
@@ -132,18 +133,31 @@ bool OrderIndex::walk(const Stored& at, uint64_t from, uint64_t to, bool backwar
 }
 
 // `node` is held by the caller, so it outlives the record that it is from.
-void OrderIndex::write(uint32_t number, const OrderNode& node, const OrderNode::Splice& splice) {
+void OrderIndex::write(uint32_t number, const OrderNode& node, const OrderNode::Edit& edit) {
   ByteWriter record =
-      rows_.draft_record(key_of(number), kPartRecordHeaderBytes + node.bytes_after(splice));
+      rows_.draft_record(key_of(number), kPartRecordHeaderBytes + node.bytes_after(edit));
   write_part_record(&record, {owner_.db, summary_.newest.stamp, {}});
-  node.write_spliced(splice, &record);
+  node.write_edited(edit, &record);
+}
+
+void OrderIndex::change(const Stored& at, const OrderNode::Edit& edit) {
+  boost::container::small_vector<char, 512> room(kPartRecordHeaderBytes + at.node.added_bytes(edit),
+                                                 boost::container::default_init);
+  ByteWriter writer(room.data());
+  write_part_record(&writer, {owner_.db, summary_.newest.stamp, {}});
+  std::array<Splice, 3> splices = at.node.splices_of(edit, writer);
+  // The record's header joins the node's first splice.
+  splices[0].dropped += kPartRecordHeaderBytes;
+  splices[0].added = {room.data(), kPartRecordHeaderBytes + splices[0].added.size()};
+  for (Splice& splice : std::span(splices).subspan(1)) splice.offset += kPartRecordHeaderBytes;
+  rows_.splice_record(at.record, splices);
 }
 
 void OrderIndex::write_child(const Stored& parent, size_t i, OrderNode::Child child) {
   const auto at = static_cast<size_t>(parent.node.child_bytes(i) - parent.record->value().data());
   char value[OrderNode::kChildBytes];
   OrderNode::store_child(value, child);
-  rows_.patch_record(*parent.record.get(), at, {value, sizeof(value)});
+  rows_.patch_record(parent.record, at, {value, sizeof(value)});
 }
 
 uint32_t OrderIndex::allocate() {
@@ -194,7 +208,7 @@ void OrderIndex::insert_into_leaf(const Stored& at, size_t i, Insertion* inserti
   const OrderNode& leaf = at.node;
   const std::span<const OrderNode::Entry> entries = insertion->entries;
   if (i < leaf.size() && leaf.key(i) == entries.front().key) {
-    return write(at.number, leaf, {i, i + 1, entries.first(1)});
+    return change(at, {i, i + 1, entries.first(1)});
   }
   size_t count = 1;
   for (size_t bytes = leaf.entry_bytes(); count < entries.size(); ++count) {
@@ -208,18 +222,18 @@ void OrderIndex::insert_into_leaf(const Stored& at, size_t i, Insertion* inserti
   }
   insertion->added = count;
   if (count == 1) return grow(at, {i, i, entries.first(1)}, insertion);
-  write(at.number, leaf, {i, i, entries.first(count)});
+  change(at, {i, i, entries.first(count)});
 }
 
 // Writes a node that gets one more entry, as two if it is full.
-void OrderIndex::grow(const Stored& at, const OrderNode::Splice& splice, Insertion* insertion) {
+void OrderIndex::grow(const Stored& at, const OrderNode::Edit& edit, Insertion* insertion) {
   const size_t size = at.node.size() + 1;
   if (size <= kMostEntries && (size < kLeastToSplit || at.node.entry_bytes() < kMostEntryBytes)) {
-    return write(at.number, at.node, splice);
+    return change(at, edit);
   }
   std::string bytes;
-  ByteWriter writer = append_room(&bytes, at.node.bytes_after(splice));
-  at.node.write_spliced(splice, &writer);
+  ByteWriter writer = append_room(&bytes, at.node.bytes_after(edit));
+  at.node.write_edited(edit, &writer);
   const OrderNode full(bytes);
   // A queue grows at its end, and leaves full nodes behind.
   size_t middle = size / 2;
@@ -280,7 +294,7 @@ size_t OrderIndex::erase(const Stored& at, std::span<const OrderNode::Entry> ent
   if (!is_leaf && node.child(i).count > count) {
     write_child(at, i, {node.child(i).number, node.child(i).count - count});
   } else if (node.size() > gone) {
-    write(at.number, node, {i, i + gone});
+    change(at, {i, i + gone});
   } else {
     emptied->push_back(at.number);
   }

@@ -93,13 +93,14 @@ class OrderIndex {
   size_t search(const OrderNode& node, std::string_view key) const {
     return is_sequence(owner_.kind) ? node.search_ends_first(key) : node.search(key);
   }
-  void write(uint32_t number, const OrderNode& node, const OrderNode::Splice& splice);
+  void write(uint32_t number, const OrderNode& node, const OrderNode::Edit& edit);
+  void change(const Stored& at, const OrderNode::Edit& edit);
   void write_child(const Stored& parent, size_t i, OrderNode::Child child);
   uint32_t allocate();
   void release(uint32_t number);
   void insert(const Stored& at, Insertion* insertion);
   void insert_into_leaf(const Stored& at, size_t i, Insertion* insertion);
-  void grow(const Stored& at, const OrderNode::Splice& splice, Insertion* insertion);
+  void grow(const Stored& at, const OrderNode::Edit& edit, Insertion* insertion);
   size_t erase(const Stored& at, std::span<const OrderNode::Entry> entries,
                std::vector<uint32_t>* emptied);
   void release_emptied(std::vector<uint32_t> emptied);

@@ -7,7 +7,7 @@
 namespace syntropy {
 
 bool OrderNode::is_well_formed(std::string_view bytes) {
-  constexpr size_t kLargestNode = 128;  // leaves room for a splice
+  constexpr size_t kLargestNode = 128;  // leaves room for an edit
   const size_t size = bytes.size() < 2 ? 0 : static_cast<uint8_t>(bytes[1]);
   const size_t header = 2 + size * sizeof(uint32_t);
   if (size == 0 || size > kLargestNode || bytes.size() < header) return false;
@@ -59,40 +59,73 @@ uint64_t OrderNode::count_before(size_t i) const {
   return count;
 }
 
-size_t OrderNode::bytes_after(const Splice& splice) const {
-  size_t bytes = 2 + (size_ - (splice.to - splice.from)) * sizeof(uint32_t) + entry_bytes() -
-                 (begin(splice.to) - begin(splice.from));
-  for (const Entry& entry : splice.added)
+size_t OrderNode::added_bytes(const Edit& edit) const {
+  size_t bytes = 2 + (size_ - edit.to) * sizeof(uint32_t);
+  for (const Entry& entry : edit.added)
     bytes += sizeof(uint32_t) + entry.key.size() + entry.value.size() + 1;
   return bytes;
 }
 
-void OrderNode::write_spliced(const Splice& splice, ByteWriter* writer) const {
-  const auto& [from, to, added] = splice;
-  const size_t size = size_ - (to - from) + added.size();
-  assert(from <= to && to <= size_ && size <= UINT8_MAX);
+size_t OrderNode::bytes_after(const Edit& edit) const {
+  return added_bytes(edit) + edit.from * sizeof(uint32_t) + entry_bytes() -
+         (begin(edit.to) - begin(edit.from));
+}
+
+void OrderNode::write_size(const Edit& edit, ByteWriter* out) const {
+  const size_t size = size_ - (edit.to - edit.from) + edit.added.size();
+  assert(edit.from <= edit.to && edit.to <= size_ && size <= UINT8_MAX);
+  out->write_le<uint8_t>(level_);
+  out->write_le<uint8_t>(static_cast<uint8_t>(size));
+}
+
+// Those from `edit.from` on.
+void OrderNode::write_ends(const Edit& edit, ByteWriter* writer) const {
   ByteWriter out = *writer;  // a copy, which the compiler keeps in a register
-  out.write_le<uint8_t>(level_);
-  out.write_le<uint8_t>(static_cast<uint8_t>(size));
-  out.write_bytes({ends_, from * sizeof(uint32_t)});
-  size_t end = begin(from);
-  for (const Entry& entry : added) {
+  size_t end = begin(edit.from);
+  for (const Entry& entry : edit.added) {
     assert(entry.value.size() <= kMostValueBytes);
     end += entry.key.size() + entry.value.size() + 1;
     out.write_le<uint32_t>(static_cast<uint32_t>(end));
   }
-  const auto shift = static_cast<uint32_t>(end - begin(to));
-  const std::string_view moved(ends_ + to * sizeof(uint32_t), (size_ - to) * sizeof(uint32_t));
+  const auto shift = static_cast<uint32_t>(end - begin(edit.to));
+  const std::string_view moved(ends_ + edit.to * sizeof(uint32_t),
+                               (size_ - edit.to) * sizeof(uint32_t));
   for (size_t at = 0; at < moved.size(); at += sizeof(uint32_t))
     out.write_le<uint32_t>(load_le<uint32_t>(&moved[at]) + shift);
-  out.write_bytes({entries_, begin(from)});
-  for (const Entry& entry : added) {
-    out.write_bytes(entry.key);
-    out.write_bytes(entry.value);
-    out.write_le<uint8_t>(static_cast<uint8_t>(entry.value.size()));
-  }
-  out.write_bytes({entries_ + begin(to), entry_bytes() - begin(to)});
   *writer = out;
+}
+
+void OrderNode::write_added(const Edit& edit, ByteWriter* out) {
+  for (const Entry& entry : edit.added) {
+    out->write_bytes(entry.key);
+    out->write_bytes(entry.value);
+    out->write_le<uint8_t>(static_cast<uint8_t>(entry.value.size()));
+  }
+}
+
+void OrderNode::write_edited(const Edit& edit, ByteWriter* writer) const {
+  write_size(edit, writer);
+  writer->write_bytes({ends_, edit.from * sizeof(uint32_t)});
+  write_ends(edit, writer);
+  writer->write_bytes({entries_, begin(edit.from)});
+  write_added(edit, writer);
+  writer->write_bytes({entries_ + begin(edit.to), entry_bytes() - begin(edit.to)});
+}
+
+std::array<Splice, 3> OrderNode::splices_of(const Edit& edit, ByteWriter writer) const {
+  const char* const size = writer.end();
+  write_size(edit, &writer);
+  const char* const ends = writer.end();
+  write_ends(edit, &writer);
+  const char* const added = writer.end();
+  write_added(edit, &writer);
+  const size_t ends_offset = 2 + edit.from * sizeof(uint32_t);
+  const size_t entries_offset = 2 + size_ * sizeof(uint32_t);
+  return {{{0, 2, {size, ends}},
+           {ends_offset, entries_offset - ends_offset, {ends, added}},
+           {entries_offset + begin(edit.from),
+            begin(edit.to) - begin(edit.from),
+            {added, writer.end()}}}};
 }
 
 }  // namespace syntropy

@@ -9,12 +9,14 @@
 // Thread safety: a value.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "storage/base/coding.h"
+#include "storage/base/splice.h"
 
 namespace syntropy {
 
@@ -71,17 +73,24 @@ class OrderNode {
     std::string_view value;
   };
   /// The entries from `from` on, before `to`, give way to `added`.
-  struct Splice {
+  struct Edit {
     size_t from = 0;
     size_t to = 0;
     std::span<const Entry> added = {};
   };
   /// How long the node is after that.
-  size_t bytes_after(const Splice& splice) const;
+  size_t bytes_after(const Edit& edit) const;
   /// Writes that node.
-  void write_spliced(const Splice& splice, ByteWriter* writer) const;
+  void write_edited(const Edit& edit, ByteWriter* writer) const;
+  /// The same as splices of this node's bytes. The first one begins at 0, and adds what `writer` gets
+  /// first. `writer` has room for added_bytes().
+  std::array<Splice, 3> splices_of(const Edit& edit, ByteWriter writer) const;
+  size_t added_bytes(const Edit& edit) const;
 
  private:
+  void write_size(const Edit& edit, ByteWriter* out) const;
+  void write_ends(const Edit& edit, ByteWriter* writer) const;
+  static void write_added(const Edit& edit, ByteWriter* out);
   size_t begin(size_t i) const {
     return i == 0 ? 0 : load_le<uint32_t>(ends_ + (i - 1) * sizeof(uint32_t));
   }

@@ -12,7 +12,7 @@
 namespace syntropy {
 namespace {
 
-// On average. A page is written whole for each name that comes or goes.
+// On average. A page is written back whole for each name that comes or goes.
 constexpr uint64_t kNamesPerPage = 12;
 constexpr uint64_t kBytesPerPage = 1024;
 
@@ -89,6 +89,12 @@ void PartDirectory::write(uint64_t number, const std::vector<std::string_view>& 
   summary_.stored_pages = std::max(summary_.stored_pages, number + 1);
 }
 
+void PartDirectory::change(const Page& page, const Splice& names) {
+  const std::string header = encode_part_record({owner_.db, summary_.newest.stamp, {}});
+  const Splice splices[] = {{0, header.size(), header}, names};
+  rows_.splice_record(page.record, splices);
+}
+
 uint64_t PartDirectory::pages_wanted() const {
   const uint64_t full =
       std::max(summary_.listed / kNamesPerPage, summary_.name_bytes / kBytesPerPage);
@@ -99,10 +105,15 @@ bool PartDirectory::add(std::string_view name) {
   const bool is_first = summary_.pages == 0;
   if (is_first) summary_.pages = 1;
   const uint64_t number = page_at(position_of(name));
-  Page page = is_first ? Page{} : read(number);
+  const Page page = is_first ? Page{} : read(number);
   if (std::find(page.names.begin(), page.names.end(), name) != page.names.end()) return false;
-  page.names.push_back(name);
-  write(number, page.names);
+  if (page.record) {
+    std::string added;
+    put_varint64(&added, name.size());
+    change(page, {page.record->value_bytes(), 0, added.append(name)});
+  } else {
+    write(number, {name});
+  }
   ++summary_.listed;
   summary_.name_bytes += name.size();
   if (summary_.pages < pages_wanted()) split();
@@ -111,10 +122,12 @@ bool PartDirectory::add(std::string_view name) {
 
 bool PartDirectory::remove(std::string_view name) {
   if (summary_.pages == 0) return false;
-  const uint64_t number = page_at(position_of(name));
-  Page page = read(number);
-  if (std::erase(page.names, name) == 0) return false;
-  write(number, page.names);
+  const Page page = read(page_at(position_of(name)));
+  const auto listed = std::ranges::find(page.names, name);
+  if (listed == page.names.end()) return false;
+  const auto offset = static_cast<size_t>(listed->data() - page.record->value().data());
+  const size_t length_bytes = varint_size(name.size());
+  change(page, {offset - length_bytes, length_bytes + name.size()});
   summary_.name_bytes -= name.size();
   if (--summary_.listed == 0) clear();
   while (summary_.pages > 2 * pages_wanted()) join();

@@ -59,6 +59,7 @@ class PartDirectory {
   uint64_t page_at(uint32_t position) const;
   std::string_view key_of(uint64_t number) const;
   void write(uint64_t number, const std::vector<std::string_view>& names);
+  void change(const Page& page, const Splice& names);
   uint64_t pages_wanted() const;
   void split();
   void join();

@@ -1,5 +1,7 @@
 #include "storage/keyspace/large/parts.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
 #include <map>
@@ -12,7 +14,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kUsuallyPrefetched = 32;
+constexpr size_t kUsuallyPrefetched = 64;
 
 }  // namespace
 
@@ -71,17 +73,23 @@ void Parts::load() {
 std::vector<RowPlace> Parts::prefetch(std::span<const ElementChange> changes) const {
   boost::container::small_vector<std::string_view, kUsuallyPrefetched> names;
   for (const ElementChange& change : changes) names.push_back(change.name);
-  return prefetch(std::span<const std::string_view>(names.data(), names.size()));
+  std::vector<RowPlace> places(names.size());
+  prefetch({names.data(), names.size()}, places);
+  return places;
 }
 
-std::vector<RowPlace> Parts::prefetch(std::span<const std::string_view> names) const {
-  std::vector<RowPlace> places;
+void Parts::prefetch(std::span<const std::string_view> names, std::span<RowPlace> places) const {
+  for (size_t i = 0; i < names.size(); ++i)
+    set_part_row_key(head_key_, owner_.kind, names[i], &places[i].row_key);
+  // In a loop of its own, because bytes that were just written are slow to read.
   boost::container::small_vector<uint64_t, kUsuallyPrefetched> hashes;
-  places.reserve(names.size());
-  for (const std::string_view name : names)
-    hashes.push_back(places.emplace_back(empty_place(name)).hash);
+  for (RowPlace& at : places.first(names.size())) {
+    at.hash = XXH3_64bits(at.row_key.data(), at.row_key.size());
+    at.db = owner_.db;
+    at.known = true;
+    hashes.push_back(at.hash);
+  }
   store_.shared().cache.prefetch({hashes.data(), hashes.size()});
-  return places;
 }
 
 std::optional<RowView> Parts::row_at(const RowPlace& at) const {
@@ -340,12 +348,7 @@ void Parts::save() {
   directory_.trim(summary_.rows);
   order_.trim(summary_.rows);
   if (summary_ == saved_ || (summary_.rows == 0 && saved_.rows == 0)) return;
-  const std::string key = part_record_key(kPartSummaryPrefix, head_key_, owner_.kind);
-  if (summary_.rows == 0) {
-    rows_.set_record(key, {});
-  } else {
-    write_part_summary(rows_.draft_record(key, kPartSummaryRecordBytes), owner_.db, summary_);
-  }
+  store_.write_summary(head_key_, owner_.kind, summary_);
   const bool has_dead = !store_.shared().has_copies() && summary_.rows > summary_.listed;
   if (has_dead || (saved_.rows > saved_.listed && summary_.rows == summary_.listed)) {
     rows_.set_record(

@@ -52,9 +52,10 @@ class Parts {
   RowPlace empty_place(std::string_view name) const {
     return TickRows::empty_place(owner_.db, part_row_key(head_key_, owner_.kind, name));
   }
-  /// The empty place of each change or name. Asks the processor for the cached parts there, all at once.
+  /// The empty place of each change. Asks the processor for the cached parts there, all at once.
   std::vector<RowPlace> prefetch(std::span<const ElementChange> changes) const;
-  std::vector<RowPlace> prefetch(std::span<const std::string_view> names) const;
+  /// The same for names, into the first of `places`. These may have been used before, and must be looked up.
+  void prefetch(std::span<const std::string_view> names, std::span<RowPlace> places) const;
   /// The checked row at the place of a part; nullopt: there is none, or it is flushed.
   std::optional<RowView> row_at(const RowPlace& at) const;
   /// Of a row that isn't flushed.
@@ -70,7 +71,9 @@ class Parts {
   void gather_changes(size_t count = 0);
   /// Replaces the part at a known place by a well-formed, encoded row.
   void write(RowPlace& at, std::string_view name, std::string_view row);
-  /// The same with the merge of both. False if that is what is there.
+  /// TickStore::splice_row() of a listed piece of a string. Its version and its expiry stay.
+  void splice_piece(RowPlace& at, Splices splices) { store_.splice_row(at, splices); }
+  /// The same as write(), with the merge of both. False if that is what is there.
   bool merge(RowPlace& at, std::string_view name, std::string_view row);
   /// Removes it for good, as TickStore::remove_row().
   void remove(RowPlace& at, std::string_view name, HlcStamp up_to);

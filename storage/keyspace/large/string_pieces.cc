@@ -111,7 +111,8 @@ void StringPieces::begin_change(const RowPlace& at) {
 
 void StringPieces::write(RowPlace& at, uint64_t offset, std::string_view bytes) {
   begin_change(at);
-  parts_.follow_head();
+  const RowView head{RowKind::kLongString, head_.version, 0, {}};
+  if (parts_.summary().floor != part_floor(head, head.kind)) parts_.follow_head();
   write_pieces(offset, bytes);
   end_write(at);
 }
@@ -130,10 +131,20 @@ void StringPieces::write_pieces(uint64_t offset, std::string_view bytes) {
     if (!place.known) continue;  // the command will be run again, or fail
     const Piece old = piece_at(place);
     if (old.changed >= head_.changed) head_.changed.stamp = store_.stamp_above(old.changed.stamp);
-    encode_piece(head_.version, {head_.changed, old.bytes}, &row);
-    const size_t begin = row.size() - old.bytes.size() + from;
-    row.resize(std::max(row.size(), begin + patch.size()));
-    patch.copy(row.data() + begin, patch.size());
+    encode_piece(head_.version, {head_.changed, {}}, &row);
+    const size_t header_bytes = row.size();
+    // The patch may begin behind the end of the piece.
+    const size_t kept = std::min(from, old.bytes.size());
+    row.append(from - kept, '\0').append(patch);
+    if (!old.bytes.empty()) {
+      const std::string_view added = row;
+      const Splice splices[] = {
+          {0, header_bytes, added.substr(0, header_bytes)},
+          {header_bytes + kept, std::min(patch.size(), old.bytes.size() - kept),
+           added.substr(header_bytes)}};
+      parts_.splice_piece(place, splices);
+      continue;
+    }
     parts_.write(place, name, row);
   }
 }

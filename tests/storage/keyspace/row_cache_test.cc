@@ -52,6 +52,22 @@ TEST(RowBlock, HasTheDigestOfItsContentHoweverOftenItIsAsked) {
   }
 }
 
+TEST(RowCache, ReaderOfAHiddenRowFillsNothingInAfterAChangeInPlace) {
+  RowCache cache(1 << 20);
+  read_through(cache, "a", "1");
+  const RowRef held = cache.peek(hash_of("a"), "a");
+  cache.begin_commit(hash_of("a"), "a", held);
+  const RowCache::Lookup missed = cache.lookup(hash_of("a"), "a");
+  ASSERT_FALSE(missed.row || missed.absent);
+  cache.set_capacity(0);
+  EXPECT_EQ(cache.stats().rows, 1U) << "a hidden row was evicted";
+  cache.end_change(held);
+  cache.set_capacity(0);
+  cache.set_capacity(1 << 20);
+  cache.fill(row("a", "what the engine had before the change"), missed.generation);
+  EXPECT_EQ(cached(cache, "a"), std::nullopt);
+}
+
 TEST(RowCache, HoldsWhatWasRead) {
   RowCache cache(1 << 20);
   EXPECT_EQ(cached(cache, "a"), std::nullopt);

@@ -8,4 +8,5 @@ syntropy_test(
           tree_file_test.cc
           tree_journal_test.cc
           tree_node.cc
+          unhashed_rows_test.cc
   LINK memory_engine syntropy_trees)

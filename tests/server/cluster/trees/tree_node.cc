@@ -15,14 +15,24 @@ TreeNode::TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shr
   open();
 }
 
+TreeNode::TreeNode(Logged) : replicated_(false), disk_(std::in_place, 1, nullptr) {
+  disk_->options().buffer_bytes = uint64_t{4} << 20;
+  open();
+}
+
 void TreeNode::open_keyspace() {
+  if (disk_) {
+    disk_->kill();
+    ASSERT_TRUE(disk_->open().ok());
+  }
+  Engine& engine = disk_ ? static_cast<Engine&>(disk_->engine()) : engine_;
   KeyspaceOptions options;
   options.databases = 4;
   options.new_writer_id = next_writer_++;
   options.replicated = replicated_;
   purge_ = std::make_unique<PurgePolicy>(replicated_ ? PurgePolicy::Mode::kNever
                                                      : PurgePolicy::Mode::kImmediate);
-  keyspace_ = std::move(*Keyspace::open(engine_, clock_, *purge_, options));
+  keyspace_ = std::move(*Keyspace::open(engine, clock_, *purge_, options));
   if (replicated_) {
     SeededRandom random(next_writer_);
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(LineageId::random(random)).ok());

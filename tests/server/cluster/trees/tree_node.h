@@ -13,6 +13,7 @@
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/memory_disk.h"
 
 namespace syntropy::testing {
 
@@ -20,6 +21,10 @@ class TreeNode {
  public:
   /// With a `shrink_interval` the trees have their background thread.
   explicit TreeNode(bool replicated, std::optional<std::chrono::milliseconds> shrink_interval = {});
+  /// A standalone node on a node's own engine, which changes rows in place. It has no engine(), and
+  /// doesn't lose its power.
+  struct Logged {};
+  explicit TreeNode(Logged);
   ~TreeNode() { close(); }
 
   Keyspace& keyspace() { return *keyspace_; }
@@ -52,6 +57,7 @@ class TreeNode {
   const std::optional<std::chrono::milliseconds> shrink_interval_;
   TempDir dir_;
   MemoryEngine engine_;
+  std::optional<MemoryDisk> disk_;  // in the place of engine_
   ManualClock clock_;
   std::unique_ptr<PurgePolicy> purge_;
   std::unique_ptr<Keyspace> keyspace_;

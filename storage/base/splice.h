@@ -1,0 +1,32 @@
+// Splice: some bytes of a value give way to others. A list of splices says how a long value changes,
+// at a cost that follows the change and not the value.
+//
+// The splices of a list ascend by their offsets and don't overlap. All offsets count in the old value.
+//
+// Thread safety: values and pure functions.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+namespace syntropy {
+
+struct Splice {
+  size_t offset = 0;
+  size_t dropped = 0;           // bytes of the old value, from `offset` on
+  std::string_view added = {};  // not owned
+};
+using Splices = std::span<const Splice>;
+
+/// How long a value of `bytes` is after the splices.
+size_t spliced_bytes(size_t bytes, Splices splices);
+
+/// Fills `room` with the first bytes of the new value, which has at least so many.
+void write_spliced(std::string_view before, Splices splices, std::span<char> room);
+
+/// Changes the `bytes` at `value`. The memory there has room for the new value, and holds no added
+/// bytes. A byte that stays is moved only if its offset changes.
+void splice_in_place(char* value, size_t bytes, Splices splices);
+
+}  // namespace syntropy

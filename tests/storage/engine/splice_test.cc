@@ -1,0 +1,110 @@
+// Splices, and the blocks and patches that are made of them, against std::string::replace().
+#include "storage/base/splice.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "storage/base/random.h"
+#include "storage/base/row_block.h"
+#include "storage/engine/logged/value_patch.h"
+#include "tests/support/soak.h"
+
+namespace syntropy {
+namespace {
+
+// A value, some splices, and the value after them.
+struct SpliceCase {
+  explicit SpliceCase(Random& random) : before(text(random, random.below(400))), after(before) {
+    for (size_t at = 0; splices.empty() || !random.one_in(5);) {
+      at += random.below(std::min<size_t>(before.size() - at, 150) + 1);
+      const size_t dropped = random.below(std::min<size_t>(before.size() - at, 40) + 1);
+      added.push_back(text(random, random.one_in(3) ? dropped : random.below(40)));
+      splices.push_back({at, dropped, added.back()});
+      at += dropped;
+    }
+    for (auto splice = splices.rbegin(); splice != splices.rend(); ++splice)
+      after.replace(splice->offset, splice->dropped, splice->added);
+  }
+
+  static std::string text(Random& random, size_t bytes) {
+    std::string letters(bytes, '\0');
+    for (char& letter : letters) letter = static_cast<char>('a' + random.below(3));
+    return letters;
+  }
+
+  std::string before;
+  std::string after;
+  std::deque<std::string> added;
+  std::vector<Splice> splices;
+};
+
+template <class Check>
+void for_each_splice_case(const Check& check) {
+  SeededRandom random(1);
+  for (uint64_t i = 0; i < testing::soak_rounds(10'000) && !::testing::Test::HasFailure(); ++i)
+    check(SpliceCase(random));
+}
+
+TEST(Splice, InPlaceNeedsNoMoreRoomThanTheLongerValue) {
+  for_each_splice_case([](const SpliceCase& one) {
+    ASSERT_EQ(spliced_bytes(one.before.size(), one.splices), one.after.size());
+    std::string value = one.before;
+    value.resize(std::max(one.before.size(), one.after.size()));
+    value += "behind";
+    splice_in_place(value.data(), one.before.size(), one.splices);
+    EXPECT_EQ(value.substr(0, one.after.size()), one.after);
+    EXPECT_TRUE(value.ends_with("behind"));
+  });
+}
+
+TEST(Splice, PatchGivesTheNewValue) {
+  for_each_splice_case([](const SpliceCase& one) {
+    std::vector<char> room(max_patch_bytes(one.splices));
+    ByteReader patch({room.data(), write_patch(one.before, one.splices, room.data()).bytes});
+    std::string value = one.before;
+    EXPECT_TRUE(apply_patch(&patch, &value) && patch.at_end());
+    EXPECT_EQ(value, one.after);
+  });
+}
+
+TEST(Splice, PartialBlockStandsForTheNewValue) {
+  for_each_splice_case([](const SpliceCase& one) {
+    const RowRef base = RowBlock::make(1, "key", one.before);
+    const RowRef partial = base->make_partial(one.splices);
+    EXPECT_EQ(partial->key(), "key");
+    EXPECT_EQ(partial->value_bytes(), one.after.size());
+    EXPECT_EQ(partial->leading_bytes(), one.after.substr(0, RowBlock::kLeadingBytes));
+    EXPECT_EQ(partial->make_whole()->value(), one.after);
+    EXPECT_EQ(partial->digest().low, digest_row(1, one.after).low);
+  });
+}
+
+TEST(Splice, BlockThatTakesAValueKeepsNothingOfItsOldOne) {
+  int taken = 0;
+  for_each_splice_case([&](const SpliceCase& one) {
+    for (const bool is_partial : {false, true}) {
+      const RowRef base = RowBlock::make(1, "key", one.before);
+      const RowRef other =
+          is_partial ? base->make_partial(one.splices) : base->make_spliced(one.splices);
+      if (!base->fits(*other.get())) continue;
+      (void)base->digest();
+      base->set_memo(5);
+      if (!is_partial && one.splices.size() % 2 == 0) (void)other->digest();
+      base->take_value_of(*other.get());
+      ++taken;
+      EXPECT_EQ(base->value(), one.after);
+      EXPECT_EQ(base->digest().high, digest_row(1, one.after).high);
+      EXPECT_EQ(base->memo(), std::nullopt);
+      if (is_partial) continue;
+      EXPECT_EQ(other->value(), one.before);
+      EXPECT_EQ(other->digest().high, digest_row(1, one.before).high);
+    }
+  });
+  EXPECT_GT(taken, 1000);
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,372 @@
+// Changes in place, on a node's own engine. The plain path is a keyspace without a cache, on an engine
+// that copies every value.
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/tick.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
+#include "storage/types/cardinality.h"
+#include "storage/types/collection_reader.h"
+#include "storage/types/hash.h"
+#include "storage/types/list.h"
+#include "storage/types/string_reader.h"
+#include "tests/support/engine_helpers.h"
+#include "tests/support/manual_clock.h"
+#include "tests/support/memory_disk.h"
+#include "tests/support/soak.h"
+
+namespace syntropy {
+namespace {
+
+using TickBody = std::function<void(Tick&)>;
+
+// A keyspace of a standalone node.
+class InPlaceStore {
+ public:
+  InPlaceStore(Engine& engine, Clock& clock, size_t cache_bytes) : clock_(clock) {
+    KeyspaceOptions options;
+    options.databases = 1;
+    options.new_writer_id = 7;
+    options.row_cache_bytes = cache_bytes;
+    options.part_limits.ordered_elements = 4;
+    options.part_limits.elements = 60;
+    keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
+  }
+
+  Keyspace& keyspace() { return *keyspace_; }
+  bool write(const TickBody& body) {
+    Tick tick(*keyspace_);
+    begin(tick);
+    tick.begin_write();
+    body(tick);
+    return tick.commit().ok();
+  }
+  void begin(Tick& tick) const { tick.begin_command(clock_.wall_ms(), ReadTier::kDisk); }
+
+ private:
+  Clock& clock_;
+  PurgePolicy purge_{PurgePolicy::Mode::kNever};
+  std::unique_ptr<Keyspace> keyspace_;
+};
+
+void put_field(Tick& tick, std::string_view key, std::string_view field, std::string_view value) {
+  const std::string_view pair[] = {field, value};
+  set_fields(tick, 0, key, pair);
+}
+
+// The rows, the expiry index and the part records.
+testing::Pairs data_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
+  testing::Pairs pairs = testing::scan(engine, {}, {}, snapshot);
+  std::erase_if(pairs, [](const auto& pair) { return pair.first.starts_with(meta_key("")); });
+  return pairs;
+}
+
+class InPlaceModel {
+ public:
+  explicit InPlaceModel(uint64_t seed) : random_(seed), disk_(seed, nullptr) { reopen(); }
+
+  void step() {
+    clock_.advance_ms(random_.below(3));
+    const uint64_t draw = random_.below(100);
+    if (draw < 75) return run_tick();
+    if (draw < 85) return hold_row();
+    if (draw < 92) return take_or_check_snapshot();
+    if (draw < 94) return fail_log_and_recover();
+    if (draw < 97) return compare();
+    if (draw < 98) return (void)disk_.engine().flush();
+    reopen();
+  }
+
+  void compare() {
+    EXPECT_TRUE(data_of(disk_.engine()) == data_of(plain_engine_));
+    EXPECT_EQ(fast_->keyspace().key_count(0), plain_->keyspace().key_count(0));
+    EXPECT_EQ(fast_->keyspace().expiring_count(0), plain_->keyspace().expiring_count(0));
+  }
+
+ private:
+  // A command, which may add what it has read to its answer.
+  using Command = std::function<void(Tick&, std::string* answer)>;
+
+  void reopen() {
+    reader_.reset();
+    snapshot_.reset();
+    fast_.reset();
+    disk_.kill();
+    disk_.options().buffer_bytes = uint64_t{1} << (18 + random_.below(4));
+    ASSERT_TRUE(disk_.open().ok());
+    // The smaller cache keeps evicting.
+    fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20);
+    plain_.emplace(plain_engine_, clock_, 0);
+    compare();
+  }
+
+  std::string any_key(char type) { return {type, static_cast<char>('0' + random_.below(2))}; }
+  std::string any_text(size_t bytes) {
+    return std::string(bytes, static_cast<char>('a' + random_.below(26)));
+  }
+
+  Command change_of_hash() {
+    struct Field {
+      std::string name;
+      std::string value;
+      ElementChange::What what;
+      uint64_t expires_at_ms;
+    };
+    std::vector<Field> fields(1 + random_.below(random_.one_in(8) ? 30 : 2));
+    const std::string key = any_key('h');
+    for (Field& field : fields) {
+      // One of the hashes outgrows its row.
+      field = {std::to_string(random_.below(key == "h0" ? 50 : 120)),
+               any_text(random_.one_in(2) ? 100 : random_.below(200)),
+               random_.one_in(6) ? ElementChange::What::kRemove : ElementChange::What::kPut,
+               random_.one_in(400) ? clock_.wall_ms() + 30 : 0};
+    }
+    return [=](Tick& tick, std::string*) {
+      std::vector<ElementChange> changes;
+      for (const Field& f : fields) changes.push_back({f.name, f.what, f.value, f.expires_at_ms});
+      tick.change_elements(0, key, RowKind::kHash, changes);
+    };
+  }
+
+  Command change_of_list() {
+    return [key = any_key('l'), value = any_text(random_.below(150)), pops = random_.below(9) < 4,
+            is_left = random_.one_in(2)](Tick& tick, std::string*) {
+      const std::string_view pushed = value;
+      List list(tick, 0, key);
+      if (pops) return (void)list.pop(1, !is_left);
+      list.push(is_left ? ListEnd::kLeft : ListEnd::kRight, {&pushed, 1});
+    };
+  }
+
+  Command change_of_sketch() {
+    std::vector<std::string> elements(random_.one_in(12) ? 3000 : 1);
+    for (std::string& element : elements) element = std::to_string(random_.next());
+    return [elements](Tick& tick, std::string* answer) {
+      const std::vector<std::string_view> views(elements.begin(), elements.end());
+      (void)observe_elements(tick, 0, "p0", views);
+      if (elements.front().back() < '5')
+        *answer += std::to_string(*estimate_elements(tick, 0, "p0"));
+    };
+  }
+
+  Command any_command() {
+    const uint64_t draw = random_.below(200);
+    const std::string key = any_key("hsblcp"[random_.below(6)]);
+    if (draw < 60) return change_of_hash();
+    if (draw < 100) return change_of_list();
+    if (draw < 115) return change_of_sketch();
+    if (draw < 130) {
+      return [counter = any_key('c')](Tick& tick, std::string*) {
+        (void)tick.increment(0, counter, 1);
+      };
+    }
+    if (draw < 150) {
+      return [bits = any_key('b'), offset = random_.below(12'000),
+              bytes = any_text(1 + random_.below(20))](Tick& tick, std::string*) {
+        write_range(tick, 0, bits, offset, bytes);
+      };
+    }
+    if (draw < 160) {
+      return
+          [string = any_key('s'), value = any_text(random_.one_in(2) ? 3000 : random_.below(300))](
+              Tick& tick, std::string*) { tick.put(0, string, RowKind::kString, value, 0); };
+    }
+    if (draw < 185) {
+      return [key, at_ms = random_.one_in(4) ? 0 : clock_.wall_ms() + random_.below(5000)](
+                 Tick& tick, std::string*) { tick.set_expiry(0, key, at_ms); };
+    }
+    if (draw < 186) return [key](Tick& tick, std::string*) { tick.erase(0, key); };
+    if (draw < 187 && random_.one_in(4)) return [](Tick& tick, std::string*) { tick.flush_db(0); };
+    return [key](Tick& tick, std::string* answer) {
+      answer->append(tick.get(0, key).value_or(RowView{}).payload);
+      answer->append(std::to_string(tick.key_count(0)));
+      answer->append(std::to_string(*estimate_elements(tick, 0, "p0")));
+    };
+  }
+
+  void run_tick() {
+    std::vector<std::pair<Command, bool>> commands(1 + random_.below(4));
+    for (auto& command : commands) command = {any_command(), random_.one_in(10)};
+    const auto run_on = [&](InPlaceStore& store) {
+      std::string answer;
+      EXPECT_TRUE(store.write([&](Tick& tick) {
+        for (const auto& [command, is_rolled_back] : commands) {
+          store.begin(tick);
+          command(tick, &answer);
+          EXPECT_TRUE(tick.error().ok()) << tick.error().message();
+          if (is_rolled_back) tick.rollback_command();
+        }
+      }));
+      return answer;
+    };
+    EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
+    EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
+  }
+
+  void hold_row() {
+    reader_ = std::make_unique<Tick>(fast_->keyspace());
+    fast_->begin(*reader_);
+    held_ = reader_->get(0, any_key("hscp"[random_.below(4)])).value_or(RowView{}).payload;
+    held_copy_ = held_;
+    reader_->end_shared();
+  }
+
+  void take_or_check_snapshot() {
+    if (snapshot_ != nullptr) {
+      EXPECT_TRUE(data_of(disk_.engine(), snapshot_.get()) == data_then_);
+      return snapshot_.reset();
+    }
+    if (!random_.one_in(3)) return;
+    snapshot_ = disk_.engine().snapshot();
+    data_then_ = data_of(plain_engine_);
+  }
+
+  // The new segment has to repeat all that was changed since the last sync.
+  void fail_log_and_recover() {
+    ASSERT_TRUE(disk_.engine().sync().ok());
+    run_tick();
+    disk_.log().fail_next_sync(Status::io_error("the disk fails"));
+    if (disk_.engine().sync().ok()) return disk_.mend();
+    // The tables refuse the write-back, so only the log has these changes.
+    disk_.tables().fail_next_write(Status::io_error("the disk fails"));
+    EXPECT_FALSE(disk_.engine().recover().ok());
+    reader_.reset();
+    snapshot_.reset();
+    fast_.reset();
+    disk_.lose_power();
+    reopen();
+  }
+
+  SeededRandom random_;
+  testing::ManualClock clock_;
+  testing::MemoryDisk disk_;
+  MemoryEngine plain_engine_;
+  std::optional<InPlaceStore> fast_;
+  std::optional<InPlaceStore> plain_;
+
+  std::unique_ptr<Tick> reader_;  // holds `held_`
+  std::string_view held_;
+  std::string held_copy_;
+  std::unique_ptr<EngineSnapshot> snapshot_;
+  testing::Pairs data_then_;
+};
+
+TEST(InPlaceModel, StoresTheSameBytesAsThePlainPath) {
+  for (uint64_t seed = 1; seed <= testing::soak_rounds(12) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    InPlaceModel model(seed);
+    for (int i = 0; i < 1500 && !HasFailure(); ++i) model.step();
+    model.compare();
+  }
+}
+
+class InPlaceTest : public ::testing::Test {
+ protected:
+  InPlaceTest() {
+    disk_.kill();
+    disk_.options().buffer_bytes = uint64_t{64} << 20;
+    EXPECT_TRUE(disk_.open().ok());
+    EXPECT_TRUE(disk_.engine().flush().ok());
+    store_.emplace(disk_.engine(), clock_, size_t{128} << 20);
+    write([](Tick& tick) {
+      for (int i = 0; i < 50; ++i)
+        put_field(tick, "hash", std::to_string(i), std::string(100, 'a'));
+      tick.put(0, "string", RowKind::kString, std::string(100'000, 's'), 0);
+      (void)tick.increment(0, "counter", 1);
+    });
+  }
+
+  void write(const TickBody& body) { ASSERT_TRUE(store_->write(body)); }
+  // Where the end of the key's row lies in memory.
+  const void* address_of(std::string_view key) {
+    Tick tick(store_->keyspace());
+    store_->begin(tick);
+    return tick.get(0, key)->payload.end();
+  }
+
+  testing::ManualClock clock_;
+  testing::MemoryDisk disk_{1, nullptr};
+  std::optional<InPlaceStore> store_;
+};
+
+TEST_F(InPlaceTest, SmallChangeCopiesNoRowAndLogsLittle) {
+  const uint64_t later_ms = clock_.wall_ms() + 60'000;
+  write([&](Tick& tick) { tick.set_expiry(0, "string", later_ms); });
+  const std::pair<std::string, TickBody> changes[] = {
+      {"hash", [](Tick& tick) { put_field(tick, "hash", "25", std::string(100, 'b')); }},
+      {"string", [&](Tick& tick) { tick.set_expiry(0, "string", later_ms + 1); }},
+      {"counter", [](Tick& tick) { (void)tick.increment(0, "counter", 1); }}};
+  for (const auto& [key, change] : changes) {
+    const void* const address = address_of(key);
+    const uint64_t logged_bytes = disk_.log().appended_bytes();
+    write([&, &change = change](Tick& tick) {
+      change(tick);
+      EXPECT_LT(tick.pending_bytes(), 500U) << "the tick has a copy of the row";
+    });
+    EXPECT_EQ(address_of(key), address) << key;
+    EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 200U) << key;
+  }
+}
+
+TEST_F(InPlaceTest, ListenerThatComesDuringTheCommitLearnsOfTheKey) {
+  struct LateListener final : CommitListener {
+    explicit LateListener(KeyInterest& wanted) : interest(wanted) {}
+    void committing(const CommitView&) override { ++interest.in_events; }
+    void committed(const CommitView& commit, bool) override {
+      changed = commit.key_changes().changed;
+    }
+    KeyInterest& interest;
+    std::vector<std::string> changed;
+  } listener(store_->keyspace().interest());
+  store_->keyspace().listeners().add(&listener);
+  write([](Tick& tick) { put_field(tick, "hash", "25", std::string(100, 'b')); });
+  store_->keyspace().listeners().remove(&listener);
+  EXPECT_EQ(listener.changed, std::vector<std::string>{"hash"});
+}
+
+// Each commit gives the first and the last field one number, a greater one each time.
+TEST_F(InPlaceTest, ReadersWithoutTheLockSeeWholeCommitsInTheirOrder) {
+  const auto write_number = [&](int number) {
+    const std::string value = std::to_string(1'000'000 + number);
+    const std::string_view pairs[] = {"0", value, "9", value};
+    write([&](Tick& tick) { set_fields(tick, 0, "hash", pairs); });
+  };
+  write_number(0);
+  std::atomic<bool> is_done{false};
+  std::atomic<int> faults{0};
+  const auto read = [&](bool evicts) {
+    Tick tick(store_->keyspace());
+    std::string newest;
+    for (int turn = 1; !is_done; ++turn) {
+      store_->begin(tick);
+      const CollectionReader hash(tick, 0, "hash", RowKind::kHash);
+      const std::string first(hash.find("0")->payload);
+      faults += first != hash.find("9")->payload || first < newest;
+      newest = first;
+      store_->begin(tick);  // lets go of the row
+      std::this_thread::yield();
+      if (!evicts || turn % 64 != 0) continue;
+      store_->keyspace().set_row_cache_bytes(0);
+      store_->keyspace().set_row_cache_bytes(size_t{128} << 20);
+    }
+  };
+  std::thread one(read, false);
+  std::thread two(read, true);
+  for (int i = 1; i <= 30'000; ++i) write_number(i);
+  is_done = true;
+  one.join();
+  two.join();
+  EXPECT_EQ(faults, 0);
+}
+
+}  // namespace
+}  // namespace syntropy
