@@ -298,18 +298,22 @@ TEST(Collection, AnEditGivesTheBytesOfThePlainWay) {
   }
 }
 
-TEST(Collection, AnEditWritesIntoTheRoomThatItIsGiven) {
-  const std::string row = edit({}, {put("a", "1"), put("c", "3")}, terms(10));
+TEST(Collection, AnEditIsHandedOverAsSplices) {
+  const std::string row = edit({}, {put("a", std::string(500, '1')), put("c", "3")}, terms(10));
   ElementChange change = put("b", "2");
   std::string room;
-  const EditedCollection edited = edit_collection(RowKind::kHash, *decode_row(row), {&change, 1},
-                                                  terms(20), [&](size_t bytes, uint32_t count) {
-                                                    EXPECT_EQ(count, 3U);
-                                                    room.resize(bytes);
-                                                    return room.data();
-                                                  });
-  EXPECT_EQ(edited.row, "");
+  size_t added = 0;
+  const RowTaker take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
+    EXPECT_EQ(edited.count, 3U);
+    room.resize(bytes);
+    write_spliced(row, splices, room);
+    for (const Splice& splice : splices) added += splice.added.size();
+    return true;
+  };
+  EXPECT_EQ(edit_collection(RowKind::kHash, *decode_row(row), {&change, 1}, terms(20), take).row,
+            "");
   EXPECT_EQ(room, edit(row, {change}, terms(20)));
+  EXPECT_LT(added, 100U);
 }
 
 }  // namespace
