@@ -2,6 +2,7 @@
 """cluster-consistency strict and WAITAOF, on real processes (docs/consistency.md)."""
 
 import os
+from functools import partial
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
@@ -81,12 +82,19 @@ class Failover(StrictTest):
 
 
 class Mode(StrictTest):
+    def accepts(self, node, mode):
+        """After a switch, a primary may count a replica a moment later than its link is up."""
+        reply = node.call("CONFIG", "SET", "cluster-consistency", mode)
+        if reply != OK:
+            self.assertIn(b"must follow its primary first", reply[1])
+        return reply == OK
+
     def test_it_is_switched_while_the_cluster_runs(self):
         self.form(1, 3, ())
         client = self.connect(self.primary)
         for count, mode in enumerate(("strict", "merge", "strict"), 1):
             for node in self.cluster.nodes:
-                self.assertEqual(node.call("CONFIG", "SET", "cluster-consistency", mode), OK)
+                wait_until(partial(self.accepts, node, mode), SETTLE_TIMEOUT_S, "it takes the mode")
             self.wait_for_mode(mode)
             self.assertEqual(self.first_answer([client], "INCR", "b"), (":", b"%d" % count))
             wait_until(lambda: all(node.is_linked() for node in self.replicas), SETTLE_TIMEOUT_S,
