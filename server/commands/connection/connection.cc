@@ -114,7 +114,8 @@ void hello_command(Call& call) {
       if (!set_client_name(call, call.args[i + 1])) return;
       ++i;
     } else {
-      return call.reply.error("ERR Syntax error in HELLO option '" + std::string(option) + "'");
+      const std::string shown(option.substr(0, option.find('\0')));  // as Redis shows it
+      return call.reply.error("ERR Syntax error in HELLO option '" + shown + "'");
     }
   }
   if (user && !authenticate(call, *user, password)) return;

@@ -105,7 +105,8 @@ bool parse_claim_option(Call& call, size_t* at, uint64_t now_ms, StreamClaim* cl
     claim->count = read("ERR Invalid RETRYCOUNT option argument for XCLAIM");
     if (number < 0) claim->count.reset();
   } else {
-    call.reply.error("ERR Unrecognized XCLAIM option '" + std::string(word) + "'");
+    call.reply.error("ERR Unrecognized XCLAIM option '" +
+                     std::string(word.substr(0, word.find('\0'))) + "'");
   }
   return number.has_value();
 }

@@ -84,6 +84,7 @@ TEST_F(ClientTest, HelloRefusesWhatItDoesNotKnow) {
   EXPECT_EQ(run("HELLO 4"), error("NOPROTO unsupported protocol version"));
   EXPECT_EQ(run("HELLO 02"), error("ERR Protocol version is not an integer or out of range"));
   EXPECT_EQ(run("HELLO 3 SETNAME"), error("ERR Syntax error in HELLO option 'SETNAME'"));
+  EXPECT_EQ(run(std::string("HELLO 3 a\0b", 11)), error("ERR Syntax error in HELLO option 'a'"));
   EXPECT_EQ(run("HELLO 3 AUTH default"), error("ERR Syntax error in HELLO option 'AUTH'"));
   EXPECT_EQ(run("HELLO 3 SETNAME \"a b\""), error(kBadName));
   EXPECT_EQ(client_.protocol, 2);

@@ -68,5 +68,11 @@ TEST_F(StreamQueue, RenameKeepsGroupsAndPendingEntries) {
   EXPECT_EQ(show("XINFO STREAM t FULL COUNT 0"), before);
 }
 
+TEST_F(StreamQueue, UnknownClaimOptionIsShownUpToItsFirstNul) {
+  run("XGROUP CREATE claimed g 0 MKSTREAM");
+  EXPECT_EQ(run(std::string("XCLAIM claimed g c 0 1-1 a") + '\0' + 'b'),
+            "-ERR Unrecognized XCLAIM option 'a'\r\n");
+}
+
 }  // namespace
 }  // namespace syntropy
