@@ -49,6 +49,7 @@ foreach(
   server/cluster
   server/services/health
   server/services
+  server/sites
   server/execution
   server/commands
   server/proxy

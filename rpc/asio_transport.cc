@@ -18,7 +18,8 @@ using AsioTls = std::unique_ptr<asio::ssl::context>;  // null: no TLS
 
 Result<AsioTls> make_tls(const TlsFiles& files) {
   if (!files.any()) return AsioTls();
-  if (files.certificate.empty() || files.key.empty() || files.authority.empty()) {
+  const bool only_dials = files.is_one_sided && files.certificate.empty();
+  if ((!only_dials && (files.certificate.empty() || files.key.empty())) || files.authority.empty()) {
     return Status::invalid_argument(
         "TLS between nodes takes all of cluster-tls-cert-file, cluster-tls-key-file and "
         "cluster-tls-ca-cert-file");
@@ -28,8 +29,9 @@ Result<AsioTls> make_tls(const TlsFiles& files) {
   settings.ca_cert_file = files.authority;
   settings.ca_cert_dir.clear();
   settings.trusts_system = false;
-  settings.check = PeerCheck::kYes;
-  const Result<TlsContext> loaded = TlsContext::load(settings, TlsContext::Side::kBus);
+  settings.check = files.is_one_sided ? PeerCheck::kOptional : PeerCheck::kYes;
+  const Result<TlsContext> loaded =
+      TlsContext::load(settings, only_dials ? TlsContext::Side::kClient : TlsContext::Side::kBus);
   if (!loaded.ok()) return loaded.status();
   ::SSL_CTX_up_ref(loaded->native());  // Asio frees its own reference
   return std::make_unique<asio::ssl::context>(loaded->native());

@@ -23,6 +23,8 @@ struct TlsFiles {
   std::string key_password = {};
   TlsSettings algorithms = {};  // only its protocols and ciphers count
   bool is_optional = false;  // peers without TLS are let in, and dialed without it
+  /// Only the side that is dialed must show a certificate. One that never is needs only `authority`.
+  bool is_one_sided = false;
   bool any() const { return !certificate.empty() || !key.empty() || !authority.empty(); }
 };
 

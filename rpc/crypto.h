@@ -46,6 +46,13 @@ class ClusterKey {
   /// PBKDF2-HMAC-SHA256 (RFC 8018) of `secret` with kRounds rounds and a fixed salt, some 20 ms:
   /// who records a handshake must spend that for each secret to try. An empty secret gives no key.
   static ClusterKey derive(std::string_view secret);
+  /// A key that is random already, such as a digest under another key.
+  static ClusterKey of(const Sha256& bytes) {
+    ClusterKey key;
+    key.set_ = true;
+    key.key_ = bytes;
+    return key;
+  }
   static constexpr int kRounds = 50'000;
 
   explicit operator bool() const { return set_; }

@@ -139,7 +139,8 @@ Status Handshake::on_challenge(std::string_view payload) {
 
 Status Handshake::on_proof(std::string_view payload) {
   if (payload.size() != kProofBytes + mac_bytes()) return malformed();
-  // Nothing that it says is looked at before.
+  if (config_.key_of_peer) config_.key = config_.key_of_peer(id_at(payload, 0));
+  // Nothing else that it says is looked at before.
   if (!mac_is_right(kProofLabel, payload)) return fail(Refusal::kWrongSecret);
   result_.peer = id_at(payload, 0);
   const NodeId wanted = id_at(payload, NodeId::kBytes);

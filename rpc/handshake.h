@@ -45,6 +45,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <functional>
 
 #include "membership/base/node_id.h"
 #include "rpc/crypto.h"
@@ -84,6 +85,8 @@ struct HandshakeConfig {
   ClusterKey key;
   uint8_t lowest_version = 1;
   uint8_t highest_version = 1;
+  /// If set, the side that was dialed uses the key of the id that the other side claims, and not `key`.
+  std::function<ClusterKey(const NodeId&)> key_of_peer = {};
 };
 
 /// What both sides know after a handshake.

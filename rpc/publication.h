@@ -21,6 +21,8 @@ inline constexpr uint8_t kDeclarationType = 50;
 inline constexpr uint8_t kWitnessMarkType = 51;
 inline constexpr uint8_t kWitnessAckType = 52;
 inline constexpr uint8_t kSuccessionType = 53;
+/// Of server/sites/cluster_home.h. Only nodes that read FormatLevel::kSites get it.
+inline constexpr uint8_t kSitesType = 54;
 
 struct Publication {
   std::string channel;

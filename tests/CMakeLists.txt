@@ -94,6 +94,7 @@ foreach(
   tools/cli
   tools/simulate
   simulation
+  sites
   model
   races
   e2e

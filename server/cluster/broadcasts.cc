@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "membership/base/announced_formats.h"
+
 namespace syntropy {
 
 Peer locate_member(const Membership& membership, const NodeId& node) {
@@ -21,16 +23,17 @@ void send_publication(const Membership& membership, Transport& transport,
   }
 }
 
-void send_users(const Membership& membership, Transport& transport, const std::string& message,
-                std::optional<uint64_t> turn) {
+void send_to_members(const Membership& membership, Transport& transport, uint8_t type,
+                     const std::string& message, std::optional<uint64_t> turn) {
   if (membership.yields_to_twin()) return;
   std::vector<NodeId> others;
   for (const MemberRecordPtr& member : membership.members()) {
-    if (member->id != membership.self()) others.push_back(member->id);
+    const bool reads = type != kSitesType || formats_read_by(*member) >= FormatLevel::kSites;
+    if (reads && member->id != membership.self()) others.push_back(member->id);
   }
   if (turn && !others.empty()) others = {others[*turn % others.size()]};
   for (const NodeId& other : others)
-    transport.send(locate_member(membership, other), kUsersType, message);
+    transport.send(locate_member(membership, other), type, message);
 }
 
 Status BroadcastListeners::receive(const Membership& membership, Transport& transport,
@@ -42,11 +45,13 @@ Status BroadcastListeners::receive(const Membership& membership, Transport& tran
     if (publication.ok() && published && is_member) published(*publication);
     return publication.status();
   }
-  if (!hear_users || !is_member) return {};
-  Result<std::vector<std::string>> answers = hear_users(payload);
+  const bool is_of_sites = type == kSitesType;
+  if (!is_member || (is_of_sites ? !receive_sites : !hear_users)) return {};
+  Result<std::vector<std::string>> answers =
+      is_of_sites ? receive_sites(from, payload) : hear_users(payload);
   if (!answers.ok()) return answers.status();
   for (std::string& answer : *answers)
-    transport.send(locate_member(membership, from), kUsersType, std::move(answer));
+    transport.send(locate_member(membership, from), type, std::move(answer));
   return {};
 }
 

@@ -25,6 +25,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include <optional>
 
 #include "membership/formation/formation.h"
 #include "membership/membership.h"
@@ -86,6 +87,13 @@ class Cluster {
   /// Any thread. WAITAOF: as wait(), for replicas that have synced the log. They are asked to.
   virtual void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
                               std::function<void(uint64_t)> done) = 0;
+  /// Any thread. Calls `done` on the loop when all other nodes of the shard have synced the log up to its
+  /// present end, and hold no rows that this primary lacks. kUnavailable: that is not so in time.
+  virtual void await_shard_synced(uint64_t /*timeout_ms*/, std::function<void(const Status&)> done) {
+    done(Status::unavailable("this node has no shard"));
+  }
+  /// Any thread. Sends a message about sites to all other nodes, or to the one whose `turn` it is.
+  virtual void tell_sites(std::string /*message*/, std::optional<uint64_t> /*turn*/) {}
   /// Any thread. How many replicas' last acknowledgement is not older than `max_lag_ms`
   /// (min-replicas-to-write).
   virtual uint64_t good_replicas(uint64_t max_lag_ms) const = 0;

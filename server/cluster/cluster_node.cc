@@ -167,7 +167,7 @@ void ClusterNode::post(std::function<void()> job) { transport_.post(std::move(jo
 Status ClusterNode::on_message(const Remote& from, uint8_t type, std::string_view payload) {
   if (membership_->yields_to_twin())
     return Status::unavailable("another process has this node's id");
-  if (type == kPublicationType || type == kUsersType)
+  if (type == kPublicationType || type == kUsersType || type == kSitesType)
     return options_.listeners.receive(*membership_, transport_, from.id, type, payload);
   refresh(now());
   const Status taken = take_message(from, type, payload);
@@ -614,6 +614,13 @@ void ClusterNode::wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
   });
 }
 
+void ClusterNode::await_shard_synced(uint64_t timeout_ms, std::function<void(const Status&)> done) {
+  post([this, timeout_ms, done = std::move(done)] {
+    replication_.await_all_synced(now() + timeout_ms, done);
+    rearm();
+  });
+}
+
 uint64_t ClusterNode::good_replicas(uint64_t max_lag_ms) const {
   return replication_.good_replicas(now(), max_lag_ms);
 }
@@ -741,7 +748,7 @@ void ClusterNode::resume_writes() {
   });
 }
 
-// --- messages that it carries for others: Pub/Sub, and changes of users --------------------------
+// --- messages that it carries for others: Pub/Sub, users and sites -------------------------------
 
 bool ClusterNode::publish(std::string channel, std::string message, bool to_shard) {
   std::string payload = encode_publication({std::move(channel), std::move(message), to_shard});
@@ -754,7 +761,13 @@ bool ClusterNode::publish(std::string channel, std::string message, bool to_shar
 
 void ClusterNode::tell_users(std::string message, std::optional<uint64_t> turn) {
   post([this, message = std::move(message), turn] {
-    send_users(*membership_, transport_, message, turn);
+    send_to_members(*membership_, transport_, kUsersType, message, turn);
+  });
+}
+
+void ClusterNode::tell_sites(std::string message, std::optional<uint64_t> turn) {
+  post([this, message = std::move(message), turn] {
+    send_to_members(*membership_, transport_, kSitesType, message, turn);
   });
 }
 

@@ -114,6 +114,8 @@ class ClusterNode final : public Cluster, private TransportHandler {
   void wait(uint64_t replicas, uint64_t timeout_ms, std::function<void(uint64_t)> done) override;
   void wait_for_syncs(uint64_t replicas, uint64_t timeout_ms,
                       std::function<void(uint64_t)> done) override;
+  void await_shard_synced(uint64_t timeout_ms, std::function<void(const Status&)> done) override;
+  void tell_sites(std::string message, std::optional<uint64_t> turn) override;
   uint64_t good_replicas(uint64_t max_lag_ms) const override;
   ReplicationStatus replication() const override;
   bool publish(std::string channel, std::string message, bool to_shard) override;

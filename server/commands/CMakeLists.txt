@@ -98,7 +98,8 @@ syntropy_library(
     strings/increx.cc
     streams/idempotence.cc
     streams/stream_removals.cc
-  LINK syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
+    cluster/site.cc
+  LINK syntropy_sites syntropy_execution syntropy_services syntropy_types syntropy_protocol syntropy_config
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto syntropy::xxhash
   PRECOMPILED precompiled_logging)

@@ -149,6 +149,7 @@ constexpr auto kLists = std::to_array<CommandList>({
     {reconcile_commands, "server"},
     {pubsub_commands, "pubsub"},
     {sentinel_commands, "cluster"},
+    {site_commands, "server"},
     {sync_commands, "server"},
     {backup_commands, "server"},
     {function_commands, "scripting"},

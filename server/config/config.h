@@ -319,6 +319,15 @@ struct ClusterConfig {
 };
 inline constexpr int kClusterPortDistance = 10000;
 
+struct SiteConfig {
+  int port = 0;                  // 0 = the client port plus 20000
+  std::string announce_address;  // host or host:port; empty = by `bind`
+  ClusterTls tls;
+  std::uint64_t rate = 0;                   // bytes a second for each link; 0 = no bound
+  int max_absence_s = 30 * 24 * 60 * 60;  // 0 = an edge is never retired for that
+  bool operator==(const SiteConfig&) const = default;
+};
+
 struct Config {
   NetworkConfig network;
   SecurityConfig security;
@@ -332,6 +341,7 @@ struct Config {
   MonitorConfig monitor;
   ReplicationConfig replication;
   ClusterConfig cluster;
+  SiteConfig site;
   /// Options of Redis that have no effect here, by name, where they differ from their defaults: for
   /// CONFIG GET and REWRITE.
   std::map<std::string, std::string, std::less<>> without_effect;

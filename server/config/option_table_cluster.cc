@@ -1,4 +1,4 @@
-// The options of replication and of the cluster. See option_table.cc.
+// The options of replication, of the cluster and of sites. See option_table.cc.
 #include <cstdint>
 #include <limits>
 #include <string>
@@ -274,6 +274,33 @@ void add_failover(TableBuilder& table) {
                            "milliseconds", 1, kMaxInt));
 }
 
+void add_sites(TableBuilder& table) {
+  table.begin(OptionGroup::kSites);
+  table.add("site-port", kChangeable,
+            "Port on which a core site takes links; 0 is the client port plus 20000. It is read "
+            "when the node becomes linked, and at each start.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, site.port), "port", 0, 65535));
+  table.add("site-announce-address", kChangeable,
+            "Where other sites reach this node, as host or host:port. It is read like site-port.",
+            string_option(SYNTROPY_FIELD(std::string, site.announce_address), "<address>"));
+  table.add("site-tls-cert-file", kChangeable,
+            "This node's certificate and chain for links between sites. Without it, a core site "
+            "listens on loopback only. An edge needs none.",
+            string_option(SYNTROPY_FIELD(std::string, site.tls.cert_file), "<path>"));
+  table.add("site-tls-key-file", kChangeable, "The private key of site-tls-cert-file.",
+            string_option(SYNTROPY_FIELD(std::string, site.tls.key_file), "<path>"));
+  table.add("site-tls-ca-cert-file", kChangeable,
+            "The authority that issues the certificates of all core sites. Only the founder needs "
+            "it, because invitations carry it.",
+            string_option(SYNTROPY_FIELD(std::string, site.tls.ca_cert_file), "<path>"));
+  table.add("site-rate", kChangeable,
+            "Maximum bytes a second that a link sends to another site; 0 is no limit.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, site.rate), 0, kMaxBytes));
+  table.add("site-max-absence", kChangeable,
+            "A hub retires an edge that has not linked for this long; 0 is never.",
+            integer_option(SYNTROPY_FIELD(std::int64_t, site.max_absence_s), "seconds", 0, kMaxInt));
+}
+
 }  // namespace
 
 void add_cluster_options(TableBuilder& table) {
@@ -281,6 +308,7 @@ void add_cluster_options(TableBuilder& table) {
   add_bus(table);
   add_formation(table);
   add_failover(table);
+  add_sites(table);
 }
 
 }  // namespace syntropy

@@ -17,7 +17,8 @@ std::span<const OptionGroup> option_groups() {
       OptionGroup::kGeneral, OptionGroup::kScripts,    OptionGroup::kLogging,
       OptionGroup::kDurability,
       OptionGroup::kStorage, OptionGroup::kMonitoring, OptionGroup::kReplication,
-      OptionGroup::kCluster, OptionGroup::kFixed,      OptionGroup::kWithoutEffect};
+      OptionGroup::kCluster, OptionGroup::kSites,      OptionGroup::kFixed,
+      OptionGroup::kWithoutEffect};
   return kGroups;
 }
 
@@ -43,6 +44,8 @@ std::string_view group_title(OptionGroup group) {
       return "Monitoring";
     case OptionGroup::kReplication:
       return "Replication";
+    case OptionGroup::kSites:
+      return "Sites";
     case OptionGroup::kCluster:
       return "Cluster";
     case OptionGroup::kFixed:

@@ -31,6 +31,7 @@ enum class OptionGroup : unsigned char {
   kMonitoring,
   kReplication,
   kCluster,
+  kSites,
   kFixed,
   kWithoutEffect,  // accepted, as a redis.conf may hold them
 };

@@ -45,7 +45,8 @@ void locate_socket_and_certificates(Config& config) {
   for (std::string* const path :
        {&server.identity.cert_file, &server.identity.key_file, &server.ca_cert_file,
         &server.ca_cert_dir, &config.tls.client.cert_file, &config.tls.client.key_file,
-        &bus.cert_file, &bus.key_file, &bus.ca_cert_file}) {
+        &bus.cert_file, &bus.key_file, &bus.ca_cert_file, &config.site.tls.cert_file,
+        &config.site.tls.key_file, &config.site.tls.ca_cert_file}) {
     if (const std::string file = locate_file(config, *path); is_present(file)) *path = file;
   }
 }

@@ -72,7 +72,8 @@ Admission route(const Request& request, const Client& client, const NodeState& n
 RefusalCode check_node(const Request& request, const Client& client, const NodeState& node) {
   if (node.upstream != NodeState::Upstream::kNone && request.writes) return RefusalCode::kReadOnly;
   if ((request.flags & kUsesKeyspace) != 0) {
-    if (node.upstream == NodeState::Upstream::kCopying) return RefusalCode::kLoading;
+    if (node.upstream == NodeState::Upstream::kCopying || node.is_joining)
+      return RefusalCode::kLoading;
     if (client.shared.monitor.load(std::memory_order_relaxed)) return RefusalCode::kMonitor;
   }
   return request.writes ? check_write(node) : RefusalCode::kNone;

@@ -9,7 +9,7 @@
 //   1. the client   a known command, its arity, login, rights, Pub/Sub mode, what MULTI allows
 //   2. load         there are too many clients, or a long script has the keyspace
 //   3. the cluster  whose slot it is, and whether this node may serve (server/cluster/redirect.h)
-//   4. the node     it follows a redis-server, its disk has failed, it lacks replicas
+//   4. the node     it follows a redis-server or joins sites, its disk has failed, it lacks replicas
 //   5. room         the stored data are over their limit
 //   6. MULTI        the command is queued
 //   7. pauses       CLIENT PAUSE, and the pause of a manual failover
@@ -98,6 +98,7 @@ struct NodeState {
   WriteAcks write_acks = WriteAcks::kOne;  // cluster-write-acks
 
   Upstream upstream = Upstream::kNone;
+  bool is_joining = false;      // its site has yet to copy the rows that the request needs
   Status disk = {};             // Engine::health()
   bool lacks_replicas = false;  // min-replicas-to-write
 

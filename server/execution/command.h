@@ -237,6 +237,7 @@ std::span<const CommandSpec> replication_commands();  // ROLE, WAIT, REPLICAOF
 std::span<const CommandSpec> reconcile_commands();
 std::span<const CommandSpec> pubsub_commands();
 std::span<const CommandSpec> sentinel_commands();
+std::span<const CommandSpec> site_commands();
 std::span<const CommandSpec> sync_commands();
 std::span<const CommandSpec> migrate_commands();
 std::span<const CommandSpec> function_commands();

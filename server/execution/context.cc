@@ -24,6 +24,7 @@ namespace {
 bool admit_eviction(const ServerContext& server, EvictionTerms* terms) {
   if (server.follower != nullptr && server.follower->mode() != Follower::Mode::kNone) return false;
   if (server.pause.holds(terms->now_ms, true) || !server.engine.health().ok()) return false;
+  if (server.keyspace.site().is_edge()) return false;  // it would delete the key at all sites
   if (server.cluster == nullptr) return true;
   const ClusterGate& gate = server.cluster->gate();
   const std::shared_ptr<const Routing> routing = gate.routing();

@@ -37,6 +37,7 @@ class KeyWatch;
 class Keyspace;
 class LatencyMonitor;
 struct Scripting;
+class Sites;
 class SlowLog;
 class Snapshots;
 class ServerStats;
@@ -148,6 +149,8 @@ struct ServerContext {
   ContextAtomic<bool> is_set = false;  // `cluster` is a replica set
   /// Null unless in a cluster: what clients that know none have for others goes by it.
   ContextAtomic<ProxyPool*> proxy = nullptr;
+  /// Null while the node starts or stops.
+  ContextAtomic<Sites*> sites = nullptr;
   /// Null in a cluster.
   Follower* follower = nullptr;
   /// Null while the node starts.

@@ -46,6 +46,8 @@ NodeState node_state(const ServerContext& server, const Config& config, const Re
   NodeState node;
   node.in_cluster = server.cluster != nullptr;
   node.upstream = upstream_of(server);
+  // A shard never has all slots of a cluster, so there add_routing() asks for that of the request.
+  node.is_joining = server.keyspace.site().is_loading() && !server.has_slots();
   if (request.writes) {
     node.disk = server.engine.health();
     node.lacks_replicas = lacks_replicas(config.replication, server.cluster);
@@ -61,6 +63,8 @@ void add_routing(const ServerContext& server, const Config& config, const Reques
                  const Routing* routing, uint64_t now_ms, Tick& tick, NodeState* node) {
   if (routing != nullptr) tick.set_routing_generation(routing->generation);
   node->routing = routing;
+  if (server.has_slots() && !request.keys.empty())
+    node->is_joining = server.keyspace.site().is_loading(request.keys.slot());
   node->write_acks = config.cluster.write_acks;
   const uint64_t lease_ms = server.clock.lease_ms();
   node->may_serve = server.cluster->gate().may_serve(lease_ms, now_ms);

@@ -238,11 +238,12 @@ void ParkedClients::start_replica_wait(const ConnectionPtr& connection) {
       reply.integer(static_cast<int64_t>(replicas));
     });
   };
-  if (Cluster* const cluster = parts_.server.cluster) {
-    return cluster->wait(wait.replicas, wait.timeout_ms, [this, answer](uint64_t replicas) {
-      parts_.loop.post([answer, replicas] { answer(replicas); });
-    });
-  }
+  const auto post_answer = [this, answer](uint64_t replicas) {
+    parts_.loop.post([answer, replicas] { answer(replicas); });
+  };
+  if (wait.for_sites) return wait.for_sites(post_answer);
+  if (Cluster* const cluster = parts_.server.cluster)
+    return cluster->wait(wait.replicas, wait.timeout_ms, post_answer);
   const uint64_t left_ms = wait.timeout_ms == 0 ? UINT64_MAX : wait.timeout_ms;
   FeedWait{parts_.server.feed, parts_.loop, connection, answer, wait.replicas, left_ms}();
 }

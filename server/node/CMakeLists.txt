@@ -8,14 +8,17 @@ syntropy_library(
     embedded/forwarded_calls.cc
     embedded/peer_calls.cc
     embedded/session_pool.cc
+    embedded/site_calls.cc
     embedded_node.cc embedded_streams.cc
     health_watch.cc
     log.cc
     peer_rows.cc
     server.cc
           server_access.cc
+    site_bus.cc
+    site_service.cc
     store_threads.cc
-  LINK syntropy_network syntropy_cluster syntropy_migration syntropy_trees
+  LINK syntropy_sites syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_node 7)
 

@@ -16,6 +16,8 @@ std::vector<TlsFiles> files_in_use(const Config& config) {
   std::vector<TlsFiles> files;
   const TlsConfig& tls = config.tls;
   if (config.cluster.has_peers()) files.push_back(bus_certificates(config));
+  if (const ClusterTls& site = config.site.tls; site != ClusterTls())
+    files.push_back({site.cert_file, site.key_file, site.ca_cert_file});
   if (tls.port == 0 && !tls.between_nodes() && !tls.to_upstream()) return files;
   for (const TlsIdentity& identity : {tls.server.identity, tls.client}) {
     files.push_back({identity.cert_file, identity.key_file, tls.server.ca_cert_file});

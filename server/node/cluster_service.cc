@@ -259,6 +259,7 @@ ClusterNodeOptions ClusterService::options(const Config& config) {
   };
   if (config.cluster.is_set()) options.relay = parts_.relay;
   options.listeners.hear_users = parts_.hear_users;
+  options.listeners.receive_sites = parts_.receive_sites;
   return options;
 }
 

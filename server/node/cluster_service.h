@@ -36,6 +36,7 @@ class ClusterService {
     ClientRegistry& clients;
     RelayLinks::Events relay;
     decltype(BroadcastListeners::hear_users) hear_users;
+    decltype(BroadcastListeners::receive_sites) receive_sites;
   };
 
   /// Errors name the option and say what can be done.

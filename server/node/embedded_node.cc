@@ -17,6 +17,7 @@
 #include "storage/types/list.h"
 #include "storage/types/sorted_set.h"
 #include "storage/types/string_reader.h"
+#include "server/node/embedded/site_calls.h"
 
 namespace syntropy {
 namespace {
@@ -546,6 +547,25 @@ Status Node::join(std::string_view host, uint16_t bus_port, std::chrono::millise
 Status Node::join(const ServerAddress& member, std::chrono::milliseconds timeout) {
   const Result<uint16_t> bus = state_ ? prepare_join(state_->sessions, member) : closed();
   return bus.ok() ? join(member.host, *bus, timeout) : bus.status();
+}
+
+Status Node::join_site(std::string_view invitation) {
+  return execute({"SITE", "JOIN", std::string(invitation)}).status();
+}
+
+Result<std::string> Node::rejoin(std::string_view invitation) {
+  Result<CommandReply> saved = execute({"SITE", "REJOIN", std::string(invitation)});
+  if (!saved.ok()) return saved.status();
+  return std::move(saved->text);
+}
+
+Status Node::sync(std::chrono::milliseconds timeout) {
+  return state_ ? sync_site(*state_->server->context().sites, timeout) : closed();
+}
+
+Result<SiteStatus> Node::site_status() {
+  if (!state_) return closed();
+  return status_of_site(*state_->server->context().sites);
 }
 
 Status Node::close() {

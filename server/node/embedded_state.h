@@ -107,6 +107,8 @@ struct Node::State {
       admission = admit(request, client, node);
     }
     if (admission.refusal == RefusalCode::kNone && !admission.redirect) return Status();
+    if (node.is_joining)
+      return Status::unavailable("this site has yet to copy its peer: call sync()");
     if (admission.refusal == RefusalCode::kLoading) return embedded::follows_redis();
     if (admission.refusal == RefusalCode::kDiskFailed) return node.disk;
     return Status::unavailable(admission_error(admission, request, node));

@@ -54,7 +54,7 @@ Result<std::string> Node::add_entry(std::string_view key, const StreamEntry::Fie
   for (const auto& [name, value] : fields) texts.insert(texts.end(), {name, value});
   return change_stream<std::string>(
       key, [&](Stream& stream, uint64_t now_ms) -> Result<std::string> {
-        const std::optional<EntryId> id = automatic_id(stream.last_id(), now_ms);
+        const std::optional<EntryId> id = stream.automatic_id(stream.last_id(), now_ms);
         if (!id) return Status::invalid_argument("the stream has the last possible id");
         stream.add(*id, texts);
         stream.trim({max_length});

@@ -41,7 +41,7 @@ constexpr uint64_t kExpireStep = 1000;      // keys per commit: the writers' loc
 constexpr uint64_t kExpireSpanUs = 50'000;  // in one round of the timer
 constexpr uint64_t kSettleIntervalMs = 1000;
 constexpr uint64_t kRebalanceIntervalMs = 500;
-// When a standalone node becomes a member of a replica set.
+// When a standalone node becomes a member of a replica set, or a site.
 constexpr std::chrono::milliseconds kCompactionWait{10'000};
 constexpr std::chrono::milliseconds kLongestStandstill{200};
 constexpr int kStandstillAttempts = 5;
@@ -286,6 +286,9 @@ void Server::make_services() {
   workers_ = std::make_unique<Workers>(*stats_, io_threads, workers);
   threads_ = std::make_unique<IoPool>(io_threads, config->general.io_threads != 0, *context_,
                                       *durability_, *workers_, stall_until_us_);
+  sites_ = std::make_unique<SiteService>(
+      *context_, SiteService::Host{[this](auto job) { workers_->post([job](ThreadStats&) { job(); }); },
+                                   [this](const auto& job) { return run_exclusively(job); }});
   memory_ = std::make_unique<MemoryKeeper>(*engine_, *keyspace_, config->storage);
   (void)apply(*config, *config);
   config_.on_change(
@@ -322,6 +325,7 @@ Status Server::apply(const Config& previous, const Config& next) {
     log->set_backlog_bytes(next.replication.backlog_size);
   }
   if (cluster_) cluster_->apply(next);
+  sites_->apply(next);
   return Status();
 }
 
@@ -336,7 +340,8 @@ Result<std::unique_ptr<ClusterService>> Server::open_cluster(const Config& confi
   return ClusterService::open(config,
                               {*keyspace_, *trees_, *durability_, clock_, pause_, pubsub_, clients_,
                                threads_->relay_events(),
-                               [this](std::string_view message) { return hear_users(message); }});
+                               [this](std::string_view message) { return hear_users(message); },
+                               std::bind_front(&SiteService::receive, sites_.get())});
 }
 
 Status Server::start_cluster(const Config& config) {
@@ -344,6 +349,7 @@ Status Server::start_cluster(const Config& config) {
   if (!started.ok()) return started;
   context_->cluster = &cluster_->cluster();
   context_->is_set = config.cluster.is_set();
+  sites_->use_cluster(cluster_->cluster());
   context_->cluster_secret = [this](std::optional<std::string_view> next) {
     return cluster_->secret(*config_.current(), next);
   };
@@ -360,16 +366,18 @@ Status Server::become_member(const Config& config) {
   if (!context_->shutdown)
     return Status::invalid_argument("an embedded node must be opened with these options");
   if (keyspace_->replication_log() != nullptr)
-    return Status::invalid_argument("this node was a member before: restart it with these options");
+    return Status::invalid_argument("this node was a member before, or is a site: restart it with these options");
   Result<std::unique_ptr<ClusterService>> cluster = open_cluster(config);
   Status done = cluster.ok() ? (*cluster)->listen(config) : cluster.status();
   if (!done.ok()) return done;
-  // From now on the trees count dead rows too, so no compaction may still be dropping them.
-  purge_.set_mode(PurgePolicy::Mode::kNever);
-  done = holds_by([this] { return !is_compacting(*engine_); }, from_now(kCompactionWait))
-             ? start_cluster_between_requests(std::move(*cluster), config)
-             : Status::unavailable("the store is being compacted: try again");
-  if (keyspace_->replication_log() == nullptr) purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  done = run_exclusively([&] {
+    if (follower_->mode() != Follower::Mode::kNone)
+      return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
+    cluster_ = std::move(*cluster);
+    Status started = start_cluster(config);
+    if (!started.ok()) cluster_.reset();
+    return started;
+  });
   if (!done.ok()) return done;
   spdlog::warn("this node is now a member of the replica set '{}'", config.cluster.replica_set);
   if (const Status shared = context_->access->share(user_broadcast()); !shared.ok())
@@ -377,8 +385,19 @@ Status Server::become_member(const Config& config) {
   return done;
 }
 
-Status Server::start_cluster_between_requests(std::unique_ptr<ClusterService> cluster,
-                                              const Config& config) {
+// On a worker. The job may make the store a replicated one.
+Status Server::run_exclusively(const std::function<Status()>& job) {
+  if (keyspace_->replication_log() != nullptr) return run_between_requests(job);
+  // From now on the trees count dead rows too, so no compaction may still be dropping them.
+  purge_.set_mode(PurgePolicy::Mode::kNever);
+  Status done = holds_by([this] { return !is_compacting(*engine_); }, from_now(kCompactionWait))
+                    ? run_between_requests(job)
+                    : Status::unavailable("the store is being compacted: try again");
+  if (keyspace_->replication_log() == nullptr) purge_.set_mode(PurgePolicy::Mode::kImmediate);
+  return done;
+}
+
+Status Server::run_between_requests(const std::function<Status()>& job) {
   for (int attempt = 0; attempt < kStandstillAttempts; ++attempt) {
     if (attempt != 0) std::this_thread::sleep_for(kLongestStandstill);
     const Deadline deadline = from_now(kLongestStandstill);
@@ -387,13 +406,7 @@ Status Server::start_cluster_between_requests(std::unique_ptr<ClusterService> cl
     asio::post(loop_, standstill.job());
     const auto is_only_job = [this] { return workers_->jobs() == 1; };
     if (!standstill.await(deadline) || !holds_by(is_only_job, deadline)) continue;
-    if (keyspace_->spools().pending_count() != 0) continue;
-    if (follower_->mode() != Follower::Mode::kNone)
-      return Status::invalid_argument("this node follows a redis-server: send REPLICAOF NO ONE");
-    cluster_ = std::move(cluster);
-    Status started = start_cluster(config);
-    if (!started.ok()) cluster_.reset();
-    return started;
+    if (keyspace_->spools().pending_count() == 0) return job();
   }
   return Status::unavailable("a long request is running: try again, and not in a transaction");
 }
@@ -420,6 +433,8 @@ Status Server::listen() {
   if (!clustered.ok()) return clustered;
   const Status followed = start_follower();
   if (!followed.ok()) return followed;
+  context_->sites = sites_.get();
+  sites_->tend();
   threads_->start();
   return Status();
 }
@@ -502,6 +517,7 @@ void Server::stop() {
                    std::chrono::seconds(config_.current()->general.shutdown_timeout_s));
   }
   if (context_) context_->scripting->gate.shut_down();
+  if (sites_) sites_->stop();  // first, because a worker may wait for a comparison
   if (workers_) workers_->stop();
   if (mender_) mender_->stop();
   if (keyspace_ && keyspace_->replication_log() == nullptr) finish_spools(*keyspace_);
@@ -550,6 +566,7 @@ void Server::on_timer() {
     spdlog::warn("this member is no longer the primary, so it stops following the redis-server");
     (void)follower_->stop();
   }
+  sites_->tend();
   expire();
   apply_spools();
   sweep_parts();

@@ -1,6 +1,6 @@
 // Server: one Syntropy node in this process: the store, the threads and the services, put together.
 //
-//   open store -> Keyspace -> Durability -> Workers, IoThreads -> Listener -> cluster -> timers
+//   open store -> Keyspace -> Durability -> Workers, IoThreads -> Listener -> cluster -> sites -> timers
 //
 // and torn down in the opposite order. A node without listeners serves a program that embeds it
 // (server/public/syntropy/node.h).
@@ -42,6 +42,7 @@
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/upkeep/part_sweeper.h"
+#include "server/node/site_service.h"
 
 namespace syntropy {
 
@@ -82,8 +83,8 @@ class Server {
   Result<std::unique_ptr<ClusterService>> open_cluster(const Config& config);
   Status start_cluster(const Config& config);
   Status become_member(const Config& config);
-  Status start_cluster_between_requests(std::unique_ptr<ClusterService> cluster,
-                                        const Config& config);
+  Status run_exclusively(const std::function<Status()>& job);
+  Status run_between_requests(const std::function<Status()>& job);
   Status start_follower();
   Status apply(const Config& previous, const Config& next);
 
@@ -138,6 +139,7 @@ class Server {
   std::unique_ptr<Workers> workers_;
   std::unique_ptr<IoPool> threads_;
   std::unique_ptr<Listener> listener_;
+  std::unique_ptr<SiteService> sites_;
   std::unique_ptr<ClusterService> cluster_;
   std::unique_ptr<ProxyPool> proxy_;         // null unless in a cluster
   std::unique_ptr<RedisFollower> follower_;  // null in a cluster

@@ -26,8 +26,8 @@ std::function<void(std::string)> Server::user_broadcast() {
 
 Status Server::use_certificates(const Config& config) {
   Result<TlsContexts::Set> loaded = load_certificates(config.tls);
-  const Status usable =
-      loaded.ok() && cluster_ ? cluster_->reload_certificates(config) : loaded.status();
+  Status usable = loaded.ok() && cluster_ ? cluster_->reload_certificates(config) : loaded.status();
+  if (usable.ok()) usable = sites_->reload_certificates(config);
   if (!usable.ok()) return usable;
   context_->tls->replace(std::move(*loaded));
   context_->certificates_expire_s = first_expiry_s(config);
@@ -45,7 +45,8 @@ void Server::watch_certificates() {
 }
 
 Status Server::apply_access(const Config& previous, const Config& next) {
-  if (previous.tls == next.tls && previous.cluster.tls_optional == next.cluster.tls_optional)
+  if (previous.tls == next.tls && previous.cluster.tls_optional == next.cluster.tls_optional &&
+      previous.site.tls == next.site.tls)
     return move_listener(previous, next);
   if (cluster_ && previous.tls.between_nodes() != next.tls.between_nodes())
     return Status::invalid_argument("in a cluster, 'tls-cluster' needs a restart of all nodes");

@@ -318,7 +318,7 @@ bool leaves_connection_unchanged(const CommandSpec& spec) {
                                        "slowlog",      "spublish", "time",
                                        "unwatch",      "wait",     "waitaof",
                                        "xgroup",       "xinfo",    "commandlog",
-                                       "hotkeys"});
+                                       "hotkeys",      "site"});
   const std::string_view name = full_name(spec);
   return std::ranges::any_of(kOthers, [name](std::string_view other) {
     return other == name || other == name.substr(0, name.find('|'));

@@ -7,6 +7,7 @@ syntropy_library(
           row_digest.cc
           slot.cc
           slot_ranges.cc
+          slot_stamps.cc
           row_block.cc
           splice.cc
   LINK syntropy::xxhash)

@@ -17,9 +17,10 @@ enum class FormatLevel : uint32_t {
   /// Terms and members, units, set-aside rows, expiry versions of strings. Of streams, the producers
   /// and a consumer's active time.
   kTerms = 4,
+  kSites = 5,  // the rows of a linked site, counters whose entries have `since`, counted scores
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kTerms;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kSites;
 
 }  // namespace syntropy

@@ -38,6 +38,7 @@ syntropy_library(
           libraries.cc
           purge.cc
           shared_state.cc
+          sites/site_state.cc
           size_ledger.cc
           spool/element_sorter.cc
           spool/spool_applier.cc

@@ -17,6 +17,7 @@ CollectionWriter::CollectionWriter(TickStore& store, RowPlace& at, std::string_v
   terms_.now_ms = store.expiry().now_ms();
   terms_.has_copies = store.shared().has_copies();
   terms_.has_expiry_versions = store.shared().has_expiry_versions();
+  if (store.shared().site.is_linked()) terms_.site_floor = store.shared().site.floor();
 }
 
 // A collection whose elements have gone one by one is still the same: what another node has added to
@@ -34,7 +35,7 @@ std::optional<RowView> CollectionWriter::continued_row() {
 
 size_t CollectionWriter::change(std::span<ElementChange> changes) {
   terms_.settled = store_.purge_floor(at_);
-  terms_.unheard = store_.shared().versions.unheard_up_to();
+  terms_.unheard = store_.shared().unheard_up_to();
   const std::optional<RowView> present = continued_row();
   if (present) {
     if (const Status checked = check_payload(*at_.row.get(), *present); !checked.ok()) {
@@ -105,8 +106,7 @@ size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementC
     if (after->empty()) {
       parts.remove(at, change.name, terms_.version.stamp);
     } else if (const RowView row = *decode_row(*after);
-               row.kind == RowKind::kCounter &&
-               row.version.stamp <= parts.summary().restamp_floor) {
+               is_counter(row.kind) && row.version.stamp <= parts.summary().restamp_floor) {
       parts.write(at, change.name, renew_row(row, terms_.version));  // or restamping never ends
     } else {
       parts.write(at, change.name, *after);
@@ -157,7 +157,7 @@ Version CollectionWriter::replace_head(uint64_t expires_at_ms) {
 
 Version CollectionWriter::renew_head() {
   terms_.settled = store_.purge_floor(at_);
-  terms_.unheard = store_.shared().versions.unheard_up_to();
+  terms_.unheard = store_.shared().unheard_up_to();
   const RowRef stored = at_.row;
   const RowView present = *decode_row(stored->value());
   assert(present.kind == owner_.kind && is_spread(present));

@@ -9,6 +9,7 @@
 #include "storage/row/local_records.h"
 #include "storage/row/part.h"
 #include "storage/row/row.h"
+#include "storage/row/sites/site_list.h"
 #include "storage/row/stream_elements.h"
 
 namespace syntropy {
@@ -34,6 +35,7 @@ Status write_held_level(Engine& engine, FormatLevel level) {
 }  // namespace
 
 FormatLevel format_level_of_row(std::string_view row_key, std::string_view row) {
+  if (is_site_row(row_key)) return FormatLevel::kSites;
   if (is_library_row(row_key))
     return holds_code(row_key) ? FormatLevel::kAllTypes : FormatLevel::kTerms;
   const RowView decoded = *decode_row(row);

@@ -125,6 +125,12 @@ class Keyspace {
   /// The purge watermark: 0 when nothing was ever purged. Stored in the same write as the removals
   /// that it allows; never goes back but by discard_rows().
   HlcStamp purged_up_to() const { return shared_.databases.purged_up_to.load(); }
+  /// The watermark that holds for the rows of one slot: at a linked site that of all sites.
+  HlcStamp purged_up_to(uint16_t slot) const {
+    return site().is_linked() ? site().watermark(slot) : purged_up_to();
+  }
+  /// The store's part in a group of sites.
+  const SiteState& site() const { return shared_.site; }
 
   /// Other nodes may hold rows with stamps up to this one that never came here. 0: all that they have
   /// is here. Any thread.
@@ -141,6 +147,8 @@ class Keyspace {
 
   /// No row, flush or purge that was committed here has a greater stamp. Any thread.
   HlcStamp latest_stamp() const { return shared_.versions.committed(); }
+  /// All later writes get greater stamps. Call it under the lock, as from between_commits().
+  HlcStamp clock_stamp() const { return shared_.versions.last(); }
   /// Moves the clock to the present, as a write does. Who is told where it stands (FrozenRows::clock)
   /// knows by that how far it is ahead.
   void refresh_clock();

@@ -24,6 +24,7 @@
 #include "storage/keyspace/dead_space.h"
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/purge.h"
+#include "storage/keyspace/sites/site_state.h"
 #include "storage/keyspace/version_clock.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"
@@ -164,6 +165,10 @@ struct SharedState {
   bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
   /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
   bool has_expiry_versions() const { return has_copies() && formats.allows(FormatLevel::kTerms); }
+  /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
+  HlcStamp unheard_up_to() const {
+    return site.is_linked() ? UINT64_MAX : versions.unheard_up_to();
+  }
   /// Needs `lock`, shared or exclusive.
   RowCoverage coverage() const;
   void set_watermark(ExpiryWatermark to);
@@ -178,6 +183,7 @@ struct SharedState {
   PartLimits part_limits{};
   CommittedParts parts{};
   FormatGate formats{};
+  SiteState site{};
   CommittedExpiry expiry{};
   UnsettledPurge unsettled{};
   DeadSpace dead_space{};

@@ -136,6 +136,9 @@ class Tick {
     last_touched_ = 0;
   }
 
+  /// Whether the store belongs to a group of sites.
+  bool is_linked() const { return shared_.site.is_linked(); }
+
   /// Whose rows those of a client's database are.
   uint16_t physical_database(uint16_t db) const { return databases_.physical(db); }
   /// The client's number of a physical database. nullopt: clients don't see that database.
@@ -260,9 +263,9 @@ class Tick {
   /// earlier date shows them again. Returns false if there were none.
   bool bury_expired_keys();
 
-  /// Deletes all keys of the database, in constant time.
+  /// Deletes all keys of the database, in constant time. At a linked site the command fails.
   void flush_db(uint16_t db);
-  /// Exchanges two databases, in constant time.
+  /// Exchanges two databases, in constant time. At a linked site the command fails.
   void swap_dbs(uint16_t a, uint16_t b);
   /// Takes at most `limit` due keys and fields out of the counts; returns how many. 0: none is due.
   uint64_t drain_expired(uint64_t limit);

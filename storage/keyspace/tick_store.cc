@@ -18,7 +18,8 @@ namespace {
 // that for a row that follows the log. Nor does a row add a format if it replaces one of its level.
 void admit_format(SharedState& shared, TickRows& rows, const RowPlace& at, std::string_view row) {
   FormatGate& formats = shared.formats;
-  if (formats.held() >= kNewestFormatLevel) return;
+  // Only a linked store writes other rows of a later level, and it has the list of sites before.
+  if (formats.held() >= FormatLevel::kTerms && at.db != kLibraryDb) return;
   if (!shared.has_copies() && !has_subkey(at.row_key)) return;
   const FormatLevel level = format_level_of_row(at.row_key, row);
   if (level <= formats.held()) return;
@@ -140,7 +141,8 @@ HlcStamp TickStore::stamp_above(HlcStamp floor) {
 }
 
 HlcStamp TickStore::write_floor(const RowPlace& at) const {
-  return std::max({databases_.flush_stamp(at.db), shared_.versions.reign_floor(), purge_floor(at)});
+  return std::max({databases_.flush_stamp(at.db), shared_.versions.reign_floor(), purge_floor(at),
+                   databases_.purged_up_to(), shared_.site.floor()});
 }
 
 Version TickStore::next_version(const RowPlace& replaced) {
@@ -161,13 +163,13 @@ Version TickStore::next_version(const RowPlace& replaced) {
 // It is above what was purged, or an old row that comes back with another node would replace it.
 Version TickStore::origin_version(const RowPlace& at) const {
   const HlcStamp flushed = databases_.flush_stamp(at.db);
-  const Version origin{std::max(flushed, purge_floor(at)) + 1, 0};
+  const Version origin{std::max({flushed, purge_floor(at), shared_.site.floor()}) + 1, 0};
   if (!at.row) return origin;
   Result<RowView> dead = decode_row(at.row->value());
   if (!dead.ok() || dead->version.stamp <= flushed) return origin;
   Version death = dead->version;
   if (dead->kind != RowKind::kTombstone) {
-    death = Version{dead->version.stamp + 1, 0};
+    death = Version{std::max(dead->version.stamp + 1, counter_last_since(*dead)), 0};
     // Not of what was drained before its time: see storage/upkeep/active_expiry.cc.
     if (dead->expired(expiry_.now_ms())) {
       death = std::max(death, Version{hlc_stamp(dead->expires_at_ms, 0), 0});
@@ -247,6 +249,10 @@ void TickStore::write_head(RowPlace& at, std::string_view row) {
 
 void TickStore::set_row(RowPlace& at, RowRef block) {
   admit_format(shared_, rows_, at, block->leading_bytes());
+  if (shared_.site.is_edge() && !takes_foreign_rows_) {
+    if (Status allowed = shared_.site.check_write(at.row_key); !allowed.ok())
+      rows_.fail(std::move(allowed));
+  }
   note_filled(at.row_key, block->leading_bytes());
   rows_.set_block(at, entry_over(at), std::move(block));
 }

@@ -59,9 +59,13 @@ class TickStore {
 
   /// A new stamp above `floor`. If there is none, the command fails.
   HlcStamp stamp_above(HlcStamp floor);
+  /// Keyspace::purged_up_to() of the slot, with what the tick has changed.
+  HlcStamp purged_up_to(uint16_t slot) const {
+    return shared_.site.is_linked() ? shared_.site.watermark(slot) : databases_.purged_up_to();
+  }
   /// What died at the place up to this stamp may have been purged.
   HlcStamp purge_floor(const RowPlace& at) const {
-    return std::max(databases_.purged_up_to(), at.removed_up_to);
+    return std::max(purged_up_to(load_be<uint16_t>(at.row_key.data())), at.removed_up_to);
   }
   /// What is written at the place is stamped above it, whatever the clock says.
   HlcStamp write_floor(const RowPlace& at) const;
@@ -86,6 +90,9 @@ class TickStore {
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.
   void remove_row(RowPlace& at, HlcStamp up_to);
 
+  /// The tick writes what other nodes have decided, so an edge refuses none of its keys.
+  void take_foreign_rows() { takes_foreign_rows_ = true; }
+
   /// Tells clients that wait for the key to look at it (KeyChanges::filled).
   void note_filled(std::string_view key);
 
@@ -104,6 +111,7 @@ class TickStore {
   TickDatabases databases_;
   TickExpiry expiry_;
   KeyChanges changes_;
+  bool takes_foreign_rows_ = false;
   // A command asks for one summary several times.
   struct {
     uint64_t epoch = 0;  // TickRows::epoch() at which `summary` holds; 0: it was not read

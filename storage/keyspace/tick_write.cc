@@ -48,7 +48,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
 // There is no such key here. An earlier tombstone is not enough: a replaced primary that is cut off
 // may have written the key since.
 void Tick::bury_unheard(RowPlace& at) {
-  if (shared_.versions.unheard_up_to() == 0 || !at.known || !rows_.error().ok()) return;
+  if (shared_.unheard_up_to() == 0 || !at.known || !rows_.error().ok()) return;
   write_key(at, RowView{RowKind::kTombstone, store_.next_version(at), 0, {}});
 }
 
@@ -137,8 +137,10 @@ Result<int64_t> Tick::increment(uint16_t db, std::string_view key, int64_t delta
   std::string& payload = buffer_;
   const HlcStamp stamp =
       store_.stamp_above(std::max(store_.write_floor(rows_.located()), counter.version.stamp));
+  const WriterId writer = shared_.versions.writer();
   Result<int64_t> sum =
-      counter_add(row ? *row : zero, shared_.versions.writer(), stamp, delta, &payload);
+      is_linked() ? counter_add_since(row ? *row : zero, counter.kind, {stamp, writer}, delta, &payload)
+                  : counter_add(row ? *row : zero, writer, stamp, delta, &payload);
   if (sum.ok()) {
     counter.payload = payload;
     write_key(rows_.located(), counter);
@@ -209,6 +211,10 @@ void Tick::put_elements(uint16_t db, std::string_view key, RowKind kind,
 
 void Tick::flush_db(uint16_t db) {
   assert(lock_ == Lock::kExclusive);
+  if (is_linked()) {
+    return fail(Status::invalid_argument(
+        "a linked site can't flush a database: 'syntropy site flush' deletes the keys at all sites"));
+  }
   key_changes_ += key_count(db);
   // Above the rows, too, that a clock far ahead of ours has stamped.
   databases_.flush(databases_.physical(db), store_.stamp_above(shared_.versions.ahead()));
@@ -218,6 +224,7 @@ void Tick::flush_db(uint16_t db) {
 
 void Tick::swap_dbs(uint16_t a, uint16_t b) {
   assert(lock_ == Lock::kExclusive);
+  if (is_linked()) return fail(Status::invalid_argument("a linked site can't swap databases"));
   databases_.swap(a, b);
   if (shared_.has_copies()) write_database_order(store_);
   ++key_changes_;

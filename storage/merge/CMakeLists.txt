@@ -14,6 +14,8 @@ syntropy_library(
           bundle.cc
           late_writes.cc
           set_aside.cc
+          site_merger.cc
+          site_rows.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_merge 12)

@@ -47,7 +47,8 @@ std::string map_versions(RowView row, const std::function<Version(Version)>& map
       Version& expiry = counter.expiry_version;
       if (expiry != Version{}) expiry = inner(expiry);
       if (expiry == version) expiry = {};
-      encode_counter(counter, &payload);
+      for (CounterEntry& entry : counter.entries) entry.since = 0;
+      encode_counter(counter, &payload, row.kind);
       row.payload = payload;
       break;
     }

@@ -89,6 +89,13 @@ std::optional<Version> deletion_by_expiry(const RowView& expired, const RowView&
   return deletion < last_write(other) ? std::optional(deletion) : std::nullopt;
 }
 
+// Whether the last write to the row is an increment that stays after a merge with that version.
+bool outlasts(const RowView& row, Version version) {
+  if (counter_last_since(row) <= version.stamp) return false;
+  return std::ranges::max(parse_counter(row)->entries, {}, &CounterEntry::stamp).since >
+         version.stamp;
+}
+
 // Whether `own` has every write of `late`, or a greater one.
 bool includes(const std::optional<RowView>& own, const RowView& late) {
   if (!own) return false;
@@ -154,7 +161,7 @@ Status LateWrites::before_row(std::string_view row_key, std::string_view row_val
   const auto decoded = decode_late(row_key, row_value);
   if (!decoded) return {};
   const auto& [key, late] = *decoded;
-  if (!key.subkey.empty()) return before_element(owner_of(key), name_of(key), late);
+  if (!key.subkey.empty()) return before_part(key, row_key, late);
   const std::optional<RowView> own = stored(key.db, row_key);
   if (!own) return store_.rows().outcome();
   if (own->kind != late.kind || !is_collection(own->kind))
@@ -170,7 +177,7 @@ Status LateWrites::before_outdated_row(std::string_view row_key, std::string_vie
   const auto& [key, late] = *decoded;
   const std::optional<RowView> own = stored(key.db, row_key);
   if (!own || own->kind != late.kind || is_spread(*own)) return store_.rows().outcome();
-  HlcStamp watermark = store_.databases().purged_up_to();
+  HlcStamp watermark = store_.purged_up_to(key.slot);
   if (restarted_at != 0) watermark = std::min(watermark, restarted_at);
   const std::optional<std::string> settled = settle_old_elements(*own, late, watermark);
   return settled ? RowMerger(tick_).merge_row(row_key, *settled).status() : Status();
@@ -178,7 +185,7 @@ Status LateWrites::before_outdated_row(std::string_view row_key, std::string_vie
 
 void LateWrites::after_row(std::string_view row_key, std::string_view row_value,
                            HlcStamp restarted_at) {
-  const HlcStamp watermark = store_.databases().purged_up_to();
+  const HlcStamp watermark = store_.purged_up_to(load_be<uint16_t>(row_key.data()));
   if (!has_all_rules_ || restarted_at == 0 || restarted_at >= watermark) return;
   const auto decoded = decode_late(row_key, row_value);
   if (!decoded || has_lost(row_key)) return;
@@ -212,8 +219,9 @@ bool LateWrites::has_lost(std::string_view row_key) const {
 Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
                                 const RowView& late) {
   const bool is_alive = !own.expired(now_ms_) && store_.live(own, key.db, row_key);
-  if (is_alive && may_add_up(own, late))
+  if (is_alive && may_add_up(own, late) && counter_last_since(own) == 0)
     return RowMerger(tick_).merge_row(row_key, with_version(own, late.version)).status();
+  if (is_linked_) return before_linked_value(key, row_key, own, late);
   if (!has_all_rules_) return {};
   const bool is_one_value = own.version == late.version;
   if (is_alive && (is_one_value ? deletion_by_expiry(late, own, now_ms_).has_value()
@@ -228,11 +236,29 @@ Status LateWrites::before_value(const RowKeyView& key, std::string_view row_key,
                                     : pass_expiry(row_key, late, own);
 }
 
+Status LateWrites::before_linked_value(const RowKeyView& key, std::string_view row_key,
+                                       const RowView& own, const RowView& late) {
+  for (const auto& [expired, other] : {std::pair(&own, &late), std::pair(&late, &own)}) {
+    const bool may_erase = is_counter(other->kind) && other->version <= expired->version;
+    const auto deletion = may_erase ? deletion_by_expiry(*expired, *other, now_ms_) : std::nullopt;
+    if (deletion && counter_last_since(*other) > deletion->stamp)
+      return merge(row_key, {RowKind::kTombstone, *deletion, 0, {}});
+  }
+  if (own.version == late.version) return {};
+  // The sender adds its registers to these when it gets them.
+  if (!is_counter(late.kind) && may_add_up(late, own)) return {};
+  note_conflict(row_key, own, late);
+  if (is_collection(own.kind)) return rebase_counters({key.db, key.key, own.kind}, late.version);
+  return own.version < late.version ? pass_expiry(row_key, own, late)
+                                    : pass_expiry(row_key, late, own);
+}
+
 Status LateWrites::before_collection(const PartOwner& owner, const RowView& own,
                                      const RowView& late) {
   std::optional<Version> deletion = deletion_by_expiry(late, own, now_ms_);
   if (!deletion) deletion = deletion_by_expiry(own, late, now_ms_);
-  Status done = renew_counters(owner, std::max(cleared_of(late), deletion.value_or(Version{})));
+  const Version cleared = std::max(cleared_of(late), deletion.value_or(Version{}));
+  Status done = is_linked_ ? rebase_counters(owner, cleared) : renew_counters(owner, cleared);
   if (done.ok() && deletion)
     done = merge(owner.head_key(), {RowKind::kTombstone, *deletion, 0, {}});
   const CollectionHead head = parse_collection(own)->head;
@@ -246,6 +272,17 @@ Status LateWrites::before_collection(const PartOwner& owner, const RowView& own,
   return done;
 }
 
+Status LateWrites::before_part(const RowKeyView& key, std::string_view row_key,
+                               const RowView& late) {
+  const PartOwner owner = owner_of(key);
+  Status done = before_element(owner, name_of(key), late);
+  if (!done.ok() || counter_last_since(late) == 0) return done;
+  const std::optional<RowView> first = stored(owner.db, owner.head_key());
+  const Version floor = first ? part_floor(*first, owner.kind) : Version{};
+  const auto rest = late.version <= floor ? outlast_clearing(late, floor) : std::nullopt;
+  return rest ? RowMerger(tick_).merge_row(row_key, *rest).status() : store_.rows().outcome();
+}
+
 // Streams have rules of their own (stream_merge.h).
 Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
                                   const RowView& late) {
@@ -254,12 +291,13 @@ Status LateWrites::before_element(const PartOwner& owner, std::string_view name,
   const std::string row_key = owner.part_key(name);
   if (const Version floor = part_floor(*first, owner.kind); late.version <= floor) {
     const bool is_alive = late.kind != RowKind::kTombstone && !late.expired(now_ms_);
-    if (is_alive && is_apart(last_write(late), floor)) note_loser(row_key, late);
+    if (is_alive && !outlasts(late, floor) && is_apart(last_write(late), floor))
+      note_loser(row_key, late);
     return {};
   }
   const std::optional<RowView> own = stored_element(owner, name);
   if (!own || owner.kind == RowKind::kStream) return store_.rows().outcome();
-  if (own->kind == RowKind::kCounter && !own->expired(now_ms_)) {
+  if (own->kind == RowKind::kCounter && !own->expired(now_ms_) && !is_linked_) {
     if (may_add_up(*own, late) && is_spread(*first))
       return RowMerger(tick_).merge_row(row_key, with_version(*own, late.version)).status();
     if (would_erase_growth(late, *own)) {
@@ -301,6 +339,26 @@ Status LateWrites::renew_counter(const PartOwner& owner, std::string_view name,
   return store_.rows().outcome();
 }
 
+// Rule 2 at a linked site, for parts up to `cleared` that are about to go. The merge of a collection in
+// one row does the same by itself.
+Status LateWrites::rebase_counters(const PartOwner& owner, Version cleared) {
+  if (owner.kind != RowKind::kHash && !has_scores(owner.kind)) return {};
+  const std::optional<RowView> head = stored(owner.db, owner.head_key());
+  if (!head || !is_spread(*head) || cleared <= cleared_of(*head) || cleared >= head->version)
+    return store_.rows().outcome();
+  Status done;
+  for (uint64_t at = 0; at < PartDirectory::kEnd && done.ok() && store_.rows().ok();) {
+    for (const std::string& name : Parts(store_, owner).names_from(&at)) {
+      const std::optional<RowView> part = stored_element(owner, name);
+      const auto rest =
+          part && part->version <= cleared ? outlast_clearing(*part, cleared) : std::nullopt;
+      if (rest && done.ok())
+        done = RowMerger(tick_).merge_row(owner.part_key(name), *rest).status();
+    }
+  }
+  return done.ok() ? store_.rows().outcome() : done;
+}
+
 // Rule 4. A version of writer 0 doesn't tell when the value or the expiry was written.
 Status LateWrites::pass_expiry(std::string_view row_key, const RowView& from, RowView to) {
   if (to.kind == RowKind::kTombstone || may_have_parts(to.kind) || is_collection(from.kind))
@@ -319,19 +377,24 @@ bool LateWrites::is_apart(Version write, Version other) const {
 }
 
 // Rule 5. A later expiry passes to the winner.
-void LateWrites::note_conflict(std::string_view row_key, const RowView& a, const RowView& b) {
-  const bool a_wins = std::pair(a.version, last_write(a)) > std::pair(b.version, last_write(b));
-  const RowView& winner = a_wins ? a : b;
-  const RowView& loser = a_wins ? b : a;
+void LateWrites::note_conflict(std::string_view row_key, const RowView& own, const RowView& late) {
+  const bool own_wins =
+      std::pair(own.version, last_write(own)) > std::pair(late.version, last_write(late));
+  if (!own_wins && sender_ == Sender::kOtherSite) return;
+  const RowView& winner = own_wins ? own : late;
+  const RowView& loser = own_wins ? late : own;
   const bool clears_winner = loser.kind == RowKind::kTombstone && is_collection(winner.kind);
   if (clears_winner || loser.expired(now_ms_)) return;
+  const bool takes_entries =
+      winner.kind == RowKind::kTombstone || parse_counter(winner, loser.kind).ok();
+  if (is_counter(loser.kind) && takes_entries && outlasts(loser, winner.version)) return;
   const Version won = last_write(winner);
   const bool loses_value =
       (is_apart(last_write(loser), won) || would_erase_growth(winner, loser)) &&
-      (a.kind != b.kind || a.payload != b.payload);
+      (own.kind != late.kind || own.payload != late.payload);
   const Version expiry = key_expiry_version(loser);
   const bool loses_expiry = is_apart(expiry, won) && expiry < winner.version &&
-                            (a.kind != b.kind || key_expiry(a) != key_expiry(b));
+                            (own.kind != late.kind || key_expiry(own) != key_expiry(late));
   if (loses_value || loses_expiry) note_loser(row_key, loser);
 }
 
@@ -341,6 +404,9 @@ void LateWrites::note_loser(std::string_view row_key, const RowView& row) {
 
 Status LateWrites::set_aside_losers() {
   earlier_losers_ = 0;
+  const SetAsideTotals& kept = store_.shared().set_aside;
+  const bool is_full = kept.entries >= kMaxSiteEntries || kept.bytes >= kMaxSetAsideBytes / 2;
+  if (sender_ == Sender::kOtherSite && is_full) losers_ = {};
   return losers_.rows.empty() ? Status() : write_set_aside(tick_, std::exchange(losers_, {}));
 }
 

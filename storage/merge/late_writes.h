@@ -16,6 +16,9 @@
 //      it stays out: a client may have deleted it since, without a tombstone. If an older one is here, it
 //      replaces that one.
 //
+// At a linked site, a value that is written anew would erase what other sites add to it meanwhile. There,
+// rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).
+//
 // Rules 2 to 6 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
 //
@@ -36,9 +39,15 @@ namespace syntropy {
 
 class LateWrites {
  public:
+  /// Another site sets aside those writes of this one that lose, so this one sets aside only the other's.
+  enum class Sender : uint8_t { kOwnSite, kOtherSite };
+  /// With so many entries, another site's writes that lose are only counted. Its link must go on.
+  static constexpr uint64_t kMaxSiteEntries = 10'000;
+
   /// The tick is the writer's, has begun to write, and outlives this. `parted_at` as in RowSender.
   /// Without it, rule 5 covers only conflicts with a value that has grown.
-  LateWrites(Tick& tick, HlcStamp parted_at) : tick_(tick), parted_at_(parted_at) {}
+  LateWrites(Tick& tick, HlcStamp parted_at, Sender sender = Sender::kOwnSite)
+      : tick_(tick), parted_at_(parted_at), sender_(sender) {}
 
   /// Passes over an ill-formed row, which the merge reports.
   Status before_row(std::string_view row_key, std::string_view row_value);
@@ -54,17 +63,23 @@ class LateWrites {
   Status before_flush(uint16_t physical_db, HlcStamp stamp);
   /// Writes one entry for all rows that have lost.
   Status set_aside_losers();
+  /// How many rows have lost since then.
+  size_t loser_count() const { return losers_.rows.size(); }
 
  private:
   Status before_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
                       const RowView& late);
+  Status before_linked_value(const RowKeyView& key, std::string_view row_key, const RowView& own,
+                             const RowView& late);
   Status before_collection(const PartOwner& owner, const RowView& own, const RowView& late);
+  Status before_part(const RowKeyView& key, std::string_view row_key, const RowView& late);
   Status before_element(const PartOwner& owner, std::string_view name, const RowView& late);
   Status renew_counters(const PartOwner& owner, Version deletion);
   Status renew_counter(const PartOwner& owner, std::string_view name, const RowView& counter);
+  Status rebase_counters(const PartOwner& owner, Version cleared);
   Status pass_expiry(std::string_view row_key, const RowView& from, RowView to);
   bool is_apart(Version write, Version other) const;
-  void note_conflict(std::string_view row_key, const RowView& a, const RowView& b);
+  void note_conflict(std::string_view row_key, const RowView& own, const RowView& late);
   void note_loser(std::string_view row_key, const RowView& row);
   bool has_lost(std::string_view row_key) const;
 
@@ -76,6 +91,8 @@ class LateWrites {
 
   Tick& tick_;
   const HlcStamp parted_at_;
+  const Sender sender_;
+  const bool is_linked_ = tick_.is_linked();
   TickStore& store_ = tick_.store_to_write();
   const uint64_t now_ms_ = store_.shared().clock.wall_ms();
   const bool has_all_rules_ = store_.shared().formats.allows(FormatLevel::kTerms);

@@ -17,6 +17,8 @@
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/local_records.h"
+#include "storage/merge/site_rows.h"
+#include "storage/row/life.h"
 
 namespace syntropy {
 namespace {
@@ -153,6 +155,29 @@ Status discard_in(Tick& tick, std::span<const std::string> row_keys) {
   return {};
 }
 
+// A linked site writes no row anew, because that would undo what other sites write meanwhile.
+Status check_above_flush(Keyspace& keyspace, std::span<const PurgedRow> rows, HlcStamp flushed) {
+  const Status too_old = Status::invalid_argument(
+      "the target was flushed after keys of these slots were written, and a linked site can't write "
+      "them anew: move the slots to a shard that was never flushed");
+  if (flushed > keyspace.site().floor()) return too_old;
+  for (const PurgedRow& purged : rows) {
+    const Result<RowRef> block = keyspace.committed_row(purged.row_key);
+    if (!block.ok()) return block.status();
+    const Result<RowView> row = *block ? decode_row((*block)->value()) : RowView{};
+    if (!row.ok()) return row.status();
+    const uint16_t db = database_of_row(purged.row_key);
+    if (!is_there(*row, keyspace.shared().databases.at[db].flush_stamp)) continue;
+    if (row->version.stamp <= flushed) return too_old;
+    const Result<CollectionView> view = is_collection(row->kind) ? parse_collection(*row) : CollectionView();
+    ElementReader reader(view.ok() ? view->elements : std::string_view());
+    for (ElementView element; reader.next(&element);) {
+      if (element.row().version.stamp <= flushed) return too_old;
+    }
+  }
+  return {};
+}
+
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
@@ -162,6 +187,10 @@ Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, 
   }
   if (purges(item) && !sender.same_shard) return {};
   if (item.kind != LogItem::Kind::kRow) return apply_item(tick, item);
+  if (is_site_row(item.row_key)) {
+    const bool is_of_site = owns_slots || sender.slot_owner == RowSender::SlotOwner::kThisShard;
+    return is_of_site ? take_over_site_row(tick, item.row_key, item.row_value) : Status();
+  }
   if (owns_slots) return RowMerger(tick).merge_from_owner(item.row_key, item.row_value).status();
   if (Status ready = late.before_row(item.row_key, item.row_value); !ready.ok()) return ready;
   const bool may_be_outdated =
@@ -186,6 +215,7 @@ Status LogApplier::commit(std::optional<LogChange> change, Fill&& fill) {
   Tick tick(keyspace_);
   tick.begin_command(0, ReadTier::kDisk);  // what is drained is dead, all else is as it was sent
   tick.begin_write();
+  tick.store_to_write().take_foreign_rows();
   if (change) tick.change_log(std::move(*change));
   const Status filled = fill(tick);
   return filled.ok() ? tick.commit() : filled;
@@ -306,6 +336,7 @@ Status LogApplier::remove(std::span<const PurgedRow> rows) {
 
 Status LogApplier::restamp(std::span<const PurgedRow> rows, HlcStamp floor) {
   Status done = check_stamp(floor, "flush of the node that gets the rows");
+  if (keyspace_.site().is_linked()) return check_above_flush(keyspace_, rows, floor);
   const auto restamp_some = [&](Tick& tick) {
     const Status role = log().check_writer();
     if (!role.ok()) return role;

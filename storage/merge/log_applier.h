@@ -110,6 +110,7 @@ class LogApplier {
   Status remove(std::span<const PurgedRow> rows);
   /// Writes those of the rows that are alive anew, with versions above `floor` (RowPurger::restamp_row()),
   /// and has the clock follow that. A large collection takes several commits. Errors as purge().
+  /// A linked site writes nothing. kInvalidArgument there: a flush at `floor` would kill such a row.
   Status restamp(std::span<const PurgedRow> rows, HlcStamp floor);
   /// No tick changes rows from here on, until resume_writes() or a change of roles. Returns where
   /// the log stands: the lineage is that of the last byte, which may be from before this node's

@@ -96,9 +96,11 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
   store.rows().begin_command(ReadTier::kDisk);
   const auto purgeable = [&](const RowKeyView& key, std::string_view row_key, const RowView& row,
                              HlcStamp newest) {
-    if (!key.subkey.empty())
-      return part_may_go(watermark, frozen.coverage, store, key, row, newest);
-    return may_go(watermark, frozen.coverage, key, row_key, row, newest);
+    // A shard's libraries are its own. All other rows must be at all sites.
+    const bool is_shared = keyspace.site().is_linked() && key.db != kLibraryDb;
+    const HlcStamp limit = is_shared ? std::min(watermark, keyspace.purged_up_to(key.slot)) : watermark;
+    if (!key.subkey.empty()) return part_may_go(limit, frozen.coverage, store, key, row, newest);
+    return may_go(limit, frozen.coverage, key, row_key, row, newest);
   };
   return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, purgeable);
 }

@@ -33,6 +33,14 @@ void merge_unless_settled(const RowView& a, const RowView& b, std::string* out) 
   merge(a, b, out);
 }
 
+Status check_library_row(std::string_view row_key, const RowView& row) {
+  if (row.kind == RowKind::kTombstone) return {};
+  if (row.kind != RowKind::kString || row.expires_at_ms != 0)
+    return Status::corruption("the row of a library holds no code");
+  if (row_key == site_list_row_key()) return decode_site_list(row.payload).status();
+  return row_key == site_marks_row_key() ? decode_site_marks(row.payload).status() : Status();
+}
+
 }  // namespace
 
 Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row_value,
@@ -65,15 +73,15 @@ Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::strin
   if (!newest.ok()) return newest.status();
   const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
-  if (*newest <= databases_.purged_up_to() && !(*at)->row) return false;
+  const HlcStamp purged = store_.purged_up_to(load_be<uint16_t>(row_key.data()));
+  if (*newest <= purged && !(*at)->row) return false;
   if (!is_collection(row->kind)) return merge_row(row_key, row_value);
   const Status checked = check_collection(*row);
   if (!checked.ok()) return checked;
   // What is stored knows what was deleted.
-  if ((*at)->row)
-    return merge_news(row_key, row_value, Deletions::kCount, databases_.purged_up_to());
+  if ((*at)->row) return merge_news(row_key, row_value, Deletions::kCount, purged);
   std::string news;
-  drop_purged(*row, databases_.purged_up_to(), &news);
+  drop_purged(*row, purged, &news);
   return merge_row(row_key, news);
 }
 
@@ -86,11 +94,8 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   if (!row.ok()) return row.status();
   Status checked = check_row(*key, *row);
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
+  if (checked.ok() && is_library_row(row_key)) checked = check_library_row(row_key, *row);
   if (!checked.ok()) return checked;
-  const bool is_code = row->kind == RowKind::kString && row->expires_at_ms == 0;
-  if (is_library_row(row_key) && !is_code && row->kind != RowKind::kTombstone) {
-    return Status::corruption("the row of a library holds no code");
-  }
   const Result<RowPlace*> place = store_.locate_given(row_key);
   if (!place.ok()) return place.status();
   // Rows that a flush has killed are gone for good wherever its stamp is known.
@@ -122,7 +127,7 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
     if (is_spread(*present)) {
       // What is settled here and has no part was deleted, however late an old row comes.
       const HlcStamp forgotten = parse_collection(*present)->head.purged;
-      purged = std::max(purged, std::min(forgotten, databases_.purged_up_to()));
+      purged = std::max(purged, std::min(forgotten, store_.purged_up_to(key->slot)));
     }
     changed |= is_spread(*row) ? merge_elements(*key, *present, *row, merged, 0)
                                : merge_elements(*key, *row, *present, merged, purged);
@@ -147,7 +152,7 @@ std::string_view RowMerger::without_flushed(std::string_view row, uint16_t physi
 }
 
 void RowMerger::follow_clocks_of(const RowView& row) {
-  if (row.kind != RowKind::kCounter) return shared_.versions.follow(*newest_stamp_of(row));
+  if (!is_counter(row.kind)) return shared_.versions.follow(*newest_stamp_of(row));
   shared_.versions.follow(row.version.stamp);
   const Result<Counter> counter = parse_counter(row);
   assert(counter.ok());

@@ -37,12 +37,14 @@ bool RowMerger::merge_elements(const RowKeyView& key, const RowView& small, cons
   for (ElementView element; reader.next(&element);) {
     const RowView row = element.row();
     const HlcStamp newest = *newest_stamp_of(row);
-    if (row.version <= cleared_of(head)) continue;
+    const std::optional<std::string> rest =
+        row.version <= cleared_of(head) ? outlast_clearing(row, cleared_of(head)) : std::nullopt;
+    if (row.version <= cleared_of(head) && !rest) continue;
     const bool is_dead = row.kind == RowKind::kTombstone || row.expired(now_ms);
     if (newest <= forgotten && (is_dead || is_stale)) continue;
     RowPlace at = parts.find(element.name);
     if (at.known && (at.row || newest > purged))
-      changed |= parts.merge(at, element.name, element.value);
+      changed |= parts.merge(at, element.name, rest ? *rest : element.value);
   }
   parts.save();
   return changed;

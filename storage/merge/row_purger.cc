@@ -104,7 +104,7 @@ bool RowPurger::is_live_part(const RowKeyView& key, const RowPlace& at, const Ro
 // that were purged. So the head says that all nodes once knew of the spreading.
 void RowPurger::note_spreading_settled(const PartOwner& owner, const RowView& row) {
   CollectionHead head = parse_collection(row)->head;
-  if (head.spread > databases_.purged_up_to()) return;
+  if (head.spread > store_.purged_up_to(slot_of(owner.key))) return;
   if (head.spread <= std::max(head.purged, head.cleared.stamp)) return;
   head.purged = head.spread;
   std::string settled;
@@ -123,7 +123,7 @@ bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
     // A part of a value that was replaced here has nothing to do with the new value's spreading.
     if (alive != LiveRow::kKeep && head && part.version <= part_floor(*head, head->kind))
       spread = 0;
-    if (spread > std::max(stamp, databases_.purged_up_to())) return false;
+    if (spread > std::max(stamp, store_.purged_up_to(key.slot))) return false;
     const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread > stamp;
     if (may_live && is_live_part(key, at, part)) return false;
     if (alive == LiveRow::kKeep && head && is_spread(*head)) {

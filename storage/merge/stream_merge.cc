@@ -12,7 +12,8 @@ namespace {
 
 class StreamMerge {
  public:
-  StreamMerge(TickStore& store, const PartOwner& owner) : store_(store), parts_(store, owner) {}
+  StreamMerge(TickStore& store, const RowKeyView& part)
+      : store_(store), parts_(store, owner_of(part)), purged_(store.purged_up_to(part.slot)) {}
 
   bool finish(std::string_view name, const RowView& ours, const RowView& theirs) {
     parts_.follow_head();
@@ -129,9 +130,9 @@ class StreamMerge {
   // node has written while it was forgotten, or after the loss of its disk.
   bool is_settled(const RowView& entry, const StreamGroup& group) const {
     const VersionClock& versions = store_.shared().versions;
-    const bool is_unproved =
-        versions.unheard_up_to() != 0 && entry.version.writer == versions.writer() &&
-        entry.version.stamp > std::min(versions.unheard_up_to(), store_.databases().purged_up_to());
+    const bool is_unproved = versions.unheard_up_to() != 0 &&
+                             entry.version.writer == versions.writer() &&
+                             entry.version.stamp > std::min(versions.unheard_up_to(), purged_);
     return entry.version.stamp <= group.settled && !is_unproved;
   }
 
@@ -164,6 +165,7 @@ class StreamMerge {
 
   TickStore& store_;
   Parts parts_;
+  const HlcStamp purged_;
   bool changed_ = false;
 };
 
@@ -172,7 +174,7 @@ class StreamMerge {
 bool finish_stream_merge(TickStore& store, const RowKeyView& part, const RowView& ours,
                          const RowView& theirs) {
   const TickRows::UseDisk disk(store.rows());
-  return StreamMerge(store, owner_of(part)).finish(name_of(part), ours, theirs);
+  return StreamMerge(store, part).finish(name_of(part), ours, theirs);
 }
 
 }  // namespace syntropy

@@ -137,6 +137,7 @@ uint64_t digest_of_row(const RowView& row) {
     case Layout::kCounter: {
       Counter counter = *parse_counter(row);
       counter.expiry_version = {};
+      for (CounterEntry& entry : counter.entries) entry.since = 0;
       encode_counter(counter, &facts);
       break;
     }

@@ -16,6 +16,8 @@ syntropy_library(
           kinds.cc
           spool_records.cc
           unit.cc
+          sites/collection_delta.cc
+          sites/site_list.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_row 16 counter.cc)

@@ -33,18 +33,12 @@ Status ill_formed(const char* what) {
 
 bool by_writer(const Version& a, const Version& b) { return a.writer < b.writer; }
 
-// Whether a collection that doesn't have the element has seen it, so that it was deleted there.
-bool was_seen(const CollectionHead& by, const RowView& element) {
-  if (element.kind != RowKind::kCounter) return by.has_seen(expiry_version_of(element));
-  // A counter may begin with a version that is nobody's; its increments are somebody's.
-  if (element.version.writer != 0 && !by.has_seen(element.version)) return false;
-  const Result<Counter> counter = parse_counter(element);
-  if (!counter.ok()) return false;
-  if (counter->expiry_version != Version{} && !by.has_seen(counter->expiry_version)) return false;
-  return std::all_of(counter->entries.begin(), counter->entries.end(),
-                     [&](const CounterEntry& entry) {
-                       return by.has_seen({entry.stamp, entry.writer});
-                     });
+// Adds the element, or what of it is newer than `cleared`.
+void add_unless_cleared(const ElementView& element, Version cleared, CollectionBuilder* builder) {
+  const RowView row = element.row();
+  if (row.version > cleared) return builder->add(element.name, element.value, row);
+  if (const auto rest = outlast_clearing(row, cleared))
+    builder->add(element.name, *rest, *decode_row(*rest));
 }
 
 // The counter that the element is, without what `other` has seen and `its_counter`, the same there,
@@ -53,7 +47,7 @@ std::string without_dead_parts(const RowView& element, Counter counter, const Co
                                const Counter& its_counter) {
   std::erase_if(counter.entries, [&](const CounterEntry& entry) {
     const auto has_writer = [&](const CounterEntry& its) { return its.writer == entry.writer; };
-    return other.has_seen({entry.stamp, entry.writer}) &&
+    return other.has_seen(Version{entry.stamp, entry.writer}) &&
            std::none_of(its_counter.entries.begin(), its_counter.entries.end(), has_writer);
   });
   uint64_t expires_at_ms = element.expires_at_ms;
@@ -63,9 +57,9 @@ std::string without_dead_parts(const RowView& element, Counter counter, const Co
     expires_at_ms = 0;
   }
   std::string payload;
-  encode_counter(counter, &payload);
+  encode_counter(counter, &payload, element.kind);
   std::string row;
-  encode_row({RowKind::kCounter, element.version, expires_at_ms, payload}, &row);
+  encode_row({element.kind, element.version, expires_at_ms, payload}, &row);
   return row;
 }
 
@@ -75,12 +69,12 @@ void join_elements(const RowView& a, const CollectionHead& left, const RowView& 
   if (a.version != b.version) {
     // What the other side has seen, it has replaced: the other one counts, though it may have a lower
     // version, as a counter has that begins where a forgotten tombstone was.
-    const bool a_is_replaced = was_seen(right, a);
-    const bool b_is_replaced = was_seen(left, b);
+    const bool a_is_replaced = right.has_seen(a);
+    const bool b_is_replaced = left.has_seen(b);
     if (a_is_replaced == b_is_replaced) return merge(a, b, out);
     return encode_row(a_is_replaced ? b : a, out);
   }
-  if (a.kind != RowKind::kCounter || b.kind != RowKind::kCounter) return merge(a, b, out);
+  if (!is_counter(a.kind) || a.kind != b.kind) return merge(a, b, out);
   const Result<Counter> ours = parse_counter(a);
   const Result<Counter> theirs = parse_counter(b);
   if (!ours.ok() || !theirs.ok() || ours->base != theirs->base) return merge(a, b, out);
@@ -111,13 +105,9 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
     return CollectionBuilder().finish(a.kind, std::max(a.version, b.version), std::move(head), out);
   }
   CollectionBuilder builder(left.elements.size() + right.elements.size());
-  const auto keep = [&](const ElementView& element, const RowView& row) {
-    if (row.version > head.cleared) builder.add(element.name, element.value, row);
-  };
   // What only one of them has.
   const auto keep_news = [&](const ElementView& element, const CollectionHead& other) {
-    const RowView row = element.row();
-    if (!was_seen(other, row)) keep(element, row);
+    if (!other.has_seen(element.row())) add_unless_cleared(element, head.cleared, &builder);
   };
   ElementReader lefts(left.elements);
   ElementReader rights(right.elements);
@@ -132,8 +122,7 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
     if (order == 0) {
       merged.clear();
       join_elements(l.row(), left.head, r.row(), right.head, &merged);
-      const ElementView both{l.name, merged};
-      keep(both, both.row());
+      add_unless_cleared({l.name, merged}, head.cleared, &builder);
     }
     if (order <= 0) has_left = lefts.next(&l);
     if (order >= 0) has_right = rights.next(&r);
@@ -188,6 +177,22 @@ bool CollectionHead::has_seen(Version version) const {
   if (version.stamp <= purged) return true;
   const auto place = std::lower_bound(seen.begin(), seen.end(), version, by_writer);
   return place != seen.end() && place->writer == version.writer && place->stamp >= version.stamp;
+}
+
+bool CollectionHead::has_seen(const RowView& element) const {
+  if (!is_counter(element.kind)) return has_seen(expiry_version_of(element));
+  // A counter may begin with a version that is nobody's; its increments are somebody's.
+  if (element.version.writer != 0 && !has_seen(element.version)) return false;
+  const Result<Counter> counter = parse_counter(element);
+  if (!counter.ok()) return false;
+  if (counter->expiry_version != Version{} && !has_seen(counter->expiry_version)) return false;
+  return std::ranges::all_of(counter->entries, [&](const CounterEntry& entry) {
+    return has_seen(Version{entry.stamp, entry.writer});
+  });
+}
+
+std::optional<std::string> outlast_clearing(const RowView& element, Version cleared) {
+  return rebase_counter(element, {cleared.stamp + 1, 0});
 }
 
 Result<CollectionView> parse_collection(const RowView& row) {
@@ -287,6 +292,13 @@ bool has_living_element(const RowView& row, HlcStamp flushed) {
 }
 
 bool is_element_of(RowKind collection, const RowView& element) {
+  if (element.kind == RowKind::kScoreCounter) {
+    const Result<Counter> counter = parse_counter(element);
+    std::string payload;
+    if (counter.ok()) encode_counter(*counter, &payload, element.kind);
+    return has_scores(collection) && element.expires_at_ms == 0 && counter.ok() &&
+           payload == element.payload;
+  }
   if (!is_ordered(collection) || element.kind == RowKind::kTombstone)
     return is_element(element.kind);
   return element.kind == RowKind::kString && element.expires_at_ms == 0 &&
@@ -402,10 +414,7 @@ void clear_collection(const RowView& row, Version cleared, std::string* out) {
   head.cleared = cleared;
   CollectionBuilder builder(view->elements.size());
   ElementReader reader(view->elements);
-  for (ElementView element; reader.next(&element);) {
-    const RowView value = element.row();
-    if (value.version > cleared) builder.add(element.name, element.value, value);
-  }
+  for (ElementView element; reader.next(&element);) add_unless_cleared(element, cleared, &builder);
   builder.finish(row.kind, row.version, std::move(head), out);
 }
 

@@ -54,7 +54,7 @@ namespace syntropy {
 
 /// Whether an element may be of that kind.
 constexpr bool is_element(RowKind kind) {
-  return kind == RowKind::kTombstone || kind == RowKind::kString || kind == RowKind::kCounter;
+  return kind == RowKind::kTombstone || kind == RowKind::kString || is_counter(kind);
 }
 
 /// Whether the row may be an element of a collection of that kind.
@@ -82,6 +82,8 @@ struct CollectionHead {
   void see(Version version);
   /// Whether what was written then was in the row, so that it is dead if it isn't there any more.
   bool has_seen(Version version) const;
+  /// The same for all writes that are in the element.
+  bool has_seen(const RowView& element) const;
 };
 
 struct ElementView {
@@ -223,6 +225,10 @@ class CollectionBuilder {
   std::string elements_;
   ElementTally tally_;
 };
+
+/// What stays of an element that is as old as `cleared`: the increments that have begun later, as an
+/// encoded counter. Unset: nothing stays.
+std::optional<std::string> outlast_clearing(const RowView& element, Version cleared);
 
 /// merge() where one of the rows, or both, is_collection().
 void merge_collections(const RowView& a, const RowView& b, std::string* out);

@@ -8,6 +8,7 @@
 
 #include "storage/base/compare_short.h"
 #include "storage/row/counter.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -53,6 +54,8 @@ class Element {
         // Another node may have deleted it, before now.
         if (terms_.unheard != 0 && row_.kind == RowKind::kString) {
           put(std::string(row_.payload), row_.expires_at_ms);
+        } else if (terms_.unheard != 0 && row_.kind == RowKind::kScoreCounter) {
+          put(change->value, 0);
         }
         return;
       case What::kRemove:
@@ -61,7 +64,9 @@ class Element {
         if (is_alive()) expire(change->expires_at_ms);
         return;
       case What::kCount:
-        return count(change->delta);
+        return count(change->delta, RowKind::kCounter);
+      case What::kCountScore:
+        return count(change->delta, RowKind::kScoreCounter);
     }
   }
 
@@ -108,6 +113,8 @@ class Element {
 
   // Two nodes that begin a counter apart from each other begin the same one.
   Version origin() const {
+    if (!is_there_ && terms_.site_floor)
+      return {std::max({head_.cleared.stamp, terms_.settled, *terms_.site_floor}) + 1, 0};
     // A part may have been purged here. Should it come back, it must lose.
     const bool may_be_purged = head_.spread != 0 && head_.spread <= terms_.settled;
     if (!is_there_ && may_be_purged) return {std::max(head_.cleared.stamp, terms_.settled) + 1, 0};
@@ -115,23 +122,29 @@ class Element {
     if (row_.kind == RowKind::kTombstone) return row_.version;
     // The clock may have been set back since the element expired.
     const HlcStamp expired = std::min(hlc_stamp(row_.expires_at_ms, 0), terms_.version.stamp);
-    return {std::max(row_.version.stamp + 1, expired), 0};
+    return {std::max({row_.version.stamp + 1, expired, counter_last_since(row_)}), 0};
   }
 
-  void count(int64_t delta) {
+  void count(int64_t delta, RowKind kind) {
+    const bool is_score = kind == RowKind::kScoreCounter;
+    const auto text_of = [is_score](int64_t number) {
+      return is_score ? encode_score(static_cast<double>(number)) : std::to_string(number);
+    };
     const bool anew = !is_alive();
-    const RowView zero{RowKind::kString, anew ? origin() : Version{}, 0, "0"};
-    RowView counter = anew ? zero : row_;
+    const std::string zero = text_of(0);
+    RowView counter = anew ? RowView{RowKind::kString, origin(), 0, zero} : row_;
     std::string payload;
     const Result<int64_t> sum =
-        counter_add(counter, terms_.version.writer, terms_.version.stamp, delta, &payload);
+        terms_.site_floor || is_score
+            ? counter_add_since(counter, kind, terms_.version, delta, &payload)
+            : counter_add(counter, terms_.version.writer, terms_.version.stamp, delta, &payload);
     if (sum.ok()) {
-      counter.kind = RowKind::kCounter;
+      counter.kind = kind;
       counter.payload = payload;
       return write(counter);
     }
     // This writer's running total is full: the counter begins again from the sum.
-    const std::string text = std::to_string(*counter_value_saturated(counter) + delta);
+    const std::string text = text_of(*counter_value_saturated(counter) + delta);
     write({RowKind::kString, terms_.version, counter.expires_at_ms, text});
   }
 

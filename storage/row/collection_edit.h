@@ -19,11 +19,12 @@ namespace syntropy {
 
 struct ElementChange {
   enum class What : uint8_t {
-    kPut,     // the element is `value` from now on, whatever it was
-    kAdd,     // the same if it isn't there; else nothing changes
-    kRemove,  // it isn't there any more
-    kExpire,  // it expires at another time; nothing if it isn't there
-    kCount,   // `delta` is added to the integer that it is; absent: 0
+    kPut,         // the element is `value` from now on, whatever it was
+    kAdd,         // the same if it isn't there; else nothing changes
+    kRemove,      // it isn't there any more
+    kExpire,      // it expires at another time; nothing if it isn't there
+    kCount,       // `delta` is added to the integer that it is; absent: 0
+    kCountScore,  // the same for a whole score
   };
 
   std::string_view name;
@@ -45,6 +46,8 @@ struct EditTerms {
   HlcStamp unheard = 0;     // they may have elements up to it that never came here
   /// SharedState::has_expiry_versions(): an expiry and a write leave each other's versions alone.
   bool has_expiry_versions = false;
+  /// Set at a linked site, where counters get `since`. A new counter's version is above this stamp.
+  std::optional<HlcStamp> site_floor = {};
 };
 
 struct EditedCollection {

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "storage/base/coding.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -21,20 +22,36 @@ bool fits(Wide sum) { return sum >= kMin && sum <= kMax; }
 
 Status out_of_range() { return Status::unavailable("the counter does not fit into 64 bits"); }
 
+Status total_is_full() {
+  return Status::incomplete("the writer's running total does not fit into 64 bits");
+}
+
 Status ill_formed() { return Status::corruption("counter payload: ill-formed"); }
+
+bool has_sinces(const RowView& row) {
+  ByteReader reader(row.payload.substr(std::min(kHeadBytes, row.payload.size())));
+  uint32_t count = 0;
+  return reader.read_varint32(&count) && reader.rest().size() != count * kEntryBytes;
+}
 
 // Reads base and expiry version into `head` and hands each entry to `visit`, without allocating.
 template <class Visit>
 Status walk_payload(const RowView& row, Counter* head, Visit visit) {
   ByteReader reader(row.payload);
+  std::string_view score;
+  if (row.kind == RowKind::kScoreCounter) reader.read_bytes(kScoreBytes, &score);
   uint64_t base = 0;
   reader.read_fixed64_le(&base);
   reader.read_fixed64_le(&head->expiry_version.stamp);
   reader.read_fixed64_le(&head->expiry_version.writer);
   head->base = static_cast<int64_t>(base);
   uint32_t count = 0;
-  if (!reader.read_varint32(&count)) return ill_formed();
-  if (reader.rest().size() != count * kEntryBytes) return ill_formed();
+  if (!reader.read_varint32(&count) || reader.rest().size() < count * kEntryBytes) return ill_formed();
+  const std::string_view sinces = reader.rest().substr(count * kEntryBytes);
+  if (!sinces.empty() && (sinces.size() != count * sizeof(HlcStamp) ||
+                          sinces.find_first_not_of('\0') == std::string_view::npos)) {
+    return ill_formed();
+  }
   CounterEntry entry;
   for (uint32_t i = 0; i < count; ++i) {
     const WriterId previous = entry.writer;
@@ -44,6 +61,11 @@ Status walk_payload(const RowView& row, Counter* head, Visit visit) {
     reader.read_fixed64_le(&total);
     entry.total = static_cast<int64_t>(total);
     if (i > 0 && previous >= entry.writer) return ill_formed();
+    if (!sinces.empty()) {
+      entry.since = load_le<uint64_t>(sinces.data() + i * sizeof(HlcStamp));
+      if (entry.since != 0 && (entry.since <= row.version.stamp || entry.since > entry.stamp))
+        return ill_formed();
+    }
     visit(entry);
   }
   // One form only per meaning, so that rows that say the same are equal byte for byte.
@@ -70,7 +92,7 @@ Status no_integer() { return Status::invalid_argument("the row is not an integer
 
 // Of a counter or integer string row; errors as parse_counter().
 Result<Wide> sum_of_row(const RowView& row) {
-  if (row.kind == RowKind::kCounter) {
+  if (is_counter(row.kind)) {
     Counter head;
     Wide sum = 0;
     const Status walked =
@@ -101,6 +123,33 @@ void put_entry(const RowView& row, uint32_t place, bool is_there, uint32_t count
   writer.write_bytes(entries.substr((place + (is_there ? 1 : 0)) * kEntryBytes));
 }
 
+Wide sum_of(const Counter& counter) {
+  Wide sum = counter.base;
+  for (const CounterEntry& entry : counter.entries) sum += entry.total;
+  return sum;
+}
+
+// The plain way to do counter_add(), for all forms of a counter. `first` is the entry of a new writer.
+Result<int64_t> add_to_parsed(const RowView& row, RowKind kind, CounterEntry first,
+                              std::string* payload) {
+  Result<Counter> counter = parse_counter(row, kind);
+  if (!counter.ok()) return counter.status();
+  const Wide sum = sum_of(*counter) + first.total;
+  if (!fits(sum)) return out_of_range();
+  const auto own = std::ranges::lower_bound(counter->entries, first.writer, {}, &CounterEntry::writer);
+  if (own == counter->entries.end() || own->writer != first.writer) {
+    counter->entries.insert(own, first);
+  } else if (fits(Wide{own->total} + first.total)) {
+    own->total += first.total;
+    own->stamp = std::max(first.stamp, own->stamp == UINT64_MAX ? UINT64_MAX : own->stamp + 1);
+  } else {
+    return total_is_full();
+  }
+  payload->clear();
+  encode_counter(*counter, payload, kind);
+  return static_cast<int64_t>(sum);
+}
+
 }  // namespace
 
 std::optional<int64_t> parse_integer(std::string_view text) {
@@ -115,7 +164,7 @@ std::optional<int64_t> parse_integer(std::string_view text) {
 }
 
 Result<Counter> parse_counter(const RowView& row) {
-  if (row.kind == RowKind::kCounter) return parse_payload(row);
+  if (is_counter(row.kind)) return parse_payload(row);
   if (row.kind == RowKind::kString) {
     const std::optional<int64_t> base = parse_integer(row.payload);
     if (base) return Counter{*base, own_expiry_version(row), {}};
@@ -123,7 +172,16 @@ Result<Counter> parse_counter(const RowView& row) {
   return no_integer();
 }
 
-void encode_counter(const Counter& counter, std::string* out) {
+Result<Counter> parse_counter(const RowView& row, RowKind kind) {
+  if (is_counter(row.kind)) return row.kind == kind ? parse_payload(row) : no_integer();
+  if (kind == RowKind::kCounter) return parse_counter(row);
+  const bool holds_score = row.kind == RowKind::kString && is_score(row.payload);
+  const auto base = holds_score ? whole_score(decode_score(row.payload)) : std::nullopt;
+  return base ? Result<Counter>(Counter{*base, {}, {}}) : no_integer();
+}
+
+void encode_counter(const Counter& counter, std::string* out, RowKind kind) {
+  if (kind == RowKind::kScoreCounter) out->append(encode_score(static_cast<double>(sum_of(counter))));
   put_fixed64_le(out, static_cast<uint64_t>(counter.base));
   put_fixed64_le(out, counter.expiry_version.stamp);
   put_fixed64_le(out, counter.expiry_version.writer);
@@ -133,6 +191,8 @@ void encode_counter(const Counter& counter, std::string* out) {
     put_fixed64_le(out, entry.stamp);
     put_fixed64_le(out, static_cast<uint64_t>(entry.total));
   }
+  if (std::ranges::none_of(counter.entries, &CounterEntry::since)) return;
+  for (const CounterEntry& entry : counter.entries) put_fixed64_le(out, entry.since);
 }
 
 Result<int64_t> counter_value(const RowView& row) {
@@ -162,6 +222,7 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
     return static_cast<int64_t>(*base + delta);
   }
 
+  if (has_sinces(row)) return add_to_parsed(row, row.kind, {writer, stamp, delta}, payload);
   Counter head;
   Wide sum = delta;
   uint32_t count = 0;
@@ -178,13 +239,41 @@ Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp,
   if (!walked.ok()) return walked;
   sum += head.base;
   if (!fits(sum)) return out_of_range();
-  if (!fits(Wide{own.total} + delta)) {
-    return Status::incomplete("the writer's running total does not fit into 64 bits");
-  }
+  if (!fits(Wide{own.total} + delta)) return total_is_full();
   own.total += delta;
   if (is_there) own.stamp = std::max(stamp, own.stamp == UINT64_MAX ? UINT64_MAX : own.stamp + 1);
   put_entry(row, place, is_there, count, own, payload);
   return static_cast<int64_t>(sum);
+}
+
+Result<int64_t> counter_add_since(const RowView& row, RowKind kind, Version increment, int64_t delta,
+                                  std::string* payload) {
+  const HlcStamp since = increment.stamp > row.version.stamp ? increment.stamp : 0;
+  return add_to_parsed(row, kind, {increment.writer, increment.stamp, delta, since}, payload);
+}
+
+HlcStamp counter_last_since(const RowView& row) {
+  if (!is_counter(row.kind)) return 0;
+  HlcStamp last = 0;
+  Counter head;
+  const Status walked =
+      walk_payload(row, &head, [&](const CounterEntry& entry) { last = std::max(last, entry.since); });
+  return walked.ok() ? last : 0;
+}
+
+std::optional<std::string> rebase_counter(const RowView& row, Version version, int64_t base) {
+  if (counter_last_since(row) <= version.stamp) return std::nullopt;
+  Counter counter = *parse_payload(row);
+  counter.base = base;
+  std::erase_if(counter.entries,
+                [&](const CounterEntry& entry) { return entry.since <= version.stamp; });
+  const bool keeps_expiry = counter.expiry_version > version;
+  if (!keeps_expiry) counter.expiry_version = {};
+  std::string payload;
+  encode_counter(counter, &payload, row.kind);
+  std::string rebased;
+  encode_row({row.kind, version, keeps_expiry ? row.expires_at_ms : 0, payload}, &rebased);
+  return rebased;
 }
 
 Status counter_set_expiry(const RowView& row, Version version, std::string* payload) {

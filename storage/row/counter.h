@@ -7,8 +7,8 @@
 // drops all totals. The expiry has a version of its own, so that EXPIRE does not collide with
 // increments made elsewhere.
 //
-//   payload := base:i64 expiry_stamp:u64 expiry_writer:u64 n:varint32 entry*n   (little-endian)
-//   entry   := writer:u64 stamp:u64 total:i64
+//   payload := base:i64 expiry_stamp:u64 expiry_writer:u64 n:varint32 entry*n (since:u64*n)?
+//   entry   := writer:u64 stamp:u64 total:i64                                   (little-endian)
 //
 // Entries ascend by writer. The expiry version is zero while the expiry is as old as the base;
 // otherwise it is greater than the base version. value = base + sum of totals.
@@ -18,6 +18,12 @@
 //
 // A kString row whose payload is a decimal 64-bit integer in its shortest form is, for merging, the
 // counter of the same version without entries (storage/row/merge.h). parse_counter() takes both.
+//
+// At a linked site an entry has `since`, the stamp of its first increment. Such an entry outlasts a
+// deletion or a base that is older than that (storage/row/merge.h). The list is left out if all are 0.
+//
+// A kScoreCounter row is the same for a member of a sorted set. Its payload begins with the sum as a
+// score (storage/row/score.h), and its base is a kString row with a whole score.
 //
 // Thread safety: pure functions and values.
 #pragma once
@@ -38,6 +44,7 @@ struct CounterEntry {
   WriterId writer = 0;
   HlcStamp stamp = 0;  // of the writer's newest increment
   int64_t total = 0;   // of all of the writer's increments since the base version
+  HlcStamp since = 0;  // above the base version, and not above `stamp`; 0: it goes with its base
 
   bool operator==(const CounterEntry&) const = default;
 };
@@ -57,9 +64,11 @@ std::optional<int64_t> parse_integer(std::string_view text);
 /// The counter in a kCounter or integer kString row. kInvalidArgument when the row is a string that
 /// is no integer, or of another kind; kCorruption when the payload of a kCounter row is ill-formed.
 Result<Counter> parse_counter(const RowView& row);
+/// The same, but a kString row is read as the base of a counter of that kind.
+Result<Counter> parse_counter(const RowView& row, RowKind kind);
 
 /// Appends the payload of `counter` to `out`.
-void encode_counter(const Counter& counter, std::string* out);
+void encode_counter(const Counter& counter, std::string* out, RowKind kind = RowKind::kCounter);
 
 /// The value of a counter or integer string row. Errors as parse_counter(), and kUnavailable when
 /// the sum needs more than 64 bits, which increments made apart can bring about.
@@ -80,6 +89,17 @@ Result<int64_t> counter_value_saturated(const RowView& row);
 ///                                  caller writes the sum as a string with a new version
 Result<int64_t> counter_add(const RowView& row, WriterId writer, HlcStamp stamp, int64_t delta,
                             std::string* payload);
+
+/// counter_add() for a counter of that kind at a linked site: a new entry gets its `since`.
+Result<int64_t> counter_add_since(const RowView& row, RowKind kind, Version increment, int64_t delta,
+                                  std::string* payload);
+
+/// The greatest `since` in the row. 0: it has none, or is no sound counter.
+HlcStamp counter_last_since(const RowView& row);
+
+/// The encoded counter with another base, and with the entries that have begun after `version`. It keeps
+/// an expiry that was set after that. Unset: there is no such entry, or `row` is no sound counter.
+std::optional<std::string> rebase_counter(const RowView& row, Version version, int64_t base = 0);
 
 /// Replaces `payload` by that of the kCounter row that has `row`'s base and entries and whose
 /// expiry was set at `version`; kInvalidArgument when that isn't greater than the row's. The new

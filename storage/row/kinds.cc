@@ -7,6 +7,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/joinable.h"
 #include "storage/row/long_string.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -113,7 +114,9 @@ std::string renew_row(const RowView& row, Version version) {
   }
   std::string renewed;
   if (layout_of(row.kind) == Layout::kCounter) {
-    const std::string sum = std::to_string(*counter_value_saturated(row));
+    const std::string sum = row.kind == RowKind::kScoreCounter
+                                ? std::string(row.payload.substr(0, kScoreBytes))
+                                : std::to_string(*counter_value_saturated(row));
     encode_row({RowKind::kString, version, row.expires_at_ms, sum}, &renewed);
   } else {
     assert(layout_of(row.kind) == Layout::kPlain);

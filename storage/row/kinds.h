@@ -33,8 +33,9 @@ enum class RowKind : uint8_t {
   kList = 6,
   kStream = 7,
   kLongString = 8,
-  kSketch = 9,  // a HyperLogLog
-  kPiece = 32,  // of a long string
+  kSketch = 9,         // a HyperLogLog
+  kScoreCounter = 10,  // a member of a sorted set, whose increments add up
+  kPiece = 32,         // of a long string
 };
 
 /// The format of a payload, with the header of storage/row/ that has its bytes and its merge.
@@ -145,6 +146,8 @@ constexpr KindEntry make_kind_entry(RowKind kind) {
               .is_string = true,
               .join = &kHyperLogLogRules,
               .events = {kStringEvent, "pfadd"}};
+    case RowKind::kScoreCounter:
+      return {.layout = Layout::kCounter, .level = FormatLevel::kSites};
     case RowKind::kPiece:
       return {.layout = Layout::kPiece, .level = FormatLevel::kAllTypes};
   }
@@ -163,6 +166,7 @@ constexpr const KindEntry& kind_entry(RowKind kind) {
 }
 constexpr Layout layout_of(RowKind kind) { return kind_entry(kind).layout; }
 constexpr bool is_collection(RowKind kind) { return layout_of(kind) == Layout::kCollection; }
+constexpr bool is_counter(RowKind kind) { return layout_of(kind) == Layout::kCounter; }
 constexpr bool is_ordered(RowKind kind) { return kind_entry(kind).order != ElementOrder::kNone; }
 constexpr bool is_sequence(RowKind kind) { return kind_entry(kind).order == ElementOrder::kByName; }
 constexpr bool has_scores(RowKind kind) { return kind_entry(kind).order == ElementOrder::kByScore; }

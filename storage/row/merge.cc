@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <tuple>
 
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
@@ -13,7 +14,7 @@ namespace {
 
 // A row at the version of the one it is compared with: a counter if it can be read as one.
 struct Contender {
-  explicit Contender(const RowView& from) : row(from), counter(parse_counter(from)) {}
+  Contender(const RowView& from, RowKind kind) : row(from), counter(parse_counter(from, kind)) {}
 
   const RowView& row;
   Result<Counter> counter;
@@ -41,7 +42,7 @@ int compare_classes(const Contender& a, const Contender& b) {
 }
 
 bool supersedes(const CounterEntry& a, const CounterEntry& b) {
-  return std::pair(a.stamp, a.total) > std::pair(b.stamp, b.total);
+  return std::tie(a.since, a.stamp, a.total) > std::tie(b.since, b.stamp, b.total);
 }
 
 std::vector<CounterEntry> join_entries(const std::vector<CounterEntry>& a,
@@ -64,7 +65,7 @@ std::vector<CounterEntry> join_entries(const std::vector<CounterEntry>& a,
   return joined;
 }
 
-void join_counters(const Contender& a, const Contender& b, std::string* out) {
+void join_counters(const Contender& a, const Contender& b, RowKind kind, std::string* out) {
   const auto age_of = [](const Contender& side) {
     return std::pair(side.expiry_version(), side.row.expires_at_ms);
   };
@@ -81,26 +82,39 @@ void join_counters(const Contender& a, const Contender& b, std::string* out) {
   counter.expiry_version = newer_expiry.counter->expiry_version;
   counter.entries = join_entries(a.counter->entries, b.counter->entries);
   std::string payload;
-  encode_counter(counter, &payload);
-  joined.kind = RowKind::kCounter;
+  encode_counter(counter, &payload, kind);
+  joined.kind = kind;
   joined.payload = payload;
   encode_row(joined, out);
+}
+
+// Rule 1.
+void merge_versions(const RowView& older, const RowView& newer, std::string* out) {
+  if (counter_last_since(older) <= newer.version.stamp) return encode_row(newer, out);
+  if (newer.kind == RowKind::kTombstone) {
+    out->append(rebase_counter(older, newer.version).value());
+    return;
+  }
+  const Result<Counter> counter = parse_counter(newer, older.kind);
+  if (!counter.ok()) return encode_row(newer, out);
+  const std::string rebased = rebase_counter(older, newer.version, counter->base).value();
+  merge(*decode_row(rebased), newer, out);
 }
 
 }  // namespace
 
 void merge(const RowView& a, const RowView& b, std::string* out) {
   if (is_collection(a.kind) || is_collection(b.kind)) return merge_collections(a, b, out);
-  if (a.version != b.version) {
-    encode_row(a.version > b.version ? a : b, out);
-    return;
-  }
+  if (a.version < b.version) return merge_versions(a, b, out);
+  if (b.version < a.version) return merge_versions(b, a, out);
   if (merge_joinables(a, b, out) || merge_long_strings(a, b, out)) return;
-  const Contender left(a);
-  const Contender right(b);
+  const bool has_score = a.kind == RowKind::kScoreCounter || b.kind == RowKind::kScoreCounter;
+  const RowKind kind = has_score ? RowKind::kScoreCounter : RowKind::kCounter;
+  const Contender left(a, kind);
+  const Contender right(b, kind);
   const int order = compare_classes(left, right);
   if (order == 0 && left.counter.ok()) {
-    join_counters(left, right, out);
+    join_counters(left, right, kind, out);
   } else {
     encode_row(order >= 0 ? a : b, out);
   }

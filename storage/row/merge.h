@@ -4,7 +4,8 @@
 // any order and any number of times, hold the same bytes. It is the least upper bound in this
 // order:
 //
-//   1. The greater version wins.
+//   1. The greater version wins. But if the winner is a tombstone, an integer or a counter, it gets
+//      those entries of a counter whose `since` is above its version (storage/row/counter.h).
 //   2. At equal versions each row has a class, and the greater class wins:
 //        bytes(b)    a row that is no counter; its class is its own encoded bytes. Ordered by the
 //                    version of the expiry, then by the bytes.
@@ -12,9 +13,12 @@
 //                    counter with base n without entries. Above all bytes classes; ordered by n.
 //      Honest writers never write two rows of the same version and different classes; the rule
 //      makes sure that all replicas agree on one of them should it happen.
-//   3. Within counter(n): per writer the entry with the newer stamp, or the greater total when the
-//      stamps are equal; the expiry set at the greater version, or the later one when those are
+//   3. Within counter(n): per writer the entry with the greater `since`, then with the newer stamp,
+//      then with the greater total; the expiry set at the greater version, or the later one when those are
 //      equal ("never" counts as 0); the kCounter kind if either side has it.
+//
+// Entries with `since` are the exception to associativity, if a row of another type comes between.
+// Linked sites send each other what a merge has changed, and so still end with the same bytes.
 //
 // Collections (storage/row/collection.h) of one kind are joined element by element. Of two rows of
 // which one is a collection and the other isn't, or is of another kind, the greater version wins; at

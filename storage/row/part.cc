@@ -7,7 +7,7 @@ namespace {
 
 bool has_its_place(const RowKeyView& key, const RowView& row) {
   const RowKind kind = row.kind;
-  if (key.subkey.empty()) return kind != RowKind::kPiece;
+  if (key.subkey.empty()) return kind != RowKind::kPiece && kind != RowKind::kScoreCounter;
   const RowKind head = owner_of(key).kind;
   const auto is_well_formed = kind_entry(head).is_element;
   if (is_well_formed != nullptr && !is_well_formed(name_of(key), row)) return false;

@@ -9,6 +9,7 @@
 #include <bit>
 #include <cmath>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -30,6 +31,13 @@ inline std::string encode_score(double score) {
 inline double decode_score(std::string_view bytes) {
   const auto bits = load_be<uint64_t>(bytes.data());
   return std::bit_cast<double>((bits & kScoreSign) != 0 ? bits ^ kScoreSign : ~bits);
+}
+
+/// The score as an integer. Unset: it has a fraction, or is so large that doubles skip integers there.
+inline std::optional<int64_t> whole_score(double score) {
+  constexpr double kMaxExact = 9007199254740992.0;  // 2^53
+  if (!(std::abs(score) < kMaxExact) || std::trunc(score) != score) return std::nullopt;
+  return static_cast<int64_t>(score);
 }
 
 inline bool is_score(std::string_view bytes) {

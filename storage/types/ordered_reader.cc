@@ -43,7 +43,7 @@ std::optional<std::string_view> OrderedReader::find(std::string_view name) const
   const std::optional<RowView> part = parts_->row_at(at);
   if (!part || parts_->life(*part, at.row_key) != Life::kCounted) return std::nullopt;
   tick_.store().rows().pin(at.row);
-  return part->payload;
+  return has_scores(owner_.kind) ? part->payload.substr(0, kScoreBytes) : part->payload;
 }
 
 uint64_t OrderedReader::rank(std::string_view key) const {

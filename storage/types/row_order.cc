@@ -11,10 +11,11 @@
 namespace syntropy {
 namespace {
 
-// The living elements of sorted sets and lists are strings that don't expire (is_element_of()).
+// The living elements of sorted sets and lists don't expire (is_element_of()).
 std::string_view ordered_payload(std::string_view element_row) {
+  const bool is_counted = element_row[1] == static_cast<char>(RowKind::kScoreCounter);
   element_row.remove_prefix(encoded_bytes(RowView{}));
-  return element_row;
+  return is_counted ? element_row.substr(0, kScoreBytes) : element_row;
 }
 
 uint64_t score_number(const ElementView& member) {

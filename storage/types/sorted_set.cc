@@ -32,7 +32,8 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
   boost::container::small_vector<ElementChange, 2> changes;
   std::string scores;
   scores.reserve(members.size() * kScoreBytes);
-  for (auto [score, member] : members) {
+  for (const auto& [given, member] : members) {
+    double score = given;
     const auto named = pending.find(member);
     const std::optional<double> old = named != pending.end() ? named->second : score_of(member);
     if (old ? rules.only_new : rules.only_present) continue;
@@ -43,6 +44,13 @@ Added SortedSet::add(std::span<const ScoredMember> members, const AddRules& rule
     added.score = score;
     if (old != score) ++(old ? added.rescored : added.members);
     if (members.size() > 1) pending[member] = score;
+    if (rules.increments && tick().is_linked() && !tick().spool() && whole_score(old.value_or(0))) {
+      if (const std::optional<int64_t> step = whole_score(given); step && whole_score(score)) {
+        changes.push_back(
+            {member, ElementChange::What::kCountScore, {}, /*expires_at_ms=*/0, *step});
+        continue;
+      }
+    }
     scores.append(encode_score(score));
     // The same score is written again only if another node may have changed it unheard.
     changes.push_back({member, old == score ? ElementChange::What::kAdd : ElementChange::What::kPut,

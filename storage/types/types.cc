@@ -188,6 +188,7 @@ std::optional<ValueType> find_type(RowKind kind) {
   switch (kind) {
     case RowKind::kString:
     case RowKind::kCounter:
+    case RowKind::kScoreCounter:
     case RowKind::kLongString:
     case RowKind::kSketch:
       return ValueType{"string", ValueShape::kString, string_encoding, export_text, import_text};

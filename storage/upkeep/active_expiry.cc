@@ -36,7 +36,9 @@ void settle_rows(TickStore& store, const std::vector<std::string>& row_keys,
                  const std::string& next) {
   TickExpiry& expiry = store.expiry();
   Overrun overrun = expiry.overrun();
-  overrun.returns = overrun.returns || store.shared().expiry.role == ExpiryRole::kFollower;
+  // One wrong clock must not delete keys at all sites.
+  overrun.returns = overrun.returns || store.shared().expiry.role == ExpiryRole::kFollower ||
+                    store.shared().site.is_linked();
   for (const std::string& row_key : row_keys) {
     const Result<RowPlace*> at = store.locate_given(row_key);
     if (!at.ok() || !(*at)->row) continue;

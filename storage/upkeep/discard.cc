@@ -3,11 +3,16 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/libraries.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
+#include "storage/merge/row_merger.h"
+#include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 
@@ -64,6 +69,8 @@ Status discard_rows(Keyspace& keyspace) {
     if (resets_order) shared.databases.physical[db] = static_cast<uint16_t>(db);
   }
   shared.databases.purged_up_to = 0;
+  shared.site.note_row(site_list_row_key(), {});
+  shared.site.note_row(site_marks_row_key(), {});
   shared.databases.library_epoch += 2;
   {
     // Rows below these stamps may come from now on, and compaction must leave them alone.
@@ -77,6 +84,24 @@ Status discard_rows(Keyspace& keyspace) {
   shared.sizes->count_again();
   shared.listeners.reset_rows(KilledRows::kAll);
   return shared.has_copies() ? shared.formats.forget(shared.engine) : Status();
+}
+
+Status discard_keys(Keyspace& keyspace) {
+  std::vector<std::pair<std::string, std::string>> libraries;
+  Tick tick(keyspace);
+  tick.begin_command(0, ReadTier::kDisk);
+  walk_library_rows(tick.store().rows(), [&](std::string_view row_key, std::string_view row) {
+    if (holds_code(row_key)) libraries.emplace_back(row_key, row);
+    return true;
+  });
+  Status done = tick.error().ok() ? discard_rows(keyspace) : tick.error();
+  if (!done.ok()) return done;
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_write();
+  for (const auto& [row_key, row] : libraries) {
+    if (done.ok()) done = RowMerger(tick).merge_row(row_key, row).status();
+  }
+  return done.ok() ? tick.commit() : done;
 }
 
 }  // namespace syntropy

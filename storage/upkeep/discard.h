@@ -14,4 +14,8 @@ class Keyspace;
 /// any write. After an error of the engine, or a crash, some rows are left: call it again.
 Status discard_rows(Keyspace& keyspace);
 
+/// discard_rows() for a writer without replicas, which keeps its libraries of functions. Nothing else may
+/// write meanwhile. Errors are the engine's.
+Status discard_keys(Keyspace& keyspace);
+
 }  // namespace syntropy

@@ -20,7 +20,7 @@ STORAGE_LAYERS = ("base", "row", "engine", "engine/logged", "engine/rocks", "log
                   "merge", "upkeep", "types")
 MEMBERSHIP_LAYERS = ("base", "gossip", "slots", "detector", "election", "", "formation")
 SERVER_LAYERS = ("system", "protocol/resp", "protocol/rdb", "protocol/client", "config",
-                 "cluster/trees", "cluster/replication", "cluster/moves", "cluster",
+                 "cluster/trees", "cluster/replication", "cluster/moves", "cluster", "sites",
                  "services/access", "services/lua", "services/health", "services/clients",
                  "services/stats", "services/scripts", "services/upkeep", "services", "execution",
                  "commands", "proxy", "migration", "dispatch", "network", "admin",

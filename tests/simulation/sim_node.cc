@@ -71,6 +71,7 @@ ClusterNodeOptions SimNode::cluster_options() {
   options.address.bus_port = kBusPort;
   options.pause_clients = [this](TimeMs span) { clients_wait_until_ = network_.now() + span; };
   options.resume_clients = [this] { clients_wait_until_ = 0; };
+  if (tenant_ != nullptr) options.listeners.receive_sites = std::bind_front(&Tenant::receive_sites, tenant_);
   SlotExportOptions& moves = options.mover.exports;
   moves.stream = session.stream;
   moves.few_rows = 3;
@@ -119,6 +120,23 @@ void SimNode::start() {
   if (!opened.ok()) return watch_.violation(name() + " can't open its trees");
   trees_ = std::move(*opened);
   id_ = identity->membership.id;
+  const Status started = settings_.is_standalone ? start_alone() : start_cluster(*identity);
+  if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
+  process_->in(random_.below(kExpireMs), [this] { expire(); });
+  if (settings_.spool_step_ms != 0) apply_spools();
+  if (tenant_ != nullptr) tenant_->begin_life();
+}
+
+// As the server does with a replicated store outside of a cluster.
+Status SimNode::start_alone() {
+  work_ = std::make_unique<VirtualWork>(*process_, engine(), settings_.sync, settings_.syncs_lie,
+                                        random_);
+  Status begun = LogApplier(*keyspace_).begin_lineage(LineageId::random(random_));
+  (void)keyspace_->all_heard(UINT64_MAX);
+  return begun;
+}
+
+Status SimNode::start_cluster(const StateStore::Stored& identity) {
   BusOptions bus;
   bus.self = id_;
   bus.limits.unacknowledged_ms = 4 * settings_.node_timeout;
@@ -137,12 +155,9 @@ void SimNode::start() {
                                         random_);
   cluster_ = std::make_unique<ClusterNode>(
       ClusterNode::Parts{*transport_, *keyspace_, *trees_, *work_, clock_, random_},
-      cluster_options(), *identity);
-  Status started = transport_->listen({host_, kBusPort});
-  if (started.ok()) started = cluster_->start();
-  if (!started.ok()) watch_.violation(name() + " can't start: " + std::string(started.message()));
-  process_->in(random_.below(kExpireMs), [this] { expire(); });
-  if (settings_.spool_step_ms != 0) apply_spools();
+      cluster_options(), identity);
+  const Status listening = transport_->listen({host_, kBusPort});
+  return listening.ok() ? cluster_->start() : listening;
 }
 
 // As the server's workers do.
@@ -178,7 +193,8 @@ void SimNode::resume() {
 void SimNode::end() {
   clock_.go_on();
   if (cluster_) cluster_->stop();
-  process_.reset();
+  const std::unique_ptr<Process> ended = std::move(process_);
+  if (ended && tenant_ != nullptr) tenant_->end_life();
   work_.reset();
   cluster_.reset();
   transport_.reset();

@@ -35,6 +35,7 @@ struct SimSettings {
   bool purge = false;          // compactions drop what is dead
   bool no_linger = false;      // slots that were given up have no owner at once
   bool strict = false;         // cluster-consistency
+  bool is_standalone = false;  // there is no cluster, so no function that needs one may be called
   MessageTrouble messages;
   FormationOptions formation;
   std::map<size_t, PlaceFact> places;  // by node; the others have the defaults
@@ -56,10 +57,24 @@ class SimNode {
     std::function<void(SimNode&)> goes_on;
   };
 
+  /// What else runs in the node's process.
+  class Tenant {
+   public:
+    virtual ~Tenant() = default;
+    /// The store is open, and the cluster has started.
+    virtual void begin_life() = 0;
+    /// The cluster has stopped.
+    virtual void end_life() = 0;
+    virtual Result<std::vector<std::string>> receive_sites(const NodeId& from, std::string_view message) = 0;
+  };
+
   /// All outlive the node.
   SimNode(size_t index, MemoryNetwork& network, const SimSettings& settings, uint64_t seed,
           const Watch& watch);
   ~SimNode();
+
+  /// Before the first start(). The tenant kills the node before it goes.
+  void set_tenant(Tenant* tenant) { tenant_ = tenant; }
 
   size_t index() const { return index_; }
   const std::string& host() const { return host_; }
@@ -116,6 +131,7 @@ class SimNode {
   ClusterNode& cluster() { return *cluster_; }
   const ClusterNode& cluster() const { return *cluster_; }
   Membership& membership() { return cluster_->membership(); }
+  Process& process() { return *process_; }
   VirtualWork& work() { return *work_; }
   SimClock& clock() { return clock_; }
   /// The time by which it judges the others.
@@ -132,6 +148,8 @@ class SimNode {
 
  private:
   ClusterNodeOptions cluster_options();
+  Status start_cluster(const StateStore::Stored& identity);
+  Status start_alone();
   void expire();
   void apply_spools();
   void end();
@@ -144,6 +162,7 @@ class SimNode {
   const SimSettings& settings_;
   SeededRandom random_;
   const Watch& watch_;
+  Tenant* tenant_ = nullptr;
   SimClock clock_;
   PurgePolicy purge_;
   SeededRandom disk_random_;  // so that the disk moves no other draw

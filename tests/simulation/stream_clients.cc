@@ -13,7 +13,7 @@ constexpr Deduplication kLongMemory{.duration_s = 86'400'000, .max_messages = 10
 void StreamClients::add(Tick& tick, const std::string& key, Effects* effects) {
   Stream stream(tick, 0, key);
   // One stream counts its ids, so that two primaries give out the same.
-  const EntryId id = *automatic_id(stream.last_id(), key == kKeys[0] ? 0 : tick.now_ms());
+  const EntryId id = *stream.automatic_id(stream.last_id(), key == kKeys[0] ? 0 : tick.now_ms());
   stream.add(id, {{"field", "value"}});
   effects->added = stream.entries({id, id});
   if (key != kKeys[1]) return;

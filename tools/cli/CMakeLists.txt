@@ -98,6 +98,8 @@ syntropy_executable(
     compare/backup_node.cc
     import/aof_conversion.cc
     help_formatter.cc
+    site.cc
+    site_admin.cc
   LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_follow syntropy_node
        syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)

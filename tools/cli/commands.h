@@ -30,6 +30,7 @@ void add_repair_command(CLI::App& app, int* exit_code);
 void add_salvage_command(CLI::App& app, int* exit_code);
 void add_set_aside_command(CLI::App& app, int* exit_code);
 void add_simulate_command(CLI::App& app, int* exit_code);
+void add_site_command(CLI::App& app, int* exit_code);
 void add_snapshot_command(CLI::App& app, int* exit_code);
 void add_status_command(CLI::App& app, int* exit_code);
 void add_verify_command(CLI::App& app, int* exit_code);

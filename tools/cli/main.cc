@@ -27,6 +27,7 @@ constexpr char kExamples[] =
     "  syntropy salvage ./data                  rebuild a store that no longer opens\n"
     "  syntropy cluster status                  list the nodes and their slots\n"
     "  syntropy cluster rebalance               give every primary its share of the slots\n"
+    "  syntropy site status                     list the linked sites and their lag\n"
     "  syntropy import dump.rdb                 import the keys of a Redis dump\n"
     "  syntropy follow redis://old:6379 new:7379      move a running Redis or cluster here\n"
     "  syntropy compare one:7379 other:7379           which rows differ? 'repair' fixes them\n"
@@ -75,6 +76,7 @@ int run(int argc, char** argv) {
   add_salvage_command(app, &exit_code);
   add_set_aside_command(app, &exit_code);
   add_simulate_command(app, &exit_code);
+  add_site_command(app, &exit_code);
   add_snapshot_command(app, &exit_code);
   add_verify_command(app, &exit_code);
   add_version_command(app, &exit_code);

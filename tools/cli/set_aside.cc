@@ -66,6 +66,15 @@ class SetAside {
 
   Status open() {
     Result<std::vector<ClusterMember>> members = cluster_.members();
+    // A standalone site has no members, and keeps the writes that have lost to another site's.
+    if (!members.ok() && cluster_.ask(ClusterClient::entry(), {"CLUSTER", "LISTSETASIDE"}).ok()) {
+      members = std::vector<ClusterMember>{{.id = {},
+                                            .host = entry_.host,
+                                            .port = entry_.port,
+                                            .myself = true,
+                                            .primary = {},
+                                            .slots = SlotRanges::all()}};
+    }
     if (!members.ok()) return members.status();
     primaries_ = std::move(*members);
     std::erase_if(primaries_, [](const ClusterMember& member) {
@@ -281,11 +290,12 @@ int run_set_aside(const SetAsideOptions& options, SetAsideAction action) {
 
 void add_set_aside_command(CLI::App& app, int* exit_code) {
   CLI::App* const command =
-      app.add_subcommand("set-aside", "List, replay or drop writes that a failover has left over");
+      app.add_subcommand("set-aside", "List, replay or drop writes that could not be merged");
   command->require_subcommand(1);
   command->footer(
       "A replaced primary may have acknowledged transactions that its successor lacks. If their\n"
-      "keys have changed since, they are set aside whole instead of being merged.\n\n"
+      "keys have changed since, they are set aside whole instead of being merged. A site also\n"
+      "keeps here the writes that have lost to those of another site.\n\n"
       "'replay' checks no WATCH, needs the scripts to be loaded, and doesn't repeat plain writes.\n"
       "Each call runs the transactions once more. Drop an entry when you are done with it.\n\n"
       "Exit code: 0 done, 1 there are entries (list) or a reply differs (replay), 2 failed.\n\n"

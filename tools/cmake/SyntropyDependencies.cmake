@@ -7,6 +7,7 @@
 #   syntropy::xxhash    <xxhash.h>
 #   syntropy::protobuf  the run time of the messages between nodes; their compiler is SYNTROPY_PROTOC
 #   syntropy::lzf       <lzf.h>
+#   syntropy::zstd      <zstd.h>
 #   syntropy::lua       Lua 5.1, with the modules CJSON and BitOp
 #   syntropy::jemalloc  the allocator of our programs; empty under a sanitizer, which brings its own,
 #                       and without the programs

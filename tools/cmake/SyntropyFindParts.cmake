@@ -68,6 +68,16 @@ if(NOT TARGET syntropy::lua)
   endif()
 endif()
 
+# Zstandard's CMake package differs between systems.
+find_path(SYNTROPY_ZSTD_INCLUDE_DIR zstd.h REQUIRED)
+find_library(SYNTROPY_ZSTD_LIBRARY zstd REQUIRED)
+mark_as_advanced(SYNTROPY_ZSTD_INCLUDE_DIR SYNTROPY_ZSTD_LIBRARY)
+if(NOT TARGET syntropy::zstd)
+  add_library(syntropy::zstd INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
+  target_include_directories(syntropy::zstd INTERFACE ${SYNTROPY_ZSTD_INCLUDE_DIR})
+  target_link_libraries(syntropy::zstd INTERFACE ${SYNTROPY_ZSTD_LIBRARY})
+endif()
+
 # LibLZF has a pkg-config file on some systems only, and its header is not always in a folder.
 find_path(SYNTROPY_LZF_INCLUDE_DIR lzf.h PATH_SUFFIXES liblzf REQUIRED)
 find_library(SYNTROPY_LZF_LIBRARY lzf REQUIRED)

@@ -86,6 +86,8 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"set_aside_transactions", "syntropy_set_aside_transactions",
      "Transactions that are set aside."},
     {"set_aside_bytes", "syntropy_set_aside_bytes", "Size of the entries that are set aside."},
+    {"site_watermark_age_ms", "syntropy_site_watermark_age_seconds",
+     "For how long deleted rows wait until all sites have them.", 1000},
     {"merkle_purged_rows", "syntropy_rows_purged_total",
      "Deleted rows that were removed for good."},
 };
@@ -99,6 +101,21 @@ constexpr FieldMetric kCommandMetrics[] = {
 constexpr FieldMetric kDatabaseMetrics[] = {
     {"keys", "redis_db_keys", "Keys in a database."},
     {"expires", "redis_db_keys_expiring", "Keys with an expiry."},
+};
+constexpr FieldMetric kSiteMetrics[] = {
+    {"lag_ms", "syntropy_site_lag_seconds", "For how long a site has lacked writes of this node.",
+     1000},
+    {"mark_age_ms", "syntropy_site_mark_age_seconds", "For how long a site has held back purging.",
+     1000},
+    {"clock_ahead_ms", "syntropy_site_clock_ahead_seconds", "Lead of a site's clock.", 1000},
+    {"sent_bytes", "syntropy_site_sent_bytes_total", "Bytes to a site, before compression."},
+    {"sent_wire_bytes", "syntropy_site_sent_wire_bytes_total", "Bytes to a site, compressed."},
+    {"received_bytes", "syntropy_site_received_bytes_total",
+     "Bytes from a site, before compression."},
+    {"received_wire_bytes", "syntropy_site_received_wire_bytes_total",
+     "Bytes from a site, compressed."},
+    {"comparisons", "syntropy_site_comparisons_total", "Comparisons with a site."},
+    {"conflicts", "syntropy_site_conflicts_total", "Writes that have lost in merges with a site."},
 };
 constexpr FieldMetric kErrorMetric = {"count", "redis_errors_total", "Error replies by prefix."};
 
@@ -156,6 +173,13 @@ void add_replica_metrics(const InfoFields& info, const std::string& name, const 
   }
 }
 
+void add_site_metrics(const InfoFields& parts, Exposition* out) {
+  const std::string site = metric_label("site", field_text(parts, "name"));
+  for (const FieldMetric& metric : kSiteMetrics) out->add(metric, parts, site);
+  out->add("syntropy_site_state", "1 for the present state of the link with a site.",
+           site + "," + metric_label("state", field_text(parts, "state")), 1);
+}
+
 void add_labelled_metrics(const InfoFields& info, Exposition* out) {
   constexpr std::string_view kLatency = "latency_percentiles_usec_";
   for (const auto& [name, value] : info) {
@@ -177,6 +201,8 @@ void add_labelled_metrics(const InfoFields& info, Exposition* out) {
                  metric_label("cmd", name.substr(kLatency.size())) + "," +
                      metric_label("percentile", part.first));
       }
+    } else if (name.starts_with("site") && parts.contains("lag_ms")) {
+      add_site_metrics(parts, out);
     } else if (parts.contains("ip")) {
       add_replica_metrics(info, name, parts, out);
     }

@@ -138,6 +138,7 @@ void SlotExport::on(const SlotReady& message, TimeMs now) {
 void SlotExport::restamped(const Status& done, TimeMs now) {
   restamping_ = false;
   if (stage_ != Stage::kRestamping) return;
+  if (done.is(StatusCode::kInvalidArgument)) return fail(std::string(done.message()));
   if (!done.ok()) return break_off(std::string(done.message()), now);
   restamp_.reset();
   stage_ = Stage::kCopying;

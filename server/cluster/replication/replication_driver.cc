@@ -387,29 +387,45 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
   }
 }
 
-// What all other nodes of the shard are proved to hold may be purged: up to when the first of them
-// was proved last.
-void ReplicationDriver::prove_deaths(TimeMs now) {
+// The clock at which the first of the shard's other nodes was last proved equal. UINT64_MAX: there are
+// no others. Unset: one of them has no proof.
+std::optional<HlcStamp> ReplicationDriver::oldest_proof() const {
   const std::optional<std::vector<NodeId>> others = events_.others_of_shard();
-  if (!others) return purger_.put_off(now);
-  std::optional<HlcStamp> proved;
+  if (!others) return std::nullopt;
+  HlcStamp proved = UINT64_MAX;
   // Who has come, and isn't known to be of the shard yet, waits for its first proof as well.
   for (const auto& [stream, replica] : replicas_) {
     const bool pending = replica.session->state() != PrimarySession::State::kClosed &&
                          replica.session->proof().at == 0;
-    if (pending) return purger_.put_off(now);
+    if (pending) return std::nullopt;
   }
   for (const NodeId& node : *others) {
     const auto at = std::find_if(replicas_.begin(), replicas_.end(), [&](const auto& replica) {
       return replica.second.node == node && replica.second.session->proof().at != 0;
     });
-    if (at == replicas_.end()) return purger_.put_off(now);
+    if (at == replicas_.end()) return std::nullopt;
     // Rows that were handed over since the proof have older stamps, and the proof doesn't cover them.
-    if (at->second.session->acknowledged() < handed_over_) return purger_.put_off(now);
-    const HlcStamp clock = at->second.session->proof().clock;
-    proved = proved ? std::min(*proved, clock) : clock;
+    if (at->second.session->acknowledged() < handed_over_) return std::nullopt;
+    proved = std::min(proved, at->second.session->proof().clock);
   }
-  purger_.prove(proved, now);
+  return proved;
+}
+
+// What all other nodes of the shard are proved to hold may be purged.
+void ReplicationDriver::prove_deaths(TimeMs now) {
+  const std::optional<HlcStamp> proved = oldest_proof();
+  if (!proved) return purger_.put_off(now);
+  purger_.prove(proved == UINT64_MAX ? std::nullopt : proved, now);
+}
+
+void ReplicationDriver::await_all_synced(TimeMs deadline, std::function<void(const Status&)> done) {
+  const Status away = Status::unavailable("a node of this shard is away, or catches up");
+  if (!leading() || !oldest_proof()) return done(away);
+  const uint64_t sessions = serial_;
+  wait_for_syncs(log().offset(), followers().size(), deadline,
+                 [this, sessions, away, done = std::move(done)](bool met, uint64_t) {
+                   done(met && sessions == serial_ && oldest_proof() ? Status() : away);
+                 });
 }
 
 void ReplicationDriver::take_over(const Downstream& replica, std::string records,

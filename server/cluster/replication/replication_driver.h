@@ -158,6 +158,8 @@ class ReplicationDriver final : private CommitListener {
   /// The same for replicas that have synced the log. They are asked to.
   void wait_for_syncs(uint64_t offset, size_t needed, TimeMs deadline,
                       std::function<void(bool met, uint64_t replicas)> done);
+  /// Cluster::await_shard_synced().
+  void await_all_synced(TimeMs deadline, std::function<void(const Status&)> done);
   /// Calls `done` with whether the log is committed as `copies` says. False at `deadline`, and when the
   /// log doesn't commit under that term, or no longer.
   void await(const Copies& copies, TimeMs deadline, std::function<void(bool met)> done);
@@ -276,6 +278,7 @@ class ReplicationDriver final : private CommitListener {
   void set_commit_point(const CommitPoint& point);
   void tell_outcomes();
   bool hands_over(TimeMs now) const;
+  std::optional<HlcStamp> oldest_proof() const;
   void prove_deaths(TimeMs now);
   void show();
 

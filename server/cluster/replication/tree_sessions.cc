@@ -15,6 +15,7 @@
 #include "storage/row/library_row.h"
 #include "storage/row/row.h"
 #include "storage/upkeep/discard.h"
+#include "storage/merge/site_rows.h"
 
 namespace syntropy {
 namespace {
@@ -223,7 +224,12 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (flow_ == RowFlow::kDiscard && kind != DifferenceKind::kMissingHere) {
       discarded_.emplace_back(row_key);
     }
-    if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_, row_key);
+    if (kind == DifferenceKind::kMissingHere && told_ != 0) purges_.add_purge(told_for(key), row_key);
+  }
+  // A row of another site may come later than its stamp says. Slots that move have all their rows here.
+  HlcStamp told_for(const Result<RowKeyView>& key) const {
+    const bool is_shared = key.ok() && key->db != kLibraryDb && sessions_.peers_ == Peers::kOwnShard;
+    return is_shared ? std::min(told_, sessions_.keyspace_.purged_up_to(key->slot)) : told_;
   }
   // As the summary does: what was moved stays counted, and what was only told is found again.
   void on_begin_anew() override { foreign_told_ = 0; }
@@ -294,8 +300,10 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (!stored.ok()) return stored;
     // All together: where a row is gone the watermark says so, and where the watermark says that
     // rows may be gone, all that this side has is there.
-    if (step.done && told_ != 0) {
-      purges_.add_purge_watermark(told_);
+    if (step.done && told_ != 0) purges_.add_purge_watermark(told_);
+    if (step.done && options_.push && sessions_.peers_ == Peers::kOtherShards)
+      add_site_rows(sessions_.keyspace_, options_.slots, &purges_);
+    if (step.done && !purges_.empty()) {
       Result<std::string> purges = purges_.take();
       if (!purges.ok()) return purges.status();
       step.purges = std::move(*purges);
@@ -368,21 +376,8 @@ std::shared_ptr<RowQuestions> TreeSessions::unit_questions(
 Result<RowTrees::Frozen> TreeSessions::freeze(const SlotRanges& slots,
                                               const std::function<void()>& at_that_moment) const {
   Result<RowTrees::Frozen> frozen = trees_.freeze(slots, at_that_moment);
-  const uint16_t slot = library_slot();
-  if (!frozen.ok() || peers_ == Peers::kOwnShard || !slots.contains(slot)) return frozen;
-  if (std::erase(frozen->databases, kLibraryDb) == 0) return frozen;
-  auto tree = std::make_unique<Tree>(*frozen->tree);
-  const CoveredRows libraries(keyspace_.engine(), frozen->rows.snapshot.get(),
-                              frozen->rows.coverage, {kLibraryDb});
-  const auto hide = [&](const RowMark& mark, std::string_view, std::string_view) {
-    tree->remove(mark);
-    return true;
-  };
-  const Status read =
-      libraries.visit(first_position(kSlotLevel, slot), first_position(kSlotLevel, slot + 1), hide);
-  if (!read.ok()) return read;
-  tree->sum_up();
-  frozen->tree = std::move(tree);
+  if (!frozen.ok() || peers_ == Peers::kOwnShard || !slots.contains(library_slot())) return frozen;
+  if (const Status hidden = hide_libraries(keyspace_.engine(), &*frozen); !hidden.ok()) return hidden;
   return frozen;
 }
 

@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_trees
   SOURCES covered_rows.cc
+          frozen_tree_rows.cc
           mend_leaf.cc
           reconcile_conversation.cc
           row_trees.cc

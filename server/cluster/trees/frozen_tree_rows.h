@@ -50,4 +50,8 @@ class FrozenTreeRows final : public ReconcileStore {
   const Merge merge_;
 };
 
+/// Takes the libraries and the rows beside them out of what is frozen, for a session with another shard.
+/// Errors are the engine's.
+Status hide_libraries(Engine& engine, RowTrees::Frozen* frozen);
+
 }  // namespace syntropy

@@ -68,7 +68,13 @@ void in_cluster(Call& call) {
   if (cluster_of(call) != nullptr) handler(call);
 }
 
-// The same, but an error in a replica set too. Clients find out by these what they talk to.
+// The same, but a standalone site has it too.
+template <CommandHandler handler>
+void with_peers(Call& call) {
+  call.server.keyspace.site().is_linked() ? handler(call) : in_cluster<handler>(call);
+}
+
+// `handler`, or an error outside of cluster mode and in a replica set. Clients find out by these what they talk to.
 template <CommandHandler handler>
 void with_slots(Call& call) {
   call.server.has_slots() ? handler(call) : call.reply.error(kClusterDisabled);
@@ -133,7 +139,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                  "Marks slot ranges as unowned in this node's view.", kPerRange,
                  "start-slot end-slot [start-slot end-slot ...]"),
     keyless_spec("dropsetaside", 3, kAdmin | kNoScript | kWrite | kWorker,
-                 in_cluster<cluster_dropsetaside_command>, "7.0.0",
+                 with_peers<cluster_dropsetaside_command>, "7.0.0",
                  "Drops an entry of writes that this shard has set aside.", "O(1)", "id"),
     keyless_spec("failover", -2, kChange, in_cluster<cluster_failover_command>, "3.0.0",
                  "Promotes this replica to primary.", "O(1)", "[FORCE|TAKEOVER]"),
@@ -146,7 +152,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                          "Lists this node's keys in a slot.",
                          "O(log(N)) where N is the number of requested keys", "slot count")),
     keyless_spec("getsetaside", 3, kAdmin | kNoScript | kStale | kWorker,
-                 in_cluster<cluster_getsetaside_command>, "7.0.0",
+                 with_peers<cluster_getsetaside_command>, "7.0.0",
                  "Returns the transactions and rows of an entry that this shard has set aside.",
                  "O(N) where N is the size of the entry", "id"),
     keyless_spec("getslotmigrations", 2, kAdmin | kAsk,
@@ -163,7 +169,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     varying(keyless_spec("links", 2, kStale | kNoRows, in_cluster<cluster_links_command>, "7.0.0",
                          "Lists the connections between this node and others.", kPerNode)),
     keyless_spec("listsetaside", 2, kAdmin | kNoScript | kStale | kWorker,
-                 in_cluster<cluster_listsetaside_command>, "7.0.0",
+                 with_peers<cluster_listsetaside_command>, "7.0.0",
                  "Lists the writes that this shard has set aside after failovers.",
                  "O(N) where N is the size of all entries"),
     keyless_spec("meet", -4, kChange, in_cluster<cluster_meet_command>, "3.0.0",

@@ -8,6 +8,7 @@
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/counting.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 namespace {
@@ -186,6 +187,9 @@ void cluster_setslot_command(Call& call) {
     switch (*action) {
       case SlotAction::kMigrating:
       case SlotAction::kImporting:
+        // MIGRATE gives keys new versions, and leaves no tombstones.
+        if (call.server.keyspace.site().is_linked())
+          return "ERR the slots of a site move only by CLUSTER MIGRATESLOTS";
         return set_moving(membership, *action, *slot, id, now);
       case SlotAction::kNode:
         return set_owner(membership, *slot, id, holds, now);

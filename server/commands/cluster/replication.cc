@@ -182,12 +182,6 @@ uint64_t complete_replicas(const Call& call, uint64_t Replica::*held = &Replica:
       [&](const Replica& r) { return r.state == Replica::State::kOnline && r.*held >= offset; }));
 }
 
-std::optional<uint64_t> wait_timeout(Call& call, size_t index) {
-  const auto timeout = int64_argument(call, index, "ERR timeout is not an integer or out of range");
-  if (timeout && *timeout < 0) call.reply.error("ERR timeout is negative");
-  return timeout && *timeout >= 0 ? std::optional<uint64_t>(*timeout) : std::nullopt;
-}
-
 void wait_command(Call& call) {
   if (follows_another(call)) {
     return call.reply.error(
@@ -258,6 +252,8 @@ void replicaof_command(Call& call) {
   const bool to_nobody =
       equals_ignoring_case(call.args[1], "no") && equals_ignoring_case(call.args[2], "one");
   if (to_nobody) return follow_nobody(call, *follower);
+  if (call.server.keyspace.site().is_linked())
+    return call.reply.error("ERR a site can't follow a redis-server: use 'syntropy follow'");
   const std::optional<int64_t> port = int64_argument(call, 2);
   if (!port) return;
   if (*port < 0 || *port > UINT16_MAX) return call.reply.error("ERR Invalid master port");
@@ -459,6 +455,8 @@ void info_replication(const Call& call, InfoSection& out) {
     if (config.is_set()) out.field("replica_set", config.replica_set);
     if (config.is_witness) out.flag("replica_set_witness", true);
     out.field("shard_consistency", consistency_name(routing->quorum.mode));
+  }
+  if (call.server.cluster != nullptr || call.server.keyspace.site().is_linked()) {
     const SetAsideTotals& set_aside = call.server.keyspace.set_aside();
     out.field("set_aside_entries", set_aside.entries.load());
     out.field("set_aside_transactions", set_aside.transactions.load());
@@ -488,6 +486,12 @@ void info_replication(const Call& call, InfoSection& out) {
 
 void info_cluster(const Call& call, InfoSection& out) {
   out.flag("cluster_enabled", call.server.has_slots());
+}
+
+std::optional<uint64_t> wait_timeout(Call& call, size_t index) {
+  const auto timeout = int64_argument(call, index, "ERR timeout is not an integer or out of range");
+  if (timeout && *timeout < 0) call.reply.error("ERR timeout is negative");
+  return timeout && *timeout >= 0 ? std::optional<uint64_t>(*timeout) : std::nullopt;
 }
 
 bool follows_another(const Call& call) {

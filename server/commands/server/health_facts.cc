@@ -10,9 +10,11 @@
 #include "server/services/clients/client.h"
 #include "server/services/follower.h"
 #include "server/services/health/health_board.h"
+#include "server/services/health/site_problems.h"
 #include "server/services/stats/stats.h"
 #include "server/services/upkeep/evictor.h"
 #include "server/services/upkeep/snapshots.h"
+#include "server/sites/sites.h"
 #include "storage/base/clock.h"
 #include "storage/engine/durability.h"
 #include "storage/engine/engine.h"
@@ -36,6 +38,20 @@ void add_store_facts(const ServerContext& server, HealthFacts* facts) {
   facts->tail_dropped = field_number(more, "rocksdb_unsynced_tail_dropped_at_start") != 0;
   const KeyspaceStats keyspace = server.keyspace.stats();
   if (keyspace.clock_refusals != 0) facts->refused_drift_ms = keyspace.clock_worst_drift_ms;
+}
+
+void add_set_aside_facts(const ServerContext& server, HealthFacts* facts) {
+  const SetAsideTotals& set_aside = server.keyspace.set_aside();
+  facts->set_aside_entries = set_aside.entries;
+  facts->set_aside_transactions = set_aside.transactions;
+  facts->set_aside_percent = 100 * set_aside.bytes / kMaxSetAsideBytes;
+}
+
+void add_site_facts(const ServerContext& server, const Sites& sites, HealthFacts* facts) {
+  const std::shared_ptr<const SiteReport> report = sites.report();
+  facts->of_sites = site_problems(*report, facts->proof_interval_s);
+  facts->is_joining = report->is_loading;
+  if (server.cluster == nullptr && !report->name.empty()) add_set_aside_facts(server, facts);
 }
 
 HealthProblem seed_problem(const FormationProblem& problem, bool has_place) {
@@ -108,10 +124,7 @@ void add_cluster_facts(const ServerContext& server, const Routing& routing, Heal
       facts->replicas.push_back({known_address(replica), replica.equal_ms / 1000});
   }
   if (!routing.primary) {
-    const SetAsideTotals& set_aside = server.keyspace.set_aside();
-    facts->set_aside_entries = set_aside.entries;
-    facts->set_aside_transactions = set_aside.transactions;
-    facts->set_aside_percent = 100 * set_aside.bytes / kMaxSetAsideBytes;
+    add_set_aside_facts(server, facts);
     const WriteAcks acks = server.config.current()->cluster.write_acks;
     if (routing.quorum.state_for(acks, /*writes=*/true) == Quorum::State::kMissing) {
       facts->missing_quorum = routing.quorum.missing;
@@ -157,6 +170,7 @@ HealthFacts health_facts(const ServerContext& server) {
   }
   if (const int64_t at_s = server.certificates_expire_s; at_s != 0)
     facts.certificate_life_s = at_s - static_cast<int64_t>(server.clock.wall_ms() / 1000);
+  if (const Sites* const sites = server.sites) add_site_facts(server, *sites, &facts);
   if (server.cluster == nullptr) return facts;
   if (const auto routing = server.cluster->gate().routing())
     add_cluster_facts(server, *routing, &facts);

@@ -20,7 +20,7 @@ struct Section {
 };
 
 // In the order in which they are written, whatever the order of the arguments.
-constexpr std::array<Section, 17> kSections = {{
+constexpr std::array<Section, 18> kSections = {{
     {"server", "Server", info_server},
     {"clients", "Clients", info_clients},
     {"memory", "Memory", info_memory},
@@ -36,6 +36,7 @@ constexpr std::array<Section, 17> kSections = {{
     {"latencystats", "Latencystats", info_latencystats, false},
     {"cluster", "Cluster", info_cluster},
     {"keyspace", "Keyspace", info_keyspace},
+    {"sites", "Sites", info_sites, false, false},
     {"problems", "Problems", info_problems, false, false},
     {"recent", "Recent", info_recent, false, false},
 }};

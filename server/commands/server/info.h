@@ -54,6 +54,7 @@ void info_commandstats(const Call& call, InfoSection& out);
 void info_errorstats(const Call& call, InfoSection& out);
 void info_latencystats(const Call& call, InfoSection& out);
 void info_cluster(const Call& call, InfoSection& out);
+void info_sites(const Call& call, InfoSection& out);
 void info_problems(const Call& call, InfoSection& out);
 void info_recent(const Call& call, InfoSection& out);
 void info_keyspace(const Call& call, InfoSection& out);

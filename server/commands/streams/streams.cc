@@ -135,7 +135,7 @@ void xadd_command(Call& call) {
   if (last_id == EntryId::max())
     return call.reply.error(
         "ERR The stream has exhausted the last possible ID, unable to add more items");
-  if (!id) id = automatic_id(last_id, call.now_ms);
+  if (!id) id = stream.automatic_id(last_id, call.now_ms);
   if (is_partial && id->ms == last_id.ms) id->sequence = last_id.sequence + 1;
   if (*id <= last_id)
     return call.reply.error(
@@ -176,7 +176,7 @@ void xadd_series(Call& call, Series& series) {
   entries.reserve(series.size());
   for (std::optional<EntryId> id = stream.last_id(); entries.size() < series.size();) {
     const Series::Request request = series[entries.size()];
-    id = automatic_id(*id, call.now_ms);
+    id = stream.automatic_id(*id, call.now_ms);
     if (!id || !std::ranges::equal(request.first(fields_at), call.args.first(fields_at))) break;
     entries.push_back({*id, request.subspan(fields_at)});
     reply_id(call.reply, *id);

@@ -73,6 +73,24 @@ struct KeyDifferences {
   std::vector<std::string> keys;  // of those rows, of all databases, sorted; at most 10,000
 };
 
+/// How a node stands with one of the other sites of its group (docs/sites.md).
+struct PeerSite {
+  std::string name;
+  /// "following", "comparing", "down", "paused", "clock", "refused", "invited", "retired" or "unshared".
+  std::string state;
+  std::chrono::milliseconds lag{0};  // for how long that site has lacked writes of this one
+  uint64_t conflicts = 0;            // its writes that have lost here since the node was opened
+  std::string error;                 // why the last link has ended or was refused; or empty
+};
+
+/// The result of Node::site_status().
+struct SiteStatus {
+  std::string name;         // empty: the node is no site
+  bool is_loading = false;  // it has yet to copy its peer, and serves no keys
+  bool is_retired = false;  // its peers refuse it for good; see Node::rejoin()
+  std::vector<PeerSite> peers;
+};
+
 /// Changes that are applied atomically: either all of them survive a crash, or none.
 class WriteBatch {
  public:
@@ -256,6 +274,19 @@ class Node {
   /// This node's bus port, or 0 outside cluster mode. If neither `port` nor `cluster-port` is set,
   /// a free port is chosen.
   uint16_t bus_port() const;
+
+  /// Makes this empty node the site that the invitation names: the text that `syntropy site invite`
+  /// prints. It links in the background, also after each later open(). An edge needs no port. Keys are
+  /// served once it has copied its peer, so call sync() next. kInvalidArgument: the text is no invitation,
+  /// or the node holds keys, or it is a site already.
+  Status join_site(std::string_view invitation);
+  /// Returns when the peers hold all that was written here before the call, and this node holds all that
+  /// they had then. kUnavailable, with the reason: that is not so within `timeout`, or the node is no site.
+  Status sync(std::chrono::milliseconds timeout);
+  Result<SiteStatus> site_status();
+  /// For a site that is retired, or was opened from an old copy. Saves the store in a directory, which it
+  /// returns. Then it removes all keys, and joins with a new invitation. Errors as join_site().
+  Result<std::string> rejoin(std::string_view invitation);
 
   /// Makes everything durable, disconnects clients and releases the directory. Later calls of any
   /// function fail with kUnavailable. No other call may be running.

@@ -118,6 +118,8 @@ struct Client {
     uint64_t timeout_ms = 0;  // 0: never
     bool for_syncs = false;   // WAITAOF
     bool for_own_sync = false;
+    /// Set by SITE WAIT and SITE AWAIT: begins the wait, whose end gives the count on any thread.
+    std::function<void(std::function<void(uint64_t)>)> for_sites = {};
   };
   std::optional<ReplicaWait> replica_wait;
 

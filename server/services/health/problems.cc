@@ -26,6 +26,7 @@ class ProblemFinder {
     check_service();
     check_replication();
     check_access();
+    add_by_kind(facts_.of_sites);
     std::stable_sort(found_.begin(), found_.end(),
                      [](const auto& a, const auto& b) { return a.level < b.level; });
     return std::move(found_);
@@ -47,6 +48,7 @@ class ProblemFinder {
     add(level, kind, facts_.address,
         (facts_.address.empty() ? "This node" : facts_.address) + " " + what, advice);
   }
+  void add_by_kind(const std::vector<HealthProblem>& problems);
   void check_disk();
   void check_service();
   void check_replication();
@@ -188,13 +190,11 @@ void ProblemFinder::check_replication() {
   }
 }
 
-void ProblemFinder::check_access() {
+// A node has one problem of each kind.
+void ProblemFinder::add_by_kind(const std::vector<HealthProblem>& problems) {
   constexpr size_t kMaxTitleBytes = 1000;
-  constexpr int64_t kDayS = 86'400;
-  constexpr int64_t kCertificateWarningS = 7 * kDayS;
-  // A node has one problem of each kind.
   std::map<std::string, HealthProblem> by_kind;
-  for (const HealthProblem& problem : facts_.of_seeds) {
+  for (const HealthProblem& problem : problems) {
     const auto [first, is_new] = by_kind.emplace(problem.kind, problem);
     if (!is_new && first->second.title.size() < kMaxTitleBytes)
       first->second.title += ". " + problem.title;
@@ -202,6 +202,12 @@ void ProblemFinder::check_access() {
   for (const auto& [kind, problem] : by_kind) {
     add(problem.level, kind.c_str(), facts_.address, problem.title, problem.advice);
   }
+}
+
+void ProblemFinder::check_access() {
+  constexpr int64_t kDayS = 86'400;
+  constexpr int64_t kCertificateWarningS = 7 * kDayS;
+  add_by_kind(facts_.of_seeds);
   if (!facts_.has_place) {
     add_own(Severity::kCritical, "not-formed",
             facts_.is_set ? "has not joined its replica set yet" : "has not joined its cluster yet",

@@ -78,6 +78,8 @@ struct HealthFacts {
   bool is_set = false;
   bool has_place = true;  // false: it has seeds, and has yet to join or to found
   std::vector<HealthProblem> of_seeds;
+  std::vector<HealthProblem> of_sites;
+  bool is_joining = false;                    // its site has yet to copy a peer
   std::optional<int64_t> certificate_life_s;  // until the first one expires; negative: it has
   bool cut_off = false;
   bool covered = true;            // Routing::covered
@@ -88,7 +90,7 @@ struct HealthFacts {
   uint64_t set_aside_percent = 0;       // of their limit
 
   /// Whether the node answers requests for keys.
-  bool serving() const { return !loading && !cut_off && covered && has_place; }
+  bool serving() const { return !loading && !is_joining && !cut_off && covered && has_place; }
 };
 
 /// The worst first. No two of them are is_same().

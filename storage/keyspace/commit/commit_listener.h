@@ -56,7 +56,7 @@ class CommitListeners {
  private:
   void replace(CommitListener* from, CommitListener* to);
 
-  std::array<std::atomic<CommitListener*>, 6> slots_{};  // null: free
+  std::array<std::atomic<CommitListener*>, 7> slots_{};  // null: free
 };
 
 }  // namespace syntropy

@@ -342,6 +342,19 @@ void TickCommit::publish() {
   }
   if (changes.purged_up_to != 0) shared_.databases.purged_up_to.store(changes.purged_up_to);
   show_rows();
+  if (shared_.has_copies()) publish_site_rows();
+}
+
+// The marks come first: a store that has the list is linked, and goes by them.
+void TickCommit::publish_site_rows() {
+  const auto is_library = [](const auto& row) { return row.second->db == kLibraryDb; };
+  if (std::ranges::none_of(sorted_, is_library)) return;
+  for (const std::string* const row_key : {&site_marks_row_key(), &site_list_row_key()}) {
+    for (const auto& [position, entry] : sorted_) {
+      if (entry->db != kLibraryDb || entry->current->key() != *row_key) continue;
+      shared_.site.note_row(*row_key, entry->removed() ? std::string_view() : entry->current->value());
+    }
+  }
 }
 
 void TickCommit::forget_writes() {

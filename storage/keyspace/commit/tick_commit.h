@@ -49,6 +49,7 @@ class TickCommit {
   template <class Visit>
   void for_each_cached(const Visit& visit);
   void publish();
+  void publish_site_rows();
   void hide_rows();
   void show_rows();
   void forget_writes();

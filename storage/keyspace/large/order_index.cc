@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
+#include "storage/row/score.h"
 
 namespace syntropy {
 namespace {
@@ -25,7 +26,7 @@ std::string_view separator(std::string_view left, std::string_view right) {
 
 OrderEntry::OrderEntry(RowKind kind, std::string_view name, const RowView& row) {
   if (has_scores(kind)) {
-    key = row.payload;
+    key = row.payload.substr(0, kScoreBytes);
   } else if (row.payload.size() < OrderNode::kMostValueBytes) {
     value.assign(1 + row.payload.size(), '=');
     row.payload.copy(&value[1], row.payload.size());

@@ -154,6 +154,12 @@ HlcStamp SpoolTable::limit_proof(HlcStamp proved) {
   return limit;
 }
 
+HlcStamp SpoolTable::limit_to_pending(HlcStamp stamp) const {
+  const std::lock_guard lock(mutex_);
+  for (const Pending& one : pending_) stamp = std::min(stamp, one.header.version.stamp - 1);
+  return stamp;
+}
+
 SpoolTable::Pause::~Pause() {
   const std::lock_guard lock(table_.mutex_);
   --table_.pauses_;

@@ -87,6 +87,8 @@ class SpoolTable {
   /// Replicas were proved to hold all rows that were here at the stamp `proved`. Returns the stamp up
   /// to which that covers all rows: a spool writes rows later than their version says.
   HlcStamp limit_proof(HlcStamp proved);
+  /// The greatest stamp, up to `stamp`, at or below which no pending spool will write a row.
+  HlcStamp limit_to_pending(HlcStamp stamp) const;
 
   // --- pauses --------------------------------------------------------------------------------------
 

@@ -31,6 +31,14 @@ void add_rank(uint64_t rank, std::vector<RankRange>* ranges) {
 
 }  // namespace
 
+std::optional<EntryId> Stream::automatic_id(EntryId last_id, uint64_t now_ms) const {
+  std::optional<EntryId> id = now_ms > last_id.ms ? EntryId{now_ms, 0} : last_id.next();
+  const SiteState& site = tick_.store().shared().site;
+  if (!site.is_linked() || site.is_edge()) return id;
+  while (id && id->sequence % kMaxCoreSites != site.number() % kMaxCoreSites) id = id->next();
+  return id;
+}
+
 bool Stream::allows_newer_elements() const {
   return tick_.store().shared().formats.allows(FormatLevel::kTerms);
 }
@@ -294,7 +302,7 @@ void Stream::append(const StreamContent& piece) {
 
 void Stream::copy(const StoredValue& from) {
   const Version version = now();
-  const HlcStamp settled = tick_.store().databases().purged_up_to();
+  const HlcStamp settled = tick_.store().purged_up_to(slot_of(key_));
   ElementWriter writer(tick_,
                        {db_, key_, RowKind::kStream, /*replaces=*/true, key_expiry(from.row)});
   const OrderedReader source(tick_, from);

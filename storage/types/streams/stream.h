@@ -73,6 +73,9 @@ class Stream final : public StreamReader {
     EntryId id;
     std::span<const std::string_view> fields;  // names and values in turn, one pair at least
   };
+  /// What XADD makes of `*` behind that last id, at that Unix time. nullopt: there is no id left.
+  /// At a core site, its sequence is the site's number modulo kMaxCoreSites, so no other one gives it out.
+  std::optional<EntryId> automatic_id(EntryId last_id, uint64_t now_ms) const;
   /// The ids ascend, and are above last_id(). Makes the stream if there is none.
   void add(std::span<const NewEntry> entries);
   void add(EntryId id, std::span<const std::string_view> fields) {
@@ -176,11 +179,6 @@ class Stream final : public StreamReader {
 /// 0 if `since_ms` lies ahead.
 constexpr uint64_t idle_ms(uint64_t since_ms, uint64_t now_ms) {
   return now_ms > since_ms ? now_ms - since_ms : 0;
-}
-
-/// What XADD makes of `*` behind that last id, at that Unix time. nullopt: there is no id left.
-inline std::optional<EntryId> automatic_id(EntryId last_id, uint64_t now_ms) {
-  return now_ms > last_id.ms ? EntryId{now_ms, 0} : last_id.next();
 }
 
 }  // namespace syntropy

@@ -43,7 +43,7 @@ uint64_t count_after(const StreamRelease& release, uint64_t count) {
 
 void Stream::stage_group(std::string_view name, StreamGroup group) {
   group.reader = tick_.store().shared().versions.writer();
-  group.settled = tick_.store().databases().purged_up_to();
+  group.settled = tick_.store().purged_up_to(slot_of(key_));
   staged_.push_back({group_name(name), encode_stream_group(group)});
 }
 

@@ -1,0 +1,254 @@
+// SITE, and the section "sites" of INFO (docs/sites.md).
+#include <fmt/format.h>
+
+#include <charconv>
+#include <future>
+
+#include "server/commands/cluster/replication.h"
+#include "server/commands/common/arguments.h"
+#include "server/commands/common/help.h"
+#include "server/commands/server/info.h"
+#include "server/execution/context.h"
+#include "server/sites/invitation.h"
+#include "server/sites/sites.h"
+#include "storage/base/slot.h"
+
+namespace syntropy {
+namespace {
+
+void reply_site_error(Call& call, const Status& status) {
+  const bool may_pass = status.is(StatusCode::kUnavailable);
+  call.reply.error(may_pass ? "TRYAGAIN " + std::string(status.message()) : error_text(status));
+}
+
+void reply_site_status(Call& call, const Status& status) {
+  status.ok() ? call.reply.ok() : reply_site_error(call, status);
+}
+
+// `handler`, or an error while the node starts or stops.
+template <void (*handler)(Call&, Sites&)>
+void with_sites(Call& call) {
+  Sites* const sites = call.server.sites;
+  sites != nullptr ? handler(call, *sites)
+                   : call.reply.error("ERR this node is starting or shutting down");
+}
+
+// Null: the error is in the reply.
+std::shared_ptr<SiteNode> running_site_node(Call& call, const Sites& sites) {
+  std::shared_ptr<SiteNode> node = sites.node();
+  if (!call.server.keyspace.site().is_linked()) {
+    reply_site_error(call, not_a_site());
+  } else if (follows_another(call)) {
+    call.reply.error("ERR only a primary has links to other sites");
+  } else if (!node) {
+    call.reply.error("TRYAGAIN the links of this node have not started: see INFO sites");
+  } else {
+    return node;
+  }
+  return nullptr;
+}
+
+void site_create_command(Call& call, Sites& sites) {
+  reply_site_status(call, sites.create(call.args[2]));
+}
+
+void site_join_command(Call& call, Sites& sites) {
+  reply_site_status(call, sites.join(call.args[2]));
+}
+
+void site_rejoin_command(Call& call, Sites& sites) {
+  const Result<std::string> saved = sites.rejoin(call.args[2]);
+  saved.ok() ? call.reply.bulk(*saved) : reply_site_error(call, saved.status());
+}
+
+void site_invite_command(Call& call, Sites& sites) {
+  std::optional<KeyScope> scope;
+  if (call.argc() > 3) {
+    if (!equals_ignoring_case(call.args[3], "edge") || call.argc() % 2 != 0)
+      return reply_syntax_error(call);
+    scope.emplace();
+    for (size_t i = 4; i < call.argc(); i += 2) {
+      const bool writes = equals_ignoring_case(call.args[i], "write");
+      if (!writes && !equals_ignoring_case(call.args[i], "read")) return reply_syntax_error(call);
+      (writes ? scope->writes : scope->reads).emplace_back(call.args[i + 1]);
+    }
+  }
+  Result<std::string> invitation = std::string();
+  const Status stored = sites.change_list([&](SiteList* list, Random& random) {
+    invitation = invite_site(list, call.args[2], scope, random);
+    return invitation.status();
+  });
+  stored.ok() ? call.reply.bulk(*invitation) : reply_site_error(call, stored);
+}
+
+void site_retire_command(Call& call, Sites& sites) {
+  const auto retire = [&call](SiteList* list, Random&) { return retire_site(list, call.args[2]); };
+  reply_site_status(call, sites.change_list(retire));
+}
+
+template <bool is_paused>
+void site_pause_command(Call& call, Sites& sites) {
+  if (call.argc() > 3) return reply_wrong_arity(call);
+  const auto name = call.argc() == 3 ? std::optional(call.args[2]) : std::nullopt;
+  const auto pause = [&](SiteList* list, Random&) {
+    return pause_sites(list, name, is_paused, call.now_ms);
+  };
+  reply_site_status(call, sites.change_list(pause));
+}
+
+void site_compare_command(Call& call, Sites& sites) {
+  const std::shared_ptr<SiteNode> node = running_site_node(call, sites);
+  if (!node) return;
+  const std::shared_ptr<const SiteList> list = call.server.keyspace.site().list();
+  const Result<const Site*> site = list ? find_other_site(*list, call.args[2]) : not_a_site();
+  if (!site.ok()) return reply_site_error(call, site.status());
+  const auto compared = std::make_shared<std::promise<Result<uint64_t>>>();
+  node->compare((*site)->id,
+                [compared](const Result<uint64_t>& rows) { compared->set_value(rows); });
+  const Result<uint64_t> rows = compared->get_future().get();
+  rows.ok() ? reply_count(call, *rows) : reply_site_error(call, rows.status());
+}
+
+void site_status_command(Call& call) {
+  std::string text;
+  InfoSection section(&text);
+  info_sites(call, section);
+  call.reply.verbatim("txt", text);
+}
+
+void site_wait_command(Call& call, Sites& sites) {
+  const std::optional<int64_t> count = int64_argument(call, 2);
+  const std::optional<uint64_t> timeout_ms = count ? wait_timeout(call, 3) : std::nullopt;
+  if (!timeout_ms) return;
+  if (call.client.proxied && call.server.has_slots()) {
+    return call.reply.error(
+        "ERR the writes of this connection may be at other shards: use SITE TOKEN and SITE AWAIT");
+  }
+  const std::shared_ptr<SiteNode> node = running_site_node(call, sites);
+  if (!node) return;
+  const auto wanted = static_cast<uint64_t>(std::max<int64_t>(*count, 0));
+  call.client.replica_wait.emplace().for_sites = [node, wanted, timeout_ms](auto done) {
+    node->wait(wanted, *timeout_ms, std::move(done));
+  };
+}
+
+// A token is "<site id>-<stamp>", both hexadecimal.
+void site_token_command(Call& call) {
+  const std::shared_ptr<const SiteList> list = call.server.keyspace.site().list();
+  if (!list) return reply_site_error(call, not_a_site());
+  if (follows_another(call)) return call.reply.error("ERR only a primary gives tokens");
+  call.reply.bulk(fmt::format("{:016x}-{:016x}", list->self, call.tick.watch_stamp()));
+}
+
+std::optional<std::pair<SiteId, HlcStamp>> parse_site_token(std::string_view text) {
+  constexpr size_t kDigits = 16;
+  const auto read = [text](size_t at, uint64_t* number) {
+    const char* const first = text.data() + at;
+    return std::from_chars(first, first + kDigits, *number, 16).ptr == first + kDigits;
+  };
+  std::pair<SiteId, HlcStamp> token;
+  const bool is_token = text.size() == 2 * kDigits + 1 && text[kDigits] == '-' &&
+                        read(0, &token.first) && read(kDigits + 1, &token.second);
+  return is_token ? std::optional(token) : std::nullopt;
+}
+
+void site_await_command(Call& call, Sites& sites) {
+  const auto token = parse_site_token(call.args[3]);
+  if (!token) return call.reply.error("ERR that is no token: give what SITE TOKEN has returned");
+  const std::optional<uint64_t> timeout_ms = wait_timeout(call, 4);
+  const std::shared_ptr<SiteNode> node = timeout_ms ? running_site_node(call, sites) : nullptr;
+  if (!node) return;
+  const std::shared_ptr<const SiteList> list = call.server.keyspace.site().list();
+  if (list && token->first == list->self) return call.reply.integer(1);
+  const Site* const site = list ? list->find(token->first) : nullptr;
+  if (site == nullptr || !list->is_peer(*site))
+    return call.reply.error("ERR the token is not of a site that is linked with this one");
+  call.client.replica_wait.emplace().for_sites = [=, slot = slot_of(call.args[2])](auto done) {
+    node->await(token->first, slot, token->second, *timeout_ms, std::move(done));
+  };
+}
+
+constexpr std::string_view kSiteSince = "7.0.0";
+constexpr uint32_t kSiteChange = kAdminFlags | kWorker | kNoMulti;
+
+constexpr CommandSpec with_routing_key(CommandSpec spec) {
+  spec.keys = {2, 2, 1, "RO"};
+  spec.tips = "nondeterministic_output";
+  return spec;
+}
+
+constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
+    with_routing_key(keyless_spec(
+        "await", 5, kNoScript | kNoMulti | kBlocking, with_sites<site_await_command>, kSiteSince,
+        "Waits until the writes that a token stands for have reached this site.", "O(1)",
+        "key token timeout")),
+    keyless_spec(
+        "compare", 3, kSiteChange, with_sites<site_compare_command>, kSiteSince,
+        "Compares this node's slots with another site's, and counts the rows that it repairs.",
+        "O(N) where N is the number of rows that differ", "name"),
+    keyless_spec("create", 3, kSiteChange, with_sites<site_create_command>, kSiteSince,
+                 "Makes this store the first site of a new group.", "O(1)", "name"),
+    help_spec(kSiteSince),
+    keyless_spec("invite", -3, kSiteChange, with_sites<site_invite_command>, kSiteSince,
+                 "Returns the invitation with which a new site joins the group.", "O(1)",
+                 "name [EDGE [READ prefix|WRITE prefix ...]]"),
+    keyless_spec("join", 3, kSiteChange, with_sites<site_join_command>, kSiteSince,
+                 "Makes this empty store the site that an invitation names.", "O(1)", "invitation"),
+    keyless_spec("pause", -2, kSiteChange, with_sites<site_pause_command<true>>, kSiteSince,
+                 "Stops the link with a site, or with all sites.", "O(1)", "[name]"),
+    keyless_spec("rejoin", 3, kSiteChange, with_sites<site_rejoin_command>, kSiteSince,
+                 "Saves this store, empties it, and joins with a new invitation.",
+                 "O(N) where N is the number of rows", "invitation"),
+    keyless_spec("resume", -2, kSiteChange, with_sites<site_pause_command<false>>, kSiteSince,
+                 "Ends the pause of the link with a site, or with all sites.", "O(1)", "[name]"),
+    keyless_spec("retire", 3, kSiteChange, with_sites<site_retire_command>, kSiteSince,
+                 "Removes a site from the group for good.", "O(1)", "name"),
+    keyless_spec("status", 2, kAdminFlags, site_status_command, kSiteSince,
+                 "Returns the section 'sites' of INFO.", "O(N) where N is the number of sites"),
+    with_routing_key(keyless_spec("token", 3, kFast, site_token_command, kSiteSince,
+                                  "Returns a token for all writes to a key so far, for SITE AWAIT.",
+                                  "O(1)", "key")),
+    keyless_spec("wait", 4, kNoScript | kNoMulti | kNoRows, with_sites<site_wait_command>,
+                 kSiteSince, "Waits for other sites to hold earlier writes, and counts them.",
+                 "O(1)", "numsites timeout"),
+});
+
+constexpr std::array kSiteCommands = {container_spec(
+    "site", kSiteSince, "Links this store with others that also take writes.", kSiteSubcommands)};
+
+void info_peer(size_t index, const PeerReport& peer, InfoSection& out) {
+  const LinkTraffic& traffic = peer.traffic;
+  out.field(fmt::format("site{}", index),
+            fmt::format("name={},kind={},state={},lag_ms={},mark_age_ms={},clock_ahead_ms={},"
+                        "sent_bytes={},sent_wire_bytes={},received_bytes={},received_wire_bytes={},"
+                        "sent_rows={},merged_rows={},comparisons={},conflicts={}",
+                        peer.name, peer.is_edge ? "edge" : "core", condition_name(peer.condition),
+                        peer.lag_ms, peer.mark_age_ms, peer.clock_ahead_ms, traffic.sent_bytes,
+                        traffic.sent_wire_bytes, traffic.received_bytes,
+                        traffic.received_wire_bytes, peer.sent_rows, peer.merged.changed,
+                        peer.comparisons, peer.merged.conflicts + peer.merged.refused));
+  if (!peer.error.empty()) out.text(fmt::format("site{}_error", index), peer.error);
+}
+
+}  // namespace
+
+void info_sites(const Call& call, InfoSection& out) {
+  const Sites* const sites = call.server.sites;
+  const auto report = sites != nullptr ? sites->report() : std::make_shared<const SiteReport>();
+  out.field("site_name", report->name);
+  if (!report->node_error.empty()) out.text("site_error", report->node_error);
+  if (report->name.empty()) return;
+  out.field("site_kind", report->is_edge ? "edge" : "core");
+  out.field("site_state", report->is_retired   ? "retired"
+                          : report->is_loading ? "loading"
+                                               : "serving");
+  out.field("site_slots", report->slots);
+  out.field("site_watermark_age_ms", report->watermark_age_ms);
+  if (!report->shard_error.empty()) out.text("site_shard_error", report->shard_error);
+  out.field("sites", report->peers.size());
+  for (size_t i = 0; i < report->peers.size(); ++i) info_peer(i, report->peers[i], out);
+}
+
+std::span<const CommandSpec> site_commands() { return kSiteCommands; }
+
+}  // namespace syntropy

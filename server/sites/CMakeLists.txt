@@ -1,0 +1,21 @@
+# Links between sites.
+syntropy_library(
+  syntropy_sites
+  SOURCES cluster_home.cc
+          compared_rows.cc
+          invitation.cc
+          link_channel.cc
+          link_message.cc
+          link_receiver.cc
+          link_sender.cc
+          link_table.cc
+          link_terms.cc
+          log_shipper.cc
+          mark_book.cc
+          site_link.cc
+          site_node.cc
+          site_store.cc
+          site_upkeep.cc
+  LINK syntropy_cluster syntropy::zstd
+  PRECOMPILED precompiled_logging)
+syntropy_lump(syntropy_sites 8)

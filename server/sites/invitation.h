@@ -1,0 +1,64 @@
+// How sites come into a group and leave it: ids, keys and invitations.
+//
+// All core sites know one secret. A site dials with the key HMAC-SHA256(secret, its id). An edge gets
+// only its own key. Its id is odd, so it can't pass for a core site.
+//
+// An invitation is the list with which the new site begins (storage/row/sites/site_list.h):
+//
+//   invitation := "syntropy-invitation-1:" hex(list check:u64)        check: XXH3-64 of the list
+//
+// Thread safety: pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "rpc/bus.h"
+#include "storage/base/random.h"
+#include "storage/row/sites/site_list.h"
+
+namespace syntropy {
+
+constexpr bool is_edge_id(SiteId id) { return id % 2 != 0; }
+
+/// The site that a node on the bus between sites belongs to.
+SiteId site_of(const NodeId& node);
+/// Who a process is on that bus, and its keys and limits.
+BusOptions site_bus_options(const SiteList& list, Random& random);
+
+/// "host:port", or "[host]:port". Unset: the text is neither.
+std::optional<PeerAddress> parse_site_address(std::string_view text);
+
+/// What a store brings into a group.
+struct SiteFacts {
+  uint32_t databases = 1;
+  uint64_t wall_ms = 0;
+  std::string address = {};  // of this node; empty if it only dials
+};
+
+/// The list of a new group. `secret` is random. kInvalidArgument: that is no name.
+Result<SiteList> found_group(std::string_view name, std::string secret, const SiteFacts& facts,
+                             Random& random);
+
+/// Adds an invited site to the list, and returns its invitation. With a scope, it is an edge of this site.
+/// kInvalidArgument or kAlreadyExists say why that can't be.
+Result<std::string> invite_site(SiteList* list, std::string_view name,
+                                const std::optional<KeyScope>& scope, Random& random);
+
+/// The site of that name, which is not the list's own. kInvalidArgument: there is none.
+Result<const Site*> find_other_site(const SiteList& list, std::string_view name);
+/// kInvalidArgument: there is no such site, or this one may not retire it.
+Status retire_site(SiteList* list, std::string_view name);
+/// Pauses or resumes the link with that site, or with all that aren't retired. Errors as find_other_site().
+Status pause_sites(SiteList* list, std::optional<std::string_view> name, bool is_paused,
+                   uint64_t wall_ms);
+
+/// The list in an invitation. White space and other encodings of the text don't matter. kInvalidArgument:
+/// it is no invitation, or is damaged.
+Result<SiteList> read_invitation(std::string_view text);
+/// Makes the list of an invitation that of a store which uses it.
+void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random);
+
+}  // namespace syntropy

@@ -1,0 +1,227 @@
+#include "server/sites/link_receiver.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace syntropy {
+namespace {
+
+constexpr TimeMs kAckDelayMs = 20;    // mostly the rows are held by then, and one LinkAck says both
+constexpr size_t kMessageBytes = 64;  // what an empty message counts for in the queue
+
+}  // namespace
+
+LinkReceiver::LinkReceiver(const LinkContext& context, const LinkTerms& terms, PeerState& peer,
+                           LinkChannel& channel)
+    : context_(context), terms_(terms), peer_(peer), channel_(channel) {
+  const LogPoint* const from = position();
+  const SlotRanges unloaded = context.keyspace().site().marks()->unloaded();
+  const bool resumes = from != nullptr && !unloaded.intersects(terms.slots);
+  follow(resumes ? std::optional(*from) : std::nullopt, /*is_check=*/false);
+}
+
+// Null: no comparison of these slots has ended in this reign.
+LogPoint* LinkReceiver::position() {
+  for (auto& [slots, point] : peer_.positions) {
+    if (slots == terms_.slots) return &point;
+  }
+  return nullptr;
+}
+
+void LinkReceiver::follow(const std::optional<LogPoint>& from, bool is_check) {
+  calls_.cancel();
+  state_ = State::kStarting;
+  is_working_ = awaits_copies_ = false;
+  pull_.reset();
+  answers_.clear();
+  queue_.clear();
+  differences_ = queued_bytes_ = 0;
+  ack_ = {++round_};
+  ack_at_ = UINT64_MAX;
+  Keyspace& keyspace = context_.keyspace();
+  channel_.push(
+      LinkFollow{round_, from, is_check, keyspace.stats().writer_id, keyspace.latest_stamp()});
+}
+
+void LinkReceiver::receive(const LinkRestart& restart) {
+  if (restart.round == round_) compare(/*is_check=*/false);
+}
+
+void LinkReceiver::receive(const LinkStart& start) {
+  if (start.round != round_ || state_ != State::kStarting) return;
+  start_ = start.point;
+  start.compares ? begin_pull(start) : begin_following();
+}
+
+void LinkReceiver::begin_pull(const LinkStart& start) {
+  state_ = State::kComparing;
+  is_working_ = true;
+  SlotStamps received = context_.keyspace().site().marks()->has;
+  received.raise(peer_.clocks);
+  const SiteStore::Merging merging{received.least(terms_.incoming.slots), position() == nullptr};
+  using Pull = Result<std::shared_ptr<RowPull>>;
+  const auto job = [&context = context_, terms = terms_, start, merging,
+                    options = context_.options.pull]() -> Pull {
+    auto rows = ComparedRows::freeze(context.trees, terms.incoming, {});
+    if (!rows.ok()) return rows.status();
+    return std::make_shared<RowPull>(context.store, terms, start, merging, options,
+                                     std::move(*rows));
+  };
+  calls_.change(job, [this](const Pull& pull) {
+    status_ = pull.status();
+    if (!pull.ok()) return;
+    pull_ = *pull;
+    step_pull({});
+  });
+}
+
+void LinkReceiver::receive(LinkAnswer answer) {
+  if (answer.round != round_ || state_ != State::kComparing) return;
+  if (answers_.size() == kMaxLinkRequests)
+    status_ = Status::corruption("the peer answers too much");
+  answers_.push_back(std::move(answer));
+}
+
+void LinkReceiver::step_pull(std::vector<std::string> replies) {
+  is_working_ = true;
+  const bool is_first = replies.empty();
+  const auto job = [pull = pull_, replies = std::move(replies)] { return pull->step(replies); };
+  const auto take = [this](Result<RowPull::Step> step) {
+    is_working_ = false;
+    status_ = step.status();
+    if (!step.ok()) return;
+    peer_.merged.add(step->counts);
+    differences_ += step->counts.changed + step->counts.refused;
+    if (!step->requests.empty()) channel_.push(LinkAsk{round_, std::move(step->requests)});
+    if (!step->is_done) return;
+    ++peer_.comparisons;
+    channel_.push(LinkCompared{round_, differences_});
+    begin_following();
+  };
+  // The first step merges nothing, and may have to build a tree.
+  is_first ? calls_.read(job, take) : calls_.change(job, take);
+}
+
+void LinkReceiver::begin_following() {
+  state_ = State::kFollowing;
+  pull_.reset();
+  answers_.clear();
+  compare_at_ =
+      terms_.has_edge() ? UINT64_MAX : context_.transport.now() + context_.options.compare_ms;
+  if (position() == nullptr) {
+    std::erase_if(peer_.positions,
+                  [this](const auto& old) { return old.first.intersects(terms_.slots); });
+    peer_.positions.emplace_back(terms_.slots, start_);
+  }
+  note_merged({.offset = start_.offset}, 1);
+}
+
+void LinkReceiver::receive(LinkRows rows) {
+  if (rows.round != round_) return;
+  size_t bytes = 0;
+  for (const SiteRow& row : rows.rows) bytes += row.key.size() + row.value.size();
+  enqueue(std::move(rows), bytes);
+}
+
+void LinkReceiver::receive(LinkMark mark) {
+  if (mark.round != round_) return;
+  const size_t bytes = mark.mark.sent.runs().size() * sizeof(SlotStamps::Run);
+  enqueue(std::move(mark), bytes);
+}
+
+void LinkReceiver::enqueue(std::variant<LinkRows, LinkMark> message, size_t bytes) {
+  const SiteOptions& options = context_.options;
+  if (!is_following() || queued_bytes_ > 4 * options.window_bytes + options.max_batch_bytes) {
+    status_ = Status::corruption("the peer sends rows out of turn, or too many at once");
+    return;
+  }
+  queued_bytes_ += queue_.emplace_back(std::move(message), bytes + kMessageBytes).second;
+}
+
+// Several small batches are one commit.
+void LinkReceiver::merge_next() {
+  auto rows = std::make_shared<std::vector<SiteRow>>();
+  LinkRows last;
+  uint64_t batches = 0;
+  for (size_t bytes = 0; !queue_.empty() && bytes < context_.options.batch_bytes;
+       queue_.pop_front()) {
+    LinkRows* const next = std::get_if<LinkRows>(&queue_.front().first);
+    if (next == nullptr) break;
+    bytes += queue_.front().second;
+    queued_bytes_ -= queue_.front().second;
+    batches += next->rows.empty() ? 0 : 1;
+    std::ranges::move(next->rows, std::back_inserter(*rows));
+    last = {round_, next->offset, std::max(last.clock, next->clock),
+            std::max(last.poll, next->poll)};
+  }
+  if (rows->empty()) return note_merged(last, 0);
+  is_working_ = true;
+  calls_.change(
+      [&store = context_.store, terms = terms_, rows] { return store.merge(terms, *rows, {}); },
+      [this, last, batches](const Result<SiteMergeCounts>& counts) {
+        is_working_ = false;
+        if (counts.ok()) {
+          peer_.merged.add(*counts);
+          return note_merged(last, batches);
+        }
+        // The same rows would fail again.
+        if (LogPoint* const from = position()) *from = {};
+        status_ = counts.status();
+      });
+}
+
+void LinkReceiver::note_merged(const LinkRows& last, uint64_t batches) {
+  if (LogPoint* const from = position()) *from = {start_.lineage, last.offset};
+  if (last.clock != 0) peer_.clocks.raise(SlotStamps(terms_.slots, last.clock));
+  polled_ = std::max(polled_, last.poll);
+  if (batches == 0) return;
+  ack_.merged += batches;
+  ack_at_ = std::min(ack_at_, context_.transport.now() + kAckDelayMs);
+  await_held();
+}
+
+// One wait at a time: the next one covers all that was merged meanwhile.
+void LinkReceiver::await_held() {
+  if (ack_.held == ack_.merged || std::exchange(awaits_copies_, true)) return;
+  const auto held = calls_.on_loop([this, merged = ack_.merged](const Status& done) {
+    awaits_copies_ = false;
+    if (!done.ok()) {
+      ack_at_ = std::min(ack_at_, context_.transport.now() + context_.options.retry_ms);
+      return;
+    }
+    ack_.held = merged;
+    ack_at_ = 0;
+  });
+  context_.work.when_durable([&home = context_.store.home(), held](const Status& durable) {
+    durable.ok() ? home.await_copies(held) : held(durable);
+  });
+}
+
+void LinkReceiver::pump(TimeMs now) {
+  if (state_ == State::kComparing && !is_working_ && !answers_.empty() && status_.ok()) {
+    std::vector<std::string> replies = std::move(answers_.front().replies);
+    answers_.pop_front();
+    if (!replies.empty()) step_pull(std::move(replies));
+  }
+  while (is_following() && !is_working_ && !queue_.empty() && status_.ok()) {
+    const LinkMark* const mark = std::get_if<LinkMark>(&queue_.front().first);
+    if (mark == nullptr) {
+      merge_next();
+      continue;
+    }
+    context_.marks.receive(terms_.peer.id, mark->mark.only(terms_.slots));
+    peer_has_ = std::max(peer_has_, mark->mark.has.least(terms_.slots));
+    queued_bytes_ -= queue_.front().second;
+    queue_.pop_front();
+  }
+  if (!is_following()) return;
+  if (now >= ack_at_) {
+    ack_at_ = UINT64_MAX;
+    channel_.push(ack_);
+    await_held();
+  }
+  if (now >= compare_at_) compare(/*is_check=*/false);
+}
+
+}  // namespace syntropy

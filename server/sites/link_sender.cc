@@ -1,0 +1,250 @@
+#include "server/sites/link_sender.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "storage/keyspace/spool/spool_table.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kMaxUnheldBatches = 65'536;
+
+}  // namespace
+
+void LinkSender::receive(const LinkFollow& follow) {
+  calls_.cancel();
+  state_ = State::kDeferred;
+  follow_ = follow;
+  is_waiting_ = false;
+  snapshot_.reset();
+  asks_.clear();
+  shipper_.reset();
+  cycle_.reset();
+  unheld_.clear();
+  held_ = merged_ = unmerged_bytes_ = mark_version_ = 0;
+  is_polled_ = poll_ != 0;
+}
+
+void LinkSender::begin_round(TimeMs now) {
+  // The peer would compare with a part of its own rows.
+  const SlotRanges unloaded = context_.keyspace().site().marks()->unloaded();
+  if (!terms_.peer.is_edge() &&
+      unloaded.difference(terms_.peer_marks.unloaded()).intersects(terms_.slots)) {
+    return;
+  }
+  state_ = State::kFreezing;
+  unheld_.push_back({0, 0, now});
+  ReplicationLog& log = context_.log();
+  const bool resumes =
+      follow_.from && log.position().contains(*follow_.from) && log.covers(follow_.from->offset);
+  if (!resumes && !terms_.outgoing.slots.empty()) return freeze();
+  LinkStart resumed{follow_.round, {terms_.lineage, resumes ? follow_.from->offset : log.offset()}};
+  context_.keyspace().between_commits([&] { resumed.clock = context_.keyspace().clock_stamp(); });
+  start(resumed, std::make_shared<LogReader>(log, resumed.point.offset));
+}
+
+// In the lane of changes, so that no merge of a link that has ended comes after it.
+void LinkSender::freeze() {
+  using Frozen = Result<std::shared_ptr<Snapshot>>;
+  const auto job = [&context = context_, terms = terms_, round = follow_.round]() -> Frozen {
+    auto snapshot = std::make_shared<Snapshot>();
+    Keyspace& keyspace = context.keyspace();
+    auto rows = ComparedRows::freeze(context.trees, terms.outgoing, [&] {
+      const uint64_t offset = context.log().offset();
+      snapshot->reader = std::make_shared<LogReader>(context.log(), offset);
+      snapshot->start = {round,
+                         {terms.lineage, offset},
+                         /*compares=*/true,
+                         keyspace.clock_stamp(),
+                         keyspace.site().marks()->only(terms.slots)};
+    });
+    if (!rows.ok()) return rows.status();
+    const Reign reign = context.store.reign();
+    if (reign.lineage != terms.lineage || !reign.slots.contains(terms.slots))
+      return Status::unavailable("this node no longer leads the slots");
+    snapshot->rows = std::move(*rows);
+    return snapshot;
+  };
+  calls_.change(job, [this](const Frozen& snapshot) {
+    status_ = snapshot.status();
+    if (snapshot.ok()) prepare(*snapshot);
+  });
+}
+
+void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
+  calls_.read([snapshot] { return snapshot->rows->prepare(); },
+              [this, snapshot](const Status& prepared) {
+                status_ = prepared;
+                if (!prepared.ok()) return;
+                snapshot->responder.emplace(snapshot->rows.get());
+                snapshot_ = snapshot;
+                when_safe(snapshot->start.point.offset,
+                          [this] { start(snapshot_->start, std::move(snapshot_->reader)); });
+              });
+}
+
+void LinkSender::start(const LinkStart& start, std::shared_ptr<LogReader> reader) {
+  state_ = start.compares ? State::kAnswering : State::kShipping;
+  shipper_ = std::make_unique<LogShipper>(std::move(reader), context_.store.echoes(), terms_);
+  told_offset_ = start.point.offset;
+  known_.shipped = {context_.keyspace().stats().writer_id, start.clock, start.clock};
+  known_.of_peer = {follow_.writer, follow_.clock, UINT64_MAX};
+  channel_.push(start);
+}
+
+void LinkSender::when_safe(uint64_t offset, const std::function<void()>& send) {
+  SiteHome& home = context_.store.home();
+  if (!terms_.peer.is_edge() && !home.may_discard(offset)) return send();
+  is_waiting_ = true;
+  const auto safe = calls_.on_loop([this, send](const Status& done) {
+    is_waiting_ = false;
+    status_ = done;
+    if (done.ok()) send();
+  });
+  if (!terms_.peer.is_edge()) return home.await_commit(offset, safe);
+  context_.work.when_synced(calls_.on_loop([&home, offset, safe](const Status& synced) {
+    synced.ok() ? home.await_commit(offset, safe) : safe(synced);
+  }));
+}
+
+void LinkSender::receive(LinkAsk ask) {
+  if (ask.round != follow_.round || state_ != State::kAnswering) return;
+  if (asks_.size() == kMaxLinkRequests)
+    status_ = Status::corruption("the peer asks too much at once");
+  asks_.push_back(std::move(ask));
+}
+
+void LinkSender::answer_next() {
+  is_waiting_ = true;
+  const auto job = [snapshot = snapshot_, ask = std::move(asks_.front())] {
+    LinkAnswer answer{ask.round};
+    for (const std::string& request : ask.requests)
+      answer.replies.push_back(snapshot->responder->answer(request));
+    snapshot->rows->rest();
+    return answer;
+  };
+  asks_.pop_front();
+  calls_.read(job, [this](LinkAnswer answer) {
+    is_waiting_ = false;
+    channel_.push(std::move(answer));
+  });
+}
+
+void LinkSender::receive(const LinkCompared& compared) {
+  if (compared.round != follow_.round || state_ != State::kAnswering) return;
+  state_ = State::kShipping;
+  snapshot_.reset();
+  asks_.clear();
+}
+
+void LinkSender::receive(const LinkAck& ack) {
+  if (ack.round != follow_.round || state_ != State::kShipping) return;
+  if (ack.merged > held_ + unheld_.size() || ack.held > ack.merged) {
+    status_ = Status::corruption("the peer confirms rows that were not sent");
+    return;
+  }
+  for (; merged_ < ack.merged; ++merged_) unmerged_bytes_ -= unheld_[merged_ - held_].bytes;
+  for (; held_ < ack.held; ++held_) unheld_.pop_front();
+}
+
+void LinkSender::poll(uint64_t number) {
+  poll_ = number;
+  is_polled_ = true;
+}
+
+bool LinkSender::is_held(uint64_t offset) const {
+  return is_shipping() && held_ != 0 && shipper_->offset() >= offset &&
+         (unheld_.empty() || unheld_.front().begin >= offset);
+}
+
+TimeMs LinkSender::lag_ms(TimeMs now) const {
+  return merged_ - held_ < unheld_.size() ? now - unheld_[merged_ - held_].at : 0;
+}
+
+bool LinkSender::has_room() const {
+  return is_shipping() && !is_waiting_ && status_.ok() && channel_.has_room() &&
+         unmerged_bytes_ < context_.options.window_bytes && unheld_.size() < kMaxUnheldBatches;
+}
+
+bool LinkSender::wants_cycle(TimeMs now) const {
+  return now >= cycle_at_ && (context_.log().offset() > shipper_->offset() || is_polled_ ||
+                              mark_version_ != context_.marks.version());
+}
+
+LinkSender::Cycle LinkSender::begin_cycle(TimeMs now) {
+  cycle_at_ = now + (terms_.peer.is_edge() ? context_.options.edge_pace_ms : 1);
+  Keyspace& keyspace = context_.keyspace();
+  Cycle cycle;
+  cycle.began = now;
+  cycle.poll = poll_;
+  cycle.must_send = std::exchange(is_polled_, false);
+  if (cycle.must_send) keyspace.refresh_clock();
+  if (std::exchange(mark_version_, context_.marks.version()) != mark_version_) {
+    cycle.mark = context_.marks.mark_for(terms_.peer.is_edge()).only(terms_.slots);
+    cycle.must_send = true;
+  }
+  keyspace.between_commits([&] {
+    cycle.end = context_.log().offset();
+    cycle.clock = keyspace.spools().limit_to_pending(keyspace.clock_stamp());
+  });
+  // What a node logs as a replica is not its to ship.
+  if (context_.store.reign().lineage != terms_.lineage)
+    status_ = Status::unavailable("this node is no longer the primary");
+  return cycle;
+}
+
+void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
+  const uint64_t begin = shipper_->offset();
+  Result<LogShipper::Batch> batch = shipper_->next(cycle.end, context_.options.batch_bytes, known_);
+  if (!batch.ok() || batch->bytes > context_.options.max_batch_bytes) {
+    state_ = State::kIdle;
+    shipper_.reset();
+    return channel_.push(LinkRestart{follow_.round});
+  }
+  const uint64_t offset = shipper_->offset();
+  assert(offset <= cycle.end);
+  const bool is_last = offset == cycle.end;
+  const auto rows = std::make_shared<LinkMessage>(
+      LinkRows{follow_.round, offset, is_last ? cycle.clock : 0, is_last ? cycle.poll : 0,
+               context_.keyspace().clock().wall_ms(), std::move(batch->rows)});
+  const size_t count = std::get<LinkRows>(*rows).rows.size();
+  const std::optional<SiteMark> mark = is_last ? cycle.mark : std::nullopt;
+  // The peer's position must stay within the backlog, though no row is for it.
+  const bool is_far = offset - told_offset_ > context_.log().backlog_bytes() / 4;
+  const bool must_send = is_far || (is_last && cycle.must_send);
+  if (count != 0) {
+    unheld_.push_back({begin, batch->bytes, std::min(cycle.began, now)});
+    unmerged_bytes_ += batch->bytes;
+    peer_.sent_rows += count;
+  }
+  if (is_last) {
+    known_.shipped.until = std::max(known_.shipped.until, cycle.clock);
+    cycle_.reset();
+  }
+  if (count == 0 && !must_send) return;
+  told_offset_ = offset;
+  const auto send = [this, rows, mark] {
+    channel_.push(*rows);
+    if (mark) channel_.push(LinkMark{follow_.round, *mark});
+  };
+  count == 0 ? send() : when_safe(offset, send);
+}
+
+void LinkSender::pump(TimeMs now) {
+  if (state_ == State::kDeferred) begin_round(now);
+  if (state_ == State::kAnswering && !is_waiting_ && !asks_.empty() && channel_.has_room())
+    answer_next();
+  while (has_room() && (cycle_ || wants_cycle(now))) {
+    const Cycle cycle = cycle_ ? *cycle_ : cycle_.emplace(begin_cycle(now));
+    if (status_.ok()) ship_batch(cycle, now);
+  }
+}
+
+TimeMs LinkSender::next_deadline() const {
+  if (!has_room()) return UINT64_MAX;
+  if (cycle_) return 0;
+  return wants_cycle(UINT64_MAX) ? cycle_at_ : UINT64_MAX;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,102 @@
+// LinkTable: a node's connections with other sites, from the dial to their end.
+//
+//   dialing ──> greeting ──> admitting ──> linked ──> closing
+//               both say     the list has     SiteLink     a refusal is on its way
+//               hello        the peer
+//
+// Of two core sites the later one dials. The other does so too if it stays without a link, because it
+// may have been retired, or have moved.
+//
+// Invariants
+//   1. Each slot has at most one link with each site. So a peer's rows and marks come in one order.
+//   2. All links began in the present reign, and those with core sites under the present digest.
+//   3. A slot that is not loaded is copied from one site at a time.
+//
+// Thread safety: the loop of the bus between sites.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/sites/site_dialer.h"
+#include "server/sites/site_link.h"
+
+namespace syntropy {
+
+class LinkTable {
+ public:
+  /// `context` outlives this.
+  explicit LinkTable(const LinkContext& context) : context_(context) {}
+
+  /// Ends the links that these no longer allow. `list` is null if the store isn't linked.
+  /// Returns true if positions and marks no longer hold.
+  bool review(const std::shared_ptr<const SiteList>& list, const Reign& reign);
+  const Reign& reign() const { return reign_; }
+
+  // As in TransportHandler.
+  void on_open(StreamId stream, const Remote& remote, uint8_t purpose);
+  Status on_frame(StreamId stream, uint8_t type, std::string_view payload);
+  void on_closed(StreamId stream, const Status& why);
+
+  /// Dials, and has all links do what is due. review() comes first.
+  void pump(TimeMs now);
+  TimeMs next_deadline() const;
+  /// The next pump() dials that site without a pause.
+  void dial_now(SiteId site) { dialers_[site].wait_until(0); }
+
+  /// The links with that site. They are valid until the next call of a function that isn't const.
+  std::vector<SiteLink*> links_with(SiteId site) const;
+  /// Whether those links have all slots that this node shares with the site.
+  bool is_linked_with(const Site& site) const;
+  PeerState& peer(SiteId site) { return peers_[site]; }
+
+ private:
+  struct Connection {
+    enum class State : uint8_t { kDialing, kGreeting, kAdmitting, kStoring, kLinked, kClosing };
+
+    Connection(const LinkContext& context, SiteId of_site, bool is_of_edge)
+        : site(of_site), has_edge(is_of_edge), channel(is_of_edge), calls(context) {}
+
+    const SiteId site;
+    const bool has_edge;
+    StreamId stream = 0;
+    std::string address;  // that was dialed; empty: the peer has dialed
+    SlotRanges slots;     // that it was dialed for, or has linked
+    State state = State::kGreeting;
+    TimeMs ends_at = 0;              // unless a frame comes
+    LinkHello hello;                 // the peer's
+    std::vector<LinkMessage> early;  // that came while the list was stored
+    LinkChannel channel;
+    LoopCalls calls;
+    std::unique_ptr<SiteLink> link;
+  };
+
+  Connection& add(StreamId stream, SiteId site);
+  void dial(const Site& site, TimeMs now);
+  LinkHello hello_for(const Site& site, const SlotRanges& slots) const;
+  void receive(Connection& connection, LinkMessage message);
+  void take_refusal(Connection& connection, const LinkRefusal& refusal);
+  void admit(Connection& connection);
+  void store_list(Connection& connection);
+  std::optional<LinkRefusal> check_sources(const LinkTerms& terms) const;
+  void begin_link(Connection& connection, LinkTerms terms);
+  void refuse(Connection& connection, LinkRefusal refusal);
+  void note_end(Connection& connection, std::optional<RefusalKind> kind, std::string_view why);
+  void close(Connection& connection, std::string_view why);
+  void pump(Connection& connection, TimeMs now);
+  TimeMs silence_ms(const Connection& connection) const;
+
+  const LinkContext& context_;
+  LoopCalls calls_{context_};
+  std::shared_ptr<const SiteList> list_;
+  Reign reign_;
+  std::map<SiteId, PeerState> peers_;
+  std::map<SiteId, SiteDialer> dialers_;
+  std::map<StreamId, std::unique_ptr<Connection>> connections_;  // a closed one has no stream
+  std::multimap<SiteId, Connection*> by_site_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,60 @@
+// SiteLink: a link that both sides have let in: its two halves, and its heartbeat.
+//
+// Thread safety: the loop of the bus between sites.
+#pragma once
+
+#include <optional>
+
+#include "server/sites/link_receiver.h"
+#include "server/sites/link_sender.h"
+
+namespace syntropy {
+
+class SiteLink {
+ public:
+  /// All but `terms` outlive this.
+  SiteLink(const LinkContext& context, LinkTerms terms, PeerState& peer, LinkChannel& channel);
+
+  const LinkTerms& terms() const { return terms_; }
+  const LinkSender& sender() const { return sender_; }
+  const LinkReceiver& receiver() const { return receiver_; }
+  bool is_following() const { return sender_.is_shipping() && receiver_.is_following(); }
+
+  /// Any message but a LinkHello or a LinkRefusal.
+  void receive(LinkMessage message);
+  /// Does what is due.
+  void pump(TimeMs now);
+  TimeMs next_deadline() const;
+
+  /// Has both halves compare.
+  void check();
+  bool is_checked() const { return is_checked_; }
+  /// How many rows those comparisons have brought. Unset: they have not ended.
+  std::optional<uint64_t> differences() const;
+
+  /// Not ok: the link must end. If refusal() is set, the peer is to be told.
+  Status status() const { return !receiver_.status().ok() ? receiver_.status() : sender_.status(); }
+  std::optional<LinkRefusal> refusal() const;
+
+ private:
+  void check_clock(uint64_t peer_ms);
+
+  const LinkContext& context_;
+  const LinkTerms terms_;
+  PeerState& peer_;
+  LinkChannel& channel_;
+  LinkSender sender_{context_, terms_, peer_, channel_};
+  LinkReceiver receiver_{context_, terms_, peer_, channel_};
+  std::optional<LinkRefusal> refusal_;
+  TimeMs ping_at_ = 0;
+  uint64_t sent_poll_ = 0;
+  bool is_checked_ = false;
+  std::optional<uint64_t> peer_differences_;  // since check()
+};
+
+/// Of an idle link between the two.
+inline TimeMs heartbeat_ms(const SiteOptions& options, bool has_edge) {
+  return has_edge ? options.edge_heartbeat_ms : options.heartbeat_ms;
+}
+
+}  // namespace syntropy

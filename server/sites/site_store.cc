@@ -1,0 +1,235 @@
+#include "server/sites/site_store.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "server/cluster/holds_keys.h"
+#include "storage/base/last_stamp.h"
+#include "storage/merge/log_applier.h"
+#include "storage/merge/row_merger.h"
+#include "storage/merge/site_rows.h"
+#include "storage/upkeep/discard.h"
+
+namespace syntropy {
+namespace {
+
+Status not_empty() {
+  return Status::invalid_argument(
+      "this node holds keys, and a site must be empty when it joins: move them by value "
+      "afterwards, "
+      "with 'syntropy import'");
+}
+
+Status linked_already(const SiteList& list) {
+  return Status::already_exists(
+      fmt::format("this node belongs to the site '{}' already", list.own().name));
+}
+
+Status check_order(const Keyspace& keyspace) {
+  if (std::ranges::is_sorted(keyspace.database_mapping())) return {};
+  return Status::invalid_argument(
+      "SWAPDB has exchanged databases of this node: swap them back first");
+}
+
+bool has_loaded_nothing(const SiteList& list, const SiteMarks& marks) {
+  return marks.unloaded().contains(shared_slots(list.own(), Site()));
+}
+
+Status check_rows(const LinkTerms& terms, std::span<const SiteRow> rows) {
+  for (const SiteRow& row : rows) {
+    const Result<RowKeyView> key = decode_row_key(row.key);
+    if (!key.ok()) return key.status();
+    if (terms.incoming.admits(row.key)) continue;
+    return Status::invalid_argument(
+        fmt::format("the site '{}' has sent a key that it may not write, in slot {} of database {}",
+                    terms.peer.name, key->slot, key->db));
+  }
+  return {};
+}
+
+}  // namespace
+
+Reign SiteStore::reign() const {
+  const ReplicationLog& log = *keyspace_.replication_log();
+  const LogPosition position = log.position();
+  if (!log.writer() || position.history.empty()) return {};
+  return {home_.slots().led, position.history.back().id};
+}
+
+Status SiteStore::commit(const std::optional<Reign>& wanted,
+                         const std::function<Status(Tick&)>& fill) {
+  Tick tick(keyspace_);
+  tick.begin_command(0, ReadTier::kDisk);
+  tick.begin_write();
+  // First, so that the commit fails if slots leave after the check below.
+  tick.set_routing_generation(home_.slots().generation);
+  const Reign present = reign();
+  if (!present.lineage) return Status::unavailable("this node is no primary");
+  if (wanted && (present.lineage != wanted->lineage || !present.slots.contains(wanted->slots)))
+    return Status::unavailable("this node no longer leads the slots");
+  Status filled = fill(tick);
+  if (filled.ok()) filled = tick.error();
+  return filled.ok() ? tick.commit() : filled;
+}
+
+HlcStamp SiteStore::last_flush() const {
+  HlcStamp last = 0;
+  for (const HlcStamp stamp : keyspace_.coverage().flush_stamps) last = std::max(last, stamp);
+  return last;
+}
+
+Status SiteStore::check_create() const {
+  const std::shared_ptr<const SiteList> present = keyspace_.site().list();
+  return present ? linked_already(*present) : check_order(keyspace_);
+}
+
+Status SiteStore::check_join() const {
+  const std::shared_ptr<const SiteList> present = keyspace_.site().list();
+  if (present && !has_loaded_nothing(*present, *keyspace_.site().marks()))
+    return linked_already(*present);
+  return holds_keys(keyspace_) ? not_empty() : check_order(keyspace_);
+}
+
+Status SiteStore::create(const SiteList& list) {
+  SiteList first = list;
+  first.flushed = std::max(first.flushed, last_flush());
+  const Status written = commit(std::nullopt, [&](Tick& tick) {
+    const Status ready = check_create();
+    return ready.ok() ? write_site_list(tick, first) : ready;
+  });
+  return written.ok() ? keyspace_.engine().sync() : written;
+}
+
+// Tombstones and flushes of another history would delete the keys of the group.
+Status SiteStore::empty_store() {
+  constexpr uint64_t kRowsPerCommit = 1000;
+  if (last_flush() != 0) {
+    if (home_.is_alone()) return discard_keys(keyspace_);
+    return Status::invalid_argument(
+        "this shard was flushed, which would delete the group's older keys: start its nodes with "
+        "empty folders");
+  }
+  std::string from;
+  do {
+    Result<PurgeScan> scan =
+        scan_rows(keyspace_, 0, kSlotCount - 1, UINT64_MAX, from, kRowsPerCommit);
+    if (!scan.ok()) return scan.status();
+    if (holds_keys(keyspace_)) return not_empty();
+    if (Status removed = LogApplier(keyspace_).remove(scan->rows); !removed.ok()) return removed;
+    from = std::move(scan->next);
+  } while (!from.empty());
+  return {};
+}
+
+Status SiteStore::join(const SiteList& list) {
+  Status done = check_join();
+  if (done.ok()) done = empty_store();
+  if (!done.ok()) return done;
+  done = commit(std::nullopt, [&](Tick& tick) {
+    const Status ready = check_join();
+    return ready.ok() ? write_site_list(tick, list) : ready;
+  });
+  return done.ok() ? keyspace_.engine().sync() : done;
+}
+
+Status SiteStore::adopt(const SiteList& list) {
+  const std::shared_ptr<const SiteList> present = keyspace_.site().list();
+  if (present && present->self == list.self) {
+    return change_list([&list](SiteList* own) {
+      own->join(list);
+      return Status();
+    });
+  }
+  if (present && present->own().seen_ms >= list.own().seen_ms) return {};
+  const bool is_founder = list.own().number == 0 && !list.own().is_edge();
+  return is_founder ? create(list) : join(list);
+}
+
+Status SiteStore::change_list(const std::function<Status(SiteList*)>& change) {
+  bool has_changed = false;
+  const Status written = commit(std::nullopt, [&](Tick& tick) {
+    const std::shared_ptr<const SiteList> present = keyspace_.site().list();
+    if (!present) return not_a_site();
+    SiteList next = *present;
+    const Status changed = change(&next);
+    has_changed = changed.ok() && next != *present;
+    return has_changed ? write_site_list(tick, next) : changed;
+  });
+  return written.ok() && has_changed ? keyspace_.engine().sync() : written;
+}
+
+Status SiteStore::close_site() {
+  const Status retired = change_list([](SiteList* list) {
+    list->find(list->self)->standing = SiteStanding::kRetired;
+    return Status();
+  });
+  const auto unload = [](Tick& tick) { return write_site_marks(tick, {}).status(); };
+  return retired.ok() ? commit(std::nullopt, unload) : retired;
+}
+
+Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const SiteRow> rows,
+                                         const Merging& merging) {
+  if (Status checked = check_rows(terms, rows); !checked.ok()) return checked;
+  EchoTable::Entry echo{0, terms.peer.id, !terms.peer.is_edge() && !merging.passes_on, {}};
+  std::vector<std::string> row_keys;
+  for (const SiteRow& row : rows) {
+    echo.hashes.push_back(row.whole_hash != 0 ? row.whole_hash : hash_of_row(row.key, row.value));
+    row_keys.push_back(row.key);
+  }
+  // So that clients don't wait for the disk while the tick holds the lock.
+  if (Status fetched = keyspace_.fetch(row_keys); !fetched.ok()) return fetched;
+  Result<SiteMergeCounts> counts = SiteMergeCounts();
+  const Status done = commit(Reign{terms.slots, terms.lineage}, [&](Tick& tick) {
+    SiteMerger merger(tick, merging.received);
+    for (const std::string& row_key : merging.purged) {
+      const HlcStamp watermark = merging.watermark->at(load_be<uint16_t>(row_key.data()));
+      if (Status dropped = merger.drop(row_key, watermark); !dropped.ok()) return dropped;
+    }
+    for (const SiteRow& row : rows) {
+      if (Status merged = merger.merge(row); !merged.ok()) return merged;
+    }
+    counts = merger.finish();
+    const ReplicationLog& log = *keyspace_.replication_log();
+    echo.offset = log.offset();
+    if (tick.has_writes()) echoes_.add(std::move(echo), log.backlog_begin());
+    return counts.status();
+  });
+  return done.ok() ? counts : done;
+}
+
+Status SiteStore::finish_loading(const LinkTerms& terms, const LinkStart& start) {
+  const SlotRanges slots = keyspace_.site().marks()->unloaded().intersection(terms.slots);
+  if (slots.empty() || terms.peer.is_edge()) return {};
+  const SiteMarks theirs = start.marks.only(slots.difference(start.marks.unloaded()));
+  Status sound = decode_site_marks(encode_site_marks(theirs)).status();
+  if (sound.ok()) sound = check_stamp(start.clock, "clock");
+  if (!sound.ok()) return sound;
+  return commit(Reign{terms.slots, terms.lineage}, [&](Tick& tick) {
+    Result<SiteMarks> marks = read_site_marks(tick);
+    if (!marks.ok()) return marks.status();
+    marks->raise(theirs);
+    RowMerger(tick).observe(start.clock);
+    return write_site_marks(tick, *marks).status();
+  });
+}
+
+Result<SiteStore::StoredMarks> SiteStore::change_marks(const Reign& reign, uint64_t digest,
+                                                       const MarksChange& change) {
+  StoredMarks stored;
+  const Status done = commit(reign, [&](Tick& tick) {
+    const std::shared_ptr<const SiteList> list = keyspace_.site().list();
+    if (!list || list->digest() != digest)
+      return Status::unavailable("the list of sites has changed");
+    Result<SiteMarks> marks = read_site_marks(tick);
+    if (!marks.ok()) return marks.status();
+    const SiteMarks next = change(std::move(*marks), home_.slots().owned);
+    const Result<HlcStamp> clock = write_site_marks(tick, next);
+    if (!clock.ok()) return clock.status();
+    stored = {std::min(*clock, hlc_stamp(keyspace_.clock().wall_ms(), 0)), next.unloaded()};
+    return Status();
+  });
+  return done.ok() ? Result<StoredMarks>(std::move(stored)) : done;
+}
+
+}  // namespace syntropy

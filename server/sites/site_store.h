@@ -1,0 +1,92 @@
+// SiteStore: what links and operators do to the store of a primary. Each call is one commit, unless it says
+// otherwise. It fails with kUnavailable if this node doesn't lead the slots, or has begun another lineage.
+//
+// Thread safety: any thread that may wait for the disk. reign() doesn't wait.
+#pragma once
+
+#include <functional>
+#include <span>
+#include <string>
+
+#include "server/sites/echo_table.h"
+#include "server/sites/link_terms.h"
+#include "server/sites/site_home.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace syntropy {
+
+/// For as long as it stays equal, the store keeps all that it has taken from other sites.
+struct Reign {
+  SlotRanges slots;  // LedSlots::led
+  LineageId lineage;
+
+  bool operator==(const Reign&) const = default;
+};
+
+/// For what needs a linked store.
+inline Status not_a_site() {
+  return Status::invalid_argument("this node is no site: see 'syntropy site --help'");
+}
+
+class SiteStore {
+ public:
+  /// Both outlive this. The keyspace must be replicated before any call.
+  SiteStore(Keyspace& keyspace, SiteHome& home) : keyspace_(keyspace), home_(home) {}
+
+  Keyspace& keyspace() const { return keyspace_; }
+  SiteHome& home() const { return home_; }
+  const EchoTable& echoes() const { return echoes_; }
+  Reign reign() const;
+
+  /// What create() and join() would refuse. The keyspace need not be replicated for these two.
+  Status check_create() const;
+  Status check_join() const;
+  /// Makes the store the founder's. kAlreadyExists: it is linked. kInvalidArgument: it has swapped databases.
+  Status create(const SiteList& list);
+  /// Makes an empty store that of a new site; it may have been given a list before, if it has loaded
+  /// nothing. Removes dead rows first, in several commits. kInvalidArgument says why it isn't empty.
+  Status join(const SiteList& list);
+  /// Takes the list of another primary of this site.
+  Status adopt(const SiteList& list);
+  /// Stores and syncs what `change` makes of the list, unless that is an error or no change.
+  /// kInvalidArgument: the store isn't linked.
+  Status change_list(const std::function<Status(SiteList*)>& change);
+  /// Retires this site, and has it serve no keys, so that it can be emptied.
+  Status close_site();
+
+  struct Merging {
+    /// The store has had the peer's writes up to this stamp.
+    HlcStamp received = 0;
+    /// The other core sites may lack these rows for good, so this one passes them on.
+    bool passes_on = false;
+    /// Rows to remove first, if they are as old as their slot's stamp in `watermark`.
+    std::span<const std::string> purged = {};
+    const SlotStamps* watermark = nullptr;
+  };
+  /// kInvalidArgument: the peer may not send one of the rows. Other errors are SiteMerger's.
+  Result<SiteMergeCounts> merge(const LinkTerms& terms, std::span<const SiteRow> rows,
+                                const Merging& merging);
+  /// The store has all rows that the peer had at that LinkStart. So it takes the peer's marks for its
+  /// slots that were not loaded.
+  Status finish_loading(const LinkTerms& terms, const LinkStart& start);
+
+  struct StoredMarks {
+    HlcStamp clock = 0;  // as write_site_marks() gives it, but not above the date
+    SlotRanges unloaded;
+  };
+  using MarksChange = std::function<SiteMarks(SiteMarks stored, const SlotRanges& owned)>;
+  /// It also fails if the list no longer has that digest.
+  Result<StoredMarks> change_marks(const Reign& reign, uint64_t digest, const MarksChange& change);
+
+ private:
+  /// With `reign` unset, any lineage will do.
+  Status commit(const std::optional<Reign>& reign, const std::function<Status(Tick&)>& fill);
+  Status empty_store();
+  HlcStamp last_flush() const;
+
+  Keyspace& keyspace_;
+  SiteHome& home_;
+  EchoTable echoes_;
+};
+
+}  // namespace syntropy

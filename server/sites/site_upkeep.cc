@@ -1,0 +1,118 @@
+#include "server/sites/site_upkeep.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace syntropy {
+namespace {
+
+constexpr TimeMs kRoundsPerPurge = 4;
+constexpr uint64_t kNotesPerAbsence = 8;
+// An edge has that long to link after this node has begun to lead. The date may be wrong.
+constexpr TimeMs kMaxGraceMs = 3'600'000;
+
+}  // namespace
+
+SiteUpkeep::SiteUpkeep(const LinkContext& context, const LinkTable& links)
+    : context_(context), links_(links) {
+  if (!context.store.home().is_alone()) return;
+  purger_.emplace(
+      context.keyspace(), context.trees, applier_, context.work,
+      Purger::Events{.post = [&context](auto job) { context.transport.post(std::move(job)); },
+                     .foreign = [] { return SlotRanges(); },
+                     .leaving = [] { return SlotRanges(); },
+                     .done = [] {}});
+}
+
+void SiteUpkeep::reset(TimeMs now) {
+  calls_.cancel();
+  context_.marks.reset();
+  began_at_ = round_at_ = now;
+  error_.clear();
+}
+
+void SiteUpkeep::tick(const SiteList& list, TimeMs now) {
+  context_.store.home().announce(context_.options.address, now);
+  if (purger_) purge_alone(now);
+  if (links_.reign().slots.empty()) return;
+  if (now >= round_at_) begin_round(list);
+  if (now >= list_at_) tend_list(list, now);
+}
+
+void SiteUpkeep::purge_alone(TimeMs now) {
+  set_aside_.look();
+  purger_->set_options({.interval_ms = context_.options.purge_ms});
+  if (purger_->wants_proof(now)) purger_->prove(std::nullopt, now);
+  purger_->tick(now);
+}
+
+void SiteUpkeep::begin_round(const SiteList& list) {
+  round_at_ = UINT64_MAX;
+  const MarkBook::Round round = context_.marks.begin(list, links_.reign().slots);
+  const auto job = [&store = context_.store, round, reign = links_.reign(),
+                    digest = list.digest()] {
+    return store.change_marks(reign, digest, [&round](SiteMarks stored, const SlotRanges& owned) {
+      return round.to_store(std::move(stored), owned);
+    });
+  };
+  calls_.change(job, [this, round](const Result<SiteStore::StoredMarks>& stored) {
+    stored.ok() ? await_shard(round, *stored) : end_round(stored.status());
+  });
+}
+
+void SiteUpkeep::await_shard(const MarkBook::Round& round, const SiteStore::StoredMarks& stored) {
+  const auto finish = calls_.on_loop([this, round, stored](const Status& synced) {
+    // The node may have followed another one meanwhile.
+    const bool holds = synced.ok() && context_.store.reign() == links_.reign();
+    if (holds) context_.marks.finish(round, stored.clock, stored.unloaded);
+    end_round(synced);
+  });
+  context_.work.when_synced([&home = context_.store.home(), finish](const Status& synced) {
+    synced.ok() ? home.await_shard_synced(finish) : finish(synced);
+  });
+}
+
+void SiteUpkeep::end_round(const Status& status) {
+  error_ = status.message();
+  round_at_ = context_.transport.now() + context_.options.purge_ms / kRoundsPerPurge;
+}
+
+void SiteUpkeep::tend_list(const SiteList& list, TimeMs now) {
+  const SiteOptions& options = context_.options;
+  list_at_ = now + options.heartbeat_ms;
+  const uint64_t wall_ms = context_.keyspace().clock().wall_ms();
+  std::vector<Site> changed;
+  for (const Site& site : list.sites) {
+    if (site.hub != list.self || !site.is_active() || options.max_absence_ms == 0) continue;
+    const uint64_t away_ms = wall_ms - std::min(wall_ms, site.seen_ms);
+    if (!links_.links_with(site.id).empty()) {
+      if (away_ms > options.max_absence_ms / kNotesPerAbsence)
+        changed.emplace_back(site).seen_ms = wall_ms;
+    } else if (away_ms > options.max_absence_ms && !site.is_paused &&
+               now - began_at_ > std::min(options.max_absence_ms, kMaxGraceMs)) {
+      spdlog::warn("the edge '{}' has been away for longer than 'site-max-absence': retired",
+                   site.name);
+      changed.emplace_back(site).standing = SiteStanding::kRetired;
+    }
+  }
+  const Site& own = list.own();
+  const SiteHome& home = context_.store.home();
+  std::vector<std::string> addresses = home.addresses();
+  if (home.is_alone() && !options.address.empty()) addresses = {options.address};
+  if (!own.is_edge() && links_.reign().slots.contains(uint16_t{0}) &&
+      !std::ranges::includes(own.addresses, addresses)) {
+    changed.emplace_back(own).addresses = addresses;
+    changed.back().addressed_ms = std::max(wall_ms, own.addressed_ms + 1);
+  }
+  if (changed.empty()) return;
+  const auto join = [changed](SiteList* next) {
+    for (const Site& site : changed) next->join(site, /*is_own_view=*/true);
+    return Status();
+  };
+  calls_.change([&store = context_.store, join] { return store.change_list(join); },
+                [](const Status&) {});  // what is not stored is found again
+}
+
+}  // namespace syntropy

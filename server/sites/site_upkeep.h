@@ -1,0 +1,51 @@
+// SiteUpkeep: what a linked node does at intervals, whatever its links do.
+//
+//   - a round of marks (mark_book.h), four times in each anti-entropy-interval
+//   - it notes which edges are linked, retires those that stay away, and lists its site's addresses
+//   - without a cluster, it purges, and counts what is set aside
+//
+// Thread safety: the loop of the bus between sites.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "server/cluster/replication/purger.h"
+#include "server/cluster/replication/set_aside_watch.h"
+#include "server/sites/link_table.h"
+
+namespace syntropy {
+
+class SiteUpkeep {
+ public:
+  /// Both outlive this; no job of the context's `work` may be left when it goes.
+  SiteUpkeep(const LinkContext& context, const LinkTable& links);
+
+  /// The reign or the digest is another: all marks are void.
+  void reset(TimeMs now);
+  /// To be called often.
+  void tick(const SiteList& list, TimeMs now);
+
+  /// Why the last round has failed. Empty: it has not.
+  const std::string& error() const { return error_; }
+
+ private:
+  void begin_round(const SiteList& list);
+  void await_shard(const MarkBook::Round& round, const SiteStore::StoredMarks& stored);
+  void end_round(const Status& status);
+  void tend_list(const SiteList& list, TimeMs now);
+  void purge_alone(TimeMs now);
+
+  const LinkContext& context_;
+  const LinkTable& links_;
+  LoopCalls calls_{context_};
+  TimeMs began_at_ = 0;  // of the last reset()
+  TimeMs round_at_ = 0;  // UINT64_MAX: one is under way
+  TimeMs list_at_ = 0;
+  std::string error_;
+  LogApplier applier_{context_.keyspace()};
+  std::optional<Purger> purger_;  // unset in a cluster
+  SetAsideWatch set_aside_{context_.keyspace(), context_.work};
+};
+
+}  // namespace syntropy

@@ -1,0 +1,75 @@
+#include "storage/merge/site_merger.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "storage/keyspace/checked_row.h"
+#include "storage/merge/row_merger.h"
+#include "storage/merge/row_purger.h"
+#include "storage/row/life.h"
+#include "storage/row/sites/collection_delta.h"
+
+namespace syntropy {
+
+uint64_t hash_of_row(std::string_view row_key, std::string_view row_value) {
+  const uint64_t seed = XXH3_64bits(row_key.data(), row_key.size());
+  return XXH3_64bits_withSeed(row_value.data(), row_value.size(), seed) | 1;
+}
+
+SiteMerger::SiteMerger(Tick& tick, HlcStamp received)
+    : tick_(tick), late_(tick, std::max<HlcStamp>(received, 1), LateWrites::Sender::kOtherSite) {
+  store_.take_foreign_rows();
+}
+
+Result<std::string> SiteMerger::expand(const SiteRow& delta) {
+  const Result<RowView> sent = decode_row(delta.value);
+  if (!sent.ok() || !is_collection(sent->kind) || is_spread(*sent) || !check_layout(*sent).ok())
+    return Status::corruption("a delta is no collection");
+  const Result<RowPlace*> at = store_.locate_given(delta.key);
+  if (!at.ok()) return at.status();
+  std::optional<RowView> stored;
+  if (const RowRef& block = (*at)->row) {
+    const Result<RowView> row = decode_row(block->value());
+    const Status sound = row.ok() ? check_payload(*block.get(), *row) : row.status();
+    if (!sound.ok()) return sound;
+    stored = *row;
+  }
+  ExpandedDelta expanded = expand_delta(*sent, stored);
+  if (expanded.is_exact && hash_of_row(delta.key, expanded.row) != delta.whole_hash)
+    return Status::unavailable("a change doesn't fit the collection that is stored here");
+  return std::move(expanded.row);
+}
+
+Status SiteMerger::merge(const SiteRow& row) {
+  if (row.whole_hash == 0) return merge_whole(row.key, row.value);
+  const Result<std::string> whole = expand(row);
+  return whole.ok() ? merge_whole(row.key, *whole) : whole.status();
+}
+
+Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_value) {
+  if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
+  const Result<bool> changed = RowMerger(tick_).merge_unless_purged(row_key, row_value);
+  if (!changed.ok()) return changed.status();
+  if (*changed) {
+    ++counts_.changed;
+    return {};
+  }
+  const RowView row = *decode_row(row_value);
+  const bool is_live_key = !has_subkey(row_key) && !has_parts(row) && is_there(row, 0) &&
+                           !row.expired(store_.shared().clock.wall_ms());
+  if (is_live_key && !(*store_.locate_given(row_key))->row) ++counts_.refused;
+  return {};
+}
+
+Status SiteMerger::drop(std::string_view row_key, HlcStamp watermark) {
+  return RowPurger(tick_).purge_row(row_key, watermark, RowPurger::LiveRow::kRemove).status();
+}
+
+Result<SiteMergeCounts> SiteMerger::finish() {
+  counts_.conflicts = late_.loser_count();
+  if (const Status kept = late_.set_aside_losers(); !kept.ok()) return kept;
+  return counts_;
+}
+
+}  // namespace syntropy

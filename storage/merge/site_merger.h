@@ -1,0 +1,68 @@
+// SiteMerger: what a primary's tick does with the rows of another site.
+//
+//   1. A delta is expanded (storage/row/sites/collection_delta.h).
+//   2. LateWrites prepares the stored row, and notes the writes that lose. They are set aside.
+//   3. The row is merged, unless it is as old as its slot's watermark and was purged here.
+//
+// Errors are those of RowMerger::merge_row(). The tick must not be committed after one.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "storage/merge/late_writes.h"
+
+namespace syntropy {
+
+/// A row on its way between two sites.
+struct SiteRow {
+  std::string key;
+  std::string value;
+  uint64_t whole_hash =
+      0;  // hash_of_row() of the row whose delta `value` is; 0: `value` is that row
+
+  bool operator==(const SiteRow&) const = default;
+};
+
+/// Never 0.
+uint64_t hash_of_row(std::string_view row_key, std::string_view row_value);
+
+struct SiteMergeCounts {
+  uint64_t changed = 0;    // rows that were news
+  uint64_t conflicts = 0;  // writes of the other site that have lost
+  uint64_t refused = 0;    // live keys that were taken for purged
+
+  void add(const SiteMergeCounts& other) {
+    changed += other.changed;
+    conflicts += other.conflicts;
+    refused += other.refused;
+  }
+};
+
+class SiteMerger {
+ public:
+  /// The tick has begun to write, may read the disk, and outlives this. This store has had the other
+  /// site's writes up to `received`, so those are no conflicts.
+  SiteMerger(Tick& tick, HlcStamp received);
+
+  /// kUnavailable: a delta doesn't fit the stored row, and the sites must compare.
+  Status merge(const SiteRow& row);
+  /// Removes a row that the other site has purged, dead or alive, if nothing in it is newer than `watermark`.
+  Status drop(std::string_view row_key, HlcStamp watermark);
+  /// Call it last.
+  Result<SiteMergeCounts> finish();
+
+ private:
+  Result<std::string> expand(const SiteRow& delta);
+  Status merge_whole(std::string_view row_key, std::string_view row_value);
+
+  Tick& tick_;
+  TickStore& store_ = tick_.store_to_write();
+  LateWrites late_;
+  SiteMergeCounts counts_;
+};
+
+}  // namespace syntropy

@@ -1,0 +1,110 @@
+#include "storage/merge/site_rows.h"
+
+#include <algorithm>
+#include <string>
+
+#include "storage/base/last_stamp.h"
+#include "storage/keyspace/spool/spool_table.h"
+#include "storage/merge/row_merger.h"
+#include "storage/row/library_row.h"
+
+namespace syntropy {
+namespace {
+
+// Empty: there is no such row.
+Result<std::string> read_site_row(Tick& tick, const std::string& row_key) {
+  const RowPlace& at = tick.store_to_write().rows().locate(kLibraryDb, row_key);
+  if (!at.known) return tick.error();
+  if (!at.row) return std::string();
+  const Result<RowView> row = decode_row(at.row->value());
+  return row.ok() ? Result<std::string>(std::string(row->payload)) : row.status();
+}
+
+Result<HlcStamp> write_site_row(Tick& tick, const std::string& row_key, std::string_view payload) {
+  TickStore& store = tick.store_to_write();
+  RowPlace& at = store.rows().locate(kLibraryDb, row_key);
+  if (!at.known) return tick.error();
+  store.write_row(at, {RowKind::kString, store.next_version(at), 0, payload});
+  if (!tick.error().ok()) return tick.error();
+  return store.shared().versions.last();
+}
+
+SiteMarks first_marks(TickStore& store, const Site& own) {
+  if (own.is_edge())
+    return {SlotStamps(own.scope.read_slots(), 0, SiteMarks::kLoaded), SlotStamps()};
+  if (own.number != 0) return {};
+  return {SlotStamps(SiteMarks::kLoaded), SlotStamps(store.databases().purged_up_to())};
+}
+
+Status take_over_list(Tick& tick, std::string_view payload) {
+  const Result<SiteList> theirs = decode_site_list(payload);
+  const Result<std::string> stored = read_site_row(tick, site_list_row_key());
+  if (!theirs.ok() || !stored.ok()) return theirs.ok() ? stored.status() : theirs.status();
+  if (stored->empty()) return write_site_list(tick, *theirs);
+  Result<SiteList> own = decode_site_list(*stored);
+  if (!own.ok()) return own.status();
+  // The other one is of an invitation that has loaded nothing, and was replaced.
+  if (own->self == theirs->self) own->join(*theirs);
+  return write_site_list(tick, *own);
+}
+
+Status take_over_marks(Tick& tick, std::string_view payload) {
+  const Result<SiteMarks> theirs = decode_site_marks(payload);
+  Result<SiteMarks> own = theirs.ok() ? read_site_marks(tick) : theirs.status();
+  if (!own.ok()) return own.status();
+  own->raise(*theirs);
+  return write_site_marks(tick, *own).status();
+}
+
+}  // namespace
+
+Status write_site_list(Tick& tick, const SiteList& list) {
+  const std::string payload = encode_site_list(list);
+  if (payload.size() > kMaxSiteListBytes)
+    return Status::invalid_argument("the list of sites is full: it has reached 768 KiB");
+  const Result<std::string> stored = read_site_row(tick, site_list_row_key());
+  if (!stored.ok()) return stored.status();
+  Status written = write_site_row(tick, site_list_row_key(), payload).status();
+  if (!written.ok() || !stored->empty()) return written;
+  return write_site_marks(tick, first_marks(tick.store(), list.own())).status();
+}
+
+Result<SiteMarks> read_site_marks(Tick& tick) {
+  const Result<std::string> stored = read_site_row(tick, site_marks_row_key());
+  if (!stored.ok()) return stored.status();
+  return stored->empty() ? SiteMarks() : decode_site_marks(*stored);
+}
+
+Result<HlcStamp> write_site_marks(Tick& tick, const SiteMarks& marks) {
+  const Result<HlcStamp> clock =
+      write_site_row(tick, site_marks_row_key(), encode_site_marks(marks));
+  if (!clock.ok()) return clock.status();
+  return tick.store().shared().spools->limit_to_pending(*clock);
+}
+
+// The row is written anew even if the join changes nothing. So its version wins at the sender, and the
+// clocks of this shard pass what the sender has promised to other sites.
+Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view row_value) {
+  const Result<RowView> row = decode_row(row_value);
+  Status sound = row.ok() ? check_stamp(row->version.stamp, "row") : row.status();
+  if (!sound.ok()) return sound;
+  RowMerger(tick).observe(row->version.stamp);
+  return row_key == site_list_row_key() ? take_over_list(tick, row->payload)
+                                        : take_over_marks(tick, row->payload);
+}
+
+void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record) {
+  keyspace.between_commits([&] {
+    const std::shared_ptr<const SiteList> list = keyspace.site().list();
+    if (!list) return;
+    const auto add = [&](const std::string& row_key, const std::string& payload) {
+      std::string row;
+      encode_row({RowKind::kString, {keyspace.clock_stamp(), 0}, 0, payload}, &row);
+      record->add_row(row_key, row);
+    };
+    add(site_list_row_key(), encode_site_list(*list));
+    add(site_marks_row_key(), encode_site_marks(keyspace.site().marks()->only(slots)));
+  });
+}
+
+}  // namespace syntropy

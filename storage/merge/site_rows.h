@@ -1,0 +1,34 @@
+// How a primary changes the list of sites and the marks of its shard (storage/row/sites/site_list.h).
+//
+// The tick has begun to write, and may read the disk. Errors are the tick's, and it must not be committed
+// after one. The changes show in Keyspace::site() once it is committed.
+//
+// Thread safety: as the tick.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "storage/keyspace/tick.h"
+#include "storage/row/sites/site_list.h"
+
+namespace syntropy {
+
+/// Replaces the list. A store that had none becomes linked. Its slots count as loaded if it is the
+/// founder's, and else only those that an edge doesn't share.
+/// kInvalidArgument: the list is too long, or a node of the shard can't read it.
+Status write_site_list(Tick& tick, const SiteList& list);
+
+/// The marks as the tick has them.
+Result<SiteMarks> read_site_marks(Tick& tick);
+/// Replaces the marks. Returns a stamp that all later writes of the shard are above, once its nodes have
+/// this commit, and that no pending long write is below.
+Result<HlcStamp> write_site_marks(Tick& tick, const SiteMarks& marks);
+
+/// Joins a row for which is_site_row() holds with this shard's. It comes from a node of the same site.
+Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view row_value);
+
+/// Adds this shard's two rows to a record for a shard that gets these slots. Nothing if it isn't linked.
+void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record);
+
+}  // namespace syntropy

@@ -1,0 +1,15 @@
+# Groups of sites in virtual time, and the parts of links by themselves.
+syntropy_library(
+  site_simulation
+  SOURCES site_clients.cc
+          site_ledger.cc
+          site_operator.cc
+          site_simulation.cc
+          site_troubles.cc
+          site_values.cc
+          site_world.cc
+  LINK simulation syntropy_sites
+  PRECOMPILED precompiled_logging)
+syntropy_lump(site_simulation 4)
+
+syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulation syntropy::jemalloc)

@@ -1,0 +1,254 @@
+#include "tests/sites/site_clients.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/base/slot.h"
+#include "storage/types/string_reader.h"
+#include "tests/simulation/request_path.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr uint64_t kWaitMs = 1500;
+constexpr const char* kPair[] = {"{t0}pair-a", "{t0}pair-b"};
+
+bool must_be_everywhere(const CellWrite& write) {
+  return write.is_durable && write.node->site().is_member();
+}
+
+// Unset: the node isn't running.
+std::optional<LineageId> lineage_of(LinkedNode& node) {
+  return node.sim().running() ? std::optional(node.store().reign().lineage) : std::nullopt;
+}
+
+}  // namespace
+
+void SiteFigures::add(const SiteFigures& other) {
+  for (const auto count :
+       {&SiteFigures::writes, &SiteFigures::durable, &SiteFigures::checked, &SiteFigures::awaited,
+        &SiteFigures::troubles, &SiteFigures::failovers, &SiteFigures::moves, &SiteFigures::joins,
+        &SiteFigures::retirements, &SiteFigures::old_copies})
+    this->*count += other.*count;
+}
+
+void SiteClients::fill(SimSite& founder) {
+  for (uint64_t left = world_.random().below(60); left > 0; --left) {
+    const std::string& key = site_keys()[world_.random().below(site_keys().size())];
+    if (LinkedNode* const node = founder.leader_of(slot_of(key))) write(*node, key);
+  }
+}
+
+void SiteClients::begin() {
+  write_some();
+  write_pair();
+  look();
+}
+
+void SiteClients::forget_since(const LinkedNode& node, size_t write_number) {
+  for (CellWrite& write : ledger_.writes()) {
+    if (write.node == &node && write.number >= write_number) write.is_durable = false;
+  }
+}
+
+// It may be a primary that has been replaced.
+LinkedNode* SiteClients::server_of(const SimSite& site, const std::string& key) {
+  const size_t first = world_.random().below(site.nodes.size());
+  for (size_t i = 0; i < site.nodes.size(); ++i) {
+    LinkedNode* const node = site.nodes[(first + i) % site.nodes.size()];
+    if (node->serves(slot_of(key))) return node;
+  }
+  return nullptr;
+}
+
+// `durable` is called once the node has synced the write, and a strict shard has committed it.
+bool SiteClients::execute(LinkedNode& node, const std::string& key,
+                          const std::function<void(Tick&)>& command,
+                          std::function<void()> durable) {
+  SimNode& sim = node.sim();
+  const auto await_sync = [&sim, durable = std::move(durable)] {
+    sim.work().when_synced([durable](const Status& synced) {
+      if (synced.ok()) durable();
+    });
+  };
+  // Most writes wait for the next regular sync, so that a loss of power has something to lose.
+  const auto later = [&sim, await_sync] {
+    sim.process().in(sim.work().sync_point() == 0 ? 300 : 0, await_sync);
+  };
+  if (node.site().settings.is_standalone) {
+    if (!sim.engine().health().ok() || !sim.write(UINT64_MAX, command).ok()) return false;
+    later();
+    return true;
+  }
+  const std::optional<Admitted> request = admit_at(sim, key);
+  if (!request || !execute_admitted(*request, command).ok()) return false;
+  when_released(sim, /*wrote=*/true, request->guarantee, later);
+  return true;
+}
+
+CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
+  std::optional<CellWrite> made;
+  const auto entry = std::make_shared<CellWrite*>();
+  const bool is_done = execute(
+      node, key, [&](Tick& tick) { made = values_.write(tick, key, node); },
+      [this, entry] {
+        if (*entry == nullptr) return;
+        (*entry)->is_durable = true;
+        ++figures_.durable;
+      });
+  if (key == world_.options().trace_key && !made) world_.trace("a command at " + node.name());
+  if (!is_done || !made) return nullptr;
+  SimNode& sim = node.sim();
+  made->node = &node;
+  made->life = sim.began();
+  made->stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
+  *entry = &ledger_.add(std::move(*made));
+  ++figures_.writes;
+  if (key == world_.options().trace_key) world_.trace(describe(**entry));
+  if (node.site().is_member() && (*entry)->stamp <= watermarks_[slot_of(key)])
+    world_.fail(describe(**entry) + " is below a watermark");
+  return *entry;
+}
+
+void SiteClients::write_some() {
+  if (!world_.is_troubled()) return;
+  SeededRandom& random = world_.random();
+  world_.in(1 + random.below(16), [this] { write_some(); });
+  const SimSite& site = world_.any_site();
+  std::string key = site_keys()[random.below(site_keys().size())];
+  for (int tries = 0; tries < 3 && !site.writes(key); ++tries)
+    key = site_keys()[random.below(site_keys().size())];
+  LinkedNode* const node = server_of(site, key);
+  if (node == nullptr) return;
+  if (!site.writes(key)) return write_forbidden(*node, key);
+  const CellWrite* const made = write(*node, key);
+  if (made == nullptr || !random.one_in(8) || node->links() == nullptr) return;
+  random.one_in(2) ? await_elsewhere(*made) : wait_for_peer(*made);
+}
+
+// An edge may not write what it only reads. Its other keys are its own.
+void SiteClients::write_forbidden(LinkedNode& node, const std::string& key) {
+  const bool is_shared = node.site().reads(key);
+  const std::string target = is_shared ? key : "own-" + node.site().name;
+  const auto put = [&](Tick& tick) { tick.put(0, target, RowKind::kString, "forbidden", 0); };
+  if (execute(node, target, put, [] {}) && is_shared)
+    world_.fail(node.name() + " has written " + key);
+}
+
+// Only the founder writes them, so no conflict parts the two.
+void SiteClients::write_pair() {
+  if (!world_.is_troubled()) return;
+  world_.in(20 + world_.random().below(100), [this] { write_pair(); });
+  LinkedNode* const node = server_of(*world_.sites().front(), kPair[0]);
+  if (node == nullptr) return;
+  const std::string value = std::to_string(++pairs_) + std::string(300, ' ');
+  const auto put_both = [&](Tick& tick) {
+    for (const char* const key : kPair) tick.put(0, key, RowKind::kString, value, 0);
+  };
+  execute(*node, kPair[0], put_both, [] {});
+}
+
+void SiteClients::check_pair(SimSite& site) {
+  LinkedNode* const node = world_.may_show_halves() ? nullptr : server_of(site, kPair[0]);
+  if (node == nullptr) return;
+  Tick tick(node->sim().keyspace());
+  tick.begin_command(node->sim().clock().wall_ms(), ReadTier::kDisk);
+  const std::string first(StringReader(tick, 0, kPair[0]).all());
+  if (first != StringReader(tick, 0, kPair[1]).all() && tick.error().ok())
+    world_.fail(node->name() + " shows half a transaction");
+}
+
+std::string SiteClients::check(LinkedNode& node, const std::string& key,
+                               const SiteLedger::IsDue& is_due, bool is_final) {
+  Tick tick(node.sim().keyspace());
+  tick.begin_command(node.sim().clock().wall_ms(), ReadTier::kDisk);
+  const Cells found = values_.read(tick, key);
+  if (!tick.error().ok())
+    return is_final ? fmt::format("{} can't read {}: {}", node.name(), key, tick.error().message())
+                    : "";
+  const std::string wrong = ledger_.check(key, found, is_due, is_final);
+  return wrong.empty() ? wrong : "at " + node.name() + ", " + wrong;
+}
+
+// A token covers the writes of a failed primary only if a majority had them.
+void SiteClients::await_elsewhere(const CellWrite& write) {
+  const SimSite& site = world_.any_site();
+  const SimSite& source = write.node->site();
+  const bool is_peer = &site != &source && (site.hub == &source || source.hub == &site ||
+                                            (site.hub == nullptr && source.hub == nullptr));
+  LinkedNode* const node = is_peer && site.reads(write.key) ? server_of(site, write.key) : nullptr;
+  if (node == nullptr || node->links() == nullptr) return;
+  const uint16_t slot = slot_of(write.key);
+  const auto done = [=, this, &write, lineage = lineage_of(*write.node)](uint64_t has) {
+    if (has == 0 || !node->serves(slot) || lineage_of(*write.node) != lineage ||
+        !write.node->leads(slot))
+      return;
+    if (!node->site().is_member() || !write.node->site().is_member()) return;
+    ++figures_.awaited;
+    const std::string wrong =
+        check(*node, write.key, [&](const CellWrite& other) { return &other == &write; });
+    if (!wrong.empty()) world_.fail("after AWAIT " + wrong);
+  };
+  node->links()->await(source.id, slot, write.node->sim().keyspace().clock_stamp(), kWaitMs, done);
+}
+
+void SiteClients::wait_for_peer(const CellWrite& write) {
+  const TimeMs began = world_.now();
+  write.node->links()->wait(1, kWaitMs, [this, &write, began](uint64_t sites) {
+    if (sites == 0 || !write.node->leads(slot_of(write.key))) return;
+    uint64_t holders = 0;
+    for (const auto& site : world_.sites()) {
+      if (site->hub != nullptr || site.get() == &write.node->site()) continue;
+      const auto may_hold = [&](LinkedNode* node) {
+        if (!node->sim().up() || node->sim().began() > began) return true;
+        return check(*node, write.key, [&](const CellWrite& other) { return &other == &write; })
+            .empty();
+      };
+      holders += std::ranges::any_of(site->nodes, may_hold) ? 1 : 0;
+    }
+    ++figures_.awaited;
+    if (holders < sites) world_.fail("after WAIT, too few sites hold " + describe(write));
+  });
+}
+
+void SiteClients::check_marks(const std::string& key) {
+  const uint16_t slot = slot_of(key);
+  HlcStamp& watermark = watermarks_[slot];
+  for (const auto& site : world_.sites()) {
+    LinkedNode* const node =
+        site->is_member() && site->reads(key) ? server_of(*site, key) : nullptr;
+    if (node == nullptr) continue;
+    const std::shared_ptr<const SiteMarks> marks = node->sim().keyspace().site().marks();
+    const HlcStamp has = marks->has.at(slot);
+    watermark = std::max(watermark, marks->watermark.at(slot));
+    ++figures_.checked;
+    const std::string wrong = check(*node, key, [has](const CellWrite& write) {
+      return must_be_everywhere(write) && write.stamp <= has;
+    });
+    if (!wrong.empty()) return world_.fail("a mark claims too much: " + wrong);
+  }
+}
+
+void SiteClients::look() {
+  if (!world_.is_troubled()) return;
+  world_.in(1 + world_.random().below(30), [this] { look(); });
+  check_marks(site_keys()[world_.random().below(site_keys().size())]);
+  check_pair(world_.any_site());
+}
+
+void SiteClients::check_all() {
+  for (const auto& site : world_.sites()) {
+    for (const std::string& key : site_keys()) {
+      if (!site->is_member() || !site->reads(key)) continue;
+      LinkedNode* const node = server_of(*site, key);
+      const std::string wrong = node == nullptr
+                                    ? "no node of " + site->name + " serves " + key
+                                    : check(*node, key, must_be_everywhere, /*is_final=*/true);
+      if (!wrong.empty()) return world_.fail(wrong);
+    }
+  }
+}
+
+}  // namespace syntropy::testing

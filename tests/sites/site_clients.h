@@ -1,0 +1,74 @@
+// SiteClients: the clients of all sites. While they write, they check what the sites promise:
+//
+//   - a primary has all writes up to its stored `has`
+//   - no write is made at or below a watermark, and no watermark is above the `has` of a site
+//   - after SITE AWAIT and SITE WAIT, the other site has the write
+//   - a transaction arrives whole
+//
+// Thread safety: none.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+
+#include "tests/sites/site_values.h"
+
+namespace syntropy::testing {
+
+struct SiteFigures {
+  uint64_t writes = 0;
+  uint64_t durable = 0;
+  uint64_t checked = 0;  // reads during the trouble
+  uint64_t awaited = 0;  // waits that have ended well
+  uint64_t troubles = 0;
+  uint64_t failovers = 0;
+  uint64_t moves = 0;
+  uint64_t joins = 0;  // during the trouble
+  uint64_t retirements = 0;
+  uint64_t old_copies = 0;
+
+  void add(const SiteFigures& other);
+};
+
+class SiteClients {
+ public:
+  /// Both outlive this.
+  SiteClients(SiteWorld& world, SiteFigures& figures) : world_(world), figures_(figures) {}
+
+  /// Writes at a site that is not linked yet.
+  void fill(SimSite& founder);
+  /// They go on while the world is troubled.
+  void begin();
+  /// The node's store has gone back to that moment: later writes of it may be lost.
+  void forget_since(const LinkedNode& node, size_t write_number);
+  size_t write_count() { return ledger_.writes().size(); }
+  /// At rest: each member has all durable writes.
+  void check_all();
+
+ private:
+  CellWrite* write(LinkedNode& node, const std::string& key);
+  bool execute(LinkedNode& node, const std::string& key, const std::function<void(Tick&)>& command,
+               std::function<void()> durable);
+  LinkedNode* server_of(const SimSite& site, const std::string& key);
+  void write_some();
+  void write_pair();
+  void write_forbidden(LinkedNode& node, const std::string& key);
+  void await_elsewhere(const CellWrite& write);
+  void wait_for_peer(const CellWrite& write);
+  void look();
+  void check_marks(const std::string& key);
+  void check_pair(SimSite& site);
+  /// What is wrong at that node; or nothing.
+  std::string check(LinkedNode& node, const std::string& key, const SiteLedger::IsDue& is_due,
+                    bool is_final = false);
+
+  SiteWorld& world_;
+  SiteFigures& figures_;
+  SiteLedger ledger_;
+  SiteValues values_{ledger_, world_.random()};
+  std::map<uint16_t, HlcStamp> watermarks_;  // the highest that a member has had, by slot
+  uint64_t pairs_ = 0;
+};
+
+}  // namespace syntropy::testing

@@ -1,0 +1,93 @@
+#include "tests/sites/site_ledger.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace syntropy::testing {
+namespace {
+
+using CellWrites = std::vector<const CellWrite*>;
+
+// A write's stamp is the last one of its commit, which may have used a few.
+constexpr HlcStamp kStampsOfCommit = 4;
+
+bool is_later(const CellWrite& write, const CellWrite& other) {
+  if (write.node == other.node && write.life == other.life) return write.number > other.number;
+  return write.stamp > other.stamp + kStampsOfCommit;
+}
+
+// A deletion takes all increments of a node that had begun to count before it.
+bool may_remove(const CellWrite& removal, const CellWrite& put) {
+  if (removal.value && !removal.expires) return false;
+  return !is_later(put, removal) ||
+         (put.since != 0 && put.since <= removal.stamp + kStampsOfCommit);
+}
+
+std::string check_present(const CellWrites& writes, const std::string& value,
+                          const SiteLedger::IsDue& is_due, bool is_final) {
+  std::string wrong = "nobody has written '" + value + "'";
+  for (const CellWrite* const put : writes) {
+    if (put->value != value) continue;
+    const auto replaces = [&](const CellWrite* other) {
+      return is_due(*other) && is_later(*other, *put);
+    };
+    const auto later = std::ranges::find_if(writes, replaces);
+    if (later != writes.end()) {
+      wrong = fmt::format("{} is {}, after {}", describe(*put), (*later)->value ? "there" : "back",
+                          describe(**later));
+    } else if (is_final && put->expires) {
+      wrong = describe(*put) + " has not expired";
+    } else {
+      return {};
+    }
+  }
+  return wrong;
+}
+
+std::string check_absent(const CellWrites& writes, const SiteLedger::IsDue& is_due) {
+  for (const CellWrite* const put : writes) {
+    if (!put->value || !is_due(*put)) continue;
+    if (std::ranges::none_of(writes,
+                             [put](const CellWrite* other) { return may_remove(*other, *put); }))
+      return describe(*put) + " is lost";
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string describe(const CellWrite& write) {
+  return fmt::format("{} {}{}{} of {} at {}.{}", write.value ? "put" : "removal", write.key,
+                     write.cell ? "/" + *write.cell : "", write.value ? "=" + *write.value : "",
+                     write.node->name(), hlc_ms(write.stamp) - SimClock::kWallStartMs,
+                     write.stamp - hlc_stamp(hlc_ms(write.stamp), 0));
+}
+
+CellWrite& SiteLedger::add(CellWrite write) {
+  write.number = writes_.size();
+  CellWrite& added = writes_.emplace_back(std::move(write));
+  Key& key = keys_[added.key];
+  (added.cell ? key.cells[*added.cell] : key.deletions).push_back(&added);
+  return added;
+}
+
+std::string SiteLedger::check(const std::string& key, const Cells& found, const IsDue& is_due,
+                              bool is_final) {
+  Key& known = keys_[key];
+  for (const auto& [cell, value] : found) {
+    if (!known.cells.contains(cell)) return fmt::format("nobody has written {}/{}", key, cell);
+  }
+  for (const auto& [cell, own] : known.cells) {
+    CellWrites writes = own;
+    writes.insert(writes.end(), known.deletions.begin(), known.deletions.end());
+    const auto present = found.find(cell);
+    std::string wrong = present != found.end()
+                            ? check_present(writes, present->second, is_due, is_final)
+                            : check_absent(writes, is_due);
+    if (!wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+}  // namespace syntropy::testing

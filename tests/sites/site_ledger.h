@@ -1,0 +1,68 @@
+// SiteLedger: all writes of one simulation, and what a reader may find after them (docs/sites.md).
+//
+// A key is a set of *cells*: a string is one, and so is each field, member, list element, stream entry
+// and increment. Of two writes to a cell, the one with the later stamp decides.
+//
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "storage/base/hlc.h"
+#include "tests/sites/site_world.h"
+
+namespace syntropy::testing {
+
+/// What a reader has found in a key: the value of each cell that is there.
+using Cells = std::map<std::string, std::string>;
+
+struct CellWrite {
+  std::string key;
+  std::optional<std::string> cell;   // unset: all of them, as by DEL
+  std::optional<std::string> value;  // unset: it is removed
+  bool expires = false;              // before the run ends
+  /// Of an increment: the stamp of its node's first increment that the counter still had. 0: this is it.
+  HlcStamp since = 0;
+
+  LinkedNode* node = nullptr;
+  TimeMs life = 0;  // SimNode::began()
+  HlcStamp stamp = 0;
+  size_t number = 0;        // in the order of all writes
+  bool is_durable = false;  // no fault of this simulation may lose it
+};
+
+class SiteLedger {
+ public:
+  /// Whether a reader must see the write, or a later one.
+  using IsDue = std::function<bool(const CellWrite&)>;
+
+  /// The write stays where it is.
+  CellWrite& add(CellWrite write);
+  std::deque<CellWrite>& writes() { return writes_; }
+  /// The writes of one cell, oldest first.
+  const std::vector<const CellWrite*>& writes_of(const std::string& key, const std::string& cell) {
+    return keys_[key].cells[cell];
+  }
+
+  /// What is wrong with `found`; or nothing. `is_final`: all that expires has expired.
+  std::string check(const std::string& key, const Cells& found, const IsDue& is_due, bool is_final);
+
+ private:
+  struct Key {
+    std::map<std::string, std::vector<const CellWrite*>> cells;
+    std::vector<const CellWrite*> deletions;  // of the whole key
+  };
+
+  std::deque<CellWrite> writes_;
+  std::map<std::string, Key> keys_;
+};
+
+std::string describe(const CellWrite& write);
+
+}  // namespace syntropy::testing

@@ -1,0 +1,174 @@
+#include "tests/sites/site_operator.h"
+
+#include <algorithm>
+
+#include "server/sites/invitation.h"
+#include "storage/base/slot.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr TimeMs kFormMs = 30'000;
+constexpr TimeMs kTryAgainMs = 700;
+
+bool knows_all(const SimSite& site, LinkedNode* node) {
+  const MemberList& members = node->sim().membership().members();
+  return members.size() == site.nodes.size() &&
+         std::all_of(members.begin(), members.end(), [](const MemberRecordPtr& member) {
+           return !member->value(EntryKey::kRole).empty();
+         });
+}
+
+bool is_formed(LinkedNode* node) {
+  SimNode& sim = node->sim();
+  if (node->site().settings.is_standalone) return true;
+  const Membership& membership = sim.membership();
+  if (!membership.slots().complete() || !sim.cluster().settled() || !sim.is_member()) return false;
+  if (membership.group().is_strict() != node->site().settings.strict) return false;
+  if (membership.primary())
+    return sim.cluster().replication().primary.state == ReplicationStatus::Link::State::kConnected;
+  return sim.serves(membership.epochs().slots.ranges().front().first) &&
+         membership.group().leadership().has_all;
+}
+
+SiteFacts facts_of(LinkedNode& node) {
+  return {1, node.sim().clock().wall_ms(), node.site().hub == nullptr ? node.address() : ""};
+}
+
+}  // namespace
+
+void SiteOperator::start_sites() {
+  for (const auto& node : world_.nodes()) node->sim().start();
+  for (const auto& site : world_.sites()) {
+    if (!site->settings.is_standalone) form_cluster(*site);
+  }
+  const auto are_formed = [this] {
+    return std::ranges::all_of(world_.nodes(),
+                               [](const auto& node) { return is_formed(node.get()); });
+  };
+  if (!world_.run_until(are_formed, kFormMs)) world_.fail("the clusters don't form");
+}
+
+void SiteOperator::form_cluster(SimSite& site) {
+  SimNode& first = site.nodes.front()->sim();
+  for (size_t i = 1; i < site.nodes.size(); ++i)
+    (void)first.membership().meet(site.nodes[i]->sim().host(), SimNode::kBusPort, first.now());
+  first.cluster().obey_membership();
+  const auto have_met = [&site] {
+    return std::ranges::all_of(site.nodes, std::bind_front(knows_all, std::cref(site)));
+  };
+  if (!world_.run_until(have_met, kFormMs)) return world_.fail("the nodes don't meet");
+  for (size_t i = 0; i < site.nodes.size(); ++i) {
+    SimNode& node = site.nodes[i]->sim();
+    const auto border = [&site](size_t shard) {
+      return static_cast<uint16_t>(kSlotCount * shard / site.shards);
+    };
+    const Status done =
+        i < site.shards
+            ? node.membership().add_slots({{border(i), static_cast<uint16_t>(border(i + 1) - 1)}},
+                                          node.now())
+            : node.membership().replicate(site.nodes[i % site.shards]->sim().id(), node.now());
+    if (!done.ok()) return world_.fail("set up: " + std::string(done.message()));
+    node.cluster().obey_membership();
+  }
+}
+
+void SiteOperator::change(const std::function<SimSite&()>& where, const Change& change,
+                          const std::function<void()>& next) {
+  ++steps_;
+  const auto is_over = std::make_shared<bool>();
+  const auto end = [this, is_over](const std::function<void()>& then) {
+    if (std::exchange(*is_over, true)) return;
+    --steps_;
+    then();
+  };
+  world_.in(kTryAgainMs, [=, this] { end([&] { this->change(where, change, next); }); });
+  LinkedNode* const node = where().leader_of(0);
+  if (node == nullptr || !change(*node).ok()) return;
+  node->store().home().await_copies([end, next](const Status& held) {
+    if (held.ok()) end(next);
+  });
+}
+
+SimSite& SiteOperator::any_core_member(const SimSite& but) {
+  while (true) {
+    SimSite& site = world_.any_site();
+    if (site.hub == nullptr && site.is_member() && &site != &but) return site;
+  }
+}
+
+void SiteOperator::found(SimSite& site) {
+  const auto create = [this](LinkedNode& node) {
+    const Result<SiteList> list =
+        found_group(node.site().name, "secret", facts_of(node), world_.random());
+    node.site().id = list->self;
+    return node.store().create(*list);
+  };
+  site.part = SimSite::Part::kMember;
+  change([&site]() -> SimSite& { return site; }, create, [] {});
+}
+
+void SiteOperator::link(SimSite& site) {
+  world_.trace(site.name + " is invited");
+  const auto given = std::make_shared<SiteList>();
+  const auto invite = [this, &site, given](LinkedNode& node) {
+    const std::optional<KeyScope> scope =
+        site.hub != nullptr ? std::optional(site.scope) : std::nullopt;
+    return node.store().change_list([&](SiteList* list) {
+      const std::string name = site.name + "-" + std::to_string(++invitations_);
+      const Result<std::string> invitation = invite_site(list, name, scope, world_.random());
+      if (invitation.ok()) *given = *read_invitation(*invitation);
+      return invitation.status();
+    });
+  };
+  const auto join = [this, given](LinkedNode& node) {
+    if (node.sim().keyspace().site().is_linked()) return Status();
+    if (given->own().nonce == 0) accept_invitation(given.get(), facts_of(node), world_.random());
+    node.site().id = given->self;
+    return node.store().join(*given);
+  };
+  const auto joined = [this, &site] {
+    world_.trace(site.name + " has joined");
+    site.part = SimSite::Part::kMember;
+  };
+  change([this,
+          &site]() -> SimSite& { return site.hub != nullptr ? *site.hub : any_core_member(site); },
+         invite,
+         [=, this, &site] { change([&site]() -> SimSite& { return site; }, join, joined); });
+}
+
+void SiteOperator::retire(SimSite& site) {
+  world_.trace(site.name + " is retired");
+  site.part = SimSite::Part::kLeaving;
+  const auto retire_there = [&site](LinkedNode& node) {
+    return node.store().change_list([&site](SiteList* list) {
+      const Site* const known = list->find(site.id);
+      return known != nullptr ? retire_site(list, std::string(known->name))
+                              : Status::not_found("unknown");
+    });
+  };
+  change([this,
+          &site]() -> SimSite& { return site.hub != nullptr ? *site.hub : any_core_member(site); },
+         retire_there, [] {});
+}
+
+void SiteOperator::pause_for(SimSite& site, TimeMs ms) {
+  world_.trace(site.name + " pauses its links");
+  const auto set = [](bool is_paused) {
+    return [is_paused](LinkedNode& node) {
+      return node.store().change_list([&](SiteList* list) {
+        return pause_sites(list, std::nullopt, is_paused, node.sim().clock().wall_ms());
+      });
+    };
+  };
+  const auto there = [&site]() -> SimSite& { return site; };
+  change(there, set(true), [=, this] {
+    ++steps_;
+    world_.in(ms, [=, this] {
+      --steps_;
+      change(there, set(false), [] {});
+    });
+  });
+}
+
+}  // namespace syntropy::testing

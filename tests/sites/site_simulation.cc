@@ -1,0 +1,194 @@
+#include "tests/sites/site_simulation.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "storage/base/slot.h"
+#include "storage/row/collection.h"
+#include "storage/row/local_keys.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr TimeMs kLinkMs = 20'000;
+constexpr TimeMs kSitesRestMs = 40'000;
+constexpr TimeMs kQuietMs = 1300;  // all that expires has done so
+
+std::map<std::string, std::string> user_rows(Engine& engine) {
+  std::map<std::string, std::string> rows;
+  const auto at = engine.iterate({}, kRowKeysEnd, nullptr);
+  for (at->seek({}); at->valid(); at->next()) {
+    if (database_of_row(at->key()) == 0) rows.emplace(at->key(), at->value());
+  }
+  return rows;
+}
+
+std::string shown_bytes(std::string_view bytes) {
+  constexpr size_t kMaxShown = 200;
+  std::string text;
+  for (const char c : bytes.substr(0, kMaxShown))
+    text +=
+        c > ' ' && c <= '~' ? std::string(1, c) : fmt::format("\\{:02x}", static_cast<uint8_t>(c));
+  return text;
+}
+
+std::string shown_stamp(HlcStamp stamp) {
+  const uint64_t ms = hlc_ms(stamp);
+  return fmt::format("{}.{}", ms - std::min(ms, SimClock::kWallStartMs), stamp - hlc_stamp(ms, 0));
+}
+
+std::string shown_row(const std::string& row_key, const std::string& value) {
+  const RowKeyView key = *decode_row_key(row_key);
+  const RowView row = *decode_row(value);
+  return fmt::format("{} {} kind {} of {} expiry {}: {}", key.key, shown_bytes(key.subkey),
+                     static_cast<int>(row.kind), shown_stamp(row.version.stamp),
+                     shown_stamp(hlc_stamp(row.expires_at_ms, 0)), shown_bytes(row.payload));
+}
+
+}  // namespace
+
+std::string SiteSimulation::run() {
+  set_up();
+  if (world_.violation().empty()) {
+    world_.set_troubled(true);
+    clients_.begin();
+    troubles_.begin();
+    world_.run_until([] { return false; }, world_.options().trouble_ms);
+    world_.set_troubled(false);
+  }
+  if (world_.violation().empty()) rest();
+  if (world_.violation().empty()) clients_.check_all();
+  // The waits that end with a node call the clients.
+  for (const auto& node : world_.nodes()) node->sim().kill();
+  return world_.violation();
+}
+
+void SiteSimulation::set_up() {
+  for (const auto& site : world_.sites()) {
+    world_.trace(fmt::format("{}: {} shards, {} nodes{}{}", site->name, site->shards,
+                             site->nodes.size(), site->settings.strict ? ", strict" : "",
+                             site->hub != nullptr ? ", edge of " + site->hub->name : ""));
+  }
+  operator_.start_sites();
+  if (!world_.violation().empty()) return;
+  if (!world_.options().trace_key.empty()) trace_rows();
+  SimSite& founder = *world_.sites().front();
+  clients_.fill(founder);
+  operator_.found(founder);
+  const auto is_idle = [this] { return operator_.is_idle(); };
+  for (const auto& site : world_.sites()) {
+    world_.run_until(is_idle, kLinkMs);
+    const bool is_late =
+        world_.random().one_in(6) || (site->hub != nullptr && !site->hub->is_member());
+    if (site.get() != &founder && !is_late) operator_.link(*site);
+  }
+  const auto is_linked = [this](const auto& node) {
+    uint64_t rows = 0;
+    return !node->site().is_member() || link_unrest(*node, &rows).empty();
+  };
+  if (!world_.run_until([&] { return is_idle() && std::ranges::all_of(world_.nodes(), is_linked); },
+                        kLinkMs))
+    world_.fail("the sites don't link: " + unrest());
+}
+
+void SiteSimulation::trace_rows() {
+  world_.in(1, [this] { trace_rows(); });
+  const std::string& key = world_.options().trace_key;
+  for (const auto& node : world_.nodes()) {
+    if (!node->sim().up()) continue;
+    std::string text;
+    for (const auto& [row_key, value] : user_rows(node->sim().engine())) {
+      if (decode_row_key(row_key)->key == key)
+        text += "\n               " + shown_row(row_key, value);
+    }
+    if (std::exchange(traced_[node->sim().index()], text) == text) continue;
+    const std::shared_ptr<const SiteMarks> marks = node->sim().keyspace().site().marks();
+    world_.trace(fmt::format("    {} has {}, watermark {}{}", node->name(),
+                             shown_stamp(marks->has.at(slot_of(key))),
+                             shown_stamp(marks->watermark.at(slot_of(key))), text));
+  }
+}
+
+void SiteSimulation::rest() {
+  world_.trace("the trouble ends");
+  sent_at_ = world_.now();
+  std::string last;
+  const auto is_at_rest = [&] {
+    return (last = troubles_.mend() ? unrest() : "an operator is busy").empty();
+  };
+  if (!world_.run_until(is_at_rest, kSitesRestMs))
+    world_.fail("the sites don't come to rest: " + last);
+}
+
+std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
+  if (node.links() == nullptr) return node.name() + " has no links";
+  const std::shared_ptr<const SiteReport> report = node.links()->report();
+  if (report->name.empty() || report->is_loading || report->is_retired)
+    return node.name() + " is not serving";
+  if (!report->shard_error.empty()) return node.name() + " makes no marks: " + report->shard_error;
+  for (const PeerReport& peer : report->peers) {
+    *sent_rows += peer.sent_rows;
+    const auto is_that = [&peer](const auto& site) {
+      return peer.name.substr(0, peer.name.find('-')) == site->name;
+    };
+    const bool is_member = (*std::ranges::find_if(world_.sites(), is_that))->is_member();
+    const bool is_quiet = peer.condition == PeerCondition::kFollowing ||
+                          peer.condition == PeerCondition::kInvited ||
+                          peer.condition == PeerCondition::kUnshared;
+    if (is_member ? is_quiet : peer.condition != PeerCondition::kFollowing) continue;
+    return fmt::format("at {}, {} is {}: {}", node.name(), peer.name,
+                       condition_name(peer.condition), peer.error);
+  }
+  return {};
+}
+
+std::string SiteSimulation::unrest() {
+  uint64_t sent_rows = 0;
+  for (const auto& node : world_.nodes()) {
+    std::string unrest = node->site().is_member() ? link_unrest(*node, &sent_rows) : "";
+    if (!unrest.empty()) return unrest;
+  }
+  if (std::exchange(sent_rows_, sent_rows) != sent_rows) sent_at_ = world_.now();
+  return world_.now() < sent_at_ + kQuietMs ? "links still send rows" : row_unrest();
+}
+
+std::string SiteSimulation::row_unrest() {
+  std::map<LinkedNode*, Rows> held;
+  std::map<std::string, std::pair<LinkedNode*, std::string>>
+      all;  // with the first node that has the row
+  for (const auto& node : world_.nodes()) {
+    if (!node->site().is_member()) continue;
+    for (const auto& [row_key, value] : held[node.get()] = user_rows(node->sim().engine())) {
+      const std::string_view key = decode_row_key(row_key)->key;
+      if (key == "own-" + node->site().name) continue;
+      if (!node->site().reads(key) || key.starts_with("own-"))
+        return fmt::format("{} has {}, which is outside its prefixes", node->name(), key);
+      if (decode_row(value)->kind == RowKind::kTombstone)
+        return node->name() + " keeps the tombstone " + shown_row(row_key, value);
+      all.try_emplace(row_key, node.get(), value);
+    }
+  }
+  for (const auto& [row_key, first] : all) {
+    const RowKeyView key = *decode_row_key(row_key);
+    for (const auto& site : world_.sites()) {
+      if (!site->is_member() || !site->reads(key.key)) continue;
+      LinkedNode* const leader = site->leader_of(key.slot);
+      if (leader == nullptr)
+        return fmt::format("no node of {} leads slot {}", site->name, key.slot);
+      for (LinkedNode* const node : site->nodes) {
+        const bool must_have =
+            node == leader || node->sim().membership().primary() == leader->sim().id();
+        const auto own = held[node].find(row_key);
+        if (own == held[node].end() ? !must_have : must_have && own->second == first.second)
+          continue;
+        return fmt::format("{} has {}, and {} has {}", first.first->name(),
+                           shown_row(row_key, first.second), node->name(),
+                           own == held[node].end() ? "none" : shown_row(row_key, own->second));
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace syntropy::testing

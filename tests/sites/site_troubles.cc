@@ -1,0 +1,290 @@
+#include "tests/sites/site_troubles.h"
+
+#include <algorithm>
+
+#include "storage/row/local_keys.h"
+
+namespace syntropy::testing {
+namespace {
+
+constexpr TimeMs kShortMs = 1500;   // three node timeouts
+constexpr TimeMs kOutageMs = 5000;  // ten purge intervals
+
+}  // namespace
+
+void SiteTroubles::begin() {
+  for (const auto kind :
+       {&SiteTroubles::part_two_sites, &SiteTroubles::isolate_site, &SiteTroubles::isolate_node,
+        &SiteTroubles::kill, &SiteTroubles::lose_power, &SiteTroubles::stop_process,
+        &SiteTroubles::fail_disk, &SiteTroubles::set_clock, &SiteTroubles::lose_messages,
+        &SiteTroubles::fail_over, &SiteTroubles::move_slots, &SiteTroubles::pause,
+        &SiteTroubles::retire, &SiteTroubles::keep_copy}) {
+    if (world_.random().below(5) < 2) kinds_.push_back(kind);
+  }
+  for (const auto& site : world_.sites()) {
+    if (site->part != SimSite::Part::kOutside) continue;
+    ++figures_.joins;
+    for_a_while(world_.options().trouble_ms, [this, &site] { operator_.link(*site); });
+  }
+  if (!kinds_.empty()) strike();
+}
+
+void SiteTroubles::strike() {
+  if (!world_.is_troubled()) return;
+  // Some runs are calm enough for the watermark to rise between two troubles.
+  world_.in(20 + world_.random().below(world_.options().seed % 2 == 0 ? 500 : 1500),
+            [this] { strike(); });
+  ++figures_.troubles;
+  (this->*kinds_[world_.random().below(kinds_.size())])();
+}
+
+void SiteTroubles::for_a_while(TimeMs max_ms, std::function<void()> undo) {
+  undos_[++undo_count_] = std::move(undo);
+  world_.in(20 + world_.random().below(max_ms), [this, number = undo_count_] {
+    if (auto due = undos_.extract(number)) due.mapped()();
+  });
+}
+
+bool SiteTroubles::mend() {
+  while (!undos_.empty()) undos_.extract(undos_.begin()).mapped()();
+  retire_if_refused();
+  return operator_.is_idle();
+}
+
+void SiteTroubles::note_fault_of(const LinkedNode& node) {
+  if (!node.site().settings.is_standalone) world_.allow_halves();
+}
+
+// --- the network ---------------------------------------------------------------------------------
+
+void SiteTroubles::cut(const Nodes& from, const Nodes& to, int change) {
+  for (LinkedNode* const sender : from) {
+    for (LinkedNode* const receiver : to) {
+      const std::pair way{sender->sim().host(), receiver->sim().host()};
+      const bool is_cut = (cuts_[way] += change) > 0;
+      is_cut ? world_.network().cut(way.first, way.second)
+             : world_.network().heal(way.first, way.second);
+    }
+  }
+}
+
+void SiteTroubles::cut_for(const Nodes& one, const Nodes& other, TimeMs max_ms, bool is_both_ways) {
+  const auto change = [=, this](int by) {
+    cut(one, other, by);
+    if (is_both_ways) cut(other, one, by);
+  };
+  change(1);
+  for_a_while(max_ms, [this, change, name = one.front()->name()] {
+    world_.trace("a cut of " + name + " ends");
+    change(-1);
+  });
+}
+
+SiteTroubles::Nodes SiteTroubles::all_but(const Nodes& nodes) const {
+  Nodes others;
+  for (const auto& node : world_.nodes()) {
+    if (std::ranges::find(nodes, node.get()) == nodes.end()) others.push_back(node.get());
+  }
+  return others;
+}
+
+void SiteTroubles::part_two_sites() {
+  const SimSite& one = world_.any_site();
+  const SimSite& other = world_.any_site();
+  if (&one == &other) return;
+  world_.trace(one.name + " is cut from " + other.name);
+  cut_for(one.nodes, other.nodes, kOutageMs, !world_.random().one_in(4));
+}
+
+void SiteTroubles::isolate_site() {
+  const SimSite& site = world_.any_site();
+  world_.trace(site.name + " is cut from all");
+  cut_for(site.nodes, all_but(site.nodes), kOutageMs);
+}
+
+// Other sites may still reach a primary that its own has replaced.
+void SiteTroubles::isolate_node() {
+  LinkedNode& node = world_.any_node();
+  Nodes others = node.site().nodes;
+  std::erase(others, &node);
+  const bool is_of_all = others.empty() || world_.random().one_in(2);
+  world_.trace(node.name() + (is_of_all ? " is cut from all" : " is cut from its site"));
+  note_fault_of(node);
+  cut_for({&node}, is_of_all ? all_but({&node}) : others, 2 * kShortMs);
+}
+
+void SiteTroubles::lose_messages() {
+  SimSite& site = world_.any_site();
+  world_.trace("messages are lost within " + site.name);
+  note_fault_of(*site.nodes.front());
+  site.settings.messages = {100, 50, 100, 200};
+  for_a_while(kShortMs, [&site] { site.settings.messages = {}; });
+}
+
+// --- nodes ---------------------------------------------------------------------------------------
+
+void SiteTroubles::kill() {
+  LinkedNode& node = world_.any_node();
+  if (!node.sim().up()) return;
+  world_.trace("kill " + node.name());
+  note_fault_of(node);
+  node.sim().kill();
+  for_a_while(kShortMs, [this, &node] {
+    world_.trace(node.name() + " starts");
+    node.sim().start();
+  });
+}
+
+// Of one node, or of a whole site. Nobody hears that the connections are gone.
+void SiteTroubles::lose_power() {
+  LinkedNode& first = world_.any_node();
+  for (LinkedNode* const node : world_.random().one_in(3) ? first.site().nodes : Nodes{&first}) {
+    if (!node->sim().up()) continue;
+    world_.trace("power cut of " + node->name());
+    note_fault_of(*node);
+    cut({node}, all_but({node}), 1);
+    node->sim().lose_power();
+    for_a_while(kShortMs, [this, node] {
+      world_.trace(node->name() + " starts");
+      cut({node}, all_but({node}), -1);
+      node->sim().start();
+    });
+  }
+}
+
+void SiteTroubles::stop_process() {
+  LinkedNode& node = world_.any_node();
+  if (!node.sim().running()) return;
+  world_.trace(node.name() + " is stopped");
+  note_fault_of(node);
+  node.sim().stop();
+  for_a_while(kShortMs, [&node] {
+    if (node.sim().up()) node.sim().resume();
+  });
+}
+
+void SiteTroubles::fail_disk() {
+  LinkedNode& node = world_.any_node();
+  if (!node.sim().up()) return;
+  world_.trace("the disk of " + node.name() + " fails");
+  note_fault_of(node);
+  const Status error = Status::io_error("the disk fails");
+  MemorySegments& log = node.sim().disk().log();
+  world_.random().one_in(2) ? log.fail_next_sync(error) : log.fail_next_append(error);
+  for_a_while(kShortMs, [&node] {
+    if (node.sim().up()) node.sim().disk().mend();
+  });
+}
+
+// Of all nodes of a site, and at times further than links allow.
+void SiteTroubles::set_clock() {
+  SimSite& site = world_.any_site();
+  const int64_t ahead_ms = static_cast<int64_t>(world_.random().below(3000)) - 1500;
+  world_.trace("the clocks of " + site.name + " are " + std::to_string(ahead_ms) + " ms ahead");
+  note_fault_of(*site.nodes.front());
+  const auto set = [&site](int64_t ms) {
+    for (LinkedNode* const node : site.nodes) node->sim().clock().jump_to_ms(ms);
+  };
+  set(ahead_ms);
+  for_a_while(2 * kShortMs, [set] { set(0); });
+}
+
+// --- operators -----------------------------------------------------------------------------------
+
+void SiteTroubles::fail_over() {
+  LinkedNode& node = world_.any_node();
+  SimNode& sim = node.sim();
+  if (node.site().settings.is_standalone || !sim.running() || !sim.membership().primary()) return;
+  const FailoverMode mode =
+      world_.random().one_in(3) ? FailoverMode::kForce : FailoverMode::kDefault;
+  if (!sim.membership().fail_over(mode, sim.now()).ok()) return;
+  world_.trace("failover to " + node.name());
+  note_fault_of(node);
+  ++figures_.failovers;
+  sim.cluster().obey_membership();
+}
+
+void SiteTroubles::move_slots() {
+  SeededRandom& random = world_.random();
+  const SimSite& site = world_.any_node().site();
+  const auto slot = static_cast<uint16_t>(random.below(kSlotCount));
+  LinkedNode* const source = site.leader_of(slot);
+  LinkedNode* const target = site.leader_of(static_cast<uint16_t>(random.below(kSlotCount)));
+  if (source == nullptr || target == nullptr || source == target) return;
+  const auto last = static_cast<uint16_t>(slot + random.below(kSlotCount - slot));
+  const SlotRanges& own = source->sim().membership().epochs().slots;
+  const SlotRanges slots = own.intersection(SlotRanges{{slot, last}});
+  if (slots == own || slots.empty()) return;
+  world_.trace(source->name() + " moves slots " + slots.text() + " to " + target->name());
+  note_fault_of(*source);
+  ++figures_.moves;
+  source->sim().cluster().mover().start(slots, target->sim().id());
+  source->sim().cluster().obey_membership();
+}
+
+void SiteTroubles::pause() {
+  SimSite& site = world_.any_site();
+  if (site.is_member() && !std::exchange(is_pausing_, true))
+    operator_.pause_for(site, world_.random().below(kShortMs));
+}
+
+// Mostly a site that is away, so that only some of the others have its last writes.
+void SiteTroubles::retire() {
+  SimSite& site = world_.any_site();
+  const auto is_outside = [](const auto& other) { return other->part == SimSite::Part::kOutside; };
+  if (std::ranges::any_of(world_.sites(), is_outside) || std::exchange(has_lost_site_, true))
+    return;
+  ++figures_.retirements;
+  const SimSite& first_cut = world_.any_site();
+  if (&first_cut != &site) cut_for(site.nodes, first_cut.nodes, kOutageMs);
+  for_a_while(kShortMs, [this, &site] { operator_.retire(site); });
+}
+
+// Not of a hub: an edge keeps the rows that it only reads, which the hub may have lost.
+void SiteTroubles::keep_copy() {
+  LinkedNode& node = world_.any_node();
+  const auto depends = [&node](const auto& other) {
+    return other->hub == &node.site() || other->part == SimSite::Part::kOutside;
+  };
+  if (!node.site().settings.is_standalone || !node.sim().up() ||
+      std::ranges::any_of(world_.sites(), depends) || !operator_.is_idle() ||
+      std::exchange(has_lost_site_, true)) {
+    return;
+  }
+  world_.trace("the disk of " + node.name() + " is copied");
+  is_pausing_ = true;
+  const auto disk = std::make_shared<std::unique_ptr<MemoryDisk>>(node.sim().copy_disk());
+  for_a_while(2 * kShortMs, [this, &node, disk, number = clients_.write_count()] {
+    restore_copy(node, disk, number);
+  });
+}
+
+void SiteTroubles::restore_copy(LinkedNode& node,
+                                const std::shared_ptr<std::unique_ptr<MemoryDisk>>& disk,
+                                size_t write_number) {
+  SimNode& sim = node.sim();
+  if (!sim.up()) return;
+  world_.trace(node.name() + " starts from the old copy");
+  ++figures_.old_copies;
+  sim.kill();
+  sim.replace_disk(std::move(*disk));
+  // As forget_writer_of_copy() does.
+  const std::unique_ptr<EngineBatch> batch = sim.engine().new_batch();
+  batch->erase(writer_record_key());
+  if (!sim.engine().write(*batch).ok()) return world_.fail("the copy can't be written");
+  clients_.forget_since(node, write_number);
+  restored_ = &node;
+  sim.start();
+}
+
+void SiteTroubles::retire_if_refused() {
+  if (restored_ == nullptr || restored_->links() == nullptr || !restored_->site().is_member())
+    return;
+  const auto is_refused = [](const PeerReport& peer) {
+    return peer.error.find("old copy") != std::string::npos;
+  };
+  if (std::ranges::any_of(restored_->links()->report()->peers, is_refused))
+    operator_.retire(restored_->site());
+}
+
+}  // namespace syntropy::testing

@@ -1,0 +1,72 @@
+// SiteTroubles: what goes wrong in the simulation, within the sites and between them, and what their
+// operators do meanwhile.
+//
+// Thread safety: none.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sites/site_clients.h"
+#include "tests/sites/site_operator.h"
+
+namespace syntropy::testing {
+
+class SiteTroubles {
+ public:
+  /// All outlive this.
+  SiteTroubles(SiteWorld& world, SiteOperator& site_operator, SiteClients& clients,
+               SiteFigures& figures)
+      : world_(world), operator_(site_operator), clients_(clients), figures_(figures) {}
+
+  /// Chooses the kinds of trouble of this run. They go on while the world is troubled.
+  void begin();
+  /// Whether all that was broken is mended. Call it often once the world is no longer troubled.
+  bool mend();
+
+ private:
+  using Nodes = std::vector<LinkedNode*>;
+
+  void strike();
+  /// `undo` runs after that time, or at the first mend().
+  void for_a_while(TimeMs max_ms, std::function<void()> undo);
+  void cut(const Nodes& from, const Nodes& to, int change);
+  void cut_for(const Nodes& one, const Nodes& other, TimeMs max_ms, bool is_both_ways = true);
+  Nodes all_but(const Nodes& nodes) const;
+  void note_fault_of(const LinkedNode& node);
+
+  void part_two_sites();
+  void isolate_site();
+  void isolate_node();
+  void kill();
+  void lose_power();
+  void stop_process();
+  void fail_disk();
+  void set_clock();
+  void lose_messages();
+  void fail_over();
+  void move_slots();
+  void pause();
+  void retire();
+  void keep_copy();
+  void restore_copy(LinkedNode& node, const std::shared_ptr<std::unique_ptr<MemoryDisk>>& disk,
+                    size_t write_number);
+  void retire_if_refused();
+
+  SiteWorld& world_;
+  SiteOperator& operator_;
+  SiteClients& clients_;
+  SiteFigures& figures_;
+  std::vector<void (SiteTroubles::*)()> kinds_;
+  std::map<uint64_t, std::function<void()>> undos_;
+  uint64_t undo_count_ = 0;
+  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many troubles cut each way
+  bool has_lost_site_ = false;  // one was retired, or comes from an old copy
+  bool is_pausing_ = false;
+  LinkedNode* restored_ = nullptr;
+};
+
+}  // namespace syntropy::testing

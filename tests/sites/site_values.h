@@ -1,0 +1,61 @@
+// What the clients of the simulation do to a key of each type, and how they read it as cells
+// (site_ledger.h). A key is "<prefix><letter><digit>", and its letter says its use.
+//
+// Thread safety: none.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "storage/base/random.h"
+#include "storage/keyspace/tick.h"
+#include "tests/sites/site_ledger.h"
+
+namespace syntropy::testing {
+
+enum class KeyUse : char {
+  kString = 's',
+  kCounter = 'n',  // each increment is another bit, so the sum shows which of them count
+  kHash = 'h',     // its field "n" is such a counter
+  kSet = 'm',
+  kSortedSet = 'z',  // the score of its member "n" is such a counter
+  kList = 'l',
+  kStream = 'x',
+  kHyperLogLog = 'u',
+  kAnyType = 'c',  // takes any command; the sites must only agree on it
+};
+
+inline KeyUse use_of(const std::string& key) { return static_cast<KeyUse>(key[key.size() - 2]); }
+
+/// All keys that clients use.
+const std::vector<std::string>& site_keys();
+
+class SiteValues {
+ public:
+  /// Both outlive this.
+  SiteValues(SiteLedger& ledger, Random& random) : ledger_(ledger), random_(random) {}
+
+  Cells read(Tick& tick, const std::string& key);
+  /// Runs one command on the key. Returns its key, cell, value and `since`, if the ledger is to know it.
+  std::optional<CellWrite> write(Tick& tick, const std::string& key, const LinkedNode& node);
+
+ private:
+  std::optional<CellWrite> write_string(Tick& tick, const std::string& key);
+  std::optional<CellWrite> count(Tick& tick, const std::string& key, const LinkedNode& node);
+  std::optional<CellWrite> write_element(Tick& tick, const std::string& key);
+  std::optional<CellWrite> write_list(Tick& tick, const std::string& key);
+  std::optional<CellWrite> write_stream(Tick& tick, const std::string& key);
+  std::optional<CellWrite> observe(Tick& tick, const std::string& key);
+  void write_any_type(Tick& tick, const std::string& key);
+  void use_group(Tick& tick, const std::string& key);
+  std::string next_value() { return std::to_string(++values_); }
+
+  SiteLedger& ledger_;
+  Random& random_;
+  uint64_t values_ = 0;
+  std::map<std::string, int> bits_;                           // that each counter has used
+  std::map<std::string, std::vector<std::string>> observed_;  // by each HyperLogLog
+};
+
+}  // namespace syntropy::testing

@@ -1,0 +1,147 @@
+// SiteWorld: the sites of one simulation (site_simulation.h), their nodes, and the network between them.
+// A node is a SimNode (tests/simulation/sim_node.h) that also runs the server's SiteNode.
+//
+// The order of the random draws decides what a seed does.
+//
+// Thread safety: none.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/sites/cluster_home.h"
+#include "server/sites/site_node.h"
+#include "tests/simulation/sim_node.h"
+
+namespace syntropy::testing {
+
+class LinkedNode;
+class SiteWorld;
+
+struct SimSite {
+  enum class Part : uint8_t {
+    kOutside,  // until the operator has it join
+    kMember,
+    kLeaving,  // the operator retires it
+  };
+
+  std::string name;
+  SimSettings settings;
+  size_t shards = 1;
+  std::vector<LinkedNode*> nodes;
+  SimSite* hub = nullptr;  // null: a core site
+  KeyScope scope;          // of an edge
+  Part part = Part::kOutside;
+  SiteId id = 0;
+
+  bool is_member() const { return part == Part::kMember && (hub == nullptr || hub->is_member()); }
+  bool reads(std::string_view key) const { return hub == nullptr || scope.may_read(key); }
+  bool writes(std::string_view key) const { return hub == nullptr || scope.may_write(key); }
+  /// A running node that leads the slot, as far as it knows. Null: there is none.
+  LinkedNode* leader_of(uint16_t slot) const;
+};
+
+class LinkedNode final : private SimNode::Tenant {
+ public:
+  static constexpr uint16_t kSitePort = 27000;
+
+  /// `world` and `site` outlive this.
+  LinkedNode(SiteWorld& world, SimSite& site, size_t index);
+  ~LinkedNode() override;
+
+  SimNode& sim() { return sim_; }
+  SimSite& site() const { return site_; }
+  std::string name() const { return site_.name + "/" + std::to_string(sim_.index()); }
+  std::string address() const { return sim_.host() + ":" + std::to_string(kSitePort); }
+  /// Only while the node is up.
+  SiteStore& store() { return *store_; }
+  /// Null unless the node is up, and has found its store linked.
+  SiteNode* links() { return links_.get(); }
+  bool leads(uint16_t slot) { return sim_.running() && home_->slots().led.contains(slot); }
+  /// Whether clients would be served there, and the node is part of its site.
+  bool serves(uint16_t slot);
+
+ private:
+  void begin_life() override;
+  void end_life() override;
+  Result<std::vector<std::string>> receive_sites(const NodeId& from,
+                                                 std::string_view message) override;
+  void tend();
+  void start_links(const SiteList& list);
+
+  SiteWorld& world_;
+  SimSite& site_;
+  SeededRandom random_;
+  SimNode sim_;
+
+  // One life.
+  std::unique_ptr<SiteHome> home_;
+  ClusterHome* cluster_home_ = nullptr;  // `home_`, unless the node is standalone
+  std::unique_ptr<SiteStore> store_;
+  std::unique_ptr<FaultyTransport> transport_;
+  std::unique_ptr<VirtualWork> work_;
+  std::unique_ptr<SiteNode> links_;
+};
+
+struct SiteSimulationOptions {
+  uint64_t seed = 1;
+  TimeMs trouble_ms = 6000;
+  bool trace = false;          // prints what happens
+  std::string trace_key = {};  // and each write of this key, and each change of its rows
+};
+
+class SiteWorld {
+ public:
+  /// Draws the sites. Their nodes are not started.
+  explicit SiteWorld(const SiteSimulationOptions& options);
+  ~SiteWorld();
+
+  const SiteSimulationOptions& options() const { return options_; }
+  const SiteOptions& link_options() const { return link_options_; }
+  const SimNode::Watch& watch() const { return watch_; }
+  SeededRandom& random() { return random_; }
+  MemoryNetwork& network() { return network_; }
+  /// Core sites come first, and the founder first of all.
+  const std::vector<std::unique_ptr<SimSite>>& sites() const { return sites_; }
+  const std::vector<std::unique_ptr<LinkedNode>>& nodes() const { return nodes_; }
+  SimSite& any_site() { return *sites_[random_.below(sites_.size())]; }
+  LinkedNode& any_node() { return *nodes_[random_.below(nodes_.size())]; }
+
+  TimeMs now() const { return network_.now(); }
+  void in(TimeMs ms, std::function<void()> job) { network_.at(now() + ms, std::move(job)); }
+  /// Asks `done` every 100 ms. False after `max_ms`, or at a violation.
+  bool run_until(const std::function<bool()>& done, TimeMs max_ms);
+
+  /// True while clients write and things go wrong.
+  bool is_troubled() const { return is_troubled_ && violation_.empty(); }
+  void set_troubled(bool is_troubled) { is_troubled_ = is_troubled; }
+  /// A shard has had a reason to compare in several commits, which readers may see.
+  bool may_show_halves() const { return may_show_halves_; }
+  void allow_halves() { may_show_halves_ = true; }
+
+  /// The first violation ends the run.
+  void fail(const std::string& what);
+  const std::string& violation() const { return violation_; }
+  void trace(const std::string& what) const;
+
+ private:
+  SimSite& add_site(const std::string& name, size_t shards, size_t copies);
+  void draw_link_options();
+  void set_distances();
+
+  const SiteSimulationOptions options_;
+  SeededRandom random_;
+  MemoryNetwork network_;
+  SiteOptions link_options_;
+  SimNode::Watch watch_;
+  std::vector<std::unique_ptr<SimSite>> sites_;
+  std::vector<std::unique_ptr<LinkedNode>> nodes_;
+  bool is_troubled_ = false;
+  bool may_show_halves_ = false;
+  std::string violation_;
+};
+
+}  // namespace syntropy::testing

@@ -1,0 +1,154 @@
+// `syntropy site`: links stores that all take writes (docs/sites.md).
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/config/text_file.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/site_admin.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kMaxInvitationBytes = size_t{8} << 20;
+
+constexpr char kSiteFooter[] =
+    "A site is a node, a replica set or a cluster. All sites of a group take writes, and hold the "
+    "same\n"
+    "keys once they are linked. An edge holds only some prefixes, and may be offline for days.\n"
+    "Name any node of the site that is to act. docs/sites.md has the rules for conflicts.\n\n"
+    "Exit code: 0 done, 1 a core site doesn't follow (status) or rows differed (compare), 2 "
+    "failed.\n\n"
+    "Examples:\n"
+    "  syntropy site create eu -h eu1\n"
+    "  syntropy site invite us -h eu1 > us.invitation\n"
+    "  syntropy site join us.invitation -h us1\n"
+    "  syntropy site invite shop7 --edge --write '{shop7}' --read '{prices}' -h eu1\n"
+    "  syntropy site status -h eu1";
+
+struct SiteArguments {
+  NodeAddress address;
+  std::string name;
+  std::string file;
+  bool is_edge = false;
+  std::vector<std::string> reads;
+  std::vector<std::string> writes;
+  bool no_wait = false;
+  bool is_confirmed = false;
+};
+
+using SiteAction = std::function<Result<bool>(SiteAdmin&, const SiteArguments&)>;
+
+// The node reads any encoding.
+Result<std::string> read_invitation_file(const std::string& file) {
+  Result<std::string> bytes =
+      read_file_bytes(file == "-" ? "/dev/stdin" : file, kMaxInvitationBytes);
+  if (bytes.ok()) return bytes;
+  return Status::invalid_argument(file + ": " + std::string(bytes.status().message()));
+}
+
+class SiteCommands {
+ public:
+  SiteCommands(CLI::App& site, int* exit_code) : site_(site), exit_code_(exit_code) {}
+
+  SiteArguments& arguments() const { return *arguments_; }
+
+  CLI::App* add(const char* name, const char* what, const SiteAction& action) const {
+    CLI::App* const command = site_.add_subcommand(name, what);
+    add_address_options(*command, &arguments_->address);
+    command->callback([action, arguments = arguments_, exit_code = exit_code_] {
+      Result<SiteAdmin> admin = SiteAdmin::open(arguments->address);
+      const Result<bool> is_well = admin.ok() ? action(*admin, *arguments) : admin.status();
+      *exit_code = !is_well.ok() ? report_failure(is_well.status())
+                   : *is_well    ? kExitOk
+                                 : kExitUnhealthy;
+    });
+    return command;
+  }
+
+  void add_join(const char* name, const char* what,
+                Result<bool> (SiteAdmin::*join)(const std::string&, bool)) const {
+    CLI::App* const command = add(name, what, [join](SiteAdmin& admin, const SiteArguments& given) {
+      const Result<std::string> invitation = read_invitation_file(given.file);
+      return invitation.ok() ? (admin.*join)(*invitation, !given.no_wait) : invitation.status();
+    });
+    command
+        ->add_option("file", arguments_->file, "What 'invite' has printed; - is the standard input")
+        ->required();
+    command->add_flag("--no-wait", arguments_->no_wait,
+                      "Don't wait until the site has copied its peer");
+  }
+
+ private:
+  CLI::App& site_;
+  int* const exit_code_;
+  const std::shared_ptr<SiteArguments> arguments_ = std::make_shared<SiteArguments>();
+};
+
+void add_invite_command(const SiteCommands& commands) {
+  SiteArguments& arguments = commands.arguments();
+  CLI::App* const invite =
+      commands.add("invite", "Print the invitation for a new site; keep it secret",
+                   [](SiteAdmin& admin, const auto& given) {
+                     return admin.invite(given.name, given.is_edge, given.reads, given.writes);
+                   });
+  invite->add_option("name", arguments.name, "Name of the new site")->required();
+  CLI::Option* const edge = invite->add_flag(
+      "--edge", arguments.is_edge, "It links only with this site, and holds some prefixes");
+  invite
+      ->add_option("--read", arguments.reads,
+                   "A prefix of keys that the edge only reads; repeat it for more")
+      ->needs(edge)
+      ->allow_extra_args(false);
+  invite->add_option("--write", arguments.writes, "A prefix of keys that the edge reads and writes")
+      ->needs(edge)
+      ->allow_extra_args(false);
+}
+
+}  // namespace
+
+void add_site_command(CLI::App& app, int* exit_code) {
+  CLI::App* const site = app.add_subcommand("site", "Link stores far apart that all take writes");
+  site->require_subcommand(1);
+  site->footer(kSiteFooter);
+  const SiteCommands commands(*site, exit_code);
+  std::string& name = commands.arguments().name;
+  commands
+      .add("create", "Make a store the first site of a group; it keeps its keys",
+           [](SiteAdmin& admin, const auto& given) { return admin.create(given.name); })
+      ->add_option("name", name, "Name of this site")
+      ->required();
+  add_invite_command(commands);
+  commands.add_join("join", "Make an empty store the site that an invitation names",
+                    &SiteAdmin::join);
+  commands.add("status", "Show how this site stands with the others",
+               [](SiteAdmin& admin, const auto&) { return admin.status(); });
+  commands
+      .add("compare", "Compare this site with others, and merge what differs",
+           [](SiteAdmin& admin, const auto& given) { return admin.compare(given.name); })
+      ->add_option("name", name, "The other site; without it, all that are linked");
+  for (const bool is_paused : {true, false}) {
+    commands
+        .add(is_paused ? "pause" : "resume",
+             is_paused ? "Stop links until 'resume'" : "End a pause",
+             [is_paused](SiteAdmin& admin, const auto& given) {
+               return admin.pause(given.name, is_paused);
+             })
+        ->add_option("name", name, "The other site; without it, all");
+  }
+  commands
+      .add("retire", "Remove another site from the group for good",
+           [](SiteAdmin& admin, const auto& given) { return admin.retire(given.name); })
+      ->add_option("name", name, "The site; its writes that have not arrived stay there")
+      ->required();
+  commands.add_join("rejoin", "Save a retired node's store, empty it, and join again",
+                    &SiteAdmin::rejoin);
+  commands
+      .add("flush", "Delete all keys at all sites, one by one",
+           [](SiteAdmin& admin, const auto&) { return admin.flush(); })
+      ->add_flag("--yes", commands.arguments().is_confirmed, "Confirm that all keys are to go")
+      ->required();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,318 @@
+#include "tools/cli/site_admin.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "server/protocol/resp/quoting.h"
+#include "storage/row/sites/site_list.h"
+#include "tools/cli/progress.h"
+
+namespace syntropy {
+namespace {
+
+constexpr double kLongCommandS = 86'400;  // a comparison, or emptying a store
+constexpr uint64_t kNoLinkMs = 30'000;
+constexpr uint64_t kRefusedMs =
+    5000;  // a shard that has yet to hear of an invitation refuses it at first
+constexpr std::chrono::milliseconds kSitePoll{100};
+
+// The worst comes first.
+constexpr std::string_view kPeerStates[] = {"refused", "clock",     "paused",
+                                            "down",    "comparing", "following",
+                                            "invited", "retired",   "unshared"};
+
+Result<RespReply> ask_site_node(const NodeAddress& node, const RespCommand& command,
+                                bool is_long = false) {
+  Result<NodeConnection> connection = NodeConnection::open(node);
+  if (!connection.ok()) return connection.status();
+  if (is_long) connection->set_timeout_s(kLongCommandS);
+  Result<RespReply> reply = connection->ask(command);
+  if (reply.ok()) return reply;
+  return Status(reply.status().code(), node.text() + ": " + std::string(reply.status().message()));
+}
+
+Result<InfoFields> site_node_info(const NodeAddress& node, const char* section) {
+  const Result<RespReply> text = ask_site_node(node, {"INFO", section});
+  if (!text.ok()) return text.status();
+  return parse_info(text->text);
+}
+
+void add_peer_parts(const InfoFields& parts, InfoFields* sum) {
+  for (const auto& [name, value] : parts) {
+    const auto [known, is_new] = sum->emplace(name, value);
+    if (is_new || name == "name" || name == "kind") continue;
+    const int64_t own = field_number(parts, name);
+    const int64_t other = field_number(*sum, name);
+    if (name != "state") {
+      known->second = std::to_string(name.ends_with("_ms") ? std::max(own, other) : own + other);
+    } else if (std::ranges::find(kPeerStates, value) <
+               std::ranges::find(kPeerStates, known->second)) {
+      known->second = value;
+    }
+  }
+}
+
+std::string age_text(int64_t ms) {
+  return ms < 10'000 ? fmt::format("{} ms", ms) : duration_text(static_cast<uint64_t>(ms) / 1000);
+}
+
+std::string bytes_of(const InfoFields& parts, const char* name) {
+  return bytes_text(static_cast<uint64_t>(field_number(parts, name)));
+}
+
+// Returns how many keys it has deleted.
+Result<uint64_t> flush_database(NodeConnection& node, const std::string& db, uint64_t before,
+                                Progress& progress) {
+  if (const auto selected = node.ask({"SELECT", db}); !selected.ok()) return selected.status();
+  uint64_t deleted = 0;
+  std::string cursor = "0";
+  do {
+    const Result<std::vector<std::string>> found = node.call({"SCAN", cursor, "COUNT", "1000"});
+    if (!found.ok()) return found.status();
+    if (found->empty()) return Status::corruption("SCAN has returned no cursor");
+    cursor = found->front();
+    std::vector<RespCommand> deletions;
+    for (size_t i = 1; i < found->size(); ++i) deletions.push_back({"UNLINK", (*found)[i]});
+    const Result<std::vector<RespReply>> replies = node.pipeline(deletions);
+    if (!replies.ok()) return replies.status();
+    for (const RespReply& reply : *replies) {
+      if (reply.is_error()) return Status::unavailable(reply.text);
+      deleted += static_cast<uint64_t>(reply.integer);
+    }
+    progress.show("deleting", before + deleted, 0, with_separators(before + deleted) + " keys");
+  } while (cursor != "0");
+  return deleted;
+}
+
+}  // namespace
+
+Result<SiteAdmin> SiteAdmin::open(const NodeAddress& entry) {
+  Result<Topology> topology = TopologyFinder(entry).find();
+  if (!topology.ok()) return topology.status();
+  if (!topology->is_syntropy)
+    return Status::invalid_argument(entry.text() + " is no Syntropy node");
+  std::vector<NodeAddress> primaries;
+  for (const ShardNodes& shard : topology->shards)
+    primaries.insert(shard.slots.contains(uint16_t{0}) ? primaries.begin() : primaries.end(),
+                     shard.primary);
+  return SiteAdmin(std::move(primaries));
+}
+
+Result<std::string> SiteAdmin::change(const RespCommand& command) {
+  const Result<RespReply> reply = ask_site_node(primaries_.front(), command, /*is_long=*/true);
+  if (!reply.ok()) return reply.status();
+  return reply->text;
+}
+
+Result<SiteAdmin::View> SiteAdmin::view() {
+  View view;
+  bool are_all_linked = true;
+  for (const NodeAddress& primary : primaries_) {
+    const Result<InfoFields> info = site_node_info(primary, "sites");
+    if (!info.ok()) return info.status();
+    view.name = field_text(*info, "site_name");
+    are_all_linked = are_all_linked && !view.name.empty();
+    if (view.state.empty() || view.state == "serving") view.state = field_text(*info, "site_state");
+    view.watermark_age_ms =
+        std::max(view.watermark_age_ms, field_number(*info, "site_watermark_age_ms"));
+    for (const char* const name : {"site_error", "site_shard_error"}) {
+      if (info->contains(name))
+        view.errors.push_back(primary.text() + ": " + field_text(*info, name));
+    }
+    for (int64_t i = 0; i < field_number(*info, "sites"); ++i) {
+      const InfoFields parts = parse_info_parts(field_text(*info, fmt::format("site{}", i)));
+      Peer& peer = view.peers[field_text(parts, "name")];
+      add_peer_parts(parts, &peer.parts);
+      if (peer.error.empty()) peer.error = field_text(*info, fmt::format("site{}_error", i));
+    }
+  }
+  if (!are_all_linked) view.name.clear();
+  return view;
+}
+
+Result<SiteAdmin::View> SiteAdmin::linked_view() {
+  Result<View> seen = view();
+  if (!seen.ok() || !seen->name.empty()) return seen;
+  if (!seen->errors.empty()) return Status::unavailable(seen->errors.front());
+  return Status::invalid_argument(primaries_.front().text() +
+                                  " is no site: see 'syntropy site --help'");
+}
+
+Result<bool> SiteAdmin::await_site(bool until_loaded) {
+  Progress progress;
+  for (uint64_t linked_at_ms = steady_ms();; std::this_thread::sleep_for(kSitePoll)) {
+    const Result<View> seen = view();
+    if (!seen.ok()) return seen.status();
+    if (!seen->name.empty() && (!until_loaded || seen->state == "serving")) {
+      progress.clear();
+      fmt::print("This is the site '{}' now{}.\n", seen->name,
+                 seen->state == "loading" ? ". It serves keys once it has copied a peer" : "");
+      return true;
+    }
+    int64_t rows = 0;
+    bool is_refused = seen->state == "retired";
+    std::string reason = seen->errors.empty() ? "no peer has answered" : seen->errors.front();
+    for (const auto& [name, peer] : seen->peers) {
+      const std::string state = field_text(peer.parts, "state");
+      rows += field_number(peer.parts, "merged_rows");
+      if (state == "comparing") linked_at_ms = steady_ms();
+      if (!peer.error.empty() && !is_refused) reason = peer.error;
+      is_refused = is_refused || state == "refused" || state == "clock";
+    }
+    if (steady_ms() - linked_at_ms > (is_refused ? kRefusedMs : kNoLinkMs)) {
+      return Status::unavailable(fmt::format(
+          "this site has not linked: {}. It keeps trying, and it can join with another invitation",
+          reason));
+    }
+    progress.show("copying", 0, 0, with_separators(static_cast<uint64_t>(rows)) + " rows");
+  }
+}
+
+Result<bool> SiteAdmin::create(const std::string& name) {
+  const Result<std::string> done = change({"SITE", "CREATE", name});
+  return done.ok() ? await_site(/*until_loaded=*/true) : done.status();
+}
+
+Result<bool> SiteAdmin::invite(const std::string& name, bool is_edge,
+                               const std::vector<std::string>& reads,
+                               const std::vector<std::string>& writes) {
+  RespCommand command = {"SITE", "INVITE", name};
+  if (is_edge) command.emplace_back("EDGE");
+  for (const std::string& prefix : reads) command.insert(command.end(), {"READ", prefix});
+  for (const std::string& prefix : writes) command.insert(command.end(), {"WRITE", prefix});
+  const Result<std::string> invitation = change(command);
+  if (!invitation.ok()) return invitation.status();
+  fmt::print("{}\n", *invitation);
+  for (const auto* const prefixes : {&reads, &writes}) {
+    for (const std::string& prefix : *prefixes) {
+      if (KeyScope{{prefix}, {}}.read_slots().count() == 1) continue;
+      std::string shown;
+      append_quoted(&shown, prefix);
+      fmt::print(
+          stderr,
+          "The prefix {} has no whole hash tag. So the hub reads all its keys when the edge "
+          "links{}.\n",
+          shown,
+          prefixes == &writes ? ", and it purges no deleted keys while the edge is away" : "");
+    }
+  }
+  return true;
+}
+
+Result<bool> SiteAdmin::join(const std::string& invitation, bool waits) {
+  // The first primary checks only its own shard.
+  for (size_t i = 1; i < primaries_.size(); ++i) {
+    const Result<InfoFields> databases = site_node_info(primaries_[i], "keyspace");
+    if (!databases.ok()) return databases.status();
+    if (!databases->empty())
+      return Status::invalid_argument(primaries_[i].text() +
+                                      " holds keys, and a site must be empty when it joins");
+  }
+  const Result<std::string> done = change({"SITE", "JOIN", invitation});
+  return done.ok() ? await_site(waits) : done.status();
+}
+
+Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits) {
+  const Result<std::string> saved = change({"SITE", "REJOIN", invitation});
+  if (!saved.ok()) return saved.status();
+  fmt::print("What the node held is saved in {}.\n", *saved);
+  return await_site(waits);
+}
+
+Result<bool> SiteAdmin::status() {
+  const Result<View> seen = linked_view();
+  if (!seen.ok()) return seen.status();
+  fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged.\n", seen->name, seen->state,
+             age_text(seen->watermark_age_ms));
+  for (const std::string& error : seen->errors) fmt::print("{}\n", error);
+  bool is_well = seen->state == "serving" && seen->errors.empty();
+  constexpr std::string_view kLine = "{:16}  {:4}  {:9}  {:>9}  {:>9}  {:>10}  {:>10}  {:>9}\n";
+  if (!seen->peers.empty())
+    fmt::print(kLine, "site", "kind", "state", "lag", "last mark", "sent", "received", "conflicts");
+  for (const auto& [name, peer] : seen->peers) {
+    const InfoFields& parts = peer.parts;
+    const std::string state = field_text(parts, "state");
+    const int64_t mark_age_ms = field_number(parts, "mark_age_ms");
+    fmt::print(kLine, name, field_text(parts, "kind"), state,
+               age_text(field_number(parts, "lag_ms")),
+               mark_age_ms == 0 ? "-" : age_text(mark_age_ms), bytes_of(parts, "sent_wire_bytes"),
+               bytes_of(parts, "received_wire_bytes"), field_text(parts, "conflicts"));
+    if (!peer.error.empty() && state != "retired") fmt::print("  {}\n", peer.error);
+    const bool is_behind =
+        std::ranges::find(kPeerStates, state) < std::ranges::find(kPeerStates, "following");
+    is_well = is_well && !(is_behind && field_text(parts, "kind") == "core");
+  }
+  return is_well;
+}
+
+Result<bool> SiteAdmin::pause(const std::string& name, bool is_paused) {
+  RespCommand command = {"SITE", is_paused ? "PAUSE" : "RESUME"};
+  if (!name.empty()) command.push_back(name);
+  if (const Result<std::string> done = change(command); !done.ok()) return done.status();
+  fmt::print("{} {}.\n", name.empty() ? "All links are" : "The link with '" + name + "' is",
+             is_paused ? "paused" : "resumed");
+  return true;
+}
+
+Result<bool> SiteAdmin::retire(const std::string& name) {
+  if (const Result<std::string> done = change({"SITE", "RETIRE", name}); !done.ok())
+    return done.status();
+  fmt::print("The site '{}' is retired.\n", name);
+  return true;
+}
+
+Result<bool> SiteAdmin::compare(const std::string& name) {
+  const Result<View> seen = linked_view();
+  if (!seen.ok()) return seen.status();
+  std::vector<std::string> names;
+  for (const auto& [other, peer] : seen->peers) {
+    const std::string state = field_text(peer.parts, "state");
+    const bool is_core =
+        field_text(peer.parts, "kind") == "core" && state != "invited" && state != "retired";
+    if (is_core || state == "following") names.push_back(other);
+  }
+  if (!name.empty()) names = {name};
+  if (names.empty()) return Status::invalid_argument("no other site has joined");
+  bool are_equal = true;
+  for (const std::string& other : names) {
+    int64_t rows = 0;
+    for (const NodeAddress& primary : primaries_) {
+      const Result<RespReply> reply =
+          ask_site_node(primary, {"SITE", "COMPARE", other}, /*is_long=*/true);
+      if (!reply.ok()) return reply.status();
+      rows += reply->integer;
+    }
+    fmt::print("{}: {}\n", other,
+               rows == 0 ? "equal" : fmt::format("{} rows differed, and are merged now", rows));
+    are_equal = are_equal && rows == 0;
+  }
+  return are_equal;
+}
+
+Result<bool> SiteAdmin::flush() {
+  if (const Result<View> seen = linked_view(); !seen.ok()) return seen.status();
+  Progress progress;
+  uint64_t deleted = 0;
+  for (const NodeAddress& primary : primaries_) {
+    const Result<InfoFields> databases = site_node_info(primary, "keyspace");
+    Result<NodeConnection> node =
+        databases.ok() ? NodeConnection::open(primary) : databases.status();
+    if (!node.ok()) return node.status();
+    for (const auto& [db, counts] : *databases) {
+      const Result<uint64_t> more = flush_database(*node, db.substr(2), deleted, progress);
+      if (!more.ok()) {
+        return Status::unavailable(fmt::format("{}: {}. Some keys are deleted, and some are not",
+                                               primary.text(), more.status().message()));
+      }
+      deleted += *more;
+    }
+  }
+  progress.clear();
+  fmt::print("{} keys are deleted, here and at all linked sites.\n", with_separators(deleted));
+  return true;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,62 @@
+// SiteAdmin: what `syntropy site` does, with the SITE command at the primaries of one site (docs/sites.md).
+//
+// Each action prints its result, and returns false if that is bad news. Errors name the node.
+//
+// Thread safety: one thread.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "server/services/health/info_fields.h"
+#include "tools/cli/topology.h"
+
+namespace syntropy {
+
+class SiteAdmin {
+ public:
+  /// Finds the primaries by way of any node of the site.
+  static Result<SiteAdmin> open(const NodeAddress& entry);
+
+  Result<bool> create(const std::string& name);
+  Result<bool> invite(const std::string& name, bool is_edge, const std::vector<std::string>& reads,
+                      const std::vector<std::string>& writes);
+  /// `waits`: until the site serves its keys.
+  Result<bool> join(const std::string& invitation, bool waits);
+  Result<bool> rejoin(const std::string& invitation, bool waits);
+  /// False: a core site or the hub doesn't follow.
+  Result<bool> status();
+  /// An empty name stands for all sites.
+  Result<bool> pause(const std::string& name, bool is_paused);
+  Result<bool> retire(const std::string& name);
+  /// An empty name stands for all core sites, and all edges that are linked now. False: rows differed.
+  Result<bool> compare(const std::string& name);
+  /// Deletes all keys of all databases, one by one.
+  Result<bool> flush();
+
+ private:
+  // What all primaries say of one peer, taken together.
+  struct Peer {
+    InfoFields parts;  // as in INFO sites; counts are sums, and ages the greatest
+    std::string error;
+  };
+  struct View {
+    std::string name;  // empty: a primary is not linked
+    std::string state;
+    std::vector<std::string> errors;
+    int64_t watermark_age_ms = 0;
+    std::map<std::string, Peer> peers;
+  };
+
+  explicit SiteAdmin(std::vector<NodeAddress> primaries) : primaries_(std::move(primaries)) {}
+  /// Sends it to the primary of slot 0.
+  Result<std::string> change(const RespCommand& command);
+  Result<View> view();
+  Result<View> linked_view();
+  Result<bool> await_site(bool until_loaded);
+
+  std::vector<NodeAddress> primaries_;  // that of slot 0 comes first
+};
+
+}  // namespace syntropy
