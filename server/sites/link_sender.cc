@@ -29,10 +29,7 @@ void LinkSender::receive(const LinkFollow& follow) {
 void LinkSender::begin_round(TimeMs now) {
   // The peer would compare with a part of its own rows.
   const SlotRanges unloaded = context_.keyspace().site().marks()->unloaded();
-  if (!terms_.peer.is_edge() &&
-      unloaded.difference(terms_.peer_marks.unloaded()).intersects(terms_.slots)) {
-    return;
-  }
+  if (unloaded.difference(terms_.peer_marks.unloaded()).intersects(terms_.slots)) return;
   state_ = State::kFreezing;
   unheld_.push_back({0, 0, now});
   ReplicationLog& log = context_.log();

@@ -150,8 +150,12 @@ std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteMarks& 
                                    "deleted keys: retire it, and run 'syntropy site rejoin' there",
                                    is_own_old ? terms.own.name : terms.peer.name)};
   }
-  const bool is_peer_empty = terms.peer_marks.unloaded().contains(terms.slots);
-  if (own.unloaded().contains(terms.slots) && (is_peer_empty || terms.peer.is_edge()))
+  // An edge compares only once, so its hub must have all rows by then.
+  const bool has_too_little =
+      terms.peer.is_edge()
+          ? own.unloaded().intersects(terms.slots)
+          : own.unloaded().intersection(terms.peer_marks.unloaded()).contains(terms.slots);
+  if (has_too_little)
     return LinkRefusal{RefusalKind::kLater,
                        fmt::format("the site '{}' is still loading", terms.own.name)};
   return std::nullopt;

@@ -60,9 +60,13 @@ Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_v
                                          RowPurger::LiveRow::kRemove);
     }
   }
-  is_from_owner_ = true;
+  return merge_copied(row_key, row_value);
+}
+
+Result<bool> RowMerger::merge_copied(std::string_view row_key, std::string_view row_value) {
+  is_copied_ = true;
   Result<bool> merged = merge_row(row_key, row_value);
-  is_from_owner_ = false;
+  is_copied_ = false;
   return merged;
 }
 
@@ -133,7 +137,7 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
                                : merge_elements(*key, *row, *present, merged, purged);
   }
   if (!key->subkey.empty() && owner_of(*key).kind == RowKind::kStream) {
-    const bool decides = shared_.has_copies() && !rows_.follows_log() && !is_from_owner_;
+    const bool decides = shared_.has_copies() && !rows_.follows_log() && !is_copied_;
     if (decides) changed |= finish_stream_merge(store_, *key, present.value_or(RowView{}), *row);
     if (changed) store_.note_filled(key->key);
   }

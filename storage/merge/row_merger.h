@@ -43,7 +43,10 @@ class RowMerger {
   /// merge_row() for what somebody hands over who was away: but for what was purged here meanwhile. That is
   /// a row, or an element, that isn't here, and of which nothing is newer than Keyspace::purged_up_to().
   Result<bool> merge_unless_purged(std::string_view row_key, std::string_view row_value);
-  /// merge_row() for a row of a slot that its sender still owns, who therefore decides what has expired.
+  /// merge_row() for a key that was not written here, so its sender has already added what a merge of a
+  /// stream adds (stream_merge.h).
+  Result<bool> merge_copied(std::string_view row_key, std::string_view row_value);
+  /// merge_copied() for a row of a slot that its sender still owns, who therefore decides what has expired.
   /// If a clock that was ahead has buried the row here, only that is removed, and the row must come again.
   Result<bool> merge_from_owner(std::string_view row_key, std::string_view row_value);
   /// Merges what FLUSHDB does on another node: rows of the *physical* database with a stamp up to
@@ -71,7 +74,7 @@ class RowMerger {
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();
   TickDatabases& databases_ = store_.databases();
-  bool is_from_owner_ = false;  // during merge_from_owner()
+  bool is_copied_ = false;  // during merge_copied()
 };
 
 }  // namespace syntropy

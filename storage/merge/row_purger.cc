@@ -126,7 +126,8 @@ bool RowPurger::purge_part(const RowKeyView& key, RowPlace& at, const RowView& p
     if (spread > std::max(stamp, store_.purged_up_to(key.slot))) return false;
     const bool may_live = alive == LiveRow::kKeep || is_ours(part) || spread > stamp;
     if (may_live && is_live_part(key, at, part)) return false;
-    if (alive == LiveRow::kKeep && head && is_spread(*head)) {
+    if (alive == LiveRow::kKeep && head && is_spread(*head) &&
+        !shared_.site.only_reads(at.row_key)) {
       note_spreading_settled(owner_of(key), *head);
     }
   }

@@ -49,7 +49,14 @@ Status SiteMerger::merge(const SiteRow& row) {
 
 Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_value) {
   if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
-  const Result<bool> changed = RowMerger(tick_).merge_unless_purged(row_key, row_value);
+  // A peer purges without waiting for a site that loads, or for an edge that only reads the key. So old
+  // rows are news here, and no missing tombstone means anything.
+  const SiteState& site = store_.shared().site;
+  const bool is_copy =
+      site.only_reads(row_key) || site.is_loading(load_be<uint16_t>(row_key.data()));
+  RowMerger merger(tick_);
+  const Result<bool> changed = is_copy ? merger.merge_copied(row_key, row_value)
+                                       : merger.merge_unless_purged(row_key, row_value);
   if (!changed.ok()) return changed.status();
   if (*changed) {
     ++counts_.changed;

@@ -34,6 +34,20 @@ set_tests_properties(
   package.clean package.install package.extract package.server package.cli package.example
   PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package)
 
+# An edge inside a program, with the installed server as its hub.
+add_test(
+  NAME package.till
+  COMMAND
+    ${CMAKE_CTEST_COMMAND} --build-and-test ${PROJECT_SOURCE_DIR}/docs/examples/till ${example}/till
+    --build-generator ${CMAKE_GENERATOR} --build-options -DCMAKE_PREFIX_PATH=${prefix}
+    -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=${CMAKE_BUILD_TYPE} --test-command
+    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/till_test.py ${example}/till/till)
+set(programs ${prefix}/${CMAKE_INSTALL_BINDIR})
+set_tests_properties(
+  package.till
+  PROPERTIES FIXTURES_REQUIRED package TIMEOUT ${SYNTROPY_TEST_TIMEOUT} LABELS package
+             ENVIRONMENT "SYNTROPY_E2E_SERVER=${programs}/syntropyd;SYNTROPY_E2E_TOOLS=${programs}")
+
 # The programs by themselves, for who has built no library.
 add_test(NAME package.programs
          COMMAND ${CMAKE_COMMAND} --install ${PROJECT_BINARY_DIR} --component programs --prefix

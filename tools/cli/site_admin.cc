@@ -19,11 +19,6 @@ constexpr uint64_t kRefusedMs =
     5000;  // a shard that has yet to hear of an invitation refuses it at first
 constexpr std::chrono::milliseconds kSitePoll{100};
 
-// The worst comes first.
-constexpr std::string_view kPeerStates[] = {"refused", "clock",     "paused",
-                                            "down",    "comparing", "following",
-                                            "invited", "retired",   "unshared"};
-
 Result<RespReply> ask_site_node(const NodeAddress& node, const RespCommand& command,
                                 bool is_long = false) {
   Result<NodeConnection> connection = NodeConnection::open(node);
@@ -38,21 +33,6 @@ Result<InfoFields> site_node_info(const NodeAddress& node, const char* section) 
   const Result<RespReply> text = ask_site_node(node, {"INFO", section});
   if (!text.ok()) return text.status();
   return parse_info(text->text);
-}
-
-void add_peer_parts(const InfoFields& parts, InfoFields* sum) {
-  for (const auto& [name, value] : parts) {
-    const auto [known, is_new] = sum->emplace(name, value);
-    if (is_new || name == "name" || name == "kind") continue;
-    const int64_t own = field_number(parts, name);
-    const int64_t other = field_number(*sum, name);
-    if (name != "state") {
-      known->second = std::to_string(name.ends_with("_ms") ? std::max(own, other) : own + other);
-    } else if (std::ranges::find(kPeerStates, value) <
-               std::ranges::find(kPeerStates, known->second)) {
-      known->second = value;
-    }
-  }
 }
 
 std::string age_text(int64_t ms) {
@@ -107,35 +87,19 @@ Result<std::string> SiteAdmin::change(const RespCommand& command) {
   return reply->text;
 }
 
-Result<SiteAdmin::View> SiteAdmin::view() {
-  View view;
-  bool are_all_linked = true;
+Result<SiteView> SiteAdmin::view() {
+  SiteView view;
   for (const NodeAddress& primary : primaries_) {
     const Result<InfoFields> info = site_node_info(primary, "sites");
     if (!info.ok()) return info.status();
-    view.name = field_text(*info, "site_name");
-    are_all_linked = are_all_linked && !view.name.empty();
-    if (view.state.empty() || view.state == "serving") view.state = field_text(*info, "site_state");
-    view.watermark_age_ms =
-        std::max(view.watermark_age_ms, field_number(*info, "site_watermark_age_ms"));
-    for (const char* const name : {"site_error", "site_shard_error"}) {
-      if (info->contains(name))
-        view.errors.push_back(primary.text() + ": " + field_text(*info, name));
-    }
-    for (int64_t i = 0; i < field_number(*info, "sites"); ++i) {
-      const InfoFields parts = parse_info_parts(field_text(*info, fmt::format("site{}", i)));
-      Peer& peer = view.peers[field_text(parts, "name")];
-      add_peer_parts(parts, &peer.parts);
-      if (peer.error.empty()) peer.error = field_text(*info, fmt::format("site{}_error", i));
-    }
+    view.add_primary(primary.text(), *info);
   }
-  if (!are_all_linked) view.name.clear();
   return view;
 }
 
-Result<SiteAdmin::View> SiteAdmin::linked_view() {
-  Result<View> seen = view();
-  if (!seen.ok() || !seen->name.empty()) return seen;
+Result<SiteView> SiteAdmin::linked_view() {
+  Result<SiteView> seen = view();
+  if (!seen.ok() || seen->are_all_linked) return seen;
   if (!seen->errors.empty()) return Status::unavailable(seen->errors.front());
   return Status::invalid_argument(primaries_.front().text() +
                                   " is no site: see 'syntropy site --help'");
@@ -144,9 +108,9 @@ Result<SiteAdmin::View> SiteAdmin::linked_view() {
 Result<bool> SiteAdmin::await_site(bool until_loaded) {
   Progress progress;
   for (uint64_t linked_at_ms = steady_ms();; std::this_thread::sleep_for(kSitePoll)) {
-    const Result<View> seen = view();
+    const Result<SiteView> seen = view();
     if (!seen.ok()) return seen.status();
-    if (!seen->name.empty() && (!until_loaded || seen->state == "serving")) {
+    if (seen->are_all_linked && (!until_loaded || seen->state == "serving")) {
       progress.clear();
       fmt::print("This is the site '{}' now{}.\n", seen->name,
                  seen->state == "loading" ? ". It serves keys once it has copied a peer" : "");
@@ -223,7 +187,7 @@ Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits) {
 }
 
 Result<bool> SiteAdmin::status() {
-  const Result<View> seen = linked_view();
+  const Result<SiteView> seen = linked_view();
   if (!seen.ok()) return seen.status();
   fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged.\n", seen->name, seen->state,
              age_text(seen->watermark_age_ms));
@@ -241,9 +205,7 @@ Result<bool> SiteAdmin::status() {
                mark_age_ms == 0 ? "-" : age_text(mark_age_ms), bytes_of(parts, "sent_wire_bytes"),
                bytes_of(parts, "received_wire_bytes"), field_text(parts, "conflicts"));
     if (!peer.error.empty() && state != "retired") fmt::print("  {}\n", peer.error);
-    const bool is_behind =
-        std::ranges::find(kPeerStates, state) < std::ranges::find(kPeerStates, "following");
-    is_well = is_well && !(is_behind && field_text(parts, "kind") == "core");
+    is_well = is_well && !(is_behind_state(state) && field_text(parts, "kind") == "core");
   }
   return is_well;
 }
@@ -265,7 +227,7 @@ Result<bool> SiteAdmin::retire(const std::string& name) {
 }
 
 Result<bool> SiteAdmin::compare(const std::string& name) {
-  const Result<View> seen = linked_view();
+  const Result<SiteView> seen = linked_view();
   if (!seen.ok()) return seen.status();
   std::vector<std::string> names;
   for (const auto& [other, peer] : seen->peers) {
@@ -293,7 +255,7 @@ Result<bool> SiteAdmin::compare(const std::string& name) {
 }
 
 Result<bool> SiteAdmin::flush() {
-  if (const Result<View> seen = linked_view(); !seen.ok()) return seen.status();
+  if (const Result<SiteView> seen = linked_view(); !seen.ok()) return seen.status();
   Progress progress;
   uint64_t deleted = 0;
   for (const NodeAddress& primary : primaries_) {

@@ -5,11 +5,10 @@
 // Thread safety: one thread.
 #pragma once
 
-#include <map>
 #include <string>
 #include <vector>
 
-#include "server/services/health/info_fields.h"
+#include "server/services/health/site_view.h"
 #include "tools/cli/topology.h"
 
 namespace syntropy {
@@ -36,24 +35,11 @@ class SiteAdmin {
   Result<bool> flush();
 
  private:
-  // What all primaries say of one peer, taken together.
-  struct Peer {
-    InfoFields parts;  // as in INFO sites; counts are sums, and ages the greatest
-    std::string error;
-  };
-  struct View {
-    std::string name;  // empty: a primary is not linked
-    std::string state;
-    std::vector<std::string> errors;
-    int64_t watermark_age_ms = 0;
-    std::map<std::string, Peer> peers;
-  };
-
   explicit SiteAdmin(std::vector<NodeAddress> primaries) : primaries_(std::move(primaries)) {}
   /// Sends it to the primary of slot 0.
   Result<std::string> change(const RespCommand& command);
-  Result<View> view();
-  Result<View> linked_view();
+  Result<SiteView> view();
+  Result<SiteView> linked_view();
   Result<bool> await_site(bool until_loaded);
 
   std::vector<NodeAddress> primaries_;  // that of slot 0 comes first

@@ -10,6 +10,7 @@
 #include "server/commands/cluster/cluster_view.h"
 #include "server/config/config_store.h"
 #include "server/services/health/cluster_problems.h"
+#include "server/services/health/site_view.h"
 #include "storage/base/clock.h"
 
 namespace syntropy {
@@ -139,6 +140,23 @@ json set_aside_json(const Result<RespReply>& reply) {
   return list;
 }
 
+// Null if this is no site.
+json site_json(const std::vector<NodeReport>& reports) {
+  SiteView view;
+  for (const NodeReport& report : reports) {
+    if (field_number(report.info, "site_slots") != 0)
+      view.add_primary(report.member.address(), report.info);
+  }
+  if (view.name.empty()) return nullptr;
+  json site;
+  site["name"] = view.name;
+  site["watermark_age_ms"] = view.watermark_age_ms;
+  site["peers"] = json::array();
+  for (const auto& [name, peer] : view.peers)
+    site["peers"].emplace_back(peer.parts)["error"] = peer.error;
+  return site;
+}
+
 json slowlog_json(const Result<RespReply>& reply) {
   json list = json::array();
   if (!reply.ok()) return list;
@@ -177,7 +195,7 @@ json Survey::survey_cluster(const Members& members) {
   for (const ClusterMember& member : members) {
     if (member.myself) result["self"] = member.id;
     if (!can_be_asked(member)) continue;
-    questions.push_back({member, {"INFO", "default", "problems", "recent"}});
+    questions.push_back({member, {"INFO", "default", "problems", "recent", "sites"}});
     if (!member.slots.empty()) questions.push_back({member, {"CLUSTER", "GETSLOTMIGRATIONS"}});
   }
   const auto replies = cluster_.calls.ask_all(questions, kSurveyTimeout);
@@ -198,6 +216,7 @@ json Survey::survey_cluster(const Members& members) {
     result["nodes"][member.id]["error"] = errors[member.id];
   }
   result["problems"] = problems_json(cluster_problems(reports), server_.clock.wall_ms());
+  result["site"] = site_json(reports);
   result["events"] = events_json(infos);
   result["at_ms"] = server_.clock.wall_ms();
   result["anti_entropy_interval_s"] = server_.config.current()->replication.anti_entropy_interval_s;

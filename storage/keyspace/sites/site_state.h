@@ -45,6 +45,10 @@ class SiteState {
 
   /// Of an edge. kInvalidArgument, with a text for the client: the edge may only read the row's key.
   Status check_write(std::string_view row_key) const;
+  /// Whether this is an edge that has the row's key from its hub, and never sends it.
+  bool only_reads(std::string_view row_key) const {
+    return is_edge() && check_write(row_key).is(StatusCode::kInvalidArgument);
+  }
 
  private:
   using Watermarks = std::array<std::atomic<HlcStamp>, kSlotCount>;

@@ -1,7 +1,7 @@
 // Asks the node every two seconds and shows what it says.
 import {h, show, duration, time, plural, countSlots} from './dom.js';
 import {get, post, logIn, isLoggedIn, forgetLogin} from './api.js';
-import {answers, actionList, overview, loadCurve, eventList} from './overview.js';
+import {answers, actionList, overview, loadCurve, eventList, siteList} from './overview.js';
 import {nodePage} from './node.js';
 import {openAction, watchDialog} from './dialogs.js';
 
@@ -65,6 +65,7 @@ function draw() {
     main,
     answers(cluster),
     actionList(cluster),
+    !cluster.clustered && siteList(cluster),
     page,
     !cluster.clustered && [loadCurve(cluster), eventList(cluster)],
   );

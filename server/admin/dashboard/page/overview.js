@@ -3,6 +3,7 @@ import {h, number, short, bytes, duration, time, slotsText, plural, sum} from '.
 import {curve} from './curve.js';
 import {actionButton} from './dialogs.js';
 import {slotMap, colour} from './slots.js';
+import {siteTable} from './sites.js';
 
 const kIcons = {good: '✓', notice: 'i', warning: '!', critical: '✕'};
 const icon = (level) => h('span', {class: `icon ${level}`, 'aria-hidden': 'true'}, kIcons[level]);
@@ -382,10 +383,13 @@ export function loadCurve(cluster) {
   );
 }
 
+export const siteList = (cluster) => siteTable(cluster, icon);
+
 export function overview({cluster, slots, measure}) {
   return [
     moveList(cluster),
     shardTable(cluster),
+    siteList(cluster),
     repairs(cluster),
     h(
       'div',

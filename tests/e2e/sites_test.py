@@ -1,0 +1,331 @@
+"""Sites that all take writes (docs/sites.md), as users and operators see them."""
+
+import os
+import pathlib
+import shutil
+import signal
+import time
+
+import redis
+
+from harness.case import E2ETest, main, wait_until
+from harness.certificates import Certificate
+from harness.cluster import SETTLE_TIMEOUT_S
+from harness.dashboard import WebNode
+from harness.server import free_port
+from harness.sites import Site, await_links, await_writes
+
+
+class SitesCase(E2ETest):
+    def site(self, name, *options, **shape):
+        site = Site(self.new_server, name, *options, **shape)
+        self.addCleanup(site.disconnect)
+        return site.start()
+
+    def pair(self, *options):
+        eu = self.site("eu", *options).create()
+        us = self.site("us", *options).join(eu)
+        await_links(eu, us)
+        return eu, us
+
+    def client(self, site):
+        client = redis.Redis(port=site.port, decode_responses=True)
+        self.addCleanup(client.close)
+        return client
+
+    def eventually(self, condition, what):
+        return wait_until(condition, SETTLE_TIMEOUT_S, what)
+
+    def part(self, one, other):
+        one.do("pause", other.name)
+        other.await_state(one.name, "paused")
+
+    def unite(self, one, other):
+        one.do("resume", other.name)
+        await_links(one, other)
+        await_writes(one, other)
+
+    def assert_refused(self, site, words, reason, given=None):
+        code, _, error = site.cli("site", *words, given=given)
+        self.assertEqual(code, 2, error)
+        self.assertIn(reason, error)
+
+    def problems(self, site):
+        return site.text("INFO", "problems")
+
+
+class Conflicts(SitesCase):
+    def test_the_table_of_conflicts(self):
+        eu, us = self.pair()
+        a, b = self.client(eu), self.client(us)
+        a.mset({"gone": 1, "kept": "old", "reset": 100, "timed": "v"})
+        a.hset("hash", mapping={"old": 1})
+        a.rpush("queue", "job")
+        await_writes(eu, us)
+        self.part(eu, us)
+        for client, step in ((a, 1), (b, 10)):
+            client.set("string", step)
+            client.incrby("count", step)
+            client.hincrby("fields", "n", step)
+            client.zincrby("scores", step, "m")
+            client.sadd("set", step)
+            client.pfadd("seen", step)
+            client.xadd("stream", {"step": step})
+            client.rpush("list", step)
+            client.expire("timed", 1000 * step)
+            self.assertEqual(client.lpop("queue"), "job")
+            client.set("types", "s") if client is a else client.sadd("types", "m")
+            client.delete("gone", "hash", "reset") if client is a else client.hset("hash", "new", 2)
+            time.sleep(0.01)  # so that the second site's writes are later
+        b.incr("reset")
+        self.unite(eu, us)
+        for client in (a, b):
+            self.assertEqual(client.mget("string", "count", "gone", "reset"), ["10", "11", None, "1"])
+            self.assertEqual((client.hget("fields", "n"), client.zscore("scores", "m")), ("11", 11))
+            self.assertEqual((client.smembers("set"), client.pfcount("seen")), ({"1", "10"}, 2))
+            self.assertEqual((client.lrange("list", 0, -1), client.xlen("stream")), (["1", "10"], 2))
+            self.assertEqual((client.hgetall("hash"), client.type("types")), ({"new": "2"}, "set"))
+            self.assertGreater(client.ttl("timed"), 9000)
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+        self.assertGreater(eu.total("us", "conflicts") + us.total("eu", "conflicts"), 0)
+        shown = "".join(site.cli("set-aside", "show", "--all")[1] for site in (eu, us))
+        self.assertIn('"string" = "1"', shown)
+
+    def test_deleted_keys_wait_for_an_absent_site_and_never_return(self):
+        eu, us = self.pair()
+        self.client(eu).mset({f"k{n}": n for n in range(100)})
+        await_writes(eu, us)
+        us.nodes[0].kill()
+        self.assertEqual(eu.do("flush", "--yes"), "100 keys are deleted, here and at all linked sites.\n")
+        self.eventually(lambda: "site-holds-purge" in self.problems(eu), "the site is named")
+        self.assertIn("site-down", self.problems(eu))
+        self.assertEqual(eu.cli("site", "status")[0], 1)
+        us.start()
+        await_links(eu, us)
+        rows = [site.nodes[0].fields for site in (eu, us)]
+        self.eventually(lambda: all(int(of("INFO", "merkle")["merkle_rows"]) < 10 for of in rows), "purged")
+        self.assertEqual((eu.text("DBSIZE"), us.text("DBSIZE")), ("0", "0"))
+
+    def test_all_databases_are_linked_and_none_is_flushed(self):
+        eu, us = self.pair()
+        there = self.connect(us.nodes[0].server)
+        self.connect(eu.nodes[0].server).pipeline([("SELECT", 3), ("SET", "k", "v")])
+        there.text("SELECT", 3)
+        self.eventually(lambda: there.text("GET", "k") == "v", "the key arrives")
+        for command in (["FLUSHALL"], ["FLUSHDB"], ["SWAPDB", 0, 3], ["REPLICAOF", "127.0.0.1", 1]):
+            self.assert_error(there, command, "ERR")
+        self.assertEqual(there.text("GET", "k"), "v")
+
+
+class Applications(SitesCase):
+    """The clients know nothing of sites."""
+
+    def test_sessions(self):
+        eu, us = self.pair()
+        a, b = self.client(eu), self.client(us)
+        a.pipeline().hset("session:1", mapping={"user": "ada", "cart": 1}).expire("session:1", 60).execute()
+        self.eventually(lambda: b.hget("session:1", "user") == "ada", "the login arrives")
+        self.assertGreater(b.ttl("session:1"), 0)
+        self.part(eu, us)
+        b.expire("session:1", 600)
+        time.sleep(0.01)
+        a.delete("session:1")
+        time.sleep(0.01)
+        b.expire("session:1", 900)
+        self.unite(eu, us)
+        self.assertEqual((a.exists("session:1"), b.exists("session:1")), (0, 0))
+
+    def test_a_rate_limiter_counts_the_requests_of_both_sites(self):
+        eu, us = self.pair()
+        script = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], 3000) end return n"
+        a, b = (self.client(site).register_script(script) for site in (eu, us))
+        self.part(eu, us)
+        self.assertEqual([hit(["rate:ada"]) for hit in (a, b, a, b, b)], [1, 1, 2, 2, 3])
+        self.assertEqual(eu.text("PEXPIRE", "rate:ada", 60_000), "1")
+        self.assertEqual(us.text("PEXPIRE", "rate:ada", 60_000), "1")
+        self.unite(eu, us)
+        self.assertEqual(a(["rate:ada"]), 6)
+        us.text("PEXPIRE", "rate:ada", 1)
+        self.eventually(lambda: eu.text("EXISTS", "rate:ada") == "0", "the window ends")
+        self.assertEqual(a(["rate:ada"]), 1)
+        await_writes(eu, us)
+        self.assertEqual(b(["rate:ada"]), 2)
+
+    def test_a_leaderboard(self):
+        eu, us = self.pair()
+        totals = {}
+        for turn in range(3000):
+            if turn == 1000:
+                self.part(eu, us)
+            player, points = f"player{turn * 7 % 300}", turn % 13
+            (eu, us)[turn // 3 % 2].text("ZINCRBY", "board", points, player)
+            totals[player] = totals.get(player, 0) + points
+        self.unite(eu, us)
+        ranking = sorted(totals.items(), key=lambda entry: entry[::-1])
+        for site in (eu, us):
+            self.assertEqual(self.client(site).zrange("board", 0, -1, withscores=True), ranking)
+
+    def test_a_token_makes_a_write_readable_at_the_other_site(self):
+        eu, us = self.pair()
+        self.part(eu, us)
+        eu.text("SET", "k", "v")
+        token = eu.text("SITE", "TOKEN", "k")
+        self.assertEqual((eu.text("SITE", "WAIT", 1, 50), us.text("SITE", "AWAIT", "k", token, 50)), ("0", "0"))
+        eu.do("resume")
+        self.assertEqual((us.text("SITE", "AWAIT", "k", token, 0), us.text("GET", "k")), ("1", "v"))
+        self.assertEqual(eu.text("SITE", "WAIT", 1, 0), "1")
+        self.assertIn(b"no token", us.call("SITE", "AWAIT", "k", "x", 1)[1])
+
+    def test_a_blocked_client_is_woken_by_the_other_site(self):
+        eu, us = self.pair()
+        waiter = self.connect(us.nodes[0].server)
+        waiter.send("BLPOP", "jobs", 30)
+        eu.text("RPUSH", "jobs", "one")
+        self.assertEqual(waiter.read()[1][1][1], b"one")
+
+
+class Shapes(SitesCase):
+    def test_a_cluster_and_a_strict_set_go_on_after_failovers_and_a_slot_move(self):
+        eu = self.site("eu", shards=3, nodes=6)
+        for n in range(200):
+            eu.text("SET", f"old{n}", n)
+        us = self.site("us", "--cluster-consistency", "strict", nodes=3).join(eu.create())
+        self.assertEqual(us.text("DBSIZE"), "200")
+        await_links(eu, us)
+        for step in range(3):
+            for site in (eu, us):
+                for n in range(50):
+                    site.text("INCR", f"count{n}")
+            eu.text("DEL", f"old{step}")
+            await_writes(eu, us)
+            if step == 0:
+                for site in (eu, us):
+                    victim = site.primaries()[-1]
+                    victim.server.shut_down()
+                    self.eventually(lambda s=site: len(s.primaries()) == (3 if s is eu else 1), "a failover")
+                    site.start()
+            if step == 1:
+                source, target = eu.primaries()[:2]
+                eu.move_slots(source, target, 2000)
+            await_links(eu, us)
+        token = us.text("SITE", "TOKEN", "count7")
+        self.assertEqual({node.text("SITE", "AWAIT", "count7", token, 0) for node in eu.nodes}, {"1"})
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+        for site in (eu, us):
+            self.assertEqual({site.text("GET", f"count{n}") for n in range(50)}, {"6"})
+            self.assertEqual(site.text("DBSIZE"), "247")
+
+    def test_an_edge_holds_its_prefixes_and_no_others(self):
+        hub = self.site("hub").create()
+        hub.text("MSET", "{shop}stock", 10, "prices:tea", 3, "secret", "s")
+        edge = self.site("shop").join(hub, "--edge", "--write", "{shop}", "--read", "prices:")
+        till = self.client(edge)
+        self.assertEqual(sorted(till.keys()), ["prices:tea", "{shop}stock"])
+        self.assertRaisesRegex(redis.ResponseError, "may only read", till.set, "prices:tea", 0)
+        till.set("own", "local")
+        till.decr("{shop}stock")
+        hub.text("DEL", "prices:tea")
+        self.eventually(lambda: hub.text("GET", "{shop}stock") == "9" and not till.exists("prices:tea"), "synced")
+        self.assertEqual((hub.text("EXISTS", "own"), hub.do("compare")), ("0", "shop: equal\n"))
+
+    def test_links_with_tls_need_the_certificates_of_the_group(self):
+        eu = self.site("eu")
+        ours, theirs = (Certificate(eu.nodes[0].server.home, name) for name in ("ours", "theirs"))
+        eu.text("CONFIG", "SET", "site-announce-address", "192.0.2.1")
+        self.assert_refused(eu, ["create", "eu"], "need TLS")
+        eu.text("CONFIG", "SET", "site-announce-address", "", "site-tls-cert-file", ours.cert,
+                "site-tls-key-file", ours.key, "site-tls-ca-cert-file", ours.cert)
+        eu.create().text("SET", "{a}k", "v")
+        invitation = eu.do("invite", "us")
+        self.assert_refused(self.site("us"), ["join", "-"], "set 'site-tls-cert-file'", invitation)
+        us = self.site("us", "--site-tls-cert-file", ours.cert, "--site-tls-key-file", ours.key)
+        us.do("join", "-", given=invitation)
+        edge = self.site("edge").join(eu, "--edge", "--read", "{a}")
+        self.assertEqual((us.text("GET", "{a}k"), edge.text("GET", "{a}k")), ("v", "v"))
+        doubter = self.site("doubter", "--site-tls-ca-cert-file", theirs.cert)
+        doubter.do("join", "-", "--no-wait", given=eu.do("invite", "doubter", "--edge", "--read", "{a}"))
+        self.eventually(lambda: "certificate" in doubter.text("INFO", "sites"), "the hub is not trusted")
+
+    def test_metrics_and_the_dashboard_show_the_sites(self):
+        port = free_port()
+        eu = self.site("eu", "--dashboard-port", port).create()
+        await_links(eu, self.site("us").join(eu))
+        web = WebNode(eu.nodes[0].server, None)
+        web.web_port = port
+        self.assertIn('syntropy_site_state{site="us",state="following"} 1', web.http("/metrics")[1])
+        self.assertEqual([(peer["name"], peer["state"]) for peer in web.overview()["site"]["peers"]],
+                         [("us", "following")])
+
+
+class BadInput(SitesCase):
+    def test_wrong_and_reused_invitations_and_a_site_with_keys(self):
+        eu, us, copycat = self.site("eu").create(), self.site("us"), self.site("copycat")
+        eu.text("SET", "k", "eu")
+        invitation = eu.do("invite", "us")
+        self.assert_refused(eu, ["invite", "us"], "there is a site 'us' already")
+        self.assert_refused(eu, ["invite", "a b"], "1 to 64 letters")
+        self.assert_refused(us, ["status"], "is no site")
+        self.assert_refused(us, ["join", "-"], "no invitation", "hello")
+        self.assert_refused(us, ["join", "-"], "damaged or cut off", invitation[:-9])
+        us.text("SET", "k", "us")
+        self.assert_refused(us, ["join", "-"], "must be empty", invitation)
+        self.assertEqual(us.text("GETDEL", "k"), "us")
+        saved = pathlib.Path(us.nodes[0].server.home, "invitation")
+        saved.write_text(invitation[:50] + "\r\n  " + invitation[50:], encoding="utf-16")
+        us.do("join", saved)
+        self.assertEqual(us.text("GET", "k"), "eu")
+        self.assert_refused(copycat, ["join", "-"], "was used by another store", invitation)
+        self.assertIn(b"LOADING", copycat.call("GET", "k")[1])
+        self.assertEqual(copycat.join(eu).text("GET", "k"), "eu")
+        await_links(eu, us, copycat)
+
+    def test_a_clock_that_is_far_off_pauses_the_link(self):
+        eu, us = self.pair()
+        eu.text("SET", "soon", "v", "EX", 600)
+        await_writes(eu, us)
+        server = us.nodes[0].server
+        server.stop()
+        server.environment = [f"LD_PRELOAD={os.environ['SYNTROPY_E2E_SHIFTED_CLOCK']}",
+                              "SYNTROPY_CLOCK_SHIFT_S=3600"]
+        us.start()
+        eu.await_state("us", "clock")
+        self.assertIn("the clock of 'us' is 3", self.problems(eu))
+        server.stop()
+        server.environment = []
+        await_links(eu, us.start())
+        await_writes(eu, us)
+        self.assertEqual((eu.text("GET", "soon"), us.text("GET", "soon")), ("v", "v"))
+
+    def test_an_old_copy_is_refused_and_rejoins(self):
+        eu, us = self.pair()
+        eu.text("SET", "deleted", "v")
+        await_writes(eu, us)
+        server = us.nodes[0].server
+        server.stop()
+        shutil.copytree(server.directory, server.directory + ".old")
+        us.start()
+        eu.text("DEL", "deleted")
+        self.eventually(lambda: int(eu.nodes[0].fields("INFO", "merkle")["merkle_rows"]) == 2, "it is purged")
+        server.stop()
+        server.directory += ".old"
+        us.start()
+        eu.await_state("us", "refused")
+        self.assertIn("old copy", eu.cli("site", "status")[1])
+        us.text("SET", "unsent", "v")
+        eu.do("retire", "us")
+        self.eventually(lambda: "site-retired" in self.problems(us), "the site hears of it")
+        self.assertEqual((us.text("GET", "deleted"), eu.text("DBSIZE")), ("v", "0"))
+        eu.text("SET", "new", "v")
+        saved = us.do("rejoin", "-", given=eu.do("invite", "us")).split(" in ")[1].split(".\n")[0]
+        self.assertEqual(self.client(us).keys(), ["new"])
+        self.assertEqual(self.connect(self.start_server(directory=saved)).text("GET", "unsent"), "v")
+
+    def test_a_hub_retires_an_edge_that_stays_away(self):
+        hub = self.site("hub", "--site-max-absence", 1).create()
+        edge = self.site("shop").join(hub, "--edge", "--write", "{shop}")
+        edge.nodes[0].server.process.send_signal(signal.SIGKILL)
+        hub.await_state("shop", "retired")
+
+
+if __name__ == "__main__":
+    main()
