@@ -33,6 +33,16 @@ groups:
     for: 10m
     labels: {severity: ticket}
     annotations: {summary: "{{ $labels.instance }} reports {{ $labels.kind }}. Run syntropy status."}
+  - alert: SyntropySiteApart
+    expr: max by (job, kind) (syntropy_problem{kind=~"site-down|site-lagging|site-clock|site-retired"})
+    for: 5m
+    labels: {severity: ticket}
+    annotations: {summary: "Sites drift apart: {{ $labels.kind }}. Run syntropy site status."}
+  - alert: SyntropySiteHoldsPurge
+    expr: max by (job) (syntropy_problem{kind="site-holds-purge"})
+    for: 6h
+    labels: {severity: ticket}
+    annotations: {summary: "Deleted keys wait for a site. Bring it back, or retire it."}
   - alert: SyntropyDiskFillsUp
     expr: predict_linear(syntropy_storage_free_bytes[6h], 86400) < 0
     for: 1h

@@ -75,6 +75,7 @@ std::shared_ptr<Routing> make_routing(const Membership& membership, const Routin
   auto routing = std::make_shared<Routing>();
   routing->self = membership.self();
   routing->generation = generation;
+  routing->config_epoch = membership.epochs().config_epoch;
   routing->primary = membership.primary();
   for (const MemberRecordPtr& member : membership.members()) {
     if (routing->nodes.size() == Routing::kNobody) break;

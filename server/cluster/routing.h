@@ -107,6 +107,7 @@ struct Routing {
   /// Grows with what `given` and `held` forbid (Tick::set_routing_generation()).
   uint64_t generation = 0;
   uint64_t serial = 0;  // grows with each Routing
+  uint64_t config_epoch = 0;  // of this node; each later owner of one of its slots has a greater one
   Quorum quorum;        // on a replica, only its mode has a meaning
   bool is_set = false;      // a replica set: one shard, and no rules about slots
   bool has_copy = true;     // this node has all rows of its shard, though perhaps not the newest

@@ -34,7 +34,8 @@ LedSlots ClusterHome::slots() const {
   const std::lock_guard lock(mutex_);
   const auto own = slots_by_node(routing).find(routing->self);
   const SlotRanges owned = own != slots_.end() ? own->second : SlotRanges();
-  return {owned.difference(routing->given).difference(routing->held), owned, routing->generation};
+  return {owned.difference(routing->given).difference(routing->held), owned, routing->generation,
+          routing->config_epoch};
 }
 
 std::vector<SlotAddress> ClusterHome::owners() const {

@@ -49,8 +49,9 @@ Result<std::string> invite_site(SiteList* list, std::string_view name,
 
 /// The site of that name, which is not the list's own. kInvalidArgument: there is none.
 Result<const Site*> find_other_site(const SiteList& list, std::string_view name);
-/// kInvalidArgument: there is no such site, or this one may not retire it.
-Status retire_site(SiteList* list, std::string_view name);
+/// kInvalidArgument: there is no such site, or this one may not retire it. `is_loading`: this site has yet to
+/// copy a peer. It would lose its source, and then serve without the group's keys.
+Status retire_site(SiteList* list, std::string_view name, bool is_loading);
 /// Pauses or resumes the link with that site, or with all that aren't retired. Errors as find_other_site().
 Status pause_sites(SiteList* list, std::optional<std::string_view> name, bool is_paused,
                    uint64_t wall_ms);

@@ -15,6 +15,7 @@
 #include "server/sites/compared_rows.h"
 #include "server/sites/link_channel.h"
 #include "server/sites/mark_book.h"
+#include "server/sites/write_progress.h"
 
 namespace syntropy {
 
@@ -43,8 +44,7 @@ struct SiteOptions {
 struct PeerState {
   /// Where the peer's log was merged up to, for each set of slots that had a link in this reign.
   std::vector<std::pair<SlotRanges, LogPoint>> positions;
-  /// The peer's own writes up to these stamps are here.
-  SlotStamps clocks;
+  WriteProgress progress;
   /// Raise it to ask the peer for all that it has now. LinkReceiver::polled() reaches it when that is here.
   uint64_t poll = 0;
 
@@ -59,6 +59,7 @@ struct PeerState {
   std::optional<RefusalKind> refusal;  // of the last attempt to link, by either side
   uint64_t final_refusals = 0;         // that only an operator can end
   std::string error;                   // why the last link has ended or was refused
+  std::string logged_refusal;
 };
 
 struct LinkContext {

@@ -32,7 +32,7 @@ auto fields(Is<LinkAsk> auto& m) { return std::tie(m.round, m.requests); }
 auto fields(Is<LinkAnswer> auto& m) { return std::tie(m.round, m.replies); }
 auto fields(Is<LinkCompared> auto& m) { return std::tie(m.round, m.differences); }
 auto fields(Is<LinkRows> auto& m) {
-  return std::tie(m.round, m.offset, m.clock, m.poll, m.wall_ms, m.rows);
+  return std::tie(m.round, m.offset, m.clock, m.poll, m.wall_ms, m.rows, m.epoch);
 }
 auto fields(Is<LinkMark> auto& m) { return std::tie(m.round, m.mark); }
 auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held); }

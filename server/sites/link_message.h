@@ -117,6 +117,7 @@ struct LinkRows {
   uint64_t poll = 0;    // all that the sender had when that LinkPing came has been sent
   uint64_t wall_ms = 0;
   std::vector<SiteRow> rows = {};
+  uint64_t epoch = 0;  // LedSlots::epoch when `clock` was read
 };
 
 struct LinkMark {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 #include <utility>
 
 namespace syntropy {
@@ -58,7 +59,7 @@ void LinkReceiver::begin_pull(const LinkStart& start) {
   state_ = State::kComparing;
   is_working_ = true;
   SlotStamps received = context_.keyspace().site().marks()->has;
-  received.raise(peer_.clocks);
+  received.raise(peer_.progress.clocks());
   const SiteStore::Merging merging{received.least(terms_.incoming.slots), position() == nullptr};
   using Pull = Result<std::shared_ptr<RowPull>>;
   const auto job = [&context = context_, terms = terms_, start, merging,
@@ -152,8 +153,9 @@ void LinkReceiver::merge_next() {
     queued_bytes_ -= queue_.front().second;
     batches += next->rows.empty() ? 0 : 1;
     std::ranges::move(next->rows, std::back_inserter(*rows));
-    last = {round_, next->offset, std::max(last.clock, next->clock),
-            std::max(last.poll, next->poll)};
+    last.offset = next->offset;
+    last.poll = std::max(last.poll, next->poll);
+    if (next->clock != 0) std::tie(last.epoch, last.clock) = std::tie(next->epoch, next->clock);
   }
   if (rows->empty()) return note_merged(last, 0);
   is_working_ = true;
@@ -173,7 +175,7 @@ void LinkReceiver::merge_next() {
 
 void LinkReceiver::note_merged(const LinkRows& last, uint64_t batches) {
   if (LogPoint* const from = position()) *from = {start_.lineage, last.offset};
-  if (last.clock != 0) peer_.clocks.raise(SlotStamps(terms_.slots, last.clock));
+  if (last.clock != 0) peer_.progress.note(terms_.slots, {last.epoch, last.clock});
   polled_ = std::max(polled_, last.poll);
   if (batches == 0) return;
   ack_.merged += batches;

@@ -175,6 +175,7 @@ LinkSender::Cycle LinkSender::begin_cycle(TimeMs now) {
   Cycle cycle;
   cycle.began = now;
   cycle.poll = poll_;
+  cycle.epoch = context_.store.home().slots().epoch;
   cycle.must_send = std::exchange(is_polled_, false);
   if (cycle.must_send) keyspace.refresh_clock();
   if (std::exchange(mark_version_, context_.marks.version()) != mark_version_) {
@@ -204,7 +205,7 @@ void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
   const bool is_last = offset == cycle.end;
   const auto rows = std::make_shared<LinkMessage>(
       LinkRows{follow_.round, offset, is_last ? cycle.clock : 0, is_last ? cycle.poll : 0,
-               context_.keyspace().clock().wall_ms(), std::move(batch->rows)});
+               context_.keyspace().clock().wall_ms(), std::move(batch->rows), cycle.epoch});
   const size_t count = std::get<LinkRows>(*rows).rows.size();
   const std::optional<SiteMark> mark = is_last ? cycle.mark : std::nullopt;
   // The peer's position must stay within the backlog, though no row is for it.

@@ -68,6 +68,7 @@ class LinkSender {
   struct Cycle {
     uint64_t end = 0;
     HlcStamp clock = 0;
+    uint64_t epoch = 0;
     uint64_t poll = 0;
     std::optional<SiteMark> mark;
     bool must_send = false;  // also without rows

@@ -48,7 +48,7 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
   }
   if (!is_new_group) return false;
   for (auto& [site, peer] : peers_) {
-    if (is_new_reign) peer.clocks = {};
+    if (is_new_reign) peer.progress = {};
     if (is_new_reign || !is_edge_id(site)) peer.positions.clear();
   }
   return true;
@@ -230,6 +230,7 @@ void LinkTable::begin_link(Connection& connection, LinkTerms terms) {
   PeerState& peer = peers_[connection.site];
   peer.refusal.reset();
   peer.error.clear();
+  peer.logged_refusal.clear();
   spdlog::log(terms.peer.is_edge() ? spdlog::level::debug : spdlog::level::info,
               "site '{}': linked for slots {}", terms.peer.name, terms.slots.text());
   connection.slots = terms.slots;
@@ -261,10 +262,12 @@ void LinkTable::note_end(Connection& connection, std::optional<RefusalKind> kind
   PeerState& peer = peers_[site->id];
   const std::string error = printable(why);
   const bool is_refused = kind && kind != RefusalKind::kElsewhere && kind != RefusalKind::kLater;
-  if (is_refused ? error != peer.error : was_linked && !site->is_edge())
+  if (is_refused ? std::exchange(peer.logged_refusal, error) != error
+                 : was_linked && !site->is_edge())
     spdlog::warn("site '{}': {}", site->name, error);
   // A store that has reused an invitation says nothing about the site that is linked.
-  if (was_linked || links_with(site->id).empty() || !connection.address.empty()) {
+  const bool was_admitted = is_refused && kind != RefusalKind::kInvalid;
+  if (was_linked || was_admitted || links_with(site->id).empty() || !connection.address.empty()) {
     peer.refusal = kind;
     peer.error = error;
     peer.final_refusals += kind && is_final(*kind) ? 1 : 0;

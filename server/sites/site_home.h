@@ -18,6 +18,7 @@ struct LedSlots {
   SlotRanges led;                    // that this node may write now; none on a replica
   SlotRanges owned;                  // `led`, and those that are about to leave
   uint64_t generation = UINT64_MAX;  // for Tick::set_routing_generation()
+  uint64_t epoch = 0;                // Routing::config_epoch
 };
 
 class SiteHome {

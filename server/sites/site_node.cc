@@ -144,13 +144,13 @@ void SiteNode::wait(uint64_t sites, uint64_t timeout_ms, std::function<void(uint
   add_wait(timeout_ms, [check] { return Wait{0, check}; });
 }
 
-void SiteNode::await(SiteId site, uint16_t slot, HlcStamp stamp, uint64_t timeout_ms,
+void SiteNode::await(SiteId site, uint16_t slot, SiteMoment moment, uint64_t timeout_ms,
                      std::function<void(uint64_t)> done) {
-  auto check = [this, site, slot, stamp, done = std::move(done),
+  auto check = [this, site, slot, moment, done = std::move(done),
                 poll_at = TimeMs{0}](bool is_last) mutable {
     PeerState& peer = links_.peer(site);
-    const bool has =
-        std::max(peer.clocks.at(slot), context_.keyspace().site().marks()->has.at(slot)) >= stamp;
+    const bool has = peer.progress.at(slot) >= moment ||
+                     context_.keyspace().site().marks()->has.at(slot) >= moment.stamp;
     if (has || is_last) {
       done(has ? 1 : 0);
       return true;

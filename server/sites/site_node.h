@@ -52,8 +52,8 @@ class SiteNode final : private TransportHandler, private CommitListener {
 
   /// Until so many core sites hold this node's log as it is now. `done` gets how many do.
   void wait(uint64_t sites, uint64_t timeout_ms, std::function<void(uint64_t)> done);
-  /// Until that peer's writes to the slot are here up to the stamp. `done` gets 1 if so, and else 0.
-  void await(SiteId site, uint16_t slot, HlcStamp stamp, uint64_t timeout_ms,
+  /// Until that peer's writes to the slot are here up to the moment. `done` gets 1 if so, and else 0.
+  void await(SiteId site, uint16_t slot, SiteMoment moment, uint64_t timeout_ms,
              std::function<void(uint64_t)> done);
   /// Until all core peers hold this node's log as it is now, and this node all that they have now.
   /// kUnavailable says why that is not so.

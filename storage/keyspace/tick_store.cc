@@ -179,8 +179,11 @@ Version TickStore::origin_version(const RowPlace& at) const {
 }
 
 Version TickStore::death_at(const RowPlace& at) const {
-  const HlcStamp flushed = databases_.flush_stamp(at.db);
-  const Version floor = flushed == 0 ? Version{} : Version{flushed, UINT64_MAX};
+  // What this site has purged, another one may still have: dead parts, which only a head keeps dead.
+  const HlcStamp purged =
+      shared_.site.is_linked() ? purged_up_to(load_be<uint16_t>(at.row_key.data())) : 0;
+  const HlcStamp gone = std::max(purged, databases_.flush_stamp(at.db));
+  const Version floor = gone == 0 ? Version{} : Version{gone, UINT64_MAX};
   if (!at.row) return floor;
   const Result<RowView> dead = decode_row(at.row->value());
   if (!dead.ok()) return floor;

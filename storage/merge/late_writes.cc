@@ -245,8 +245,9 @@ Status LateWrites::before_linked_value(const RowKeyView& key, std::string_view r
       return merge(row_key, {RowKind::kTombstone, *deletion, 0, {}});
   }
   if (own.version == late.version) return {};
-  // The sender adds its registers to these when it gets them.
-  if (!is_counter(late.kind) && may_add_up(late, own)) return {};
+  // Rule 1, the other way round. The sender may lose its row before it gets this one.
+  if (!is_counter(late.kind) && may_add_up(late, own) && !own.expired(now_ms_))
+    return RowMerger(tick_).merge_row(row_key, with_version(late, own.version)).status();
   note_conflict(row_key, own, late);
   if (is_collection(own.kind)) return rebase_counters({key.db, key.key, own.kind}, late.version);
   return own.version < late.version ? pass_expiry(row_key, own, late)

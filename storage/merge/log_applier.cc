@@ -134,11 +134,16 @@ Status apply_item(Tick& tick, const LogItem& item) {
   return {};
 }
 
+// These speak of all rows, so they wait until a copy is complete. The node may be promoted before that.
+bool needs_whole_copy(const LogItem& item) {
+  return purges(item) || (item.kind == LogItem::Kind::kRow && item.row_key == site_marks_row_key());
+}
+
 // Of the primary that this node copies from.
 Status merge_in(Tick& tick, std::string_view records) {
   return for_each_row(tick, records, [&](const LogItem& item) {
     if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
-    return purges(item) ? Status() : apply_item(tick, item);
+    return needs_whole_copy(item) ? Status() : apply_item(tick, item);
   });
 }
 
@@ -490,13 +495,15 @@ Status LogApplier::purge_as_told(std::string_view records) {
   change.kind = LogChange::Kind::kNone;
   return commit(std::move(change), [&](Tick& tick) {
     return for_each_item(records, [&](const LogItem& item) {
-      return purges(item) ? apply_item(tick, item) : Status();
+      return needs_whole_copy(item) ? apply_item(tick, item) : Status();
     });
   });
 }
 
 Status LogApplier::add_purges(std::string_view records, LogRecordBuilder* purges_of) {
   return for_each_item(records, [&](const LogItem& item) {
+    if (item.kind == LogItem::Kind::kRow && needs_whole_copy(item))
+      purges_of->add_row(item.row_key, item.row_value);
     if (item.kind == LogItem::Kind::kPurge) purges_of->add_purge(item.stamp, item.row_key);
     if (item.kind == LogItem::Kind::kPurgeWatermark) purges_of->add_purge_watermark(item.stamp);
     return Status();

@@ -153,7 +153,7 @@ class LogApplier {
   Status merge(std::string_view records, const LogPoint& source);
   /// The store now has all that the primary's log has up to `offset`. Its spools are dropped.
   Status arrive(const History& history, uint64_t offset);
-  /// Before arrive(): what the records that merge() was given purge, and nothing else of them.
+  /// Before arrive(): what the records that merge() was given purge, and stores their marks of sites.
   Status purge_as_told(std::string_view records);
   /// Appends that to a record, for purge_as_told().
   static Status add_purges(std::string_view records, LogRecordBuilder* purges_of);

@@ -47,16 +47,26 @@ Status SiteMerger::merge(const SiteRow& row) {
   return whole.ok() ? merge_whole(row.key, *whole) : whole.status();
 }
 
-Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_value) {
-  if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
+Result<bool> SiteMerger::merge_news(std::string_view row_key, std::string_view row_value) {
+  RowMerger merger(tick_);
   // A peer purges without waiting for a site that loads, or for an edge that only reads the key. So old
   // rows are news here, and no missing tombstone means anything.
   const SiteState& site = store_.shared().site;
-  const bool is_copy =
-      site.only_reads(row_key) || site.is_loading(load_be<uint16_t>(row_key.data()));
-  RowMerger merger(tick_);
-  const Result<bool> changed = is_copy ? merger.merge_copied(row_key, row_value)
-                                       : merger.merge_unless_purged(row_key, row_value);
+  const auto slot = load_be<uint16_t>(row_key.data());
+  if (site.only_reads(row_key) || site.is_loading(slot))
+    return merger.merge_copied(row_key, row_value);
+  // The peer has every deletion that was purged here, so the old elements of a newer row need no check.
+  const Result<RowPlace*> at = store_.locate_given(row_key);
+  const Result<RowView> row = at.ok() ? decode_row(row_value) : at.status();
+  if (!row.ok()) return row.status();
+  const bool is_new = !(*at)->row && row->version.stamp > store_.purged_up_to(slot);
+  return is_new ? merger.merge_row(row_key, row_value)
+                : merger.merge_unless_purged(row_key, row_value);
+}
+
+Status SiteMerger::merge_whole(std::string_view row_key, std::string_view row_value) {
+  if (Status ready = late_.before_row(row_key, row_value); !ready.ok()) return ready;
+  const Result<bool> changed = merge_news(row_key, row_value);
   if (!changed.ok()) return changed.status();
   if (*changed) {
     ++counts_.changed;

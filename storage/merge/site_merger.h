@@ -57,6 +57,7 @@ class SiteMerger {
 
  private:
   Result<std::string> expand(const SiteRow& delta);
+  Result<bool> merge_news(std::string_view row_key, std::string_view row_value);
   Status merge_whole(std::string_view row_key, std::string_view row_value);
 
   Tick& tick_;

@@ -48,11 +48,13 @@ Status take_over_list(Tick& tick, std::string_view payload) {
   return write_site_list(tick, *own);
 }
 
-Status take_over_marks(Tick& tick, std::string_view payload) {
-  const Result<SiteMarks> theirs = decode_site_marks(payload);
+// The sender's stored row may come ahead of the rows that it speaks of. Only the one of add_site_rows(),
+// which has no writer, is behind them all.
+Status take_over_marks(Tick& tick, const RowView& row) {
+  const Result<SiteMarks> theirs = decode_site_marks(row.payload);
   Result<SiteMarks> own = theirs.ok() ? read_site_marks(tick) : theirs.status();
   if (!own.ok()) return own.status();
-  own->raise(*theirs);
+  if (row.version.writer == 0) own->raise(*theirs);
   return write_site_marks(tick, *own).status();
 }
 
@@ -90,7 +92,7 @@ Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view
   if (!sound.ok()) return sound;
   RowMerger(tick).observe(row->version.stamp);
   return row_key == site_list_row_key() ? take_over_list(tick, row->payload)
-                                        : take_over_marks(tick, row->payload);
+                                        : take_over_marks(tick, *row);
 }
 
 void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record) {

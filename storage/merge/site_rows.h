@@ -19,6 +19,14 @@ namespace syntropy {
 /// kInvalidArgument: the list is too long, or a node of the shard can't read it.
 Status write_site_list(Tick& tick, const SiteList& list);
 
+/// The error of a linked site for rows that keep versions of another history. Its marks have promised
+/// that no write is that old, so other sites would take them for purged.
+inline Status refuse_foreign_rows() {
+  return Status::invalid_argument(
+      "a site takes keys only as new writes: repair it key by key, with its address as "
+      "redis://HOST:PORT");
+}
+
 /// The marks as the tick has them.
 Result<SiteMarks> read_site_marks(Tick& tick);
 /// Replaces the marks. Returns a stamp that all later writes of the shard are above, once its nodes have
@@ -28,7 +36,8 @@ Result<HlcStamp> write_site_marks(Tick& tick, const SiteMarks& marks);
 /// Joins a row for which is_site_row() holds with this shard's. It comes from a node of the same site.
 Status take_over_site_row(Tick& tick, std::string_view row_key, std::string_view row_value);
 
-/// Adds this shard's two rows to a record for a shard that gets these slots. Nothing if it isn't linked.
+/// Adds this shard's two rows to a record that follows all rows of these slots, for the node that gets them.
+/// Nothing if it isn't linked.
 void add_site_rows(Keyspace& keyspace, const SlotRanges& slots, LogRecordBuilder* record);
 
 }  // namespace syntropy

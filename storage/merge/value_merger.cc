@@ -6,6 +6,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/merge/copy_version.h"
 #include "storage/merge/element_merger.h"
+#include "storage/merge/site_rows.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/long_string.h"
@@ -92,6 +93,7 @@ Result<ValueChange> ValueMerger::merge(const ValueImage& image) {
   if (!is_database && !is_library) {
     return image.is_live ? ValueChange::kNoDatabase : ValueChange::kNone;
   }
+  if (is_database && store_.shared().site.is_linked()) return refuse_foreign_rows();
   const Status checked = check_image(image, is_library);
   if (!checked.ok()) return checked;
   StoredKey ours(store_, is_library ? image.db : store_.databases().physical(image.db), image.key);

@@ -10,6 +10,7 @@ import redis
 
 from harness.case import E2ETest, main, wait_until
 from harness.certificates import Certificate
+from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.dashboard import WebNode
 from harness.server import free_port
@@ -80,10 +81,12 @@ class Conflicts(SitesCase):
         b.incr("reset")
         self.unite(eu, us)
         for client in (a, b):
-            self.assertEqual(client.mget("string", "count", "gone", "reset"), ["10", "11", None, "1"])
+            self.assertEqual(client.mget("string", "count", "gone", "reset"),
+                             ["10", "11", None, "1"])
             self.assertEqual((client.hget("fields", "n"), client.zscore("scores", "m")), ("11", 11))
             self.assertEqual((client.smembers("set"), client.pfcount("seen")), ({"1", "10"}, 2))
-            self.assertEqual((client.lrange("list", 0, -1), client.xlen("stream")), (["1", "10"], 2))
+            self.assertEqual((client.lrange("list", 0, -1), client.xlen("stream")),
+                             (["1", "10"], 2))
             self.assertEqual((client.hgetall("hash"), client.type("types")), ({"new": "2"}, "set"))
             self.assertGreater(client.ttl("timed"), 9000)
         self.assertEqual(eu.do("compare"), "us: equal\n")
@@ -96,14 +99,16 @@ class Conflicts(SitesCase):
         self.client(eu).mset({f"k{n}": n for n in range(100)})
         await_writes(eu, us)
         us.nodes[0].kill()
-        self.assertEqual(eu.do("flush", "--yes"), "100 keys are deleted, here and at all linked sites.\n")
+        self.assertEqual(eu.do("flush", "--yes"),
+                         "100 keys are deleted, here and at all linked sites.\n")
         self.eventually(lambda: "site-holds-purge" in self.problems(eu), "the site is named")
         self.assertIn("site-down", self.problems(eu))
         self.assertEqual(eu.cli("site", "status")[0], 1)
         us.start()
         await_links(eu, us)
         rows = [site.nodes[0].fields for site in (eu, us)]
-        self.eventually(lambda: all(int(of("INFO", "merkle")["merkle_rows"]) < 10 for of in rows), "purged")
+        self.eventually(lambda: all(int(of("INFO", "merkle")["merkle_rows"]) < 10 for of in rows),
+                        "purged")
         self.assertEqual((eu.text("DBSIZE"), us.text("DBSIZE")), ("0", "0"))
 
     def test_all_databases_are_linked_and_none_is_flushed(self):
@@ -123,7 +128,10 @@ class Applications(SitesCase):
     def test_sessions(self):
         eu, us = self.pair()
         a, b = self.client(eu), self.client(us)
-        a.pipeline().hset("session:1", mapping={"user": "ada", "cart": 1}).expire("session:1", 60).execute()
+        a.pipeline().hset("session:1", mapping={
+            "user": "ada",
+            "cart": 1
+        }).expire("session:1", 60).execute()
         self.eventually(lambda: b.hget("session:1", "user") == "ada", "the login arrives")
         self.assertGreater(b.ttl("session:1"), 0)
         self.part(eu, us)
@@ -137,12 +145,12 @@ class Applications(SitesCase):
 
     def test_a_rate_limiter_counts_the_requests_of_both_sites(self):
         eu, us = self.pair()
-        script = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], 3000) end return n"
+        script = """local n = redis.call('INCR', KEYS[1])
+                    if n == 1 then redis.call('PEXPIRE', KEYS[1], 30000) end
+                    return n"""
         a, b = (self.client(site).register_script(script) for site in (eu, us))
         self.part(eu, us)
         self.assertEqual([hit(["rate:ada"]) for hit in (a, b, a, b, b)], [1, 1, 2, 2, 3])
-        self.assertEqual(eu.text("PEXPIRE", "rate:ada", 60_000), "1")
-        self.assertEqual(us.text("PEXPIRE", "rate:ada", 60_000), "1")
         self.unite(eu, us)
         self.assertEqual(a(["rate:ada"]), 6)
         us.text("PEXPIRE", "rate:ada", 1)
@@ -170,7 +178,8 @@ class Applications(SitesCase):
         self.part(eu, us)
         eu.text("SET", "k", "v")
         token = eu.text("SITE", "TOKEN", "k")
-        self.assertEqual((eu.text("SITE", "WAIT", 1, 50), us.text("SITE", "AWAIT", "k", token, 50)), ("0", "0"))
+        self.assertEqual((eu.text("SITE", "WAIT", 1, 50), us.text("SITE", "AWAIT", "k", token, 50)),
+                         ("0", "0"))
         eu.do("resume")
         self.assertEqual((us.text("SITE", "AWAIT", "k", token, 0), us.text("GET", "k")), ("1", "v"))
         self.assertEqual(eu.text("SITE", "WAIT", 1, 0), "1")
@@ -202,14 +211,16 @@ class Shapes(SitesCase):
                 for site in (eu, us):
                     victim = site.primaries()[-1]
                     victim.server.shut_down()
-                    self.eventually(lambda s=site: len(s.primaries()) == (3 if s is eu else 1), "a failover")
+                    self.eventually(lambda s=site: len(s.primaries()) == (3 if s is eu else 1),
+                                    "a failover")
                     site.start()
             if step == 1:
                 source, target = eu.primaries()[:2]
                 eu.move_slots(source, target, 2000)
             await_links(eu, us)
         token = us.text("SITE", "TOKEN", "count7")
-        self.assertEqual({node.text("SITE", "AWAIT", "count7", token, 0) for node in eu.nodes}, {"1"})
+        self.assertEqual({node.text("SITE", "AWAIT", "count7", token, 0)
+                          for node in eu.nodes}, {"1"})
         self.assertEqual(eu.do("compare"), "us: equal\n")
         for site in (eu, us):
             self.assertEqual({site.text("GET", f"count{n}") for n in range(50)}, {"6"})
@@ -225,7 +236,9 @@ class Shapes(SitesCase):
         till.set("own", "local")
         till.decr("{shop}stock")
         hub.text("DEL", "prices:tea")
-        self.eventually(lambda: hub.text("GET", "{shop}stock") == "9" and not till.exists("prices:tea"), "synced")
+        self.eventually(
+            lambda: hub.text("GET", "{shop}stock") == "9" and not till.exists("prices:tea"),
+            "synced")
         self.assertEqual((hub.text("EXISTS", "own"), hub.do("compare")), ("0", "shop: equal\n"))
 
     def test_links_with_tls_need_the_certificates_of_the_group(self):
@@ -243,8 +256,10 @@ class Shapes(SitesCase):
         edge = self.site("edge").join(eu, "--edge", "--read", "{a}")
         self.assertEqual((us.text("GET", "{a}k"), edge.text("GET", "{a}k")), ("v", "v"))
         doubter = self.site("doubter", "--site-tls-ca-cert-file", theirs.cert)
-        doubter.do("join", "-", "--no-wait", given=eu.do("invite", "doubter", "--edge", "--read", "{a}"))
-        self.eventually(lambda: "certificate" in doubter.text("INFO", "sites"), "the hub is not trusted")
+        doubter.do("join", "-", "--no-wait", given=eu.do("invite", "doubter", "--edge", "--read",
+                                                         "{a}"))
+        self.eventually(lambda: "certificate" in doubter.text("INFO", "sites"),
+                        "the hub is not trusted")
 
     def test_metrics_and_the_dashboard_show_the_sites(self):
         port = free_port()
@@ -253,8 +268,8 @@ class Shapes(SitesCase):
         web = WebNode(eu.nodes[0].server, None)
         web.web_port = port
         self.assertIn('syntropy_site_state{site="us",state="following"} 1', web.http("/metrics")[1])
-        self.assertEqual([(peer["name"], peer["state"]) for peer in web.overview()["site"]["peers"]],
-                         [("us", "following")])
+        self.assertEqual([(peer["name"], peer["state"])
+                          for peer in web.overview()["site"]["peers"]], [("us", "following")])
 
 
 class BadInput(SitesCase):
@@ -305,7 +320,8 @@ class BadInput(SitesCase):
         shutil.copytree(server.directory, server.directory + ".old")
         us.start()
         eu.text("DEL", "deleted")
-        self.eventually(lambda: int(eu.nodes[0].fields("INFO", "merkle")["merkle_rows"]) == 2, "it is purged")
+        self.eventually(lambda: int(eu.nodes[0].fields("INFO", "merkle")["merkle_rows"]) == 2,
+                        "it is purged")
         server.stop()
         server.directory += ".old"
         us.start()
@@ -318,7 +334,15 @@ class BadInput(SitesCase):
         eu.text("SET", "new", "v")
         saved = us.do("rejoin", "-", given=eu.do("invite", "us")).split(" in ")[1].split(".\n")[0]
         self.assertEqual(self.client(us).keys(), ["new"])
-        self.assertEqual(self.connect(self.start_server(directory=saved)).text("GET", "unsent"), "v")
+        old, new = f"127.0.0.1:{self.start_server(directory=saved).port}", f"127.0.0.1:{us.port}"
+        code, _, error = cli("repair", old, new, "--direction", "push")
+        self.assertEqual((code, us.text("DBSIZE")), (2, "1"))
+        self.assertIn("key by key", error)
+        code, _, error = cli("repair", f"redis://{old}", new, "--match", "unsent")
+        self.assertEqual(code, 0, error)
+        await_writes(eu, us)
+        self.assertEqual(sorted(self.client(eu).keys()), ["new", "unsent"])
+        self.assertEqual(cli("compare", f"127.0.0.1:{eu.port}", new)[0], 0)
 
     def test_a_hub_retires_an_edge_that_stays_away(self):
         hub = self.site("hub", "--site-max-absence", 1).create()

@@ -33,7 +33,8 @@ class TillTest(E2ETest):
         folders, tills = [home / "till1", home / "till2"], []
         for folder in folders:
             invitation = folder.with_suffix(".invitation")
-            invitation.write_text(hub.do("invite", folder.name, "--edge", "--write", "{shop}", "--read", "{prices}"))
+            invitation.write_text(
+                hub.do("invite", folder.name, "--edge", "--write", "{shop}", "--read", "{prices}"))
             tills.append(Till(self, folder, invitation))
             self.assertEqual(tills[-1].say("stock tea"), "1000 tea")
 
@@ -51,7 +52,9 @@ class TillTest(E2ETest):
         hub.start().text("HSET", "{prices}", "tea", 4)
         self.assertEqual([till.say("sync") for till in tills + tills], ["in sync"] * 4)
         self.assertEqual([till.say("stock tea") for till in tills], ["700 tea"] * 2)
-        self.assertEqual((hub.text("HGET", "{shop}stock", "tea"), hub.text("LLEN", "{shop}receipts")), ("700", "200"))
+        self.assertEqual(
+            (hub.text("HGET", "{shop}stock", "tea"), hub.text("LLEN", "{shop}receipts")),
+            ("700", "200"))
         self.assertEqual(hub.do("compare"), "till1: equal\ntill2: equal\n")
         self.assertEqual(tills[0].say("sell tea 1"), "sold 1 tea at 4")
 

@@ -1,7 +1,8 @@
 # Groups of sites in virtual time, and the parts of links by themselves.
 syntropy_library(
   site_simulation
-  SOURCES site_clients.cc
+  SOURCES row_text.cc
+          site_clients.cc
           site_ledger.cc
           site_operator.cc
           site_simulation.cc
@@ -13,3 +14,6 @@ syntropy_library(
 syntropy_lump(site_simulation 4)
 
 syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulation syntropy::jemalloc)
+
+syntropy_test(site_tests SOURCES link_test.cc site_simulation_test.cc site_store_test.cc
+              LINK site_simulation syntropy::jemalloc)

@@ -24,6 +24,16 @@ std::optional<LineageId> lineage_of(LinkedNode& node) {
   return node.sim().running() ? std::optional(node.store().reign().lineage) : std::nullopt;
 }
 
+// It may not have heard of it yet.
+bool is_replaced(LinkedNode& node, uint16_t slot) {
+  return std::ranges::any_of(node.site().nodes, [&](LinkedNode* other) {
+    if (other == &node) return !node.leads(slot);
+    return other->sim().up() && other->sim().membership().epochs().slots.contains(slot) &&
+           other->sim().membership().epochs().config_epoch >
+               node.sim().membership().epochs().config_epoch;
+  });
+}
+
 }  // namespace
 
 void SiteFigures::add(const SiteFigures& other) {
@@ -182,16 +192,17 @@ void SiteClients::await_elsewhere(const CellWrite& write) {
   if (node == nullptr || node->links() == nullptr) return;
   const uint16_t slot = slot_of(write.key);
   const auto done = [=, this, &write, lineage = lineage_of(*write.node)](uint64_t has) {
-    if (has == 0 || !node->serves(slot) || lineage_of(*write.node) != lineage ||
-        !write.node->leads(slot))
-      return;
+    if (has == 0 || !node->serves(slot) || lineage_of(*write.node) != lineage) return;
+    if (is_replaced(*write.node, slot)) return;
     if (!node->site().is_member() || !write.node->site().is_member()) return;
     ++figures_.awaited;
     const std::string wrong =
         check(*node, write.key, [&](const CellWrite& other) { return &other == &write; });
     if (!wrong.empty()) world_.fail("after AWAIT " + wrong);
   };
-  node->links()->await(source.id, slot, write.node->sim().keyspace().clock_stamp(), kWaitMs, done);
+  const SiteMoment token{write.node->store().home().slots().epoch,
+                         write.node->sim().keyspace().clock_stamp()};
+  node->links()->await(source.id, slot, token, kWaitMs, done);
 }
 
 void SiteClients::wait_for_peer(const CellWrite& write) {

@@ -43,6 +43,9 @@ class SiteClients {
   /// The node's store has gone back to that moment: later writes of it may be lost.
   void forget_since(const LinkedNode& node, size_t write_number);
   size_t write_count() { return ledger_.writes().size(); }
+  bool has_all_expired() const {
+    return SimClock::kWallStartMs + world_.now() > values_.last_expiry_ms();
+  }
   /// At rest: each member has all durable writes.
   void check_all();
 

@@ -140,10 +140,19 @@ void SiteOperator::link(SimSite& site) {
 void SiteOperator::retire(SimSite& site) {
   world_.trace(site.name + " is retired");
   site.part = SimSite::Part::kLeaving;
-  const auto retire_there = [&site](LinkedNode& node) {
-    return node.store().change_list([&site](SiteList* list) {
+  const auto retire_there = [this, &site](LinkedNode& node) {
+    return node.store().change_list([&](SiteList* list) {
+      // A site that only the retired one knows would be left behind, and refused as an old copy.
+      const auto is_unknown = [&](const auto& other) {
+        const Site* const entry = list->find(other->id);
+        return other->hub == nullptr && other.get() != &site &&
+               (entry == nullptr || !entry->is_active());
+      };
+      if (std::ranges::any_of(world_.sites(), is_unknown))
+        return Status::unavailable("a site is unknown");
       const Site* const known = list->find(site.id);
-      return known != nullptr ? retire_site(list, std::string(known->name))
+      return known != nullptr ? retire_site(list, std::string(known->name),
+                                            node.sim().keyspace().site().is_loading(0))
                               : Status::not_found("unknown");
     });
   };

@@ -5,15 +5,15 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
-#include "storage/row/collection.h"
 #include "storage/row/local_keys.h"
+#include "tests/sites/row_text.h"
 
 namespace syntropy::testing {
 namespace {
 
 constexpr TimeMs kLinkMs = 20'000;
 constexpr TimeMs kSitesRestMs = 40'000;
-constexpr TimeMs kQuietMs = 1300;  // all that expires has done so
+constexpr TimeMs kQuietMs = 500;
 
 std::map<std::string, std::string> user_rows(Engine& engine) {
   std::map<std::string, std::string> rows;
@@ -22,28 +22,6 @@ std::map<std::string, std::string> user_rows(Engine& engine) {
     if (database_of_row(at->key()) == 0) rows.emplace(at->key(), at->value());
   }
   return rows;
-}
-
-std::string shown_bytes(std::string_view bytes) {
-  constexpr size_t kMaxShown = 200;
-  std::string text;
-  for (const char c : bytes.substr(0, kMaxShown))
-    text +=
-        c > ' ' && c <= '~' ? std::string(1, c) : fmt::format("\\{:02x}", static_cast<uint8_t>(c));
-  return text;
-}
-
-std::string shown_stamp(HlcStamp stamp) {
-  const uint64_t ms = hlc_ms(stamp);
-  return fmt::format("{}.{}", ms - std::min(ms, SimClock::kWallStartMs), stamp - hlc_stamp(ms, 0));
-}
-
-std::string shown_row(const std::string& row_key, const std::string& value) {
-  const RowKeyView key = *decode_row_key(row_key);
-  const RowView row = *decode_row(value);
-  return fmt::format("{} {} kind {} of {} expiry {}: {}", key.key, shown_bytes(key.subkey),
-                     static_cast<int>(row.kind), shown_stamp(row.version.stamp),
-                     shown_stamp(hlc_stamp(row.expires_at_ms, 0)), shown_bytes(row.payload));
 }
 
 }  // namespace
@@ -149,6 +127,7 @@ std::string SiteSimulation::unrest() {
     std::string unrest = node->site().is_member() ? link_unrest(*node, &sent_rows) : "";
     if (!unrest.empty()) return unrest;
   }
+  if (!clients_.has_all_expired()) return "keys are still to expire";
   if (std::exchange(sent_rows_, sent_rows) != sent_rows) sent_at_ = world_.now();
   return world_.now() < sent_at_ + kQuietMs ? "links still send rows" : row_unrest();
 }

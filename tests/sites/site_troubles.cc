@@ -8,7 +8,7 @@ namespace syntropy::testing {
 namespace {
 
 constexpr TimeMs kShortMs = 1500;   // three node timeouts
-constexpr TimeMs kOutageMs = 5000;  // ten purge intervals
+constexpr TimeMs kOutageMs = 4000;  // many purge intervals
 
 }  // namespace
 

@@ -88,6 +88,12 @@ const std::vector<std::string>& site_keys() {
   return kKeys;
 }
 
+uint64_t SiteValues::next_expiry_ms(const Tick& tick) {
+  const uint64_t at_ms = tick.now_ms() + 1 + random_.below(kMaxTtlMs);
+  last_expiry_ms_ = std::max(last_expiry_ms_, at_ms);
+  return at_ms;
+}
+
 Cells SiteValues::read(Tick& tick, const std::string& key) {
   Cells cells;
   switch (use_of(key)) {
@@ -127,9 +133,8 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
 std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
                                            const LinkedNode& node) {
   const KeyUse use = use_of(key);
-  // Keys that end in 0 are deleted now and then. Streams and HyperLogLogs are so as keys of any type.
-  const bool may_delete =
-      key.ends_with('0') && use != KeyUse::kStream && use != KeyUse::kHyperLogLog;
+  // Keys that end in 0 are deleted now and then. HyperLogLogs are so as keys of any type.
+  const bool may_delete = key.ends_with('0') && use != KeyUse::kHyperLogLog;
   if (may_delete && use != KeyUse::kAnyType && random_.one_in(8)) {
     (void)tick.erase(0, key);
     return CellWrite{key, std::nullopt, std::nullopt};
@@ -165,7 +170,7 @@ std::optional<CellWrite> SiteValues::write_string(Tick& tick, const std::string&
   const bool is_long = key.ends_with('2') && random_.one_in(8);
   tick.put(0, key, RowKind::kString,
            padded(*write.value, is_long ? 3 * kPieceBytes : random_.below(100)),
-           write.expires ? tick.now_ms() + 1 + random_.below(kMaxTtlMs) : 0);
+           write.expires ? next_expiry_ms(tick) : 0);
   return write;
 }
 
@@ -276,7 +281,7 @@ std::optional<CellWrite> SiteValues::observe(Tick& tick, const std::string& key)
 
 void SiteValues::write_any_type(Tick& tick, const std::string& key) {
   const std::optional<RowView> row = tick.get(0, key);
-  const uint64_t expiry_ms = tick.now_ms() + 1 + random_.below(kMaxTtlMs);
+  const uint64_t expiry_ms = next_expiry_ms(tick);
   const uint64_t choice = random_.below(12);
   if (choice == 0) return static_cast<void>(tick.erase(0, key));
   if (choice == 1)

@@ -39,8 +39,11 @@ class SiteValues {
   Cells read(Tick& tick, const std::string& key);
   /// Runs one command on the key. Returns its key, cell, value and `since`, if the ledger is to know it.
   std::optional<CellWrite> write(Tick& tick, const std::string& key, const LinkedNode& node);
+  /// Unix time by which all has expired that ever will.
+  uint64_t last_expiry_ms() const { return last_expiry_ms_; }
 
  private:
+  uint64_t next_expiry_ms(const Tick& tick);
   std::optional<CellWrite> write_string(Tick& tick, const std::string& key);
   std::optional<CellWrite> count(Tick& tick, const std::string& key, const LinkedNode& node);
   std::optional<CellWrite> write_element(Tick& tick, const std::string& key);
@@ -54,6 +57,7 @@ class SiteValues {
   SiteLedger& ledger_;
   Random& random_;
   uint64_t values_ = 0;
+  uint64_t last_expiry_ms_ = 0;
   std::map<std::string, int> bits_;                           // that each counter has used
   std::map<std::string, std::vector<std::string>> observed_;  // by each HyperLogLog
 };

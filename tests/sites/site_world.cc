@@ -15,7 +15,7 @@ constexpr TimeMs kTendMs = 100;
 // Shards, and nodes in each. A shard of one or two nodes needs the other primaries to fail over.
 constexpr std::pair<size_t, size_t> kShapes[] = {{1, 1}, {1, 1}, {1, 1}, {1, 1}, {1, 2}, {1, 3},
                                                  {1, 3}, {2, 1}, {2, 2}, {3, 1}, {3, 2}, {2, 3}};
-constexpr size_t kMaxCoreNodes = 9;
+constexpr size_t kMaxCoreNodes = 8;
 
 }  // namespace
 
@@ -84,6 +84,8 @@ void LinkedNode::start_links(const SiteList& list) {
                                         random_);
   SiteOptions options = world_.link_options();
   if (site_.hub == nullptr) options.address = address();
+  options.purge_ms *=
+      1 + random_.below(2);  // so that one site has purged what another one still has
   links_ = std::make_unique<SiteNode>(SiteNode::Parts{*store_, sim_.trees(), *work_, *transport_},
                                       options);
   Status started = site_.hub == nullptr ? transport_->listen({sim_.host(), kSitePort}) : Status();

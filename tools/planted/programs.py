@@ -15,7 +15,9 @@ from planted import processes
 from planted.workshop import Workshop
 
 SIMULATION = "simulate_cluster"
-# What the simulation is made of.
+SITE_SIMULATION = "simulate_sites"
+SIMULATIONS = (SIMULATION, SITE_SIMULATION)
+# What the simulation of clusters is made of.
 SIMULATED = ("storage/", "merkle/", "membership/", "server/cluster/", "server/execution/")
 # A test that takes so much longer than without the fault hangs.
 LEAST_LIMIT_S = 20.0
@@ -110,8 +112,8 @@ class Programs:
         for old in [old for old in self.known if old.split()[0] == program and old != key]:
             del self.known[old]
         results = self.sound[program] = self.known.setdefault(key, {})
-        if program == SIMULATION:
-            self.learn_seeds(results)
+        if program in SIMULATIONS:
+            self.learn_seeds(program, results)
         else:
             names = self.names(program)
             wanted: set[str] = set()
@@ -130,25 +132,25 @@ class Programs:
             json.dump(self.known, file, indent=1)
         return [name for name, seconds in results.items() if seconds == FAILED_SECONDS]
 
-    def learn_seeds(self, results: dict[str, float]) -> None:
+    def learn_seeds(self, program: str, results: dict[str, float]) -> None:
         name = f"seeds 1 to {self.seeds}"
         if name not in results:
             began = time.monotonic()
-            status, _ = self.run(self.simulations(), None)
+            status, _ = self.run(self.simulations(program), None)
             results[name] = time.monotonic() - began if status == 0 else FAILED_SECONDS
 
-    def simulations(self) -> list[list[str]]:
+    def simulations(self, program: str) -> list[list[str]]:
         """A share of the seeds for each core."""
         jobs = min(self.workshop.jobs, self.seeds)
         bounds = [1 + self.seeds * i // jobs for i in range(jobs + 1)]
-        return [[self.workshop.program(SIMULATION), "--from", str(begin),
+        return [[self.workshop.program(program), "--from", str(begin),
                  "--seeds", str(end - begin)] for begin, end in zip(bounds, bounds[1:])]
 
     def ask(self, program: str, patterns: list[str]) -> Optional[Finding]:
         """The first test that notices the fault that the program was built with."""
         sound = self.sound[program]
-        if program == SIMULATION:
-            return self.ask_seeds(sum(sound.values()))
+        if program in SIMULATIONS:
+            return self.ask_seeds(program, sum(sound.values()))
         names = [name for name in select(list(sound), patterns) if sound[name] != FAILED_SECONDS]
         if not names:
             raise TestError(f"the tests of {program} that should notice fail without the fault")
@@ -165,11 +167,11 @@ class Programs:
         failed = [name for word, name, _ in ENDED.findall(output) if word == "FAILED"]
         return finding_of(status, failed[0] if failed else culprit(output) or program)
 
-    def ask_seeds(self, seconds: float) -> Optional[Finding]:
+    def ask_seeds(self, program: str, seconds: float) -> Optional[Finding]:
         """`seconds`: that the seeds take without a fault."""
-        status, output = self.run(self.simulations(), LEAST_LIMIT_S + LIMIT_FACTOR * seconds)
+        status, output = self.run(self.simulations(program), LEAST_LIMIT_S + LIMIT_FACTOR * seconds)
         seed = SEED.search(output)
-        return finding_of(status, f"seed {seed.group(1)}: {seed.group(2)}" if seed else SIMULATION)
+        return finding_of(status, f"seed {seed.group(1)}: {seed.group(2)}" if seed else program)
 
 
 def finding_of(status: Optional[int], test: str) -> Optional[Finding]:

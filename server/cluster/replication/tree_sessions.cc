@@ -57,10 +57,6 @@ Result<bool> has_later_flush(const RowCoverage& coverage, std::string_view their
   return std::ranges::any_of(stamps, [](HlcStamp stamp) { return stamp != 0; });
 }
 
-void add_rows(std::span<const ReconcileRow> rows, LogRecordBuilder* record) {
-  for (const ReconcileRow& row : rows) record->add_row(row.key, row.value);
-}
-
 }  // namespace
 
 // --- the side that is asked ----------------------------------------------------------------------
@@ -174,7 +170,8 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     if (!flushes.ok()) return flushes.status();
     rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
                   [this](std::span<const ReconcileRow> rows) {
-                    add_rows(rows, &merged_);
+                    for (const ReconcileRow& row : rows)
+                      (row.key == site_marks_row_key() ? site_marks_ : merged_).add_row(row.key, row.value);
                     return Status();
                   });
     reconciler_.emplace(&*rows_, options_, static_cast<DifferenceListener*>(this));
@@ -301,8 +298,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     // All together: where a row is gone the watermark says so, and where the watermark says that
     // rows may be gone, all that this side has is there.
     if (step.done && told_ != 0) purges_.add_purge_watermark(told_);
-    if (step.done && options_.push && sessions_.peers_ == Peers::kOtherShards)
-      add_site_rows(sessions_.keyspace_, options_.slots, &purges_);
+    if (step.done && options_.push) add_site_rows(sessions_.keyspace_, options_.slots, &purges_);
     if (step.done && !purges_.empty()) {
       Result<std::string> purges = purges_.take();
       if (!purges.ok()) return purges.status();
@@ -327,6 +323,11 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
       if (!dropped.ok()) return dropped;
     }
     if (!done || !options_.pull) return {};
+    if (!site_marks_.empty()) {
+      const Result<std::string> marks = site_marks_.take();
+      Status stored = marks.ok() ? sessions_.applier_.purge_as_told(*marks) : marks.status();
+      if (!stored.ok()) return stored;
+    }
     if (purged_ != 0) {
       const Status raised = sessions_.applier_.raise_watermark(purged_);
       if (!raised.ok()) return raised;
@@ -344,6 +345,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   HlcStamp told_ = 0;                 // in a push, what this side has purged for sure
   LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
   LogRecordBuilder merged_;           // rows that came and aren't merged yet
+  LogRecordBuilder site_marks_;       // they wait until all rows are here
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
   std::vector<std::string> discarded_;  // rows that differ, and aren't removed yet
   uint64_t foreign_moved_ = 0;        // differences in slots of other shards, whose rows were sent

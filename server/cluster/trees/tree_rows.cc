@@ -4,6 +4,7 @@
 
 #include "storage/keyspace/tick.h"
 #include "storage/merge/row_merger.h"
+#include "storage/merge/site_rows.h"
 
 namespace syntropy {
 
@@ -39,6 +40,8 @@ Status TreeRows::merge(std::span<const ReconcileRow> rows) {
       const Result<RowKeyView> key = decode_row_key(row.key);
       if (!key.ok()) {
         merged = key.status();
+      } else if (keyspace_.site().is_linked() || is_site_row(row.key)) {
+        merged = refuse_foreign_rows();
       } else if (!slots_.contains(key->slot)) {
         merged = Status::invalid_argument("a row is outside the session's slots");
       } else {

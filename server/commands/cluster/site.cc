@@ -4,6 +4,7 @@
 #include <charconv>
 #include <future>
 
+#include "server/cluster/cluster.h"
 #include "server/commands/cluster/replication.h"
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/help.h"
@@ -82,7 +83,9 @@ void site_invite_command(Call& call, Sites& sites) {
 }
 
 void site_retire_command(Call& call, Sites& sites) {
-  const auto retire = [&call](SiteList* list, Random&) { return retire_site(list, call.args[2]); };
+  const auto retire = [&call](SiteList* list, Random&) {
+    return retire_site(list, call.args[2], call.server.keyspace.site().is_loading(0));
+  };
   reply_site_status(call, sites.change_list(retire));
 }
 
@@ -132,24 +135,32 @@ void site_wait_command(Call& call, Sites& sites) {
   };
 }
 
-// A token is "<site id>-<stamp>", both hexadecimal.
+// As a text, it is the three numbers with 16 hexadecimal digits each.
+struct SiteToken {
+  SiteId site = 0;
+  SiteMoment moment;
+};
+
 void site_token_command(Call& call) {
   const std::shared_ptr<const SiteList> list = call.server.keyspace.site().list();
   if (!list) return reply_site_error(call, not_a_site());
   if (follows_another(call)) return call.reply.error("ERR only a primary gives tokens");
-  call.reply.bulk(fmt::format("{:016x}-{:016x}", list->self, call.tick.watch_stamp()));
+  Cluster* const cluster = call.server.cluster;
+  const uint64_t epoch = cluster != nullptr ? cluster->gate().routing()->config_epoch : 0;
+  call.reply.bulk(fmt::format("{:016x}{:016x}{:016x}", list->self, epoch, call.tick.watch_stamp()));
 }
 
-std::optional<std::pair<SiteId, HlcStamp>> parse_site_token(std::string_view text) {
+std::optional<SiteToken> parse_site_token(std::string_view text) {
   constexpr size_t kDigits = 16;
-  const auto read = [text](size_t at, uint64_t* number) {
-    const char* const first = text.data() + at;
-    return std::from_chars(first, first + kDigits, *number, 16).ptr == first + kDigits;
-  };
-  std::pair<SiteId, HlcStamp> token;
-  const bool is_token = text.size() == 2 * kDigits + 1 && text[kDigits] == '-' &&
-                        read(0, &token.first) && read(kDigits + 1, &token.second);
-  return is_token ? std::optional(token) : std::nullopt;
+  if (text.size() != 3 * kDigits) return std::nullopt;
+  SiteToken token;
+  const char* first = text.data();
+  for (uint64_t* const number : {&token.site, &token.moment.epoch, &token.moment.stamp}) {
+    if (std::from_chars(first, first + kDigits, *number, 16).ptr != first + kDigits)
+      return std::nullopt;
+    first += kDigits;
+  }
+  return token;
 }
 
 void site_await_command(Call& call, Sites& sites) {
@@ -159,12 +170,12 @@ void site_await_command(Call& call, Sites& sites) {
   const std::shared_ptr<SiteNode> node = timeout_ms ? running_site_node(call, sites) : nullptr;
   if (!node) return;
   const std::shared_ptr<const SiteList> list = call.server.keyspace.site().list();
-  if (list && token->first == list->self) return call.reply.integer(1);
-  const Site* const site = list ? list->find(token->first) : nullptr;
+  if (list && token->site == list->self) return call.reply.integer(1);
+  const Site* const site = list ? list->find(token->site) : nullptr;
   if (site == nullptr || !list->is_peer(*site))
     return call.reply.error("ERR the token is not of a site that is linked with this one");
   call.client.replica_wait.emplace().for_sites = [=, slot = slot_of(call.args[2])](auto done) {
-    node->await(token->first, slot, token->second, *timeout_ms, std::move(done));
+    node->await(token->site, slot, token->moment, *timeout_ms, std::move(done));
   };
 }
 

@@ -16,8 +16,8 @@ bool is_known_element(const RowView& element, const std::function<bool(Version)>
   if (!is_counter(element.kind))
     return is_known(element.version) && is_known(expiry_version_of(element));
   const Counter counter = *parse_counter(element);
-  return (element.version.writer == 0 || is_known(element.version)) &&
-         is_known(counter.expiry_version) &&
+  // Also a version that is nobody's must be known: a deletion gives a counter a new one, without a write.
+  return is_known(element.version) && is_known(counter.expiry_version) &&
          std::ranges::all_of(counter.entries, [&](const CounterEntry& entry) {
            return is_known({entry.stamp, entry.writer});
          });

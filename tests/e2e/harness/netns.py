@@ -121,14 +121,19 @@ class Network:
         place = Place(f"{self.name}-{name}", f"{SUBNET}.{number}")
         _run("ip", "netns", "add", place.namespace)
         self.places.append(place)
-        _run("ip", "-n", self.hub, "link", "add", f"to{number}", "type", "veth", "peer", "name",
-             "eth0", "netns", place.namespace)
-        _run("ip", "-n", self.hub, "link", "set", f"to{number}", "master", "bridge", "up")
+        self._connect(place)
         _run("ip", "-n", place.namespace, "address", "add", f"{place.address}/24", "dev", "eth0")
         for device in ("lo", "eth0"):
             _run("ip", "-n", place.namespace, "link", "set", device, "up")
         place.rules(RULES)
         return place
+
+    def _connect(self, place):
+        """Gives the newest place its device eth0."""
+        port = f"to{len(self.places)}"
+        _run("ip", "-n", self.hub, "link", "add", port, "type", "veth", "peer", "name",
+             "eth0", "netns", place.namespace)
+        _run("ip", "-n", self.hub, "link", "set", port, "master", "bridge", "up")
 
     def cut(self, senders, receivers):
         """Nothing of what `senders` send arrives at `receivers`. The other direction stays."""

@@ -17,9 +17,9 @@ def tool():
 
 
 class Site:
-    """`new_server(*options)` makes a server that isn't started, and that the caller ends. With `shards`
-    the site is a cluster that forwards requests, and else with several `nodes` a replica set. `place`:
-    the namespace of all its nodes (netns.py)."""
+    """`new_server(*options)` makes a server that isn't started, and that the caller ends. With
+    `shards` the site is a cluster that forwards requests, and else with several `nodes` a replica
+    set. `place`: the namespace of all its nodes (netns.py)."""
 
     def __init__(self, new_server, name, *options, shards=0, nodes=1, place=None, program=None):
         def server_with_port(*more):
@@ -71,15 +71,17 @@ class Site:
     def cli(self, *words, given=None):
         """(exit code, output, error output) of `syntropy words` at this site."""
         with self.inside():
-            done = subprocess.run([self.program, *map(str, words), "-p", str(self.port)], input=given,
-                                  capture_output=True, text=True, timeout=600, check=False)
+            done = subprocess.run([self.program, *map(str, words), "-p",
+                                   str(self.port)], input=given, capture_output=True, text=True,
+                                  timeout=600, check=False)
         return done.returncode, done.stdout, done.stderr
 
     def do(self, *words, given=None):
         """The output of `syntropy site words`, which must succeed."""
         code, output, error = self.cli("site", *words, given=given)
         if code != 0:
-            raise ServerFailure(f"site {words[0]} at {self.name}: exit code {code}: {output}{error}")
+            raise ServerFailure(
+                f"site {words[0]} at {self.name}: exit code {code}: {output}{error}")
         return output
 
     def create(self):
@@ -97,7 +99,8 @@ class Site:
                 return source.nodes()[source.id()]["slots"]
             before = slots()
             first = int(before[0].split("-")[0])
-            source.text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, first + count - 1, "NODE", target.id())
+            source.text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, first + count - 1, "NODE",
+                        target.id())
             wait_until(lambda: slots() != before, 10 * SETTLE_TIMEOUT_S, "the slots have moved")
 
     def peer(self, name):
@@ -116,7 +119,8 @@ class Site:
         return set()
 
     def await_state(self, name, state, timeout_s=SETTLE_TIMEOUT_S):
-        wait_until(lambda: self.states(name) == {state}, timeout_s, f"at {self.name}, {name} is {state}")
+        wait_until(lambda: self.states(name) == {state}, timeout_s,
+                   f"at {self.name}, {name} is {state}")
 
 
 def await_links(*sites, timeout_s=SETTLE_TIMEOUT_S):
@@ -134,5 +138,7 @@ def await_writes(*sites):
             with site.inside(), node.connect() as connection:
                 if site.members and site.members.shards:
                     connection.text("CLIENT", "ROUTING", "REDIRECT")
-                wait_until(lambda c=connection: c.integer("SITE", "WAIT", len(sites) - 1, 1000)
-                           == len(sites) - 1, SETTLE_TIMEOUT_S, f"the writes of {site.name} are held")
+                wait_until(
+                    lambda c=connection: c.integer("SITE", "WAIT",
+                                                   len(sites) - 1, 1000) == len(sites) - 1,
+                    SETTLE_TIMEOUT_S, f"the writes of {site.name} are held")

@@ -30,7 +30,9 @@ class StreamSide : public MergingNode {
   }
 
   void add(uint64_t ms, std::string_view value) {
-    with([&](Stream& stream) { stream.add(*automatic_id(stream.last_id(), ms), {{"", value}}); });
+    with([&](Stream& stream) {
+      stream.add(*stream.automatic_id(stream.last_id(), ms), {{"", value}});
+    });
   }
 
   std::vector<std::string> read(uint64_t count = 1000, bool acknowledges = false) {

@@ -84,7 +84,7 @@ class RandomClient {
         return (void)List(tick, db_, key_).push(ListEnd{}, values);
       case Shape::kStream: {
         Stream stream(tick, db_, key_);
-        stream.add(*automatic_id(stream.last_id(), clock_.wall_ms()), values);
+        stream.add(*stream.automatic_id(stream.last_id(), clock_.wall_ms()), values);
         if (random_.one_in(3)) stream.set_group("group", stream.last_id(), 1);
         return;
       }

@@ -1,0 +1,147 @@
+// The parts of links that need no store.
+#include <gtest/gtest.h>
+
+#include "server/sites/invitation.h"
+#include "server/sites/link_channel.h"
+#include "server/sites/mark_book.h"
+#include "server/sites/write_progress.h"
+#include "storage/base/slot.h"
+
+namespace syntropy {
+namespace {
+
+SiteList group_of(SeededRandom& random) {
+  return *found_group("eu", "secret", {.address = "h:1"}, random);
+}
+
+LinkRows rows_of(size_t bytes) {
+  SeededRandom random(1);
+  std::string value;
+  while (value.size() < bytes) put_fixed64_le(&value, random.next());
+  return {.round = 1, .rows = {{"key", value}}};
+}
+
+TEST(LinkChannelTest, ALongMessageArrivesInSeveralFrames) {
+  LinkChannel sender(false);
+  LinkChannel receiver(false);
+  const LinkRows rows = rows_of(100'000);
+  sender.push(rows);
+  size_t frames = 0;
+  std::optional<LinkMessage> last;
+  const auto take = [&](uint8_t type, std::string_view payload) {
+    EXPECT_LE(payload.size(), LinkChannel::kMaxFrameBytes);
+    last = *receiver.receive(type, payload);
+    ++frames;
+    return true;
+  };
+  sender.flush(take, 0, 0);
+  EXPECT_GT(frames, 6U);
+  ASSERT_TRUE(last);
+  EXPECT_EQ(std::get<LinkRows>(*last).rows[0].value, rows.rows[0].value);
+}
+
+TEST(LinkChannelTest, AMessageThatInflatesPastTheLimitIsRefused) {
+  LinkChannel sender(false);
+  LinkChannel receiver(false);
+  sender.push(LinkRows{.rows = {{"key", std::string(LinkChannel::kMaxHelloBytes, 'x')}}});
+  Status received;
+  const auto take = [&](uint8_t type, std::string_view payload) {
+    received = receiver.receive(type, payload).status();
+    return received.ok();
+  };
+  sender.flush(take, 0, 0);
+  EXPECT_TRUE(received.is(StatusCode::kCorruption));
+}
+
+TEST(LinkChannelTest, TheRateHoldsFramesBack) {
+  constexpr uint64_t kRate = 100'000;
+  LinkChannel sender(false);
+  sender.push(rows_of(10 * kRate));
+  size_t bytes = 0;
+  const auto count = [&bytes](uint8_t, std::string_view payload) {
+    return (bytes += payload.size()) != 0;
+  };
+  for (TimeMs now = 1000; now < 6000; now = sender.next_deadline()) sender.flush(count, kRate, now);
+  EXPECT_NEAR(static_cast<double>(bytes), 5.0 * kRate, 0.5 * kRate);
+}
+
+TEST(InvitationTest, AnEdgeGetsNeitherTheSecretNorTheOtherSites) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  const SiteList given =
+      *read_invitation(*invite_site(&list, "shop", KeyScope{{}, {"{a}"}}, random));
+  EXPECT_NE(given.key, list.key);
+  EXPECT_EQ(given.sites.size(), 2U);
+  EXPECT_TRUE(is_edge_id(given.self));
+}
+
+TEST(InvitationTest, AnyChangedDigitIsNoticed) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  const std::string invitation = *invite_site(&list, "us", std::nullopt, random);
+  for (size_t at = 0; at < invitation.size(); ++at) {
+    std::string changed = invitation;
+    changed[at] = changed[at] == '0' ? '1' : '0';
+    EXPECT_TRUE(read_invitation(changed).status().is(StatusCode::kInvalidArgument)) << at;
+  }
+}
+
+TEST(InvitationTest, AGroupHasSixteenCoreSitesWithDistinctStreamNumbers) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  for (size_t i = 1; i < kMaxCoreSites; ++i)
+    ASSERT_TRUE(invite_site(&list, std::to_string(i), std::nullopt, random).ok());
+  EXPECT_FALSE(invite_site(&list, "more", std::nullopt, random).ok());
+  EXPECT_FALSE(retire_site(&list, "5", /*is_loading=*/true).ok());
+  ASSERT_TRUE(retire_site(&list, "5", /*is_loading=*/false).ok());
+  ASSERT_TRUE(invite_site(&list, "more", std::nullopt, random).ok());
+  EXPECT_EQ(list.named("more")->number % kMaxCoreSites, 5U);
+}
+
+TEST(MarkBookTest, AnAbsentEdgeHoldsBackOnlyTheSlotsThatItWrites) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "shop", KeyScope{{"{read}"}, {"{own}"}}, random).ok());
+  list.find(list.named("shop")->id)->standing = SiteStanding::kActive;
+  MarkBook book;
+  SiteMarks stored{SlotStamps(SiteMarks::kLoaded), SlotStamps()};
+  for (HlcStamp clock = 100; clock <= 500; clock += 100) {
+    const MarkBook::Round round = book.begin(list, SlotRanges::all());
+    stored = round.to_store(stored, SlotRanges::all());
+    book.finish(round, clock, {});
+  }
+  EXPECT_EQ(stored.watermark.at(slot_of("{read}")), 300U);
+  EXPECT_EQ(stored.watermark.at(slot_of("{own}")), 0U);
+}
+
+TEST(MarkBookTest, TheWatermarkWaitsUntilThePeerHasTheWrites) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  Site& peer = *list.find(list.named("us")->id);
+  peer.standing = SiteStanding::kActive;
+  MarkBook book;
+  book.receive(peer.id, {SlotStamps(900), SlotStamps(900), SlotStamps(50)});
+  SiteMarks stored{SlotStamps(SiteMarks::kLoaded), SlotStamps()};
+  for (HlcStamp clock = 100; clock <= 500; clock += 100) {
+    const MarkBook::Round round = book.begin(list, SlotRanges::all());
+    stored = round.to_store(stored, SlotRanges::all());
+    book.finish(round, clock, {});
+  }
+  EXPECT_EQ(stored.has, SlotStamps(400));
+  EXPECT_EQ(stored.watermark, SlotStamps(50));
+}
+
+TEST(WriteProgressTest, TheClockOfAReplacedPrimarySaysNothingOfItsSuccessor) {
+  WriteProgress progress;
+  progress.note(SlotRanges::all(), {1, 900});
+  EXPECT_LT(progress.at(7), (SiteMoment{2, 500}));
+  progress.note(SlotRanges{{0, 9}}, {2, 400});
+  progress.note(SlotRanges::all(), {1, 950});
+  EXPECT_EQ(progress.at(7), (SiteMoment{2, 400}));
+  EXPECT_EQ(progress.at(10), (SiteMoment{1, 950}));
+}
+
+}  // namespace
+}  // namespace syntropy

@@ -1,0 +1,25 @@
+// Some seeds of the simulation of sites. `tools/test --seeds N --sites` runs more.
+#include "tests/sites/site_simulation.h"
+
+#include <gtest/gtest.h>
+#include <spdlog/spdlog.h>
+
+namespace syntropy::testing {
+namespace {
+
+TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
+  constexpr uint64_t kSeeds = 30;
+  spdlog::set_level(spdlog::level::off);
+  SiteFigures sum;
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    SiteSimulation simulation({.seed = seed});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_sites --seed " << seed;
+    sum.add(simulation.figures());
+  }
+  for (const uint64_t count : {sum.durable, sum.checked, sum.awaited, sum.failovers, sum.moves,
+                               sum.joins, sum.retirements, sum.old_copies})
+    EXPECT_GT(count, 0U);
+}
+
+}  // namespace
+}  // namespace syntropy::testing

@@ -1,0 +1,223 @@
+// What a linked store does with the rows of other sites, one scene at a time.
+#include "server/sites/site_store.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <set>
+
+#include "server/sites/invitation.h"
+#include "storage/merge/log_applier.h"
+#include "storage/merge/site_rows.h"
+#include "storage/row/local_keys.h"
+#include "storage/row/sites/collection_delta.h"
+#include "storage/types/cardinality.h"
+#include "storage/types/collection_reader.h"
+#include "storage/types/streams/stream.h"
+#include "tests/support/manual_clock.h"
+#include "tests/support/memory_engine.h"
+
+namespace syntropy::testing {
+namespace {
+
+// A standalone site that has all slots.
+struct LinkedStore {
+  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+      : clock(time), random(writer) {
+    KeyspaceOptions options;
+    options.databases = 1;
+    options.new_writer_id = writer;
+    options.replicated = true;
+    options.part_limits.elements = max_row_elements;
+    keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
+    EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
+    store.emplace(*keyspace, home);
+    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
+  }
+
+  void run(const std::function<void(Tick&)>& command) {
+    Tick tick(*keyspace);
+    tick.begin_command(clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    command(tick);
+    ASSERT_TRUE(tick.commit().ok());
+  }
+  void change(RowKind kind, ElementChange element) {
+    run([&](Tick& tick) { tick.change_elements(0, "key", kind, {&element, 1}); });
+  }
+  std::set<std::string> names(RowKind kind) {
+    std::set<std::string> found;
+    run([&](Tick& tick) {
+      CollectionReader(tick, 0, "key", kind).for_each([&](auto name, const auto&) {
+        found.emplace(name);
+      });
+    });
+    return found;
+  }
+  void set_marks(HlcStamp has, HlcStamp watermark) {
+    run([&](Tick& tick) {
+      (void)write_site_marks(tick, {SlotStamps(has), SlotStamps(watermark)});
+    });
+  }
+  // Says that all sites have all writes so far, and removes the dead rows.
+  void purge_all() {
+    const HlcStamp now = hlc_stamp(clock.wall_ms(), 0);
+    set_marks(now, now);
+    run([](Tick& tick) { tick.drain_expired(100); });
+    for (int pass = 0; pass < 2; ++pass)
+      ASSERT_TRUE(LogApplier(*keyspace)
+                      .purge(now, scan_purgeable(*keyspace, 0, kSlotCount - 1, now, {}, 100)->rows)
+                      .ok());
+  }
+  std::vector<SiteRow> rows() {
+    std::vector<SiteRow> all;
+    const auto at = engine.iterate({}, kRowKeysEnd, nullptr);
+    for (at->seek({}); at->valid(); at->next()) {
+      if (database_of_row(at->key()) == 0)
+        all.push_back({std::string(at->key()), std::string(at->value())});
+    }
+    return all;
+  }
+  Status merge(const std::vector<SiteRow>& sent, const Site& peer = {.id = 2, .databases = 1}) {
+    const Site& own = keyspace->site().list()->own();
+    const LinkTerms terms =
+        make_link_terms(own, peer, {}, SlotRanges::all(), store->reign().lineage);
+    return store->merge(terms, sent, {}).status();
+  }
+  // The record of a primary's log that stores those marks.
+  std::string marks_record(HlcStamp stamp) {
+    std::string row;
+    const std::string marks = encode_site_marks({SlotStamps(stamp), SlotStamps(stamp)});
+    encode_row({RowKind::kString, {hlc_stamp(clock.wall_ms() + 1, 0), 7}, 0, marks}, &row);
+    LogRecordBuilder record;
+    record.add_row(site_marks_row_key(), row);
+    return *record.take();
+  }
+
+  Clock& clock;
+  SeededRandom random;
+  PurgePolicy purge{PurgePolicy::Mode::kNever};
+  MemoryEngine engine{&purge};
+  std::unique_ptr<Keyspace> keyspace;
+  LoneHome home;
+  std::optional<SiteStore> store;
+};
+
+class SiteStoreTest : public ::testing::Test {
+ protected:
+  void pass_time() { clock_.advance_ms(100); }
+
+  ManualClock clock_;
+  LinkedStore eu_{clock_, 1};
+  LinkedStore us_{clock_, 3};
+};
+
+TEST_F(SiteStoreTest, AHubTakesNoRowOfABatchThatLeavesTheEdgesPrefixes) {
+  us_.run([](Tick& tick) {
+    for (const char* const key : {"shop:stock", "prices:tea"})
+      tick.put(0, key, RowKind::kString, "0", 0);
+  });
+  const Site edge{
+      .id = 3, .name = "till", .hub = 2, .databases = 1, .scope = {{"prices:"}, {"shop:"}}};
+  const Status merged = eu_.merge(us_.rows(), edge);
+  EXPECT_TRUE(merged.is(StatusCode::kInvalidArgument));
+  EXPECT_NE(merged.message().find("'till' has sent a key that it may not write"),
+            std::string::npos);
+  EXPECT_TRUE(eu_.rows().empty());
+}
+
+TEST_F(SiteStoreTest, HyperLogLogsThatBeganAtDifferentWatermarksUniteAtBothSites) {
+  eu_.purge_all();
+  pass_time();
+  for (const auto& [site, element] : {std::pair(&eu_, "a"), std::pair(&us_, "b")}) {
+    const std::string_view seen = element;
+    site->run([&](Tick& tick) { (void)observe_elements(tick, 0, "key", {&seen, 1}); });
+  }
+  const std::vector<SiteRow> of_eu = eu_.rows();
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+  ASSERT_TRUE(us_.merge(of_eu).ok());
+  for (LinkedStore* const site : {&eu_, &us_})
+    site->run([](Tick& tick) { EXPECT_EQ(*estimate_elements(tick, 0, "key"), 2U); });
+}
+
+TEST_F(SiteStoreTest, MembersOfAnExpiredSetDoNotPassToItsSuccessor) {
+  LinkedStore quick(clock_, 5, /*max_row_elements=*/0);
+  LinkedStore slow(clock_, 7, /*max_row_elements=*/0);
+  for (const char* const name : {"old", "older"})
+    quick.change(RowKind::kSet, {name, ElementChange::What::kAdd, {}});
+  quick.run([&](Tick& tick) { tick.set_expiry(0, "key", clock_.wall_ms() + 1); });
+  ASSERT_TRUE(slow.merge(quick.rows()).ok());
+  pass_time();
+  quick.purge_all();
+  ASSERT_TRUE(quick.rows().empty());
+  pass_time();
+  for (const char* const name : {"new", "newer"})
+    quick.change(RowKind::kSet, {name, ElementChange::What::kAdd, {}});
+  ASSERT_TRUE(slow.merge(quick.rows()).ok());
+  EXPECT_EQ(slow.names(RowKind::kSet), (std::set<std::string>{"new", "newer"}));
+}
+
+TEST_F(SiteStoreTest, ADeltaKeepsAFieldThatWasIncrementedAfterADeletion) {
+  LinkedStore deleter(clock_, 5);
+  deleter.run([](Tick& tick) { tick.erase(0, "key"); });
+  pass_time();
+  eu_.change(RowKind::kHash, {"n", ElementChange::What::kCount, {}, 0, 1});
+  eu_.change(RowKind::kHash, {"long", ElementChange::What::kPut, std::string(500, 'v')});
+  ASSERT_TRUE(us_.merge(eu_.rows()).ok());
+  ASSERT_TRUE(us_.merge(deleter.rows()).ok());
+  const SiteRow whole = us_.rows().at(0);
+  const auto is_known = [](Version write) { return write.writer == 1 || write.stamp == 0; };
+  const std::optional<std::string> delta = make_delta(*decode_row(whole.value), is_known);
+  ASSERT_TRUE(delta);
+  EXPECT_LT(delta->size(), 200U);
+  ASSERT_TRUE(eu_.merge({{whole.key, *delta, hash_of_row(whole.key, whole.value)}}).ok());
+  EXPECT_EQ(eu_.names(RowKind::kHash), (std::set<std::string>{"long", "n"}));
+}
+
+TEST_F(SiteStoreTest, ASiteThatLoadsDeliversNoEntryAgainThatWasAcknowledgedAndPurged) {
+  us_.run([](Tick& tick) {
+    Stream stream(tick, 0, "key");
+    stream.add({1, 0}, {{"field", "value"}});
+    stream.set_group("group", {}, 0);
+  });
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+  eu_.run([](Tick& tick) {
+    Stream stream(tick, 0, "key");
+    stream.deliver({"group", "c"}, 1, true, [](TaggedId, std::string_view) {});
+    const EntryId id{1, 0};
+    stream.acknowledge("group", {&id, 1});
+  });
+  pass_time();
+  eu_.purge_all();
+  LinkedStore joiner(clock_, 5);
+  joiner.set_marks(0, 0);
+  ASSERT_TRUE(joiner.merge(eu_.rows()).ok());
+  EXPECT_EQ(joiner.rows().size(), eu_.rows().size());
+}
+
+TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {
+  const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
+  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now)).ok());
+  EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
+  us_.set_marks(now, now);
+  LogRecordBuilder last;
+  add_site_rows(*us_.keyspace, SlotRanges::all(), &last);
+  ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(*last.take()).ok());
+  EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
+}
+
+TEST_F(SiteStoreTest, AReplicaStoresMarksOnlyWhenItsCopyIsComplete) {
+  const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
+  LogApplier applier(*eu_.keyspace);
+  ASSERT_TRUE(applier.stop_writing().ok());
+  const std::string record = eu_.marks_record(now);
+  ASSERT_TRUE(applier.merge(record, {LineageId::random(eu_.random), 100}).ok());
+  EXPECT_EQ(eu_.keyspace->purged_up_to(0), 0U);
+  LogRecordBuilder deferred;
+  ASSERT_TRUE(LogApplier::add_purges(record, &deferred).ok());
+  ASSERT_TRUE(applier.purge_as_told(*deferred.take()).ok());
+  EXPECT_EQ(eu_.keyspace->purged_up_to(0), now);
+}
+
+}  // namespace
+}  // namespace syntropy::testing

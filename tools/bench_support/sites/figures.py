@@ -1,0 +1,210 @@
+"""What links cost, and how quick they are."""
+
+import os
+import random
+import statistics
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
+
+from bench_support.shared.client import Client, key
+from bench_support.shared.generator import Generator, Load, once_each
+from bench_support.shared.program import Options
+from bench_support.shared.repeats import in_turn, percentile
+from bench_support.shared.report import ratio
+from bench_support.sites.group import LONGEST_S, ROUND_TRIP_MS, Group, client_of, running_group
+from harness.replica_set import ReplicaSet
+from harness.resp import encode
+from harness.server import wait_until
+from harness.sites import Site, await_links, await_writes
+
+USUAL_INTERVAL = ("--anti-entropy-interval", 60)
+PACE = 10_000  # writes a second
+VALUE_BYTES = 100
+
+
+def for_seconds(seconds: float) -> Callable[[float], bool]:
+    return lambda elapsed_s: elapsed_s > seconds
+
+
+def fill(group: Group, site: Site, keys: int) -> None:
+    with site.inside():
+        Generator(group.binaries).run(site.nodes[0].server, once_each("SET key:{k} {v}", keys))
+
+
+def rate(options: Options) -> None:
+    with running_group(options, is_far=False) as group:
+        pair = ReplicaSet(group.new_server, count=2).start()
+        linked = group.add("up", *USUAL_INTERVAL)
+        await_links(linked, peer := group.add("peer", *USUAL_INTERVAL))
+        alone = group.start("down", *USUAL_INTERVAL).create()
+        group.start("absent").join(alone).nodes[0].kill()
+        servers = [pair.primary().server, linked.nodes[0].server, alone.nodes[0].server]
+        for pipeline in (1, 16):
+            load = Load(("SET key:{k} {v}", ), keys=100_000, pipeline=pipeline,
+                        seconds=options.seconds / 5)
+            rates: dict[int, list[float]] = {server.port: [] for server in servers}
+            for repeat in range(options.repeats):
+                for server in in_turn(servers, repeat):
+                    rates[server.port].append(Generator(options.binaries).run(server, load)["rps"])
+                    await_writes(linked, peer)
+            replicated, up, down = rates.values()
+            print(f"SET, pipeline {pipeline}, to a primary with one replica: "
+                  f"{ratio(up, replicated)} with the peer up, "
+                  f"{ratio(down, replicated)} with the peer down")
+        pair.disconnect()
+
+
+def probe_lags(source: Client, target: Client, seconds: float) -> list[float]:
+    lags, end = [], time.monotonic() + seconds
+    while (began := time.monotonic()) < end:
+        source.ask("RPUSH", "probe", 1)
+        target.ask("BLPOP", "probe", 0)
+        lags.append(1000 * (time.monotonic() - began))
+    return lags
+
+
+def lag(options: Options) -> None:
+    with running_group(options) as group, ThreadPoolExecutor(1) as pool:
+        sites = [group.add(name, *USUAL_INTERVAL) for name in ("eu", "us", "asia")]
+        await_links(*sites)
+        chance, writer = random.Random(1), client_of(sites[0])
+
+        def write() -> bytes:
+            return bytes(
+                encode("SET", key(chance.randrange(1_000_000)),
+                       chance.randbytes(VALUE_BYTES // 2).hex()))
+
+        def sent() -> int:
+            return sum(site.total(other.name, "sent_rows") for site in sites for other in sites)
+
+        def commands(site: Site) -> int:
+            with client_of(site) as client:
+                lines = client.info("commandstats")
+            return sum(int(lines.get(f"cmdstat_{name}", "calls=0").split(",")[0][len("calls="):])
+                       for name in ("set", "rpush", "blpop"))
+
+        for percent in (0, 1):
+            group.lose(percent)
+            writing = pool.submit(writer.write_steadily, write, PACE, 0.005,
+                                  for_seconds(3 * options.seconds))
+            with client_of(sites[0]) as source, client_of(sites[1]) as target:
+                lags = probe_lags(source, target, 3 * options.seconds)
+            writing.result()
+            print(f"lag at {PACE:,} writes a second, {percent}% loss: "
+                  f"median {statistics.median(lags):.0f} ms, "
+                  f"p99 {percentile(lags, 0.99):.0f} ms, of {len(lags)} probes")
+            await_writes(*sites)
+            if percent == 0:
+                time.sleep(1)  # INFO is a moment old
+                sends = sent() / 2 / sum(map(commands, sites))
+                print(f"sends for each write and receiving site: {sends:.2f}")
+
+
+def catch_up(options: Options) -> None:
+    with running_group(options) as group:
+        group.lose(1)
+        eu = group.add("eu", *USUAL_INTERVAL)
+        fill(group, eu, options.keys)
+        group.lose(0)
+        began = time.monotonic()
+        us = group.add("us", *USUAL_INTERVAL)
+        print(f"joining with {options.keys:,} keys, no loss: {time.monotonic() - began:.1f} s")
+        group.lose(1)
+        chance, client = random.Random(1), client_of(eu)
+        for changes in (100, 10_000):
+            us.nodes[0].server.stop()  # it forgets its position in the log, so it compares
+            names = [client.ask("RANDOMKEY") for _ in range(changes)]
+            client.write(encode("SET", name, chance.randbytes(VALUE_BYTES)) for name in names)
+            us.start()
+            began = time.monotonic()
+            await_links(eu, us, timeout_s=LONGEST_S)
+            took_ms = 1000 * (time.monotonic() - began)
+            traffic = us.total("eu", "sent_wire_bytes") + us.total("eu", "received_wire_bytes")
+            changed = sum(len(name) + VALUE_BYTES for name in set(names))
+            print(f"catching up with {changes:,} of {options.keys:,} keys: "
+                  f"{traffic / changed:.2f} times their bytes, {took_ms:.0f} ms or "
+                  f"{took_ms / ROUND_TRIP_MS:.0f} round trips with the connection")
+
+
+def time_to_follow(site: Site, peer: Site) -> float:
+    began = time.monotonic()
+    await_writes(site, peer)
+    await_links(site, peer, timeout_s=LONGEST_S)
+    return time.monotonic() - began
+
+
+def failover(options: Options) -> None:
+    with running_group(options) as group:
+        eu = group.add("eu", *USUAL_INTERVAL, shards=2, nodes=6)
+        fill(group, eu, options.keys)
+        us = group.add("us", *USUAL_INTERVAL)
+        await_links(eu, us, timeout_s=LONGEST_S)
+        group.lose(1)
+        eu.primaries()[-1].kill()
+        wait_until(lambda: len(eu.primaries()) == 2, LONGEST_S, "a replica is promoted")
+        print(f"with {options.keys:,} keys, following again after a failover: "
+              f"{time_to_follow(eu, us):.1f} s")
+        eu.start().move_slots(*eu.primaries(), 2000)
+        print(f"following again after a move of 2,000 slots: {time_to_follow(eu, us):.1f} s")
+
+
+def packet_bytes(site: Site) -> int:
+    """That the site has sent to others, with all headers."""
+    with site.inside(), open("/proc/thread-self/net/dev", encoding="ascii") as devices:
+        return next(int(line.split()[9]) for line in devices if "eth0:" in line)
+
+
+def idle(options: Options) -> None:
+    with running_group(options) as group:
+        hub = group.add("hub", *USUAL_INTERVAL)
+        await_links(hub, core := group.add("core", *USUAL_INTERVAL))
+        edge = group.start("edge", *USUAL_INTERVAL).join(hub, "--edge", "--write", "{shop}")
+        seconds = 6 * options.seconds
+        before = [(site.total("hub", "sent_wire_bytes"), packet_bytes(site))
+                  for site in (core, edge)]
+        time.sleep(seconds)
+        for site, (messages, packets) in zip((core, edge), before):
+            messages = site.total("hub", "sent_wire_bytes") - messages
+            print(f"an idle {site.name} sends {messages / seconds:.1f} B/s of messages, "
+                  f"{(packet_bytes(site) - packets) / seconds:.0f} B/s of packets")
+    with running_group(options) as group:
+        interval_s = 4
+        sites = [
+            group.add(name, "--anti-entropy-interval", interval_s) for name in ("eu", "us", "asia")
+        ]
+        await_links(*sites)
+        group.lose(1)
+        clients = [client_of(site) for site in sites]
+        clients[0].write(
+            encode(*command) for n in range(1000) for command in (("SET", n, n), ("DEL", n)))
+        began = time.monotonic()
+        await_writes(*sites)
+        wait_until(
+            lambda: all(int(client.info("merkle")["merkle_rows"]) < 10 for client in clients),
+            LONGEST_S, "the tombstones are gone")
+        intervals = (time.monotonic() - began) / interval_s
+        print(f"tombstones are gone after {intervals:.1f} anti-entropy intervals")
+
+
+def edges(options: Options) -> None:
+    with running_group(options, is_far=False) as group:
+        hub = group.add("hub", *USUAL_INTERVAL)
+        server, client = hub.nodes[0].server, client_of(hub)
+        client.write(encode("SET", f"{{shop{n}}}{i}", os.urandom(VALUE_BYTES))
+                     for n in range(options.edges) for i in range(100))
+        memory = int(client.info("memory")["used_memory_rss"])
+        small = ("--maxmemory", "64mb", "--io-threads", 1, "--read-threads", 1, "--hz", 1)
+        for number in range(options.edges):
+            edge = group.start(f"shop{number}", *USUAL_INTERVAL, *small)
+            edge.join(hub, "--edge", "--write", f"{{{edge.name}}}")
+        chance = random.Random(1)
+        for pace in (0, 100):
+            before = server.cpu_seconds()
+            client.write_steadily(
+                lambda: bytes(encode("INCR", f"{{shop{chance.randrange(options.edges)}}}n")), pace,
+                0.01, for_seconds(3 * options.seconds))
+            cores = (server.cpu_seconds() - before) / 3 / options.seconds
+            more = int(client.info("memory")["used_memory_rss"]) - memory
+            print(f"a hub with {options.edges} edges and {pace} writes a second: "
+                  f"{cores:.3f} cores, {more / 2**20:.0f} MiB more than without")
