@@ -34,7 +34,7 @@ def fill(group: Group, site: Site, keys: int) -> None:
 
 def rate(options: Options) -> None:
     with running_group(options, is_far=False) as group:
-        pair = ReplicaSet(group.new_server, count=2).start()
+        pair = ReplicaSet(group.new_server, "--cluster-consistency", "merge", count=2).start()
         linked = group.add("up", *USUAL_INTERVAL)
         await_links(linked, peer := group.add("peer", *USUAL_INTERVAL))
         alone = group.start("down", *USUAL_INTERVAL).create()
@@ -157,15 +157,15 @@ def packet_bytes(site: Site) -> int:
 
 def idle(options: Options) -> None:
     with running_group(options) as group:
-        hub = group.add("hub", *USUAL_INTERVAL)
+        hub = group.add("eu", *USUAL_INTERVAL)
         await_links(hub, core := group.add("core", *USUAL_INTERVAL))
         edge = group.start("edge", *USUAL_INTERVAL).join(hub, "--edge", "--write", "{shop}")
         seconds = 6 * options.seconds
-        before = [(site.total("hub", "sent_wire_bytes"), packet_bytes(site))
+        before = [(site.total("eu", "sent_wire_bytes"), packet_bytes(site))
                   for site in (core, edge)]
         time.sleep(seconds)
         for site, (messages, packets) in zip((core, edge), before):
-            messages = site.total("hub", "sent_wire_bytes") - messages
+            messages = site.total("eu", "sent_wire_bytes") - messages
             print(f"an idle {site.name} sends {messages / seconds:.1f} B/s of messages, "
                   f"{(packet_bytes(site) - packets) / seconds:.0f} B/s of packets")
     with running_group(options) as group:
