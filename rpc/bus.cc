@@ -51,7 +51,7 @@ Bus::Bus(const BusOptions& options, Wire& wire)
                          std::min(options.limits.back_off_most_ms, kMaxAnyNodePauseMs), random_) {
   config_.self = options.self;
   config_.key = options.key;
-  config_.key_of_peer = options.key_of_peer;
+  config_.keys_of_dialer = options.keys_of_dialer;
   config_.instance = options.instance;
 }
 

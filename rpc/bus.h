@@ -36,7 +36,8 @@ struct BusOptions {
   ClusterKey key;         // none: peers are taken as what they say
   uint64_t instance = 0;  // of this process (rpc/handshake.h); 0: drawn
   TransportLimits limits;
-  std::function<ClusterKey(const NodeId&)> key_of_peer = {};  // as in HandshakeConfig; needs `key`
+  /// As in HandshakeConfig.
+  std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
 };
 
 class Bus : public Transport {

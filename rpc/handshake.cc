@@ -56,6 +56,11 @@ std::string describe(Refusal refusal, bool by_peer) {
   return who + "reason " + std::to_string(static_cast<int>(refusal));
 }
 
+Handshake::Handshake(const HandshakeConfig& config, const HandshakeNonce& nonce, State state)
+    : config_(config), nonce_(nonce), state_(state) {
+  if (config.keys_of_dialer) config_.key = config.keys_of_dialer(config.self).front();
+}
+
 Handshake Handshake::initiator(const HandshakeConfig& config, const NodeId& expected,
                                uint8_t purpose, const HandshakeNonce& nonce) {
   Handshake handshake(config, nonce, State::kAwaitChallenge);
@@ -64,7 +69,7 @@ Handshake Handshake::initiator(const HandshakeConfig& config, const NodeId& expe
   std::string hello;
   hello.push_back(static_cast<char>(config.lowest_version));
   hello.push_back(static_cast<char>(config.highest_version));
-  hello.push_back(config.key ? 1 : 0);
+  hello.push_back(handshake.config_.key ? 1 : 0);
   hello.push_back(static_cast<char>(purpose));
   hello.append(nonce.data(), nonce.size());
   handshake.put(kHello, hello);
@@ -139,9 +144,14 @@ Status Handshake::on_challenge(std::string_view payload) {
 
 Status Handshake::on_proof(std::string_view payload) {
   if (payload.size() != kProofBytes + mac_bytes()) return malformed();
-  if (config_.key_of_peer) config_.key = config_.key_of_peer(id_at(payload, 0));
+  const std::vector<ClusterKey> keys =
+      config_.keys_of_dialer ? config_.keys_of_dialer(id_at(payload, 0)) : std::vector{config_.key};
+  const auto fits = [&](const ClusterKey& key) {
+    config_.key = key;
+    return mac_is_right(kProofLabel, payload);
+  };
   // Nothing else that it says is looked at before.
-  if (!mac_is_right(kProofLabel, payload)) return fail(Refusal::kWrongSecret);
+  if (std::ranges::none_of(keys, fits)) return fail(Refusal::kWrongSecret);
   result_.peer = id_at(payload, 0);
   const NodeId wanted = id_at(payload, NodeId::kBytes);
   result_.peer_instance = load_le<uint64_t>(payload.data() + 2 * NodeId::kBytes);

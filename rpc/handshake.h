@@ -46,6 +46,7 @@
 #include <string>
 #include <string_view>
 #include <functional>
+#include <vector>
 
 #include "membership/base/node_id.h"
 #include "rpc/crypto.h"
@@ -85,8 +86,9 @@ struct HandshakeConfig {
   ClusterKey key;
   uint8_t lowest_version = 1;
   uint8_t highest_version = 1;
-  /// If set, the side that was dialed uses the key of the id that the other side claims, and not `key`.
-  std::function<ClusterKey(const NodeId&)> key_of_peer = {};
+  /// If set, it takes the place of `key`, and gives at least one key for the id of the side that dials.
+  /// That side uses the first one. The other side accepts any.
+  std::function<std::vector<ClusterKey>(const NodeId&)> keys_of_dialer = {};
 };
 
 /// What both sides know after a handshake.
@@ -138,8 +140,7 @@ class Handshake {
     kFailed
   };
 
-  Handshake(const HandshakeConfig& config, const HandshakeNonce& nonce, State state)
-      : config_(config), nonce_(nonce), state_(state) {}
+  Handshake(const HandshakeConfig& config, const HandshakeNonce& nonce, State state);
 
   Status on_hello(std::string_view payload);
   Status on_challenge(std::string_view payload);

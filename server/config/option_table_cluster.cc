@@ -296,6 +296,10 @@ void add_sites(TableBuilder& table) {
   table.add("site-rate", kChangeable,
             "Maximum bytes a second that a link sends to another site; 0 is no limit.",
             memory_option(SYNTROPY_FIELD(std::uint64_t, site.rate), 0, kMaxBytes));
+  table.add("site-log-size", kChangeable,
+            "How much of the replication log is kept on disk for core sites that are away or slow. A site "
+            "that is further behind catches up by a comparison.",
+            memory_option(SYNTROPY_FIELD(std::uint64_t, site.log_size), 0, kMaxBytes));
   table.add("site-max-absence", kChangeable,
             "A hub retires an edge that has not linked for this long; 0 is never.",
             integer_option(SYNTROPY_FIELD(std::int64_t, site.max_absence_s), "seconds", 0, kMaxInt));

@@ -6,7 +6,7 @@
 #include "server/config/bind_host.h"
 #include "server/config/rewrite.h"
 #include "server/config/text_file.h"
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 
 namespace syntropy {
 namespace {
@@ -96,7 +96,7 @@ Result<TlsFiles> site_certificates(const Config& config, const SiteList& list) {
 }
 
 Result<SiteBus> open_site_bus(const Config& config, uint16_t client_port, const SiteList& list,
-                              Random& random) {
+                              const SiteState& state, Random& random) {
   const int port = config.site.port != 0 ? config.site.port : client_port + kSitePortDistance;
   const bool listens = !list.own().is_edge() && (config.site.port != 0 || client_port != 0);
   const bool has_tls = !list.authority.empty();
@@ -109,7 +109,7 @@ Result<SiteBus> open_site_bus(const Config& config, uint16_t client_port, const 
   }
   const Result<TlsFiles> files = site_certificates(config, list);
   if (!files.ok()) return files.status();
-  auto transport = AsioTransport::make(site_bus_options(list, random), *files);
+  auto transport = AsioTransport::make(site_bus_options(list, state, random), *files);
   if (!transport.ok()) return transport.status();
   SiteBus bus{std::move(*transport), {}};
   if (!listens) return bus;

@@ -12,7 +12,7 @@
 #include "rpc/asio_transport.h"
 #include "server/config/config.h"
 #include "storage/base/random.h"
-#include "storage/row/sites/site_list.h"
+#include "storage/keyspace/sites/site_state.h"
 
 namespace syntropy {
 
@@ -25,7 +25,7 @@ struct SiteBus {
 /// `client_port` is 0 if the node has none. kInvalidArgument names the option that is missing or wrong.
 /// kIoError: the address is taken.
 Result<SiteBus> open_site_bus(const Config& config, uint16_t client_port, const SiteList& list,
-                              Random& random);
+                              const SiteState& state, Random& random);
 
 /// Empty if the group has no TLS. It may write the group's authority to a file in `dir`.
 Result<TlsFiles> site_certificates(const Config& config, const SiteList& list);

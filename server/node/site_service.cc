@@ -10,6 +10,7 @@
 #include "server/config/config_store.h"
 #include "server/services/follower.h"
 #include "server/services/upkeep/snapshots.h"
+#include "storage/engine/rocks/rocks_segment_files.h"
 #include "storage/upkeep/discard.h"
 
 namespace syntropy {
@@ -22,6 +23,7 @@ SiteOptions site_options(const Config& config, std::string address) {
   SiteOptions options;
   options.address = std::move(address);
   options.rate = config.site.rate;
+  options.log_bytes = config.site.log_size;
   options.max_drift_ms = config.storage.max_clock_drift_ms;
   options.max_absence_ms = static_cast<uint64_t>(config.site.max_absence_s) * 1000;
   if (const int interval_s = config.replication.anti_entropy_interval_s; interval_s != 0)
@@ -30,7 +32,15 @@ SiteOptions site_options(const Config& config, std::string address) {
 }
 
 SiteFacts site_facts(const ServerContext& server) {
-  return {server.databases(), server.clock.wall_ms()};
+  return {server.databases(), server.clock.wall_ms(), {}, server.cluster == nullptr};
+}
+
+// If the folder can't be made, the first file says so.
+std::shared_ptr<SegmentFiles> site_log_files(const Config& config) {
+  const std::string dir = config.storage.dir + "/site-log";
+  std::error_code ignored;
+  std::filesystem::create_directory(dir, ignored);
+  return segment_files_in(dir);
 }
 
 // A strict shard may still discard what has no majority.
@@ -47,7 +57,7 @@ SiteService::Links::Links(SiteBus opened, SiteStore& store, const ServerContext&
     : site(of_site),
       bus(std::move(opened)),
       work(server.durability),
-      node({store, *server.trees, work, *bus.transport},
+      node({store, *server.trees, work, *bus.transport, site_log_files(*server.config.current())},
            site_options(*server.config.current(), bus.address)) {}
 
 SiteService::SiteService(const ServerContext& server, Host host)
@@ -119,7 +129,8 @@ void SiteService::tend() {
   if (!lock || is_stopped_ || now_ms < retry_at_ms_ || running != links()) return;
   stop_links();
   if (!list) return;
-  Result<SiteBus> bus = open_site_bus(*server_.config.current(), server_.port, *list, random_);
+  Result<SiteBus> bus = open_site_bus(*server_.config.current(), server_.port, *list,
+                                      server_.keyspace.site(), random_);
   const Status started = bus.ok() ? start_links(std::move(*bus), list->self) : bus.status();
   if (!started.ok()) retry_at_ms_ = now_ms + kRetryMs;
   note_error(started);
@@ -183,7 +194,8 @@ Status SiteService::check_linkable() const {
 
 // Also gives the list the address of this node.
 Result<SiteBus> SiteService::open_bus(SiteList* list) {
-  Result<SiteBus> bus = open_site_bus(*server_.config.current(), server_.port, *list, random_);
+  Result<SiteBus> bus = open_site_bus(*server_.config.current(), server_.port, *list,
+                                      server_.keyspace.site(), random_);
   if (bus.ok() && !bus->address.empty()) list->find(list->self)->addresses = {bus->address};
   return bus;
 }

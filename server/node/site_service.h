@@ -15,7 +15,7 @@
 #include "server/node/site_bus.h"
 #include "server/node/store_threads.h"
 #include "server/sites/cluster_home.h"
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 #include "server/sites/sites.h"
 
 namespace syntropy {

@@ -3,7 +3,9 @@ syntropy_library(
   syntropy_sites
   SOURCES cluster_home.cc
           compared_rows.cc
-          invitation.cc
+          group/edge_renewal.cc
+          group/group_secret.cc
+          group/invitation.cc
           link_channel.cc
           link_message.cc
           link_receiver.cc
@@ -11,6 +13,7 @@ syntropy_library(
           link_table.cc
           link_terms.cc
           log_shipper.cc
+          log_spill.cc
           mark_book.cc
           site_link.cc
           site_node.cc

@@ -1,7 +1,7 @@
 // EchoTable: which rows of the log have come from which site, so that they are not sent back.
 //
 // A row is named by its record's offset and by its hash as it was received. If a merge has stored other
-// bytes, these have another hash, and go to all peers. The table is in memory. Without an entry, a row is
+// bytes, these have another hash, and go to all peers. The table reaches as far as the backlog. Without an entry, a row is
 // sent once too often, and changes nothing.
 //
 // Thread safety: any thread.
@@ -34,6 +34,8 @@ class EchoTable {
     bool has(uint64_t hash) const { return std::ranges::binary_search(hashes, hash); }
   };
 
+  using Entries = std::deque<std::shared_ptr<const Entry>>;  // ascending by offset
+
   /// Before the commit, under the keyspace's lock. Forgets the records before `backlog_begin`.
   void add(Entry entry, uint64_t backlog_begin) {
     std::ranges::sort(entry.hashes);
@@ -46,14 +48,23 @@ class EchoTable {
   /// Null: the record at that offset is no merge.
   std::shared_ptr<const Entry> find(uint64_t offset) const {
     const std::lock_guard lock(mutex_);
-    const auto at = std::ranges::lower_bound(entries_, offset, {},
-                                             [](const auto& entry) { return entry->offset; });
+    const auto at = first_from(offset);
     return at != entries_.end() && (*at)->offset == offset ? *at : nullptr;
   }
 
+  Entries between(uint64_t begin, uint64_t end) const {
+    const std::lock_guard lock(mutex_);
+    return {first_from(begin), first_from(end)};
+  }
+
  private:
+  Entries::const_iterator first_from(uint64_t offset) const {
+    return std::ranges::lower_bound(entries_, offset, {},
+                                    [](const auto& entry) { return entry->offset; });
+  }
+
   mutable std::mutex mutex_;
-  std::deque<std::shared_ptr<const Entry>> entries_;  // ascending by offset
+  Entries entries_;
 };
 
 }  // namespace syntropy

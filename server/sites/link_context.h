@@ -19,9 +19,12 @@
 
 namespace syntropy {
 
+class LogSpill;
+
 struct SiteOptions {
   std::string address;  // "host:port" of this node, for other sites; empty for an edge
   uint64_t rate = 0;    // site-rate
+  uint64_t log_bytes = uint64_t{1} << 30;  // site-log-size
   uint64_t max_drift_ms = 60'000;
   uint64_t max_absence_ms = 0;  // of an edge; 0: no limit
 
@@ -35,6 +38,7 @@ struct SiteOptions {
   size_t batch_bytes = size_t{64} << 10;      // of the log, for one commit of the receiver
   size_t window_bytes = size_t{4} << 20;      // of rows that are sent and not merged
   size_t max_batch_bytes = size_t{64} << 20;  // a larger commit is sent by a comparison
+  size_t segment_bytes = size_t{1} << 20;     // of the log, in one file
   RowPull::Options pull;
 
   static constexpr TimeMs kSilentHeartbeats = 5;
@@ -68,6 +72,7 @@ struct LinkContext {
   StoreWork& work;
   Transport& transport;
   MarkBook& marks;
+  LogSpill& spill;
   const SiteOptions& options;
   /// Called on the loop after the result of a job was taken.
   std::function<void()> pump;

@@ -1,5 +1,6 @@
 #include "server/sites/link_message.h"
 
+#include <algorithm>
 #include <concepts>
 #include <tuple>
 #include <type_traits>
@@ -21,7 +22,7 @@ auto fields(Is<SiteRow> auto& m) { return std::tie(m.key, m.value, m.whole_hash)
 auto fields(Is<LinkHello> auto& m) {
   return std::tie(m.version, m.from, m.to, m.wall_ms, m.slots, m.marks, m.list, m.owners);
 }
-auto fields(Is<LinkRefusal> auto& m) { return std::tie(m.kind, m.text, m.owners); }
+auto fields(Is<LinkRefusal> auto& m) { return std::tie(m.kind, m.text, m.owners, m.renewal); }
 auto fields(Is<LinkFollow> auto& m) {
   return std::tie(m.round, m.from, m.is_check, m.writer, m.clock);
 }
@@ -32,10 +33,10 @@ auto fields(Is<LinkAsk> auto& m) { return std::tie(m.round, m.requests); }
 auto fields(Is<LinkAnswer> auto& m) { return std::tie(m.round, m.replies); }
 auto fields(Is<LinkCompared> auto& m) { return std::tie(m.round, m.differences); }
 auto fields(Is<LinkRows> auto& m) {
-  return std::tie(m.round, m.offset, m.clock, m.poll, m.wall_ms, m.rows, m.epoch);
+  return std::tie(m.round, m.offset, m.clock, m.poll, m.wall_ms, m.rows, m.epoch, m.writer);
 }
 auto fields(Is<LinkMark> auto& m) { return std::tie(m.round, m.mark); }
-auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held); }
+auto fields(Is<LinkAck> auto& m) { return std::tie(m.round, m.merged, m.held, m.offset); }
 auto fields(Is<LinkRestart> auto& m) { return std::tie(m.round); }
 auto fields(Is<LinkPing> auto& m) { return std::tie(m.wall_ms, m.poll); }
 
@@ -77,7 +78,7 @@ class FieldReader {
 
   bool read(uint64_t& number) { return reader_.read_varint64(&number); }
   bool read(bool& flag) { return read_small(flag, true); }
-  bool read(RefusalKind& kind) { return read_small(kind, RefusalKind::kInvalid); }
+  bool read(RefusalKind& kind) { return read_small(kind, RefusalKind::kOutdated); }
   bool read(std::string& text) { return read_text(&reader_, &text); }
   bool read(SlotStamps& stamps) { return stamps.decode(&reader_); }
   bool read(LogPoint& point) { return read_log_point(&reader_, &point); }
@@ -129,6 +130,13 @@ Result<LinkMessage> decode_alternative(size_t index, std::string_view bytes) {
 }
 
 }  // namespace
+
+std::string printable(std::string_view text) {
+  std::string shown(text.substr(0, kMaxSiteTextBytes));
+  std::ranges::replace_if(
+      shown, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return shown;
+}
 
 std::string encode_link_message(const LinkMessage& message) {
   std::string bytes(1, static_cast<char>(message.index()));

@@ -65,14 +65,16 @@ enum class RefusalKind : uint8_t {
   kPaused = 2,
   kClock = 3,
   kOldCopy = 4,
-  kRetired = 5,  // the site that gets the refusal
-  kInvalid = 6,  // the invitation, the version, or rows that the site may not send
+  kRetired = 5,   // the site that gets the refusal
+  kInvalid = 6,   // the invitation, the version, or rows that the site may not send
+  kOutdated = 7,  // the edge must take LinkRefusal::renewal
 };
 
 struct LinkRefusal {
   RefusalKind kind = RefusalKind::kInvalid;
   std::string text = {};  // for operators at both sites
   std::vector<SlotAddress> owners = {};
+  std::string renewal = {};  // edge_renewal.h
 };
 
 struct LinkFollow {
@@ -117,7 +119,8 @@ struct LinkRows {
   uint64_t poll = 0;    // all that the sender had when that LinkPing came has been sent
   uint64_t wall_ms = 0;
   std::vector<SiteRow> rows = {};
-  uint64_t epoch = 0;  // LedSlots::epoch when `clock` was read
+  uint64_t epoch = 0;   // LedSlots::epoch when `clock` was read
+  WriterId writer = 0;  // the sender's then
 };
 
 struct LinkMark {
@@ -129,7 +132,8 @@ struct LinkMark {
 struct LinkAck {
   uint64_t round = 0;
   uint64_t merged = 0;
-  uint64_t held = 0;  // as safely as the receiver's shard holds a client's write
+  uint64_t held = 0;    // as safely as the receiver's shard holds a client's write
+  uint64_t offset = 0;  // of the sender's log, from which the receiver would resume
 };
 
 struct LinkRestart {
@@ -147,6 +151,9 @@ using LinkMessage = std::variant<LinkHello, LinkRefusal, LinkFollow, LinkStart, 
 std::string encode_link_message(const LinkMessage& message);
 /// kCorruption if the bytes don't begin with a message, or a list in it is longer than its limit.
 Result<LinkMessage> decode_link_message(std::string_view bytes);
+
+/// A peer's text, or a key, as it may go into a log or into INFO.
+std::string printable(std::string_view text);
 
 /// Limits of the lists in a message.
 inline constexpr size_t kMaxLinkRequests = 64;

@@ -155,7 +155,9 @@ void LinkReceiver::merge_next() {
     std::ranges::move(next->rows, std::back_inserter(*rows));
     last.offset = next->offset;
     last.poll = std::max(last.poll, next->poll);
-    if (next->clock != 0) std::tie(last.epoch, last.clock) = std::tie(next->epoch, next->clock);
+    if (next->clock != 0)
+      std::tie(last.epoch, last.clock, last.writer) =
+          std::tie(next->epoch, next->clock, next->writer);
   }
   if (rows->empty()) return note_merged(last, 0);
   is_working_ = true;
@@ -175,9 +177,12 @@ void LinkReceiver::merge_next() {
 
 void LinkReceiver::note_merged(const LinkRows& last, uint64_t batches) {
   if (LogPoint* const from = position()) *from = {start_.lineage, last.offset};
-  if (last.clock != 0) peer_.progress.note(terms_.slots, {last.epoch, last.clock});
+  if (last.clock != 0) peer_.progress.note(terms_.slots, {last.epoch, last.clock, last.writer});
   polled_ = std::max(polled_, last.poll);
-  if (batches == 0) return;
+  // A hub keeps no log for its edges.
+  const bool has_moved =
+      std::exchange(ack_.offset, last.offset) != last.offset && !terms_.own.is_edge();
+  if (batches == 0 && !has_moved) return;
   ack_.merged += batches;
   ack_at_ = std::min(ack_at_, context_.transport.now() + kAckDelayMs);
   await_held();

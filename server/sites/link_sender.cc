@@ -1,8 +1,11 @@
 #include "server/sites/link_sender.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 #include <cassert>
 
+#include "server/sites/log_spill.h"
 #include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
@@ -33,12 +36,14 @@ void LinkSender::begin_round(TimeMs now) {
   state_ = State::kFreezing;
   unheld_.push_back({0, 0, now});
   ReplicationLog& log = context_.log();
-  const bool resumes =
-      follow_.from && log.position().contains(*follow_.from) && log.covers(follow_.from->offset);
+  // An edge needs little of the log, so it is better off with a comparison.
+  const bool resumes = follow_.from && log.position().contains(*follow_.from) &&
+                       (terms_.peer.is_edge() ? log.covers(follow_.from->offset)
+                                              : context_.spill.covers(follow_.from->offset));
   if (!resumes && !terms_.outgoing.slots.empty()) return freeze();
   LinkStart resumed{follow_.round, {terms_.lineage, resumes ? follow_.from->offset : log.offset()}};
   context_.keyspace().between_commits([&] { resumed.clock = context_.keyspace().clock_stamp(); });
-  start(resumed, std::make_shared<LogReader>(log, resumed.point.offset));
+  start(resumed);
 }
 
 // In the lane of changes, so that no merge of a link that has ended comes after it.
@@ -49,7 +54,7 @@ void LinkSender::freeze() {
     Keyspace& keyspace = context.keyspace();
     auto rows = ComparedRows::freeze(context.trees, terms.outgoing, [&] {
       const uint64_t offset = context.log().offset();
-      snapshot->reader = std::make_shared<LogReader>(context.log(), offset);
+      snapshot->reader.emplace(context.log(), offset, LogReader::For::kOtherSite);
       snapshot->start = {round,
                          {terms.lineage, offset},
                          /*compares=*/true,
@@ -76,14 +81,15 @@ void LinkSender::prepare(const std::shared_ptr<Snapshot>& snapshot) {
                 if (!prepared.ok()) return;
                 snapshot->responder.emplace(snapshot->rows.get());
                 snapshot_ = snapshot;
-                when_safe(snapshot->start.point.offset,
-                          [this] { start(snapshot_->start, std::move(snapshot_->reader)); });
+                when_safe(snapshot->start.point.offset, [this] { start(snapshot_->start); });
               });
 }
 
-void LinkSender::start(const LinkStart& start, std::shared_ptr<LogReader> reader) {
+void LinkSender::start(const LinkStart& start) {
   state_ = start.compares ? State::kAnswering : State::kShipping;
-  shipper_ = std::make_unique<LogShipper>(std::move(reader), context_.store.echoes(), terms_);
+  shipper_ = std::make_unique<LogShipper>(context_.log(), start.point.offset,
+                                          context_.store.echoes(), terms_);
+  note_need(start.point.offset);
   told_offset_ = start.point.offset;
   known_.shipped = {context_.keyspace().stats().writer_id, start.clock, start.clock};
   known_.of_peer = {follow_.writer, follow_.clock, UINT64_MAX};
@@ -137,12 +143,18 @@ void LinkSender::receive(const LinkCompared& compared) {
 
 void LinkSender::receive(const LinkAck& ack) {
   if (ack.round != follow_.round || state_ != State::kShipping) return;
-  if (ack.merged > held_ + unheld_.size() || ack.held > ack.merged) {
+  if (ack.merged > held_ + unheld_.size() || ack.held > ack.merged ||
+      ack.offset > shipper_->offset()) {
     status_ = Status::corruption("the peer confirms rows that were not sent");
     return;
   }
   for (; merged_ < ack.merged; ++merged_) unmerged_bytes_ -= unheld_[merged_ - held_].bytes;
   for (; held_ < ack.held; ++held_) unheld_.pop_front();
+  note_need(ack.offset);
+}
+
+void LinkSender::note_need(uint64_t offset) {
+  if (!terms_.peer.is_edge()) context_.spill.note_need(terms_.peer.id, terms_.slots, offset);
 }
 
 void LinkSender::poll(uint64_t number) {
@@ -192,20 +204,37 @@ LinkSender::Cycle LinkSender::begin_cycle(TimeMs now) {
   return cycle;
 }
 
+void LinkSender::restart() {
+  state_ = State::kIdle;
+  shipper_.reset();
+  channel_.push(LinkRestart{follow_.round});
+}
+
+void LinkSender::read_from_disk() {
+  const auto job = context_.spill.reading(shipper_->offset());
+  if (!job || terms_.peer.is_edge()) return restart();
+  is_waiting_ = true;
+  calls_.read(job, [this](Result<LogSegment>&& segment) {
+    is_waiting_ = false;
+    if (segment.ok()) return shipper_->feed(std::move(*segment));
+    spdlog::warn("site '{}': it must compare, because {}", terms_.peer.name,
+                 segment.status().message());
+    restart();
+  });
+}
+
 void LinkSender::ship_batch(const Cycle& cycle, TimeMs now) {
   const uint64_t begin = shipper_->offset();
   Result<LogShipper::Batch> batch = shipper_->next(cycle.end, context_.options.batch_bytes, known_);
-  if (!batch.ok() || batch->bytes > context_.options.max_batch_bytes) {
-    state_ = State::kIdle;
-    shipper_.reset();
-    return channel_.push(LinkRestart{follow_.round});
-  }
+  if (batch.status().is(StatusCode::kNotFound)) return read_from_disk();
+  if (!batch.ok() || batch->bytes > context_.options.max_batch_bytes) return restart();
   const uint64_t offset = shipper_->offset();
   assert(offset <= cycle.end);
   const bool is_last = offset == cycle.end;
   const auto rows = std::make_shared<LinkMessage>(
       LinkRows{follow_.round, offset, is_last ? cycle.clock : 0, is_last ? cycle.poll : 0,
-               context_.keyspace().clock().wall_ms(), std::move(batch->rows), cycle.epoch});
+               context_.keyspace().clock().wall_ms(), std::move(batch->rows), cycle.epoch,
+               known_.shipped.writer});
   const size_t count = std::get<LinkRows>(*rows).rows.size();
   const std::optional<SiteMark> mark = is_last ? cycle.mark : std::nullopt;
   // The peer's position must stay within the backlog, though no row is for it.

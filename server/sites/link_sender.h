@@ -7,7 +7,7 @@
 // Invariants
 //   1. No row leaves that a strict shard could still discard. No row goes to an edge before it is synced
 //      here, because an edge never gives back the rows that it only reads.
-//   2. A slow peer holds up no writer. If it falls behind the log, it compares.
+//   2. A slow peer holds up no writer. If it falls behind the log that is kept (log_spill.h), it compares.
 //
 // Thread safety: the loop of the bus between sites.
 #pragma once
@@ -62,7 +62,7 @@ class LinkSender {
   struct Snapshot {
     std::unique_ptr<ComparedRows> rows;
     std::optional<Responder> responder;
-    std::shared_ptr<LogReader> reader;
+    std::optional<LogReader> reader;  // holds the backlog from `start` on
     LinkStart start;
   };
   struct Cycle {
@@ -84,12 +84,15 @@ class LinkSender {
   void begin_round(TimeMs now);
   void freeze();
   void prepare(const std::shared_ptr<Snapshot>& snapshot);
-  void start(const LinkStart& start, std::shared_ptr<LogReader> reader);
+  void start(const LinkStart& start);
   void when_safe(uint64_t offset, const std::function<void()>& send);
   void answer_next();
   bool wants_cycle(TimeMs now) const;
   bool has_room() const;
   Cycle begin_cycle(TimeMs now);
+  void note_need(uint64_t offset);
+  void read_from_disk();
+  void restart();
   void ship_batch(const Cycle& cycle, TimeMs now);
 
   const LinkContext& context_;

@@ -5,7 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/edge_renewal.h"
+#include "server/sites/group/invitation.h"
 
 namespace syntropy {
 namespace {
@@ -20,38 +21,39 @@ bool is_final(RefusalKind kind) {
          kind == RefusalKind::kInvalid;
 }
 
-// What a peer says goes into logs and into INFO.
-std::string printable(std::string_view text) {
-  std::string shown(text.substr(0, kMaxSiteTextBytes));
-  std::ranges::replace_if(
-      shown, [](char c) { return c < ' ' || c > '~'; }, '?');
-  return shown;
-}
-
 }  // namespace
 
 bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign& reign) {
   if (list == list_ && reign == reign_) return false;
   const bool is_new_reign = reign != reign_ || !list || !list_ || list->self != list_->self;
   const bool is_new_group = is_new_reign || list->digest() != list_->digest();
-  list_ = list;
+  const std::shared_ptr<const SiteList> before = std::exchange(list_, list);
   reign_ = reign;
   for (const auto& [stream, connection] : connections_) {
     if (is_new_reign) close(*connection, "the slots or the role of a node have changed");
-    if (is_new_reign || !connection->link) continue;
-    const Site* const site = list->find(connection->site);
-    if (site == nullptr || !list->is_peer(*site) || site->is_paused) {
-      close(*connection, "the link was paused, or a site was retired");
-    } else if (is_new_group && !connection->has_edge) {
-      close(*connection, "the list of sites has changed");
-    }
+    if (connection->link) review_link(*connection, is_new_group, list->keys != before->keys);
   }
-  if (!is_new_group) return false;
   for (auto& [site, peer] : peers_) {
     if (is_new_reign) peer.progress = {};
-    if (is_new_reign || !is_edge_id(site)) peer.positions.clear();
+    // An edge's log may have what it wrote under a new prefix while those keys were its own.
+    const auto scope_in = [site = site](const SiteList& known) {
+      return known.find(site) != nullptr ? known.find(site)->scope : KeyScope();
+    };
+    if (is_new_reign || (is_edge_id(site) ? scope_in(*list) != scope_in(*before) : is_new_group))
+      peer.positions.clear();
   }
-  return true;
+  return is_new_group;
+}
+
+void LinkTable::review_link(Connection& connection, bool is_new_group, bool has_new_keys) {
+  const Site* const site = list_->find(connection.site);
+  if (site == nullptr || !list_->is_peer(*site) || site->is_paused) {
+    close(connection, "the link was paused, or a site was retired");
+  } else if (site->is_edge() ? site->scope != connection.link->terms().peer.scope : is_new_group) {
+    close(connection, "the list of sites has changed");
+  } else if (has_new_keys) {
+    close(connection, "the secret has changed");
+  }
 }
 
 LinkTable::Connection& LinkTable::add(StreamId stream, SiteId site) {
@@ -68,17 +70,17 @@ TimeMs LinkTable::silence_ms(const Connection& connection) const {
 }
 
 void LinkTable::dial(const Site& site, TimeMs now) {
-  const auto [dialer, is_first] = dialers_.try_emplace(site.id);
-  if (is_first && !dials(list_->own(), site))
-    dialer->second.wait_until(now + kDialedSidePause * context_.options.retry_ms);
+  SiteDialer& dialer = dialers_[site.id];
+  if (!dialer.has_waited() && !dials(list_->own(), site))
+    dialer.wait_until(now + kDialedSidePause * context_.options.retry_ms);
   SlotRanges missing = reign_.slots.intersection(shared_slots(list_->own(), site));
   for (auto [at, end] = by_site_.equal_range(site.id); at != end; ++at)
     missing.remove(at->second->slots);
   if (missing.empty()) return;
-  for (SlotAddress& to : dialer->second.take_dials(missing, site.addresses, now)) {
+  for (SlotAddress& to : dialer.take_dials(missing, site.addresses, now)) {
     const std::optional<PeerAddress> address = parse_site_address(to.address);
     if (!address) {
-      dialer->second.note_failure(to.address);
+      dialer.note_failure(to.address);
       continue;
     }
     Connection& connection =
@@ -158,8 +160,23 @@ void LinkTable::take_refusal(Connection& connection, const LinkRefusal& refusal)
                     [](const Status&) {});  // the next refusal brings it again
     }
   }
+  if (refusal.kind == RefusalKind::kOutdated && connection.site == list_->own().hub)
+    return renew(connection, refusal.renewal);
   note_end(connection, refusal.kind, refusal.text);
   close(connection, {});
+}
+
+// The connection stays meanwhile, so that its slots are not dialed again.
+void LinkTable::renew(Connection& connection, const std::string& renewal) {
+  connection.state = Connection::State::kStoring;
+  connection.calls.change(
+      [&store = context_.store, renewal] { return store.renew(renewal); },
+      [this, &connection](const Status& taken) {
+        const bool is_refused = taken.is(StatusCode::kInvalidArgument);
+        note_end(connection, is_refused ? RefusalKind::kInvalid : RefusalKind::kOutdated,
+                 taken.ok() ? "the hub has renewed this edge" : taken.message());
+        close(connection, {});
+      });
 }
 
 void LinkTable::admit(Connection& connection) {
@@ -171,7 +188,13 @@ void LinkTable::admit(Connection& connection) {
   const uint64_t wall_ms = context_.keyspace().clock().wall_ms();
   if (auto refusal = admit_site(&next, hello, wall_ms, context_.options.max_drift_ms))
     return refuse(connection, std::move(*refusal));
-  const Site& site = *next.find(connection.site);
+  Site site = *next.find(connection.site);
+  std::optional<LinkRefusal> renewal;
+  if (site.is_edge()) {
+    const Site claimed = decode_site_list(hello.list)->own();
+    renewal = check_renewal(next, claimed);
+    if (renewal) site.scope = claimed.scope;  // an old copy must be told by the slots that it had
+  }
   if (!site.is_edge()) dialers_[site.id].note_owners(hello.owners);
   const SlotRanges slots =
       hello.slots.intersection(reign_.slots).intersection(shared_slots(next.own(), site));
@@ -180,6 +203,7 @@ void LinkTable::admit(Connection& connection) {
                   {RefusalKind::kElsewhere, "no node that leads the slots has answered"});
   LinkTerms terms = make_link_terms(next.own(), site, hello, slots, reign_.lineage);
   std::optional<LinkRefusal> refusal = check_marks(terms, *context_.keyspace().site().marks());
+  if (!refusal) refusal = std::move(renewal);
   if (refusal) return refuse(connection, std::move(*refusal));
   if (next != *list_) return store_list(connection);
   if (!next.is_peer(site)) return refuse(connection, {RefusalKind::kLater, "a site was retired"});
@@ -261,7 +285,8 @@ void LinkTable::note_end(Connection& connection, std::optional<RefusalKind> kind
   if (site == nullptr) return;
   PeerState& peer = peers_[site->id];
   const std::string error = printable(why);
-  const bool is_refused = kind && kind != RefusalKind::kElsewhere && kind != RefusalKind::kLater;
+  const bool is_refused = kind && kind != RefusalKind::kElsewhere && kind != RefusalKind::kLater &&
+                          kind != RefusalKind::kOutdated;
   if (is_refused ? std::exchange(peer.logged_refusal, error) != error
                  : was_linked && !site->is_edge())
     spdlog::warn("site '{}': {}", site->name, error);

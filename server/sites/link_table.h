@@ -74,11 +74,13 @@ class LinkTable {
     std::unique_ptr<SiteLink> link;
   };
 
+  void review_link(Connection& connection, bool is_new_group, bool has_new_keys);
   Connection& add(StreamId stream, SiteId site);
   void dial(const Site& site, TimeMs now);
   LinkHello hello_for(const Site& site, const SlotRanges& slots) const;
   void receive(Connection& connection, LinkMessage message);
   void take_refusal(Connection& connection, const LinkRefusal& refusal);
+  void renew(Connection& connection, const std::string& renewal);
   void admit(Connection& connection);
   void store_list(Connection& connection);
   std::optional<LinkRefusal> check_sources(const LinkTerms& terms) const;

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 #include "storage/row/row.h"
 
 namespace syntropy {
@@ -134,7 +134,13 @@ std::optional<LinkRefusal> admit_site(SiteList* list, const LinkHello& hello, ui
     return std::nullopt;
   }
   Site& edge = *list->find(claimed.id);
+  if (claimed.secret_check != edge.secret_check &&
+      claimed.secret_check == newest_secret_check(*list)) {
+    edge.secret_check = claimed.secret_check;
+    edge.secret_ms = std::max(wall_ms, edge.secret_ms + 1);
+  }
   if (edge.is_active()) return std::nullopt;
+  edge.is_standalone = claimed.is_standalone;
   edge.standing = SiteStanding::kActive;
   edge.nonce = claimed.nonce;
   edge.databases = claimed.databases;

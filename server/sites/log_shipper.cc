@@ -1,6 +1,7 @@
 #include "server/sites/log_shipper.h"
 
 #include <algorithm>
+#include <cassert>
 #include <unordered_map>
 #include <utility>
 
@@ -24,16 +25,39 @@ SiteRow row_to_send(std::string_view row_key, std::string_view value, const Know
 
 }  // namespace
 
-// Returns how many bytes of `unread_` are whole records.
+LogShipper::LogShipper(ReplicationLog& log, uint64_t offset, const EchoTable& echoes,
+                       const LinkTerms& terms)
+    : log_(log), offset_(offset), echoes_(echoes), terms_(terms) {
+  if (log.covers(offset)) reader_.emplace(log, offset, LogReader::For::kOtherSite);
+}
+
+void LogShipper::feed(LogSegment segment) {
+  assert(segment.begin <= offset_ && offset_ < segment.begin + segment.records.size());
+  reader_.reset();
+  fed_echoes_ = std::move(segment.echoes);
+  fed_end_ = segment.begin + segment.records.size();
+  unread_ = segment.records.substr(offset_ - segment.begin);
+}
+
+// Returns how many bytes of `unread_` are the records of the next batch.
 Result<size_t> LogShipper::read_records(uint64_t end, size_t bytes) {
-  while (reader_->offset() < end) {
-    const Result<std::string> read =
-        reader_->read(std::min<uint64_t>(bytes, end - reader_->offset()));
-    if (!read.ok()) return read.status();
-    if (read->empty()) return Status::not_found("the log was cut");
+  while (offset_ < end) {
+    size_t whole = 0;
+    while (whole < bytes && offset_ + whole < end) {
+      const Result<size_t> size = log_record_size(std::string_view(unread_).substr(whole));
+      if (!size.ok()) return size.status();
+      if (*size == 0) break;
+      whole += *size;
+    }
+    if (whole != 0) return whole;
+    const uint64_t from = offset_ + unread_.size();
+    if (!reader_) reader_.emplace(log_, from, LogReader::For::kOtherSite);
+    const Result<std::string> read = reader_->read(std::min<uint64_t>(bytes, end - from));
+    if (!read.ok() || read->empty()) {
+      reader_.reset();
+      return Status::not_found("the backlog doesn't reach that far");
+    }
     unread_ += *read;
-    Result<size_t> whole = whole_log_records(unread_);
-    if (!whole.ok() || *whole != 0) return whole;
   }
   return size_t{0};
 }
@@ -45,7 +69,8 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const Kno
   std::unordered_map<std::string_view, size_t> places;  // in `rows`
   for (std::string_view rest(unread_.data(), *whole); !rest.empty();) {
     const size_t size = *log_record_size(rest);
-    std::shared_ptr<const EchoTable::Entry> echo = echoes_.find(offset_);
+    std::shared_ptr<const EchoTable::Entry> echo =
+        (offset_ < fed_end_ ? *fed_echoes_ : echoes_).find(offset_);
     if (echo && !echo->spares(terms_.peer)) echo.reset();
     LogRecordReader reader(rest.substr(0, size));
     LogItem item;

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,13 @@ struct KnownWrites {
   }
 };
 
+/// Whole records that the backlog no longer has (log_spill.h).
+struct LogSegment {
+  uint64_t begin = 0;
+  std::string records;
+  std::shared_ptr<EchoTable> echoes;
+};
+
 class LogShipper {
  public:
   struct Batch {
@@ -48,22 +56,26 @@ class LogShipper {
     size_t bytes = 0;  // of their keys and values
   };
 
-  /// `reader` stands at the beginning of a record. `echoes` and `terms` outlive this.
-  LogShipper(std::shared_ptr<LogReader> reader, const EchoTable& echoes, const LinkTerms& terms)
-      : reader_(std::move(reader)), offset_(reader_->offset()), echoes_(echoes), terms_(terms) {}
+  /// A record begins at `offset`. All others outlive this.
+  LogShipper(ReplicationLog& log, uint64_t offset, const EchoTable& echoes, const LinkTerms& terms);
 
   /// The records before it are in the batches so far.
   uint64_t offset() const { return offset_; }
   /// The next whole records before `end`, where a record ends: about `bytes` of the log, or one record.
-  /// kNotFound: the log no longer reaches back that far.
+  /// kNotFound: the backlog no longer reaches back that far.
   Result<Batch> next(uint64_t end, size_t bytes, const KnownWrites& known);
+  /// next() goes on in that segment, which has offset().
+  void feed(LogSegment segment);
 
  private:
   Result<size_t> read_records(uint64_t end, size_t bytes);
 
-  const std::shared_ptr<LogReader> reader_;
+  ReplicationLog& log_;
   uint64_t offset_;
-  std::string unread_;  // the log from `offset_` to the reader
+  std::string unread_;               // the log from `offset_` on
+  std::optional<LogReader> reader_;  // at the end of `unread_`, if the backlog has that
+  std::shared_ptr<EchoTable> fed_echoes_;
+  uint64_t fed_end_ = 0;
   const EchoTable& echoes_;
   const LinkTerms& terms_;
 };

@@ -13,6 +13,7 @@ PeerCondition condition_of_refusal(std::optional<RefusalKind> kind) {
   switch (kind.value_or(RefusalKind::kLater)) {
     case RefusalKind::kElsewhere:
     case RefusalKind::kLater:
+    case RefusalKind::kOutdated:
       break;
     case RefusalKind::kPaused:
       return PeerCondition::kPaused;
@@ -29,9 +30,10 @@ PeerCondition condition_of_refusal(std::optional<RefusalKind> kind) {
 }  // namespace
 
 SiteNode::SiteNode(const Parts& parts, SiteOptions options)
-    : options_(std::move(options)), context_{parts.store,       parts.trees, parts.work,
-                                             parts.transport,   marks_,      options_,
-                                             [this] { wake(); }} {}
+    : options_(std::move(options)),
+      context_{parts.store, parts.trees, parts.work, parts.transport,
+               marks_,      spill_,      options_,   [this] { wake(); }},
+      spill_(context_, parts.log_files) {}
 
 SiteNode::~SiteNode() = default;
 
@@ -92,7 +94,9 @@ void SiteNode::wake() {
 void SiteNode::pump() {
   const TimeMs now = context_.transport.now();
   list_ = context_.keyspace().site().list();
-  if (links_.review(list_, list_ ? context_.store.reign() : Reign())) upkeep_.reset(now);
+  const bool is_new = links_.review(list_, list_ ? context_.store.reign() : Reign());
+  if (is_new) upkeep_.reset(now);
+  if (is_new || now >= tick_at_ || spill_.is_due()) spill_.pump(list_.get(), links_.reign());
   std::unique_lock lock(mutex_);
   const auto begun = std::exchange(new_waits_, {});
   lock.unlock();
@@ -146,18 +150,22 @@ void SiteNode::wait(uint64_t sites, uint64_t timeout_ms, std::function<void(uint
 
 void SiteNode::await(SiteId site, uint16_t slot, SiteMoment moment, uint64_t timeout_ms,
                      std::function<void(uint64_t)> done) {
-  auto check = [this, site, slot, moment, done = std::move(done),
-                poll_at = TimeMs{0}](bool is_last) mutable {
+  auto check = [this, site, slot, moment, done = std::move(done), poll_at = TimeMs{0},
+                first_poll = UINT64_MAX](bool is_last) mutable {
     PeerState& peer = links_.peer(site);
-    const bool has = peer.progress.at(slot) >= moment ||
-                     context_.keyspace().site().marks()->has.at(slot) >= moment.stamp;
+    const auto is_fresh = [&](const SiteLink* link) {
+      return link->terms().slots.contains(slot) && link->receiver().polled() >= first_poll;
+    };
+    const bool has =
+        peer.progress.has(slot, moment, std::ranges::any_of(links_.links_with(site), is_fresh)) ||
+        context_.keyspace().site().marks()->has.at(slot) >= moment.stamp;
     if (has || is_last) {
       done(has ? 1 : 0);
       return true;
     }
     if (const TimeMs now = context_.transport.now(); now >= poll_at) {
       poll_at = now + options_.retry_ms / kTicksPerRetry;
-      ++peer.poll;
+      first_poll = std::min(first_poll, ++peer.poll);
       wake();
     }
     return false;
@@ -288,6 +296,8 @@ void SiteNode::publish_report(TimeMs now) {
                own.is_retired(), marks->unloaded().intersects(slots),
                slots.count(),    wall_ms - std::min(wall_ms, since_ms),
                upkeep_.error(),  {}};
+    report->log_bytes = spill_.bytes();
+    report->secrets = list_->keys.size();
     for (const Site& site : list_->sites) {
       const bool is_replaced = site.is_retired() && list_->named(site.name) != &site;
       if (site.id != own.id && !is_replaced) report->peers.push_back(report_on(site, now));

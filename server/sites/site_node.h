@@ -21,6 +21,7 @@
 #include <optional>
 #include <string>
 
+#include "server/sites/log_spill.h"
 #include "server/sites/site_report.h"
 #include "server/sites/site_upkeep.h"
 
@@ -35,6 +36,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
     RowTrees& trees;
     StoreWork& work;
     Transport& transport;
+    std::shared_ptr<SegmentFiles> log_files;  // for the LogSpill
   };
 
   SiteNode(const Parts& parts, SiteOptions options);
@@ -88,6 +90,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
   SiteOptions options_;
   MarkBook marks_;
   LinkContext context_;
+  LogSpill spill_;
   LinkTable links_{context_};
   SiteUpkeep upkeep_{context_, links_};
   std::shared_ptr<const SiteList> list_;  // as of the last pump; null: the store isn't linked

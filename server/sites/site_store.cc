@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "server/cluster/holds_keys.h"
+#include "server/sites/group/edge_renewal.h"
 #include "storage/base/last_stamp.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/row_merger.h"
@@ -71,6 +72,14 @@ Status SiteStore::commit(const std::optional<Reign>& wanted,
   Status filled = fill(tick);
   if (filled.ok()) filled = tick.error();
   return filled.ok() ? tick.commit() : filled;
+}
+
+Status SiteStore::commit_for(const LinkTerms& terms, const std::function<Status(Tick&)>& fill) {
+  return commit(Reign{terms.slots, terms.lineage}, [&](Tick& tick) {
+    const std::shared_ptr<const SiteList> list = keyspace_.site().list();
+    if (list && list->own().scope == terms.own.scope) return fill(tick);
+    return Status::unavailable("the prefixes of this edge have changed");
+  });
 }
 
 HlcStamp SiteStore::last_flush() const {
@@ -159,6 +168,16 @@ Status SiteStore::change_list(const std::function<Status(SiteList*)>& change) {
   return written.ok() && has_changed ? keyspace_.engine().sync() : written;
 }
 
+Status SiteStore::renew(std::string_view renewal) {
+  const Status taken = commit(std::nullopt, [&](Tick& tick) {
+    const std::shared_ptr<const SiteList> present = keyspace_.site().list();
+    return present ? take_renewal(tick, *present, renewal, home_.is_alone(),
+                                  keyspace_.clock().wall_ms())
+                   : not_a_site();
+  });
+  return taken.ok() ? keyspace_.engine().sync() : taken;
+}
+
 Status SiteStore::close_site() {
   const Status retired = change_list([](SiteList* list) {
     list->find(list->self)->standing = SiteStanding::kRetired;
@@ -180,7 +199,7 @@ Result<SiteMergeCounts> SiteStore::merge(const LinkTerms& terms, std::span<const
   // So that clients don't wait for the disk while the tick holds the lock.
   if (Status fetched = keyspace_.fetch(row_keys); !fetched.ok()) return fetched;
   Result<SiteMergeCounts> counts = SiteMergeCounts();
-  const Status done = commit(Reign{terms.slots, terms.lineage}, [&](Tick& tick) {
+  const Status done = commit_for(terms, [&](Tick& tick) {
     SiteMerger merger(tick, merging.received);
     for (const std::string& row_key : merging.purged) {
       const HlcStamp watermark = merging.watermark->at(load_be<uint16_t>(row_key.data()));
@@ -205,7 +224,7 @@ Status SiteStore::finish_loading(const LinkTerms& terms, const LinkStart& start)
   Status sound = decode_site_marks(encode_site_marks(theirs)).status();
   if (sound.ok()) sound = check_stamp(start.clock, "clock");
   if (!sound.ok()) return sound;
-  return commit(Reign{terms.slots, terms.lineage}, [&](Tick& tick) {
+  return commit_for(terms, [&](Tick& tick) {
     Result<SiteMarks> marks = read_site_marks(tick);
     if (!marks.ok()) return marks.status();
     marks->raise(theirs);

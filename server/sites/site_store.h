@@ -51,6 +51,8 @@ class SiteStore {
   /// Stores and syncs what `change` makes of the list, unless that is an error or no change.
   /// kInvalidArgument: the store isn't linked.
   Status change_list(const std::function<Status(SiteList*)>& change);
+  /// Of an edge. Stores and syncs what take_renewal() does (edge_renewal.h).
+  Status renew(std::string_view renewal);
   /// Retires this site, and has it serve no keys, so that it can be emptied.
   Status close_site();
 
@@ -81,6 +83,8 @@ class SiteStore {
  private:
   /// With `reign` unset, any lineage will do.
   Status commit(const std::optional<Reign>& reign, const std::function<Status(Tick&)>& fill);
+  /// It also fails if this edge has got other prefixes since the link began.
+  Status commit_for(const LinkTerms& terms, const std::function<Status(Tick&)>& fill);
   Status empty_store();
   HlcStamp last_flush() const;
 

@@ -121,7 +121,8 @@ uint64_t ReplicationLog::held_bytes() const {
 
 uint64_t ReplicationLog::unread_bytes() const {
   const std::lock_guard lock(mutex_);
-  return readers_.empty() ? 0 : position_.offset - std::min(position_.offset, *readers_.begin());
+  if (near_readers_.empty()) return 0;
+  return position_.offset - std::min(position_.offset, *near_readers_.begin());
 }
 
 Status ReplicationLog::check_writer(uint64_t generation) const {
@@ -237,24 +238,35 @@ void ReplicationLog::trim() {
   }
 }
 
-LogReader::LogReader(ReplicationLog& log, uint64_t offset) : log_(log), offset_(offset) {
+LogReader::LogReader(ReplicationLog& log, uint64_t offset, For whom)
+    : log_(log), offset_(offset), whom_(whom) {
   const std::lock_guard lock(log_.mutex_);
-  log_.readers_.insert(offset_);
+  enter();
 }
 
 LogReader::~LogReader() {
   const std::lock_guard lock(log_.mutex_);
-  log_.readers_.erase(log_.readers_.find(offset_));
+  leave();
   log_.trim();
+}
+
+void LogReader::enter() {
+  log_.readers_.insert(offset_);
+  if (whom_ == For::kThisSite) log_.near_readers_.insert(offset_);
+}
+
+void LogReader::leave() {
+  log_.readers_.erase(log_.readers_.find(offset_));
+  if (whom_ == For::kThisSite) log_.near_readers_.erase(log_.near_readers_.find(offset_));
 }
 
 Result<std::string> LogReader::read(size_t max_bytes) {
   Result<std::string> bytes = log_.read(offset_, max_bytes);
   if (!bytes.ok() || bytes->empty()) return bytes;
   const std::lock_guard lock(log_.mutex_);
-  log_.readers_.erase(log_.readers_.find(offset_));
+  leave();
   offset_ += bytes->size();
-  log_.readers_.insert(offset_);
+  enter();
   log_.trim();
   return bytes;
 }

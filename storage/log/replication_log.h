@@ -105,7 +105,7 @@ class ReplicationLog {
   uint64_t backlog_bytes() const;
   /// Bytes held in memory.
   uint64_t held_bytes() const;
-  /// How far the slowest LogReader is behind; 0 if there is none.
+  /// How far the slowest LogReader of this site is behind; 0 if there is none.
   uint64_t unread_bytes() const;
 
   /// While true, ticks that change rows are refused as if this node weren't the writer, and all
@@ -174,14 +174,18 @@ class ReplicationLog {
   LogPosition position_;
   std::deque<Segment> backlog_;  // adjacent; the last ends at position_.offset
   uint64_t held_bytes_ = 0;
-  std::multiset<uint64_t> readers_;  // where each LogReader stands
+  std::multiset<uint64_t> readers_;       // where each LogReader stands
+  std::multiset<uint64_t> near_readers_;  // and each that is of this site
 };
 
 /// Reads the log on and on, and holds it back from dropping what it has yet to read, within bounds.
 /// One thread at a time. Must be gone before its log.
 class LogReader {
  public:
-  LogReader(ReplicationLog& log, uint64_t offset);
+  /// Background writes wait a little for a reader of this site, and never for another site.
+  enum class For : uint8_t { kThisSite, kOtherSite };
+
+  LogReader(ReplicationLog& log, uint64_t offset, For whom = For::kThisSite);
   ~LogReader();
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
@@ -191,8 +195,13 @@ class LogReader {
   Result<std::string> read(size_t max_bytes);
 
  private:
+  // With the log's mutex held.
+  void enter();
+  void leave();
+
   ReplicationLog& log_;
   uint64_t offset_;
+  const For whom_;
 };
 
 }  // namespace syntropy

@@ -12,6 +12,7 @@ syntropy_library(
           value_image.cc
           value_merger.cc
           bundle.cc
+          edge_scope.cc
           late_writes.cc
           set_aside.cc
           site_merger.cc

@@ -24,6 +24,7 @@ class StreamMerge {
         break;
       case StreamSection::kGroup:
         keep_the_one_ahead(name, ours, theirs);
+        keep_the_earlier_start(name, ours, theirs);
         group_came(element.group, ours);
         break;
       case StreamSection::kEntry:
@@ -106,6 +107,18 @@ class StreamMerge {
     if (!is_alive(ours) || !is_alive(theirs)) return;
     merge(name, {RowKind::kString, std::max(ours.version, theirs.version), 0,
                  std::max(ours.payload, theirs.payload)});
+  }
+
+  // The group gets a base above both, as if it had been set.
+  void keep_the_earlier_start(std::string_view name, const RowView& ours, const RowView& theirs) {
+    if (!is_alive(ours) || !is_alive(theirs)) return;
+    const auto [behind, ahead] = std::minmax(ours.payload, theirs.payload);
+    StreamGroup early = decode_stream_group(behind);
+    const StreamGroup late = decode_stream_group(ahead);
+    if (!early.is_first || !late.is_first || late.start <= early.start) return;
+    early.base = late.base + 1;
+    merge(name, {RowKind::kString, std::max(ours.version, theirs.version), 0,
+                 encode_stream_group(early)});
   }
 
   void entry_came(TaggedId entry) {

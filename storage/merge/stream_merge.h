@@ -1,7 +1,8 @@
 // What a primary adds when it merges an element of a stream (storage/row/stream_elements.h) that was written
 // apart. Replicas get the result through the log.
 //
-//   1. A group, and the meta element, keep the value that is ahead, even if the other one is newer.
+//   1. A group, and the meta element, keep the value that is ahead, even if the other one is newer. Of a
+//      group that two sites have made, the one with the earlier start stays.
 //   2. If a group has passed an entry, and nothing shows that it was delivered, the entry is *late*.
 //      XREADGROUP hands out late entries first.
 //   3. An acknowledgement wins over a newer delivery, unless the group was set anew in between, or XCLAIM forced it.

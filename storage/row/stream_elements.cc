@@ -119,12 +119,18 @@ std::string encode_stream_group(const StreamGroup& group) {
   put_words(&value, {group.base, group.last_id.ms, group.last_id.sequence,
                      static_cast<uint64_t>(group.entries_read), group.start.ms,
                      group.start.sequence, group.reader, group.settled});
+  if (group.is_first) value.push_back('\1');
   return value;
 }
 
 StreamGroup decode_stream_group(std::string_view value) {
-  return {word_at(value, 0), id_at(value, 1),   static_cast<int64_t>(word_at(value, 3)),
-          id_at(value, 4),   word_at(value, 6), word_at(value, 7)};
+  return {word_at(value, 0),
+          id_at(value, 1),
+          static_cast<int64_t>(word_at(value, 3)),
+          id_at(value, 4),
+          word_at(value, 6),
+          word_at(value, 7),
+          value.size() > 8 * kWordBytes};
 }
 
 std::string encode_delivery(const StreamDelivery& delivery) {
@@ -204,7 +210,7 @@ bool is_stream_element(std::string_view name, const RowView& row) {
     case StreamSection::kProduced:
       return bytes != 0;
     case StreamSection::kGroup:
-      return bytes == 8 * kWordBytes;
+      return bytes == 8 * kWordBytes || bytes == 8 * kWordBytes + 1;
     case StreamSection::kLate:
       return bytes == 0;
     case StreamSection::kMeta:
@@ -228,6 +234,7 @@ FormatLevel stream_element_level(std::string_view name, const RowView& row) {
     case StreamSection::kProduced:
       return FormatLevel::kTerms;
     case StreamSection::kGroup:
+      return row.payload.size() > 8 * kWordBytes ? FormatLevel::kSites : FormatLevel::kAllTypes;
     case StreamSection::kLate:
     case StreamSection::kMeta:
     case StreamSection::kPending:

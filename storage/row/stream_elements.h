@@ -4,6 +4,7 @@
 //   element   name                   value                                          (big-endian)
 //   consumer  'c' group consumer     seen_ms:u64 [active_ms:u64]      without it, the same as seen_ms
 //   group     'g' group_name         base:u64 last:id entries_read:i64 start:id reader:u64 settled:u64
+//                                    [01]       at a site: it is the first group of that name
 //   late      'l' group entry        none
 //   meta      'm'                    base:u64 last:id removed:u64 max_deleted:id
 //   pending   'p' group entry        time_ms:u64 count:u64 since:u64 consumer
@@ -76,6 +77,8 @@ struct StreamGroup {
   // The node that moved last_id had all entries of this writer, and all that are as old as `settled`.
   WriterId reader = 0;
   HlcStamp settled = 0;
+  bool is_first =
+      false;  // a site has made it where it knew of no earlier one, and has not set it since
 
   bool has_passed(EntryId id) const { return start < id && id <= last_id; }
 };

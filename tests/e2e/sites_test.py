@@ -101,14 +101,13 @@ class Conflicts(SitesCase):
         us.nodes[0].kill()
         self.assertEqual(eu.do("flush", "--yes"),
                          "100 keys are deleted, here and at all linked sites.\n")
-        self.eventually(lambda: "site-holds-purge" in self.problems(eu), "the site is named")
-        self.assertIn("site-down", self.problems(eu))
+        for problem in ("site-holds-purge", "site-down"):
+            self.eventually(lambda kind=problem: kind in self.problems(eu), problem)
+        self.assertFalse(eu.is_purged())
         self.assertEqual(eu.cli("site", "status")[0], 1)
         us.start()
         await_links(eu, us)
-        rows = [site.nodes[0].fields for site in (eu, us)]
-        self.eventually(lambda: all(int(of("INFO", "merkle")["merkle_rows"]) < 10 for of in rows),
-                        "purged")
+        self.eventually(lambda: eu.is_purged() and us.is_purged(), "purged")
         self.assertEqual((eu.text("DBSIZE"), us.text("DBSIZE")), ("0", "0"))
 
     def test_all_databases_are_linked_and_none_is_flushed(self):
@@ -272,6 +271,71 @@ class Shapes(SitesCase):
                           for peer in web.overview()["site"]["peers"]], [("us", "following")])
 
 
+class Upkeep(SitesCase):
+    def field(self, site, name):
+        return site.nodes[0].fields("INFO", "sites")[name]
+
+    def write_during_a_cut(self, eu, us):
+        """Returns how often `us` has compared to catch up."""
+        before = us.total("eu", "comparisons")
+        self.part(eu, us)
+        for turn in range(80):
+            self.client(eu).mset({f"k{turn}:{n}": os.urandom(500).hex() for n in range(100)})
+        self.assertLess(int(eu.nodes[0].fields("INFO", "replication")["repl_backlog_histlen"]), 6e6)
+        self.unite(eu, us)
+        self.assertEqual(us.text("MGET", "k0:0", "k79:99"), eu.text("MGET", "k0:0", "k79:99"))
+        return us.total("eu", "comparisons") - before
+
+    def test_a_link_resumes_from_disk_and_compares_when_that_has_run_out(self):
+        eu, us = self.pair("--repl-backlog-size", "1mb")
+        self.assertEqual(self.write_during_a_cut(eu, us), 0)
+        files = pathlib.Path(eu.nodes[0].server.directory, "site-log")
+        self.eventually(lambda: not any(files.iterdir()), "the files are removed")
+        eu.text("CONFIG", "SET", "site-log-size", "2mb")
+        self.assertEqual(self.write_during_a_cut(eu, us), 1)
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+
+    def test_the_secret_is_rotated_and_an_old_invitation_is_useless(self):
+        eu, us = self.pair()
+        edge = self.site("shop").join(eu, "--edge", "--write", "{shop}")
+        edge.nodes[0].kill()
+        leaked, secret = eu.do("invite", "asia"), os.urandom(32).hex()
+        self.assert_refused(eu, ["rotate", "-"], "32 to 256", "short")
+        eu.do("rotate", "-", given=secret + "\r\n")
+        eu.do("retire", "asia")
+        self.assert_refused(eu, ["rotate", "--finish"], "doesn't have the new secret yet")
+        us.do("rotate", "-", given=secret)
+        self.eventually(lambda: us.cli("site", "rotate", "--finish")[0] == 0, "us has finished")
+        self.assert_refused(eu, ["rotate", "--finish"], "'shop' doesn't have")
+        edge.start().text("SET", "{shop}k", "v")
+        self.eventually(lambda: eu.cli("site", "rotate", "--finish")[0] == 0, "eu has finished")
+        edge.text("APPEND", "{shop}k", "w")
+        self.eventually(lambda: us.text("GET", "{shop}k") == "vw", "all links work")
+        thief = self.site("asia")
+        thief.do("join", "-", "--no-wait", given=leaked)
+        self.eventually(lambda: "secrets differ" in thief.text("INFO", "sites"), "it is refused")
+        self.assertEqual(self.field(eu, "site_secrets"), "1")
+
+    def test_an_edge_gets_other_prefixes(self):
+        hub = self.site("hub").create()
+        hub.text("MSET", "{shop}k", 1, "{old}k", 2, "{new}k", 3, "{new}gone", 4, "{more}k", 5)
+        edge = self.site("shop").join(hub, "--edge", "--write", "{shop}", "--read", "{old}")
+        till = self.client(edge)
+        till.mset({"own": 1, "{new}gone": "own", "{new}own": 1})
+        till.delete("{new}gone")
+        self.assert_refused(hub, ["prefixes", "shop", "--read", "{shop}"], "keep that prefix")
+        hub.do("prefixes", "shop", "--write", "{shop}", "--write", "{new}", "--read", "{more}")
+        self.eventually(lambda: "delete or rename '{new}own'" in edge.text("INFO", "sites"),
+                        "the key is named")
+        till.rename("{new}own", "{shop}own")
+        edge.await_state("hub", "following")
+        self.assertEqual(sorted(till.keys()),
+                         ["own", "{more}k", "{new}gone", "{new}k", "{shop}k", "{shop}own"])
+        till.incr("{new}k")
+        self.eventually(lambda: hub.text("GET", "{new}k") == "4", "the write arrives")
+        self.assertEqual(self.client(hub).mget("{old}k", "{new}gone"), ["2", "4"])
+
+
 class BadInput(SitesCase):
     def test_wrong_and_reused_invitations_and_a_site_with_keys(self):
         eu, us, copycat = self.site("eu").create(), self.site("us"), self.site("copycat")
@@ -320,8 +384,7 @@ class BadInput(SitesCase):
         shutil.copytree(server.directory, server.directory + ".old")
         us.start()
         eu.text("DEL", "deleted")
-        self.eventually(lambda: int(eu.nodes[0].fields("INFO", "merkle")["merkle_rows"]) == 2,
-                        "it is purged")
+        self.eventually(eu.is_purged, "it is purged")
         server.stop()
         server.directory += ".old"
         us.start()

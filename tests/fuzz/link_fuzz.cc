@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 #include "server/sites/link_channel.h"
 #include "server/sites/link_terms.h"
 #include "tests/fuzz/check.h"

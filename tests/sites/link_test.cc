@@ -1,7 +1,7 @@
 // The parts of links that need no store.
 #include <gtest/gtest.h>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 #include "server/sites/link_channel.h"
 #include "server/sites/mark_book.h"
 #include "server/sites/write_progress.h"
@@ -71,7 +71,7 @@ TEST(InvitationTest, AnEdgeGetsNeitherTheSecretNorTheOtherSites) {
   ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
   const SiteList given =
       *read_invitation(*invite_site(&list, "shop", KeyScope{{}, {"{a}"}}, random));
-  EXPECT_NE(given.key, list.key);
+  EXPECT_NE(given.keys, list.keys);
   EXPECT_EQ(given.sites.size(), 2U);
   EXPECT_TRUE(is_edge_id(given.self));
 }
@@ -97,6 +97,21 @@ TEST(InvitationTest, AGroupHasSixteenCoreSitesWithDistinctStreamNumbers) {
   ASSERT_TRUE(retire_site(&list, "5", /*is_loading=*/false).ok());
   ASSERT_TRUE(invite_site(&list, "more", std::nullopt, random).ok());
   EXPECT_EQ(list.named("more")->number % kMaxCoreSites, 5U);
+}
+
+TEST(GroupSecretTest, ARotationEndsOnlyWhenNoSiteWouldBeLockedOut) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  const std::string secret(kMinSiteSecretBytes, 's');
+  EXPECT_FALSE(finish_rotation(&list, 1).ok());
+  EXPECT_FALSE(begin_rotation(&list, "short", 1).ok());
+  ASSERT_TRUE(begin_rotation(&list, "\xEF\xBB\xBF" + secret + "\r\n", 1).ok());
+  ASSERT_TRUE(invite_site(&list, "later", std::nullopt, random).ok());
+  EXPECT_NE(finish_rotation(&list, 2).message().find("'us' doesn't have"), std::string::npos);
+  ASSERT_TRUE(retire_site(&list, "us", /*is_loading=*/false).ok());
+  ASSERT_TRUE(finish_rotation(&list, 2).ok());
+  EXPECT_EQ(list.keys, std::vector{secret});
 }
 
 TEST(MarkBookTest, AnAbsentEdgeHoldsBackOnlyTheSlotsThatItWrites) {
@@ -136,11 +151,20 @@ TEST(MarkBookTest, TheWatermarkWaitsUntilThePeerHasTheWrites) {
 TEST(WriteProgressTest, TheClockOfAReplacedPrimarySaysNothingOfItsSuccessor) {
   WriteProgress progress;
   progress.note(SlotRanges::all(), {1, 900});
-  EXPECT_LT(progress.at(7), (SiteMoment{2, 500}));
+  EXPECT_FALSE(progress.has(7, {2, 500}, /*is_fresh=*/true));
   progress.note(SlotRanges{{0, 9}}, {2, 400});
   progress.note(SlotRanges::all(), {1, 950});
-  EXPECT_EQ(progress.at(7), (SiteMoment{2, 400}));
-  EXPECT_EQ(progress.at(10), (SiteMoment{1, 950}));
+  EXPECT_TRUE(progress.has(7, {2, 400}, false) && progress.has(10, {1, 950}, false));
+  EXPECT_FALSE(progress.has(7, {2, 401}, false) || progress.has(10, {1, 951}, false));
+}
+
+TEST(WriteProgressTest, TheClockOfANodeSaysNothingOfItsOldCopy) {
+  WriteProgress progress;
+  progress.note(SlotRanges::all(), {0, 900, /*writer=*/1});
+  EXPECT_FALSE(progress.has(7, {0, 500, 2}, /*is_fresh=*/false));
+  progress.note(SlotRanges::all(), {0, 400, 2});
+  EXPECT_FALSE(progress.has(7, {0, 500, 2}, /*is_fresh=*/true));
+  EXPECT_TRUE(progress.has(7, {0, 300, 1}, /*is_fresh=*/true));
 }
 
 }  // namespace

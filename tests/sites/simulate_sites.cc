@@ -65,11 +65,15 @@ int run_seeds(const SiteRuns& runs) {
     if (!runs.keeps_going) break;
   }
   fmt::print(
-      "{} seeds, {} violations: {} writes, {} of them durable, {} reads checked, {} waits, {} "
-      "troubles, "
-      "{} planned failovers, {} slot moves, {} late joins, {} retirements, {} old copies\n",
-      done, violations, sum.writes, sum.durable, sum.checked, sum.awaited, sum.troubles,
-      sum.failovers, sum.moves, sum.joins, sum.retirements, sum.old_copies);
+      "{} seeds, {} violations: {} writes, {} of them durable, {} long ones, {} reads checked, {} "
+      "waits\n",
+      done, violations, sum.writes, sum.durable, sum.long_writes, sum.checked, sum.awaited);
+  fmt::print(
+      "{} troubles: {} planned failovers, {} slot moves, {} late joins, {} retirements, {} old "
+      "copies, "
+      "{} lost disks, {} changes of prefixes, {} rotations; {} bytes of log went to disk\n",
+      sum.troubles, sum.failovers, sum.moves, sum.joins, sum.retirements, sum.old_copies,
+      sum.lost_disks, sum.rescopes, sum.rotations, sum.spilled_bytes);
   return violations == 0 ? 0 : 1;
 }
 

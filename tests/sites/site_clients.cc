@@ -6,8 +6,9 @@
 #include <utility>
 
 #include "storage/base/slot.h"
+#include "storage/types/element_writer.h"
 #include "storage/types/string_reader.h"
-#include "tests/simulation/request_path.h"
+#include "tests/simulation/long_writes.h"
 
 namespace syntropy::testing {
 namespace {
@@ -40,7 +41,9 @@ void SiteFigures::add(const SiteFigures& other) {
   for (const auto count :
        {&SiteFigures::writes, &SiteFigures::durable, &SiteFigures::checked, &SiteFigures::awaited,
         &SiteFigures::troubles, &SiteFigures::failovers, &SiteFigures::moves, &SiteFigures::joins,
-        &SiteFigures::retirements, &SiteFigures::old_copies})
+        &SiteFigures::retirements, &SiteFigures::old_copies, &SiteFigures::lost_disks,
+        &SiteFigures::rescopes, &SiteFigures::rotations, &SiteFigures::long_writes,
+        &SiteFigures::spilled_bytes})
     this->*count += other.*count;
 }
 
@@ -60,6 +63,14 @@ void SiteClients::begin() {
 void SiteClients::forget_since(const LinkedNode& node, size_t write_number) {
   for (CellWrite& write : ledger_.writes()) {
     if (write.node == &node && write.number >= write_number) write.is_durable = false;
+  }
+}
+
+void SiteClients::forget_unproven(LinkedNode& node) {
+  const SlotStamps proven = node.sim().keyspace().site().marks()->watermark;
+  for (CellWrite& write : ledger_.writes()) {
+    if (write.node == &node && write.stamp > proven.at(slot_of(write.key)))
+      write.is_durable = false;
   }
 }
 
@@ -87,18 +98,31 @@ bool SiteClients::execute(LinkedNode& node, const std::string& key,
   const auto later = [&sim, await_sync] {
     sim.process().in(sim.work().sync_point() == 0 ? 300 : 0, await_sync);
   };
+  const bool is_long = use_of(key) == KeyUse::kLongSet;
   if (node.site().settings.is_standalone) {
-    if (!sim.engine().health().ok() || !sim.write(UINT64_MAX, command).ok()) return false;
+    if (!sim.engine().health().ok()) return false;
+    if (!(is_long ? write_through_spool(sim, UINT64_MAX, key, command)
+                  : sim.write(UINT64_MAX, command))
+             .ok())
+      return false;
     later();
     return true;
   }
   const std::optional<Admitted> request = admit_at(sim, key);
-  if (!request || !execute_admitted(*request, command).ok()) return false;
+  if (!request) return false;
+  if (!(is_long ? write_through_spool(sim, request->routing->generation, key, command)
+                : execute_admitted(*request, command))
+           .ok())
+    return false;
   when_released(sim, /*wrote=*/true, request->guarantee, later);
   return true;
 }
 
 CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
+  if (use_of(key) == KeyUse::kLongSet) {
+    write_long(node, key);
+    return nullptr;
+  }
   std::optional<CellWrite> made;
   const auto entry = std::make_shared<CellWrite*>();
   const bool is_done = execute(
@@ -110,16 +134,43 @@ CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
       });
   if (key == world_.options().trace_key && !made) world_.trace("a command at " + node.name());
   if (!is_done || !made) return nullptr;
+  return *entry = &note(node, std::move(*made));
+}
+
+// Adds new members through a spool, at times in place of the old ones.
+void SiteClients::write_long(LinkedNode& node, const std::string& key) {
+  constexpr size_t kMembers = 10;
+  if (!node.sim().keyspace().can_spool() || !world_.random().one_in(3)) return;
+  const bool replaces = world_.random().one_in(2);
+  std::vector<std::string> members;
+  while (members.size() < kMembers)
+    members.push_back(fmt::format("{}:{}", write_count(), members.size()));
+  const auto command = [&](Tick& tick) {
+    ElementWriter writer(tick, {0, key, RowKind::kSet, replaces});
+    for (const std::string& member : members) writer.put(member);
+    writer.finish();
+  };
+  const auto entries = std::make_shared<std::vector<CellWrite*>>();
+  const auto durable = [entries] {
+    for (CellWrite* const entry : *entries) entry->is_durable = true;
+  };
+  if (!execute(node, key, command, durable)) return;
+  ++figures_.long_writes;
+  if (replaces) entries->push_back(&note(node, {key, std::nullopt, std::nullopt}));
+  for (const std::string& member : members) entries->push_back(&note(node, {key, member, ""}));
+}
+
+CellWrite& SiteClients::note(LinkedNode& node, CellWrite write) {
   SimNode& sim = node.sim();
-  made->node = &node;
-  made->life = sim.began();
-  made->stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
-  *entry = &ledger_.add(std::move(*made));
+  write.node = &node;
+  write.life = sim.began();
+  write.stamp = std::max(sim.keyspace().clock_stamp(), hlc_stamp(sim.clock().wall_ms(), 0));
+  CellWrite& entry = ledger_.add(std::move(write));
   ++figures_.writes;
-  if (key == world_.options().trace_key) world_.trace(describe(**entry));
-  if (node.site().is_member() && (*entry)->stamp <= watermarks_[slot_of(key)])
-    world_.fail(describe(**entry) + " is below a watermark");
-  return *entry;
+  if (entry.key == world_.options().trace_key) world_.trace(describe(entry));
+  if (node.site().is_member() && entry.stamp <= watermarks_[slot_of(entry.key)])
+    world_.fail(describe(entry) + " is below a watermark");
+  return entry;
 }
 
 void SiteClients::write_some() {
@@ -143,7 +194,7 @@ void SiteClients::write_forbidden(LinkedNode& node, const std::string& key) {
   const bool is_shared = node.site().reads(key);
   const std::string target = is_shared ? key : "own-" + node.site().name;
   const auto put = [&](Tick& tick) { tick.put(0, target, RowKind::kString, "forbidden", 0); };
-  if (execute(node, target, put, [] {}) && is_shared)
+  if (use_of(key) != KeyUse::kLongSet && execute(node, target, put, [] {}) && is_shared)
     world_.fail(node.name() + " has written " + key);
 }
 
@@ -192,7 +243,9 @@ void SiteClients::await_elsewhere(const CellWrite& write) {
   if (node == nullptr || node->links() == nullptr) return;
   const uint16_t slot = slot_of(write.key);
   const auto done = [=, this, &write, lineage = lineage_of(*write.node)](uint64_t has) {
-    if (has == 0 || !node->serves(slot) || lineage_of(*write.node) != lineage) return;
+    if (has == 0 || !node->serves(slot) || !node->site().reads(write.key) ||
+        lineage_of(*write.node) != lineage)
+      return;
     if (is_replaced(*write.node, slot)) return;
     if (!node->site().is_member() || !write.node->site().is_member()) return;
     ++figures_.awaited;
@@ -201,7 +254,7 @@ void SiteClients::await_elsewhere(const CellWrite& write) {
     if (!wrong.empty()) world_.fail("after AWAIT " + wrong);
   };
   const SiteMoment token{write.node->store().home().slots().epoch,
-                         write.node->sim().keyspace().clock_stamp()};
+                         write.node->sim().keyspace().clock_stamp(), write.node->sim().writer()};
   node->links()->await(source.id, slot, token, kWaitMs, done);
 }
 

@@ -27,6 +27,11 @@ struct SiteFigures {
   uint64_t joins = 0;  // during the trouble
   uint64_t retirements = 0;
   uint64_t old_copies = 0;
+  uint64_t lost_disks = 0;
+  uint64_t rescopes = 0;
+  uint64_t rotations = 0;
+  uint64_t long_writes = 0;
+  uint64_t spilled_bytes = 0;
 
   void add(const SiteFigures& other);
 };
@@ -42,15 +47,20 @@ class SiteClients {
   void begin();
   /// The node's store has gone back to that moment: later writes of it may be lost.
   void forget_since(const LinkedNode& node, size_t write_number);
+  /// The node is about to lose its disk. Its writes may be lost, unless its marks say that its shard has them.
+  void forget_unproven(LinkedNode& node);
   size_t write_count() { return ledger_.writes().size(); }
   bool has_all_expired() const {
-    return SimClock::kWallStartMs + world_.now() > values_.last_expiry_ms();
+    return SimClock::kWallStartMs + static_cast<uint64_t>(world_.skipped_ms()) + world_.now() >
+           values_.last_expiry_ms();
   }
   /// At rest: each member has all durable writes.
   void check_all();
 
  private:
   CellWrite* write(LinkedNode& node, const std::string& key);
+  void write_long(LinkedNode& node, const std::string& key);
+  CellWrite& note(LinkedNode& node, CellWrite write);
   bool execute(LinkedNode& node, const std::string& key, const std::function<void(Tick&)>& command,
                std::function<void()> durable);
   LinkedNode* server_of(const SimSite& site, const std::string& key);

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/edge_renewal.h"
+#include "server/sites/group/invitation.h"
 #include "storage/base/slot.h"
 
 namespace syntropy::testing {
@@ -32,7 +33,8 @@ bool is_formed(LinkedNode* node) {
 }
 
 SiteFacts facts_of(LinkedNode& node) {
-  return {1, node.sim().clock().wall_ms(), node.site().hub == nullptr ? node.address() : ""};
+  return {1, node.sim().clock().wall_ms(), node.site().hub == nullptr ? node.address() : "",
+          node.site().settings.is_standalone};
 }
 
 }  // namespace
@@ -159,6 +161,48 @@ void SiteOperator::retire(SimSite& site) {
   change([this,
           &site]() -> SimSite& { return site.hub != nullptr ? *site.hub : any_core_member(site); },
          retire_there, [] {});
+}
+
+void SiteOperator::rescope(SimSite& edge, const KeyScope& scope) {
+  world_.trace(edge.name + " gets other prefixes");
+  const auto set = [&edge, scope](LinkedNode& node) {
+    return node.store().change_list([&](SiteList* list) {
+      const Site* const known = list->find(edge.id);
+      if (known == nullptr) return Status::not_found("unknown");
+      if (known->is_retired()) return Status();
+      return rescope_edge(list, std::string(known->name), scope, node.sim().clock().wall_ms());
+    });
+  };
+  edge.scope = scope;
+  change([&edge]() -> SimSite& { return *edge.hub; }, set, [] {});
+}
+
+void SiteOperator::rotate_secret() {
+  world_.trace("the secret is rotated");
+  rotate_at(0);
+}
+
+void SiteOperator::rotate_at(size_t step) {
+  const size_t count = world_.sites().size();
+  if (step == 2 * count) return;
+  SimSite& site = *world_.sites()[step % count];
+  if (site.hub != nullptr) return rotate_at(step + 1);
+  const auto rotate = [this, begins = step < count](SiteList* list, uint64_t wall_ms) {
+    // An invitation that was made twice leaves one that nobody uses.
+    for (Site& entry : list->sites) {
+      if (std::ranges::none_of(world_.sites(),
+                               [&](const auto& other) { return other->id == entry.id; }))
+        entry.standing = SiteStanding::kRetired;
+    }
+    // After a failover the first step may be needed again.
+    const Status begun = begin_rotation(list, std::string(kMinSiteSecretBytes, 'n'), wall_ms);
+    return begins || list->keys.size() == 1 ? begun : finish_rotation(list, wall_ms);
+  };
+  const auto at_node = [rotate](LinkedNode& node) {
+    return node.store().change_list(
+        [&](SiteList* list) { return rotate(list, node.sim().clock().wall_ms()); });
+  };
+  change([&site]() -> SimSite& { return site; }, at_node, [this, step] { rotate_at(step + 1); });
 }
 
 void SiteOperator::pause_for(SimSite& site, TimeMs ms) {

@@ -23,6 +23,10 @@ class SiteOperator {
   /// Its edges leave with it.
   void retire(SimSite& site);
   void pause_for(SimSite& site, TimeMs ms);
+  /// At its hub.
+  void rescope(SimSite& edge, const KeyScope& scope);
+  /// Begins at all core sites, and then finishes at each.
+  void rotate_secret();
   /// Whether no step is under way.
   bool is_idle() const { return steps_ == 0; }
 
@@ -30,6 +34,7 @@ class SiteOperator {
   using Change = std::function<Status(LinkedNode&)>;
 
   void form_cluster(SimSite& site);
+  void rotate_at(size_t step);
   SimSite& any_core_member(const SimSite& but);
   /// Runs `change` at the primary of slot 0 of the site that `where` returns, until a majority has it.
   void change(const std::function<SimSite&()>& where, const Change& change,

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "storage/base/slot.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/row/local_keys.h"
 #include "tests/sites/row_text.h"
 
@@ -38,7 +39,10 @@ std::string SiteSimulation::run() {
   if (world_.violation().empty()) rest();
   if (world_.violation().empty()) clients_.check_all();
   // The waits that end with a node call the clients.
-  for (const auto& node : world_.nodes()) node->sim().kill();
+  for (const auto& node : world_.nodes()) {
+    node->sim().kill();
+    figures_.spilled_bytes += node->log_files().appended_bytes();
+  }
   return world_.violation();
 }
 
@@ -105,6 +109,12 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (report->name.empty() || report->is_loading || report->is_retired)
     return node.name() + " is not serving";
   if (!report->shard_error.empty()) return node.name() + " makes no marks: " + report->shard_error;
+  if (report->log_bytes != 0 || !node.log_files().list()->empty())
+    return node.name() + " keeps its log on disk";
+  if (report->secrets != 1) return node.name() + " accepts an old secret";
+  if (node.site().hub != nullptr && node.site().own_scope() != node.site().scope)
+    return node.name() + " has old prefixes";
+  if (node.sim().keyspace().spools().pending_count() != 0) return node.name() + " has a spool";
   for (const PeerReport& peer : report->peers) {
     *sent_rows += peer.sent_rows;
     const auto is_that = [&peer](const auto& site) {

@@ -17,7 +17,8 @@ TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
     sum.add(simulation.figures());
   }
   for (const uint64_t count : {sum.durable, sum.checked, sum.awaited, sum.failovers, sum.moves,
-                               sum.joins, sum.retirements, sum.old_copies})
+                               sum.joins, sum.retirements, sum.old_copies, sum.lost_disks,
+                               sum.rescopes, sum.rotations, sum.long_writes, sum.spilled_bytes})
     EXPECT_GT(count, 0U);
 }
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/local_keys.h"
@@ -193,6 +193,36 @@ TEST_F(SiteStoreTest, ASiteThatLoadsDeliversNoEntryAgainThatWasAcknowledgedAndPu
   joiner.set_marks(0, 0);
   ASSERT_TRUE(joiner.merge(eu_.rows()).ok());
   EXPECT_EQ(joiner.rows().size(), eu_.rows().size());
+}
+
+TEST_F(SiteStoreTest, AGroupThatTwoSitesHaveMadeKeepsTheEarlierStart) {
+  const auto add_group = [](LinkedStore& site, EntryId start) {
+    site.run([&](Tick& tick) { Stream(tick, 0, "key").set_group("group", start, 0); });
+  };
+  const auto exchange = [this] {
+    for (int turn = 0; turn < 2; ++turn) {
+      const std::vector<SiteRow> of_eu = eu_.rows();
+      ASSERT_TRUE(eu_.merge(us_.rows()).ok() && us_.merge(of_eu).ok());
+    }
+    ASSERT_EQ(eu_.rows(), us_.rows());
+  };
+  const auto next_after = [](LinkedStore& site) {
+    EntryId last;
+    site.run([&](Tick& tick) { last = Stream(tick, 0, "key").group("group")->last_id; });
+    return last.ms;
+  };
+  add_group(eu_, {1, 0});
+  pass_time();
+  add_group(us_, {5, 0});
+  exchange();
+  EXPECT_EQ(next_after(us_), 1U);
+
+  // A site that destroys the group, and makes it again, means the later start.
+  pass_time();
+  us_.run([](Tick& tick) { Stream(tick, 0, "key").remove_group("group"); });
+  add_group(us_, {7, 0});
+  exchange();
+  EXPECT_EQ(next_after(eu_), 7U);
 }
 
 TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {

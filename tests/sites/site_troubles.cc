@@ -18,7 +18,8 @@ void SiteTroubles::begin() {
         &SiteTroubles::kill, &SiteTroubles::lose_power, &SiteTroubles::stop_process,
         &SiteTroubles::fail_disk, &SiteTroubles::set_clock, &SiteTroubles::lose_messages,
         &SiteTroubles::fail_over, &SiteTroubles::move_slots, &SiteTroubles::pause,
-        &SiteTroubles::retire, &SiteTroubles::keep_copy}) {
+        &SiteTroubles::retire, &SiteTroubles::keep_copy, &SiteTroubles::lose_disk,
+        &SiteTroubles::skip_days, &SiteTroubles::rescope, &SiteTroubles::rotate_secret}) {
     if (world_.random().below(5) < 2) kinds_.push_back(kind);
   }
   for (const auto& site : world_.sites()) {
@@ -49,6 +50,17 @@ bool SiteTroubles::mend() {
   while (!undos_.empty()) undos_.extract(undos_.begin()).mapped()();
   retire_if_refused();
   return operator_.is_idle();
+}
+
+bool SiteTroubles::have_all_joined() const {
+  return std::ranges::none_of(
+      world_.sites(), [](const auto& site) { return site->part == SimSite::Part::kOutside; });
+}
+
+// An edge keeps the rows that it only reads. So its hub must not lose what it has synced.
+bool SiteTroubles::has_edges(const SimSite& site) const {
+  return std::ranges::any_of(world_.sites(),
+                             [&site](const auto& other) { return other->hub == &site; });
 }
 
 void SiteTroubles::note_fault_of(const LinkedNode& node) {
@@ -171,9 +183,44 @@ void SiteTroubles::fail_disk() {
   const Status error = Status::io_error("the disk fails");
   MemorySegments& log = node.sim().disk().log();
   world_.random().one_in(2) ? log.fail_next_sync(error) : log.fail_next_append(error);
+  node.log_files().fail_next_append(error);
   for_a_while(kShortMs, [&node] {
+    node.log_files().mend();
     if (node.sim().up()) node.sim().disk().mend();
   });
+}
+
+// Of a node whose shard has a replica that follows, and while no operator's change is on its way.
+void SiteTroubles::lose_disk() {
+  LinkedNode& node = world_.any_node();
+  SimNode& sim = node.sim();
+  const auto is_whole = [](LinkedNode* member) {
+    SimNode& other = member->sim();
+    return other.running() && other.keyspace().site().is_linked() &&
+           (!other.membership().primary() || other.cluster().replication().primary.state ==
+                                                 ReplicationStatus::Link::State::kConnected);
+  };
+  const SimSite& site = node.site();
+  if (site.nodes.size() == site.shards || has_edges(site) || !operator_.is_idle() ||
+      !std::ranges::all_of(site.nodes, is_whole) || std::exchange(has_lost_disk_, true)) {
+    return;
+  }
+  world_.trace(node.name() + " loses its disk");
+  ++figures_.lost_disks;
+  note_fault_of(node);
+  clients_.forget_unproven(node);
+  sim.kill();
+  sim.empty_disk();
+  for_a_while(kShortMs, [&sim] { sim.start(); });
+}
+
+// While a site is cut off.
+void SiteTroubles::skip_days() {
+  constexpr int64_t kDayMs = 86'400'000;
+  isolate_site();
+  world_.trace("days pass");
+  world_.allow_halves();
+  world_.skip(kDayMs * static_cast<int64_t>(1 + world_.random().below(20)));
 }
 
 // Of all nodes of a site, and at times further than links allow.
@@ -182,8 +229,9 @@ void SiteTroubles::set_clock() {
   const int64_t ahead_ms = static_cast<int64_t>(world_.random().below(3000)) - 1500;
   world_.trace("the clocks of " + site.name + " are " + std::to_string(ahead_ms) + " ms ahead");
   note_fault_of(*site.nodes.front());
-  const auto set = [&site](int64_t ms) {
-    for (LinkedNode* const node : site.nodes) node->sim().clock().jump_to_ms(ms);
+  const auto set = [this, &site](int64_t ms) {
+    for (LinkedNode* const node : site.nodes)
+      node->sim().clock().jump_to_ms(world_.skipped_ms() + ms);
   };
   set(ahead_ms);
   for_a_while(2 * kShortMs, [set] { set(0); });
@@ -231,24 +279,36 @@ void SiteTroubles::pause() {
 // Mostly a site that is away, so that only some of the others have its last writes.
 void SiteTroubles::retire() {
   SimSite& site = world_.any_site();
-  const auto is_outside = [](const auto& other) { return other->part == SimSite::Part::kOutside; };
-  if (std::ranges::any_of(world_.sites(), is_outside) || std::exchange(has_lost_site_, true))
-    return;
+  if (!have_all_joined() || std::exchange(has_lost_site_, true)) return;
   ++figures_.retirements;
   const SimSite& first_cut = world_.any_site();
   if (&first_cut != &site) cut_for(site.nodes, first_cut.nodes, kOutageMs);
   for_a_while(kShortMs, [this, &site] { operator_.retire(site); });
 }
 
-// Not of a hub: an edge keeps the rows that it only reads, which the hub may have lost.
+void SiteTroubles::rescope() {
+  SimSite& edge = world_.any_site();
+  if (edge.hub == nullptr || !edge.is_member() || !operator_.is_idle() || has_lost_site_) return;
+  constexpr const char* kPrefixes[] = {"{t0}", "{t1}", "{t1}s", "p:", "p:h"};
+  const std::string prefix = kPrefixes[world_.random().below(std::size(kPrefixes))];
+  KeyScope scope = edge.scope;
+  if (world_.random().one_in(2)) scope.reads.clear();
+  (world_.random().one_in(3) ? scope.writes : scope.reads).push_back(prefix);
+  if (scope.reads.size() > kMaxSitePrefixes || scope.writes.size() > kMaxSitePrefixes) return;
+  ++figures_.rescopes;
+  operator_.rescope(edge, scope);
+}
+
+void SiteTroubles::rotate_secret() {
+  if (!have_all_joined() || !operator_.is_idle() || std::exchange(has_lost_site_, true)) return;
+  ++figures_.rotations;
+  operator_.rotate_secret();
+}
+
 void SiteTroubles::keep_copy() {
   LinkedNode& node = world_.any_node();
-  const auto depends = [&node](const auto& other) {
-    return other->hub == &node.site() || other->part == SimSite::Part::kOutside;
-  };
-  if (!node.site().settings.is_standalone || !node.sim().up() ||
-      std::ranges::any_of(world_.sites(), depends) || !operator_.is_idle() ||
-      std::exchange(has_lost_site_, true)) {
+  if (!node.site().settings.is_standalone || !node.sim().up() || has_edges(node.site()) ||
+      !have_all_joined() || !operator_.is_idle() || std::exchange(has_lost_site_, true)) {
     return;
   }
   world_.trace("the disk of " + node.name() + " is copied");

@@ -36,6 +36,8 @@ class SiteTroubles {
   void cut(const Nodes& from, const Nodes& to, int change);
   void cut_for(const Nodes& one, const Nodes& other, TimeMs max_ms, bool is_both_ways = true);
   Nodes all_but(const Nodes& nodes) const;
+  bool have_all_joined() const;
+  bool has_edges(const SimSite& site) const;
   void note_fault_of(const LinkedNode& node);
 
   void part_two_sites();
@@ -45,12 +47,16 @@ class SiteTroubles {
   void lose_power();
   void stop_process();
   void fail_disk();
+  void lose_disk();
   void set_clock();
+  void skip_days();
   void lose_messages();
   void fail_over();
   void move_slots();
   void pause();
   void retire();
+  void rescope();
+  void rotate_secret();
   void keep_copy();
   void restore_copy(LinkedNode& node, const std::shared_ptr<std::unique_ptr<MemoryDisk>>& disk,
                     size_t write_number);
@@ -64,7 +70,9 @@ class SiteTroubles {
   std::map<uint64_t, std::function<void()>> undos_;
   uint64_t undo_count_ = 0;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many troubles cut each way
-  bool has_lost_site_ = false;  // one was retired, or comes from an old copy
+  bool has_lost_site_ =
+      false;  // one was retired, or comes from an old copy, or the secret has changed
+  bool has_lost_disk_ = false;
   bool is_pausing_ = false;
   LinkedNode* restored_ = nullptr;
 };

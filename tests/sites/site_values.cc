@@ -37,9 +37,9 @@ std::string number_of(std::string_view value) {
 }
 
 RowKind kind_of_use(KeyUse use) {
-  return use == KeyUse::kHash  ? RowKind::kHash
-         : use == KeyUse::kSet ? RowKind::kSet
-                               : RowKind::kSortedSet;
+  return use == KeyUse::kHash        ? RowKind::kHash
+         : use == KeyUse::kSortedSet ? RowKind::kSortedSet
+                                     : RowKind::kSet;
 }
 
 Cells read_elements(Tick& tick, const std::string& key) {
@@ -80,7 +80,7 @@ const std::vector<std::string>& site_keys() {
     std::vector<std::string> keys;
     for (const std::string prefix : {"", "{t0}", "{t1}", "p:"}) {
       for (const char* const name : {"s0", "s1", "s2", "n0", "n1", "h0", "h1", "m0", "z0", "z1",
-                                     "l0", "x0", "u0", "c0", "c1"})
+                                     "l0", "x0", "u0", "c0", "c1", "w1"})
         keys.push_back(prefix + name);
     }
     return keys;
@@ -106,6 +106,7 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
       break;
     case KeyUse::kHash:
     case KeyUse::kSet:
+    case KeyUse::kLongSet:
     case KeyUse::kSortedSet:
       return read_elements(tick, key);
     case KeyUse::kList: {
@@ -148,6 +149,7 @@ std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
     case KeyUse::kSortedSet:
       return random_.one_in(3) ? count(tick, key, node) : write_element(tick, key);
     case KeyUse::kSet:
+    case KeyUse::kLongSet:
       return write_element(tick, key);
     case KeyUse::kList:
       return write_list(tick, key);

@@ -19,6 +19,7 @@ enum class KeyUse : char {
   kCounter = 'n',  // each increment is another bit, so the sum shows which of them count
   kHash = 'h',     // its field "n" is such a counter
   kSet = 'm',
+  kLongSet = 'w',    // SiteClients writes it through spools
   kSortedSet = 'z',  // the score of its member "n" is such a counter
   kList = 'l',
   kStream = 'x',

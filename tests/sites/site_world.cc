@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 
 namespace syntropy::testing {
 namespace {
@@ -24,6 +24,12 @@ LinkedNode* SimSite::leader_of(uint16_t slot) const {
     if (node->leads(slot)) return node;
   }
   return nullptr;
+}
+
+KeyScope SimSite::own_scope() const {
+  SimNode& node = nodes.front()->sim();
+  const std::shared_ptr<const SiteList> list = node.up() ? node.keyspace().site().list() : nullptr;
+  return list ? list->own().scope : scope;
 }
 
 LinkedNode::LinkedNode(SiteWorld& world, SimSite& site, size_t index)
@@ -69,7 +75,7 @@ void LinkedNode::tend() {
 }
 
 void LinkedNode::start_links(const SiteList& list) {
-  BusOptions bus = site_bus_options(list, random_);
+  BusOptions bus = site_bus_options(list, sim_.keyspace().site(), random_);
   bus.limits.handshake_ms = bus.limits.unacknowledged_ms = 1500;
   static const MessageTrouble kNoTrouble;  // links are streams
   const FaultyTransport::Watch watch{
@@ -86,8 +92,8 @@ void LinkedNode::start_links(const SiteList& list) {
   if (site_.hub == nullptr) options.address = address();
   options.purge_ms *=
       1 + random_.below(2);  // so that one site has purged what another one still has
-  links_ = std::make_unique<SiteNode>(SiteNode::Parts{*store_, sim_.trees(), *work_, *transport_},
-                                      options);
+  links_ = std::make_unique<SiteNode>(
+      SiteNode::Parts{*store_, sim_.trees(), *work_, *transport_, log_files_}, options);
   Status started = site_.hub == nullptr ? transport_->listen({sim_.host(), kSitePort}) : Status();
   if (started.ok()) started = links_->start();
   if (!started.ok())
@@ -144,6 +150,8 @@ void SiteWorld::draw_link_options() {
   options.edge_pace_ms = 20;
   options.batch_bytes = random_.one_in(2) ? 256 : 4096;
   options.window_bytes = 4 * options.batch_bytes;
+  options.segment_bytes = 1024;
+  options.log_bytes = random_.one_in(2) ? 1024 * 1024 : random_.below(3) * 4096;
   if (random_.one_in(2)) {
     options.pull = {.whole_bytes = 512, .commit_bytes = 256};
     allow_halves();
@@ -191,6 +199,11 @@ bool SiteWorld::run_until(const std::function<bool()>& done, TimeMs max_ms) {
     if (now() >= limit) break;
   }
   return false;
+}
+
+void SiteWorld::skip(int64_t ms) {
+  skipped_ms_ += ms;
+  for (const auto& node : nodes_) node->sim().clock().jump_to_ms(skipped_ms_);
 }
 
 void SiteWorld::fail(const std::string& what) {

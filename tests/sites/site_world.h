@@ -33,13 +33,15 @@ struct SimSite {
   size_t shards = 1;
   std::vector<LinkedNode*> nodes;
   SimSite* hub = nullptr;  // null: a core site
-  KeyScope scope;          // of an edge
+  KeyScope scope;          // of an edge, as its hub has it
   Part part = Part::kOutside;
   SiteId id = 0;
 
   bool is_member() const { return part == Part::kMember && (hub == nullptr || hub->is_member()); }
-  bool reads(std::string_view key) const { return hub == nullptr || scope.may_read(key); }
-  bool writes(std::string_view key) const { return hub == nullptr || scope.may_write(key); }
+  /// Of an edge, as it has it while it is up and linked; else `scope`.
+  KeyScope own_scope() const;
+  bool reads(std::string_view key) const { return hub == nullptr || own_scope().may_read(key); }
+  bool writes(std::string_view key) const { return hub == nullptr || own_scope().may_write(key); }
   /// A running node that leads the slot, as far as it knows. Null: there is none.
   LinkedNode* leader_of(uint16_t slot) const;
 };
@@ -63,6 +65,8 @@ class LinkedNode final : private SimNode::Tenant {
   bool leads(uint16_t slot) { return sim_.running() && home_->slots().led.contains(slot); }
   /// Whether clients would be served there, and the node is part of its site.
   bool serves(uint16_t slot);
+  /// Of its LogSpill. They outlast the process.
+  MemorySegments& log_files() { return *log_files_; }
 
  private:
   void begin_life() override;
@@ -76,6 +80,7 @@ class LinkedNode final : private SimNode::Tenant {
   SimSite& site_;
   SeededRandom random_;
   SimNode sim_;
+  const std::shared_ptr<MemorySegments> log_files_ = std::make_shared<MemorySegments>();
 
   // One life.
   std::unique_ptr<SiteHome> home_;
@@ -111,6 +116,10 @@ class SiteWorld {
   LinkedNode& any_node() { return *nodes_[random_.below(nodes_.size())]; }
 
   TimeMs now() const { return network_.now(); }
+  /// How far the true date is ahead of the network's time.
+  int64_t skipped_ms() const { return skipped_ms_; }
+  /// That much time passes in which nothing happens. Clocks that were wrong are right afterwards.
+  void skip(int64_t ms);
   void in(TimeMs ms, std::function<void()> job) { network_.at(now() + ms, std::move(job)); }
   /// Asks `done` every 100 ms. False after `max_ms`, or at a violation.
   bool run_until(const std::function<bool()>& done, TimeMs max_ms);
@@ -139,6 +148,7 @@ class SiteWorld {
   SimNode::Watch watch_;
   std::vector<std::unique_ptr<SimSite>> sites_;
   std::vector<std::unique_ptr<LinkedNode>> nodes_;
+  int64_t skipped_ms_ = 0;
   bool is_troubled_ = false;
   bool may_show_halves_ = false;
   std::string violation_;

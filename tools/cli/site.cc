@@ -32,8 +32,8 @@ struct SiteArguments {
   std::string name;
   std::string file;
   bool is_edge = false;
-  std::vector<std::string> reads;
-  std::vector<std::string> writes;
+  KeyScope scope;
+  bool finishes = false;
   bool no_wait = false;
   bool is_confirmed = false;
 };
@@ -41,7 +41,7 @@ struct SiteArguments {
 using SiteAction = std::function<Result<bool>(SiteAdmin&, const SiteArguments&)>;
 
 // The node reads any encoding.
-Result<std::string> read_invitation_file(const std::string& file) {
+Result<std::string> read_site_file(const std::string& file) {
   Result<std::string> bytes =
       read_file_bytes(file == "-" ? "/dev/stdin" : file, kMaxInvitationBytes);
   if (bytes.ok()) return bytes;
@@ -70,7 +70,7 @@ class SiteCommands {
   void add_join(const char* name, const char* what,
                 Result<bool> (SiteAdmin::*join)(const std::string&, bool)) const {
     CLI::App* const command = add(name, what, [join](SiteAdmin& admin, const SiteArguments& given) {
-      const Result<std::string> invitation = read_invitation_file(given.file);
+      const Result<std::string> invitation = read_site_file(given.file);
       return invitation.ok() ? (admin.*join)(*invitation, !given.no_wait) : invitation.status();
     });
     command
@@ -86,24 +86,56 @@ class SiteCommands {
   const std::shared_ptr<SiteArguments> arguments_ = std::make_shared<SiteArguments>();
 };
 
+std::vector<CLI::Option*> add_prefix_options(CLI::App& command, KeyScope* scope) {
+  return {
+      command
+          .add_option("--read", scope->reads,
+                      "A prefix of keys that the edge only reads; repeat it for more")
+          ->allow_extra_args(false),
+      command
+          .add_option("--write", scope->writes, "A prefix of keys that the edge reads and writes")
+          ->allow_extra_args(false)};
+}
+
 void add_invite_command(const SiteCommands& commands) {
   SiteArguments& arguments = commands.arguments();
   CLI::App* const invite =
       commands.add("invite", "Print the invitation for a new site; keep it secret",
                    [](SiteAdmin& admin, const auto& given) {
-                     return admin.invite(given.name, given.is_edge, given.reads, given.writes);
+                     return admin.invite(given.name, given.is_edge, given.scope);
                    });
   invite->add_option("name", arguments.name, "Name of the new site")->required();
   CLI::Option* const edge = invite->add_flag(
       "--edge", arguments.is_edge, "It links only with this site, and holds some prefixes");
-  invite
-      ->add_option("--read", arguments.reads,
-                   "A prefix of keys that the edge only reads; repeat it for more")
-      ->needs(edge)
-      ->allow_extra_args(false);
-  invite->add_option("--write", arguments.writes, "A prefix of keys that the edge reads and writes")
-      ->needs(edge)
-      ->allow_extra_args(false);
+  for (CLI::Option* const option : add_prefix_options(*invite, &arguments.scope))
+    option->needs(edge);
+}
+
+void add_prefixes_command(const SiteCommands& commands) {
+  CLI::App* const prefixes =
+      commands.add("prefixes", "Replace the prefixes of an edge; it keeps those that it writes",
+                   [](SiteAdmin& admin, const auto& given) {
+                     return admin.set_prefixes(given.name, given.scope);
+                   });
+  prefixes->add_option("name", commands.arguments().name, "An edge of this site")->required();
+  add_prefix_options(*prefixes, &commands.arguments().scope);
+}
+
+void add_rotate_command(const SiteCommands& commands) {
+  CLI::App* const rotate = commands.add(
+      "rotate", "Change the group's secret: begin at all core sites, then finish at each",
+      [](SiteAdmin& admin, const SiteArguments& given) -> Result<bool> {
+        if (given.finishes) return admin.finish_rotation();
+        if (given.file.empty())
+          return Status::invalid_argument("give the file with the new secret, or --finish");
+        const Result<std::string> secret = read_site_file(given.file);
+        return secret.ok() ? admin.begin_rotation(*secret) : secret.status();
+      });
+  CLI::Option* const file =
+      rotate->add_option("file", commands.arguments().file,
+                         "The new secret, as from 'openssl rand -hex 32'; - is the standard input");
+  rotate->add_flag("--finish", commands.arguments().finishes, "Stop accepting the old secret")
+      ->excludes(file);
 }
 
 }  // namespace
@@ -142,6 +174,8 @@ void add_site_command(CLI::App& app, int* exit_code) {
            [](SiteAdmin& admin, const auto& given) { return admin.retire(given.name); })
       ->add_option("name", name, "The site; its writes that have not arrived stay there")
       ->required();
+  add_prefixes_command(commands);
+  add_rotate_command(commands);
   commands.add_join("rejoin", "Save a retired node's store, empty it, and join again",
                     &SiteAdmin::rejoin);
   commands

@@ -7,7 +7,6 @@
 #include <thread>
 
 #include "server/protocol/resp/quoting.h"
-#include "storage/row/sites/site_list.h"
 #include "tools/cli/progress.h"
 
 namespace syntropy {
@@ -41,6 +40,29 @@ std::string age_text(int64_t ms) {
 
 std::string bytes_of(const InfoFields& parts, const char* name) {
   return bytes_text(static_cast<uint64_t>(field_number(parts, name)));
+}
+
+RespCommand with_prefixes(RespCommand command, const KeyScope& scope) {
+  for (const std::string& prefix : scope.reads) command.insert(command.end(), {"READ", prefix});
+  for (const std::string& prefix : scope.writes) command.insert(command.end(), {"WRITE", prefix});
+  return command;
+}
+
+void warn_of_wide_prefixes(const KeyScope& scope) {
+  for (const auto* const prefixes : {&scope.reads, &scope.writes}) {
+    for (const std::string& prefix : *prefixes) {
+      if (KeyScope{{prefix}, {}}.read_slots().count() == 1) continue;
+      std::string shown;
+      append_quoted(&shown, prefix);
+      fmt::print(stderr,
+                 "The prefix {} has no whole hash tag. So the hub reads all its keys when the edge "
+                 "links{}.\n",
+                 shown,
+                 prefixes == &scope.writes
+                     ? ", and it purges no deleted keys while the edge is away"
+                     : "");
+    }
+  }
 }
 
 // Returns how many keys it has deleted.
@@ -140,29 +162,39 @@ Result<bool> SiteAdmin::create(const std::string& name) {
   return done.ok() ? await_site(/*until_loaded=*/true) : done.status();
 }
 
-Result<bool> SiteAdmin::invite(const std::string& name, bool is_edge,
-                               const std::vector<std::string>& reads,
-                               const std::vector<std::string>& writes) {
+Result<bool> SiteAdmin::invite(const std::string& name, bool is_edge, const KeyScope& scope) {
   RespCommand command = {"SITE", "INVITE", name};
   if (is_edge) command.emplace_back("EDGE");
-  for (const std::string& prefix : reads) command.insert(command.end(), {"READ", prefix});
-  for (const std::string& prefix : writes) command.insert(command.end(), {"WRITE", prefix});
-  const Result<std::string> invitation = change(command);
+  const Result<std::string> invitation = change(with_prefixes(command, scope));
   if (!invitation.ok()) return invitation.status();
   fmt::print("{}\n", *invitation);
-  for (const auto* const prefixes : {&reads, &writes}) {
-    for (const std::string& prefix : *prefixes) {
-      if (KeyScope{{prefix}, {}}.read_slots().count() == 1) continue;
-      std::string shown;
-      append_quoted(&shown, prefix);
-      fmt::print(
-          stderr,
-          "The prefix {} has no whole hash tag. So the hub reads all its keys when the edge "
-          "links{}.\n",
-          shown,
-          prefixes == &writes ? ", and it purges no deleted keys while the edge is away" : "");
-    }
-  }
+  warn_of_wide_prefixes(scope);
+  return true;
+}
+
+Result<bool> SiteAdmin::set_prefixes(const std::string& name, const KeyScope& scope) {
+  if (scope == KeyScope())
+    return Status::invalid_argument("give all prefixes of the edge, with --read and --write");
+  const Result<std::string> done = change(with_prefixes({"SITE", "PREFIXES", name}, scope));
+  if (!done.ok()) return done.status();
+  fmt::print("The edge '{}' takes these prefixes when it links next.\n", name);
+  warn_of_wide_prefixes(scope);
+  return true;
+}
+
+Result<bool> SiteAdmin::begin_rotation(const std::string& secret) {
+  const Result<std::string> done = change({"SITE", "ROTATE", "BEGIN", secret});
+  if (!done.ok()) return done.status();
+  fmt::print(
+      "This site accepts the new secret. Give it to all core sites, and then run 'syntropy site "
+      "rotate --finish' at each.\n");
+  return true;
+}
+
+Result<bool> SiteAdmin::finish_rotation() {
+  const Result<std::string> done = change({"SITE", "ROTATE", "FINISH"});
+  if (!done.ok()) return done.status();
+  fmt::print("This site accepts only the new secret now.\n");
   return true;
 }
 
@@ -229,29 +261,37 @@ Result<bool> SiteAdmin::retire(const std::string& name) {
 Result<bool> SiteAdmin::compare(const std::string& name) {
   const Result<SiteView> seen = linked_view();
   if (!seen.ok()) return seen.status();
-  std::vector<std::string> names;
+  if (!name.empty()) return compare_with(name);
+  bool are_equal = true;
+  Status outcome = Status::unavailable("no other site is linked");
   for (const auto& [other, peer] : seen->peers) {
     const std::string state = field_text(peer.parts, "state");
-    const bool is_core =
-        field_text(peer.parts, "kind") == "core" && state != "invited" && state != "retired";
-    if (is_core || state == "following") names.push_back(other);
-  }
-  if (!name.empty()) names = {name};
-  if (names.empty()) return Status::invalid_argument("no other site has joined");
-  bool are_equal = true;
-  for (const std::string& other : names) {
-    int64_t rows = 0;
-    for (const NodeAddress& primary : primaries_) {
-      const Result<RespReply> reply =
-          ask_site_node(primary, {"SITE", "COMPARE", other}, /*is_long=*/true);
-      if (!reply.ok()) return reply.status();
-      rows += reply->integer;
+    if (state == "invited" || state == "retired") continue;
+    const Result<bool> is_equal = compare_with(other);
+    if (is_equal.ok()) {
+      outcome = Status();
+      are_equal = are_equal && *is_equal;
+    } else if (field_text(peer.parts, "kind") == "edge" &&
+               is_equal.status().message().find("there is no link") != std::string_view::npos) {
+      fmt::print("{}: not compared, because the edge is away\n", other);
+    } else {
+      return is_equal.status();
     }
-    fmt::print("{}: {}\n", other,
-               rows == 0 ? "equal" : fmt::format("{} rows differed, and are merged now", rows));
-    are_equal = are_equal && rows == 0;
   }
-  return are_equal;
+  return outcome.ok() ? Result<bool>(are_equal) : outcome;
+}
+
+Result<bool> SiteAdmin::compare_with(const std::string& name) {
+  int64_t rows = 0;
+  for (const NodeAddress& primary : primaries_) {
+    const Result<RespReply> reply =
+        ask_site_node(primary, {"SITE", "COMPARE", name}, /*is_long=*/true);
+    if (!reply.ok()) return reply.status();
+    rows += reply->integer;
+  }
+  fmt::print("{}: {}\n", name,
+             rows == 0 ? "equal" : fmt::format("{} rows differed, and are merged now", rows));
+  return rows == 0;
 }
 
 Result<bool> SiteAdmin::flush() {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/services/health/site_view.h"
+#include "storage/row/sites/site_list.h"
 #include "tools/cli/topology.h"
 
 namespace syntropy {
@@ -19,8 +20,10 @@ class SiteAdmin {
   static Result<SiteAdmin> open(const NodeAddress& entry);
 
   Result<bool> create(const std::string& name);
-  Result<bool> invite(const std::string& name, bool is_edge, const std::vector<std::string>& reads,
-                      const std::vector<std::string>& writes);
+  Result<bool> invite(const std::string& name, bool is_edge, const KeyScope& scope);
+  Result<bool> set_prefixes(const std::string& name, const KeyScope& scope);
+  Result<bool> begin_rotation(const std::string& secret);
+  Result<bool> finish_rotation();
   /// `waits`: until the site serves its keys.
   Result<bool> join(const std::string& invitation, bool waits);
   Result<bool> rejoin(const std::string& invitation, bool waits);
@@ -40,6 +43,7 @@ class SiteAdmin {
   Result<std::string> change(const RespCommand& command);
   Result<SiteView> view();
   Result<SiteView> linked_view();
+  Result<bool> compare_with(const std::string& name);
   Result<bool> await_site(bool until_loaded);
 
   std::vector<NodeAddress> primaries_;  // that of slot 0 comes first

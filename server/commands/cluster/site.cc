@@ -10,7 +10,8 @@
 #include "server/commands/common/help.h"
 #include "server/commands/server/info.h"
 #include "server/execution/context.h"
-#include "server/sites/invitation.h"
+#include "server/sites/group/edge_renewal.h"
+#include "server/sites/group/invitation.h"
 #include "server/sites/sites.h"
 #include "storage/base/slot.h"
 
@@ -62,24 +63,49 @@ void site_rejoin_command(Call& call, Sites& sites) {
   saved.ok() ? call.reply.bulk(*saved) : reply_site_error(call, saved.status());
 }
 
-void site_invite_command(Call& call, Sites& sites) {
-  std::optional<KeyScope> scope;
-  if (call.argc() > 3) {
-    if (!equals_ignoring_case(call.args[3], "edge") || call.argc() % 2 != 0)
-      return reply_syntax_error(call);
-    scope.emplace();
-    for (size_t i = 4; i < call.argc(); i += 2) {
-      const bool writes = equals_ignoring_case(call.args[i], "write");
-      if (!writes && !equals_ignoring_case(call.args[i], "read")) return reply_syntax_error(call);
-      (writes ? scope->writes : scope->reads).emplace_back(call.args[i + 1]);
-    }
+// The arguments from `first` on. Unset: they are not pairs of READ or WRITE and a prefix.
+std::optional<KeyScope> scope_arguments(const Call& call, size_t first) {
+  if ((call.argc() - first) % 2 != 0) return std::nullopt;
+  KeyScope scope;
+  for (size_t i = first; i < call.argc(); i += 2) {
+    const bool writes = equals_ignoring_case(call.args[i], "write");
+    if (!writes && !equals_ignoring_case(call.args[i], "read")) return std::nullopt;
+    (writes ? scope.writes : scope.reads).emplace_back(call.args[i + 1]);
   }
+  return scope;
+}
+
+void site_invite_command(Call& call, Sites& sites) {
+  const bool is_edge = call.argc() > 3 && equals_ignoring_case(call.args[3], "edge");
+  const std::optional<KeyScope> scope = is_edge ? scope_arguments(call, 4) : std::nullopt;
+  if (call.argc() > 3 && !scope) return reply_syntax_error(call);
   Result<std::string> invitation = std::string();
   const Status stored = sites.change_list([&](SiteList* list, Random& random) {
     invitation = invite_site(list, call.args[2], scope, random);
     return invitation.status();
   });
   stored.ok() ? call.reply.bulk(*invitation) : reply_site_error(call, stored);
+}
+
+void site_prefixes_command(Call& call, Sites& sites) {
+  const std::optional<KeyScope> scope = scope_arguments(call, 3);
+  if (!scope) return reply_syntax_error(call);
+  const auto rescope = [&call, &wanted = *scope](SiteList* list, Random&) {
+    return rescope_edge(list, call.args[2], wanted, call.now_ms);
+  };
+  reply_site_status(call, sites.change_list(rescope));
+}
+
+void site_rotate_command(Call& call, Sites& sites) {
+  const bool begins = equals_ignoring_case(call.args[2], "begin");
+  if (call.argc() != (begins ? 4U : 3U) ||
+      (!begins && !equals_ignoring_case(call.args[2], "finish")))
+    return reply_syntax_error(call);
+  const auto rotate = [&](SiteList* list, Random&) {
+    return begins ? begin_rotation(list, call.args[3], call.now_ms)
+                  : finish_rotation(list, call.now_ms);
+  };
+  reply_site_status(call, sites.change_list(rotate));
 }
 
 void site_retire_command(Call& call, Sites& sites) {
@@ -130,12 +156,13 @@ void site_wait_command(Call& call, Sites& sites) {
   const std::shared_ptr<SiteNode> node = running_site_node(call, sites);
   if (!node) return;
   const auto wanted = static_cast<uint64_t>(std::max<int64_t>(*count, 0));
-  call.client.replica_wait.emplace().for_sites = [node, wanted, timeout_ms](auto done) {
+  call.client.replica_wait = Client::ReplicaWait();
+  call.client.replica_wait->for_sites = [node, wanted, timeout_ms](auto done) {
     node->wait(wanted, *timeout_ms, std::move(done));
   };
 }
 
-// As a text, it is the three numbers with 16 hexadecimal digits each.
+// As a text, it is the four numbers with 16 hexadecimal digits each.
 struct SiteToken {
   SiteId site = 0;
   SiteMoment moment;
@@ -147,15 +174,17 @@ void site_token_command(Call& call) {
   if (follows_another(call)) return call.reply.error("ERR only a primary gives tokens");
   Cluster* const cluster = call.server.cluster;
   const uint64_t epoch = cluster != nullptr ? cluster->gate().routing()->config_epoch : 0;
-  call.reply.bulk(fmt::format("{:016x}{:016x}{:016x}", list->self, epoch, call.tick.watch_stamp()));
+  call.reply.bulk(fmt::format("{:016x}{:016x}{:016x}{:016x}", list->self, epoch,
+                              call.tick.watch_stamp(), call.server.keyspace.stats().writer_id));
 }
 
 std::optional<SiteToken> parse_site_token(std::string_view text) {
   constexpr size_t kDigits = 16;
-  if (text.size() != 3 * kDigits) return std::nullopt;
+  if (text.size() != 4 * kDigits) return std::nullopt;
   SiteToken token;
   const char* first = text.data();
-  for (uint64_t* const number : {&token.site, &token.moment.epoch, &token.moment.stamp}) {
+  for (uint64_t* const number :
+       {&token.site, &token.moment.epoch, &token.moment.stamp, &token.moment.writer}) {
     if (std::from_chars(first, first + kDigits, *number, 16).ptr != first + kDigits)
       return std::nullopt;
     first += kDigits;
@@ -174,7 +203,8 @@ void site_await_command(Call& call, Sites& sites) {
   const Site* const site = list ? list->find(token->site) : nullptr;
   if (site == nullptr || !list->is_peer(*site))
     return call.reply.error("ERR the token is not of a site that is linked with this one");
-  call.client.replica_wait.emplace().for_sites = [=, slot = slot_of(call.args[2])](auto done) {
+  call.client.replica_wait = Client::ReplicaWait();
+  call.client.replica_wait->for_sites = [=, slot = slot_of(call.args[2])](auto done) {
     node->await(token->site, slot, token->moment, *timeout_ms, std::move(done));
   };
 }
@@ -207,6 +237,9 @@ constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
                  "Makes this empty store the site that an invitation names.", "O(1)", "invitation"),
     keyless_spec("pause", -2, kSiteChange, with_sites<site_pause_command<true>>, kSiteSince,
                  "Stops the link with a site, or with all sites.", "O(1)", "[name]"),
+    keyless_spec("prefixes", -5, kSiteChange, with_sites<site_prefixes_command>, kSiteSince,
+                 "Replaces the prefixes of an edge of this site.", "O(1)",
+                 "name READ prefix|WRITE prefix [READ prefix|WRITE prefix ...]"),
     keyless_spec("rejoin", 3, kSiteChange, with_sites<site_rejoin_command>, kSiteSince,
                  "Saves this store, empties it, and joins with a new invitation.",
                  "O(N) where N is the number of rows", "invitation"),
@@ -214,9 +247,12 @@ constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
                  "Ends the pause of the link with a site, or with all sites.", "O(1)", "[name]"),
     keyless_spec("retire", 3, kSiteChange, with_sites<site_retire_command>, kSiteSince,
                  "Removes a site from the group for good.", "O(1)", "name"),
+    keyless_spec("rotate", -3, kSiteChange, with_sites<site_rotate_command>, kSiteSince,
+                 "Accepts a new secret of the group, or drops the old one.",
+                 "O(N) where N is the number of sites", "BEGIN secret|FINISH"),
     keyless_spec("status", 2, kAdminFlags, site_status_command, kSiteSince,
                  "Returns the section 'sites' of INFO.", "O(N) where N is the number of sites"),
-    with_routing_key(keyless_spec("token", 3, kFast, site_token_command, kSiteSince,
+    with_routing_key(keyless_spec("token", 3, kFast | kNoScript, site_token_command, kSiteSince,
                                   "Returns a token for all writes to a key so far, for SITE AWAIT.",
                                   "O(1)", "key")),
     keyless_spec("wait", 4, kNoScript | kNoMulti | kNoRows, with_sites<site_wait_command>,
@@ -246,15 +282,18 @@ void info_peer(size_t index, const PeerReport& peer, InfoSection& out) {
 void info_sites(const Call& call, InfoSection& out) {
   const Sites* const sites = call.server.sites;
   const auto report = sites != nullptr ? sites->report() : std::make_shared<const SiteReport>();
-  out.field("site_name", report->name);
+  out.field("site_enabled", report->name.empty() ? 0 : 1);
   if (!report->node_error.empty()) out.text("site_error", report->node_error);
   if (report->name.empty()) return;
+  out.field("site_name", report->name);
   out.field("site_kind", report->is_edge ? "edge" : "core");
   out.field("site_state", report->is_retired   ? "retired"
                           : report->is_loading ? "loading"
                                                : "serving");
   out.field("site_slots", report->slots);
   out.field("site_watermark_age_ms", report->watermark_age_ms);
+  out.field("site_log_bytes", report->log_bytes);
+  out.field("site_secrets", report->secrets);
   if (!report->shard_error.empty()) out.text("site_shard_error", report->shard_error);
   out.field("sites", report->peers.size());
   for (size_t i = 0; i < report->peers.size(); ++i) info_peer(i, report->peers[i], out);

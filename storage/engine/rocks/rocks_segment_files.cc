@@ -1,5 +1,7 @@
 #include "storage/engine/rocks/rocks_segment_files.h"
 
+#include <rocksdb/file_system.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -108,6 +110,7 @@ class SegmentsInDirectory final : public SegmentFiles {
 
 std::shared_ptr<SegmentFiles> segment_files_in(std::string dir,
                                                std::shared_ptr<rocksdb::FileSystem> file_system) {
+  if (!file_system) file_system = rocksdb::FileSystem::Default();
   return std::make_shared<SegmentsInDirectory>(std::move(dir), std::move(file_system));
 }
 

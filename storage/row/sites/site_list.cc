@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <tuple>
+#include <utility>
 
 #include "storage/base/last_stamp.h"
 #include "storage/row/library_row.h"
@@ -49,10 +50,14 @@ void put_site(std::string* out, const Site& site) {
   out->push_back(static_cast<char>(site.standing));
   put_fixed64_le(out, site.nonce);
   put_varint32(out, site.databases);
+  out->push_back(site.is_standalone ? 1 : 0);
+  put_varint64(out, site.scoped_ms);
   put_texts(out, site.scope.reads);
   put_texts(out, site.scope.writes);
   put_varint64(out, site.addressed_ms);
   put_texts(out, site.addresses);
+  put_varint64(out, site.secret_ms);
+  put_fixed64_le(out, site.secret_check);
   put_varint64(out, site.seen_ms);
   put_varint64(out, site.paused_ms);
   out->push_back(site.is_paused ? 1 : 0);
@@ -60,22 +65,26 @@ void put_site(std::string* out, const Site& site) {
 
 bool read_site(ByteReader* reader, Site* site) {
   uint8_t standing = 0;
+  uint8_t standalone = 0;
   uint8_t paused = 0;
-  const bool is_whole = reader->read_fixed64_le(&site->id) && read_text(reader, &site->name) &&
-                        reader->read_fixed64_le(&site->hub) &&
-                        reader->read_varint32(&site->number) && reader->read_u8(&standing) &&
-                        reader->read_fixed64_le(&site->nonce) &&
-                        reader->read_varint32(&site->databases) &&
-                        read_texts(reader, kMaxSitePrefixes, &site->scope.reads) &&
-                        read_texts(reader, kMaxSitePrefixes, &site->scope.writes) &&
-                        reader->read_varint64(&site->addressed_ms) &&
-                        read_texts(reader, kMaxSiteAddresses, &site->addresses) &&
-                        reader->read_varint64(&site->seen_ms) &&
-                        reader->read_varint64(&site->paused_ms) && reader->read_u8(&paused);
+  const bool is_whole =
+      reader->read_fixed64_le(&site->id) && read_text(reader, &site->name) &&
+      reader->read_fixed64_le(&site->hub) && reader->read_varint32(&site->number) &&
+      reader->read_u8(&standing) && reader->read_fixed64_le(&site->nonce) &&
+      reader->read_varint32(&site->databases) && reader->read_u8(&standalone) &&
+      reader->read_varint64(&site->scoped_ms) &&
+      read_texts(reader, kMaxSitePrefixes, &site->scope.reads) &&
+      read_texts(reader, kMaxSitePrefixes, &site->scope.writes) &&
+      reader->read_varint64(&site->addressed_ms) &&
+      read_texts(reader, kMaxSiteAddresses, &site->addresses) &&
+      reader->read_varint64(&site->secret_ms) && reader->read_fixed64_le(&site->secret_check) &&
+      reader->read_varint64(&site->seen_ms) && reader->read_varint64(&site->paused_ms) &&
+      reader->read_u8(&paused);
   site->standing = static_cast<SiteStanding>(standing);
+  site->is_standalone = standalone != 0;
   site->is_paused = paused != 0;
   return is_whole && is_site_name(site->name) && site->standing <= SiteStanding::kRetired &&
-         paused <= 1 && site->databases <= kLibraryDb;
+         standalone <= 1 && paused <= 1 && site->databases <= kLibraryDb;
 }
 
 std::string site_row_key(std::string_view name) {
@@ -146,7 +155,7 @@ std::vector<const Site*> SiteList::peers() const {
 // A retired site counts too: it may have been active at a site that this one never heard that from.
 uint64_t SiteList::digest() const {
   constexpr uint64_t kOddMultiplier = 0x9E3779B97F4A7C15;
-  uint64_t digest = 0;
+  uint64_t digest = own().scoped_ms;
   for (const Site& site : sites) {
     if (site.is_edge() || site.standing == SiteStanding::kInvited) continue;
     digest = (digest ^ (site.id + static_cast<uint64_t>(site.standing))) * kOddMultiplier;
@@ -156,14 +165,17 @@ uint64_t SiteList::digest() const {
 
 void SiteList::join(const Site& site, bool is_own_view) {
   auto at = std::ranges::lower_bound(sites, site.id, {}, &Site::id);
-  if (at == sites.end() || at->id != site.id) {
+  if (at == sites.end() || at->id != site.id)
     at = sites.insert(at, {site.id, site.name, site.hub, site.number});
-    at->scope = site.scope;
-  }
   const bool is_used_twice = at->nonce != 0 && site.nonce != 0 && at->nonce != site.nonce;
   at->standing = is_used_twice ? SiteStanding::kRetired : std::max(at->standing, site.standing);
   at->nonce = std::max(at->nonce, site.nonce);
   at->databases = std::max(at->databases, site.databases);
+  at->is_standalone = at->is_standalone || site.is_standalone;
+  if (std::tie(site.scoped_ms, site.scope) > std::tie(at->scoped_ms, at->scope))
+    std::tie(at->scoped_ms, at->scope) = std::tie(site.scoped_ms, site.scope);
+  std::tie(at->secret_ms, at->secret_check) =
+      std::max(std::pair(at->secret_ms, at->secret_check), {site.secret_ms, site.secret_check});
   if (std::tie(site.addressed_ms, site.addresses) > std::tie(at->addressed_ms, at->addresses)) {
     at->addressed_ms = site.addressed_ms;
     at->addresses = site.addresses;
@@ -178,6 +190,8 @@ void SiteList::join(const Site& site, bool is_own_view) {
 
 void SiteList::join(const SiteList& other) {
   flushed = std::max(flushed, other.flushed);
+  if (other.self == self && std::tie(other.keyed_ms, other.keys) > std::tie(keyed_ms, keys))
+    std::tie(keyed_ms, keys) = std::tie(other.keyed_ms, other.keys);
   for (const Site& site : other.sites) {
     if (other.self == self || !site.is_edge()) join(site, other.self == self);
   }
@@ -186,7 +200,8 @@ void SiteList::join(const SiteList& other) {
 std::string encode_site_list(const SiteList& list) {
   std::string bytes(1, static_cast<char>(kSiteRowFormat));
   put_fixed64_le(&bytes, list.self);
-  put_text(&bytes, list.key);
+  put_texts(&bytes, list.keys);
+  put_varint64(&bytes, list.keyed_ms);
   put_text(&bytes, list.authority);
   put_varint64(&bytes, list.flushed);
   put_varint64(&bytes, list.sites.size());
@@ -201,7 +216,8 @@ Result<SiteList> decode_site_list(std::string_view bytes) {
   uint64_t count = 0;
   bool is_sound = bytes.size() <= kMaxSiteListBytes && reader.read_u8(&format) &&
                   format == kSiteRowFormat && reader.read_fixed64_le(&list.self) &&
-                  read_text(&reader, &list.key) && read_text(&reader, &list.authority) &&
+                  read_texts(&reader, kMaxSiteKeys, &list.keys) &&
+                  reader.read_varint64(&list.keyed_ms) && read_text(&reader, &list.authority) &&
                   reader.read_varint64(&list.flushed) && reader.read_varint64(&count);
   for (SiteId last = 0; is_sound && list.sites.size() < count; last = list.sites.back().id)
     is_sound = read_site(&reader, &list.sites.emplace_back()) && list.sites.back().id > last;

@@ -4,10 +4,10 @@
 // and no stamp is ever lost.
 //
 //   name  := 00 "sites"
-//   list  := format:u8=1 self:u64 key:text authority:text flushed:varint n:varint site*n
-//   site  := id:u64 name:text hub:u64 number:varint standing:u8 nonce:u64 databases:varint
-//            reads:texts writes:texts addressed_ms:varint addresses:texts
-//            seen_ms:varint paused_ms:varint paused:u8                    ascending by id
+//   list  := format:u8=1 self:u64 keys:texts keyed_ms:varint authority:text flushed:varint n:varint site*n
+//   site  := id:u64 name:text hub:u64 number:varint standing:u8 nonce:u64 databases:varint standalone:u8
+//            scoped_ms:varint reads:texts writes:texts addressed_ms:varint addresses:texts
+//            secret_ms:varint secret_check:u64 seen_ms:varint paused_ms:varint paused:u8    ascending by id
 //   texts := n:varint text*n                text as in storage/row/unit.h
 //
 //   name  := 00 "marks"
@@ -33,7 +33,8 @@ inline constexpr size_t kMaxCoreSites = 16;  // that aren't retired
 inline constexpr size_t kMaxSiteNameBytes = 64;
 inline constexpr size_t kMaxSitePrefixes = 16;  // of each kind, for one edge
 inline constexpr size_t kMaxSiteAddresses = 32;
-inline constexpr size_t kMaxSiteTextBytes = 256;  // of a prefix or an address
+inline constexpr size_t kMaxSiteKeys = 4;
+inline constexpr size_t kMaxSiteTextBytes = 256;  // of a prefix, an address or a key
 inline constexpr size_t kMaxSiteListBytes = size_t{768} << 10;
 
 /// 1 to kMaxSiteNameBytes letters, digits, '-', '_' or '.'.
@@ -50,7 +51,8 @@ struct KeyScope {
   SlotRanges read_slots() const;
   SlotRanges write_slots() const;
 
-  bool operator==(const KeyScope&) const = default;
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the defaulted comparison
+  auto operator<=>(const KeyScope&) const = default;
 };
 
 /// A site only moves down this list.
@@ -67,11 +69,15 @@ struct Site {
   /// Of a core site; the founder has 0. Of two core sites, the one with the greater number dials.
   uint32_t number = 0;
   SiteStanding standing = SiteStanding::kInvited;
-  uint64_t nonce = 0;         // drawn by the store that has used the invitation; 0: none has
-  uint32_t databases = 0;     // that it had then
-  KeyScope scope = {};        // of an edge
-  uint64_t addressed_ms = 0;  // Unix time at which `addresses` were set
+  uint64_t nonce = 0;          // drawn by the store that has used the invitation; 0: none has
+  uint32_t databases = 0;      // that it had then
+  bool is_standalone = false;  // and it was one node, without a cluster
+  KeyScope scope = {};         // of an edge
+  uint64_t scoped_ms = 0;      // Unix time at which its hub has changed `scope`; 0: it has not
+  uint64_t addressed_ms = 0;   // Unix time at which `addresses` were set
   std::vector<std::string> addresses = {};  // "host:port" of a core site's nodes
+  uint64_t secret_check = 0;  // names the newest secret that it has, or that its key is made of
+  uint64_t secret_ms = 0;     // Unix time at which it got that; 0: with its invitation
 
   // What the list's own site says about that one. Other sites don't take it over.
   uint64_t seen_ms = 0;    // Unix time at which an edge was linked; renewed only now and then
@@ -86,11 +92,13 @@ struct Site {
 
 /// A core site lists all core sites, and its own edges. An edge lists itself and its hub.
 struct SiteList {
-  SiteId self = 0;             // `sites` has it
-  std::string key = {};        // at a core site the group's secret; at an edge its own key
+  SiteId self = 0;  // `sites` has it
+  /// At a core site the group's secret, and the next ones during a rotation. At an edge its own key.
+  std::vector<std::string> keys = {};
   std::string authority = {};  // the certificate that a peer's must be signed with (PEM); or empty
   HlcStamp flushed = 0;        // no shard of the founder has a later flush
   std::vector<Site> sites = {};
+  uint64_t keyed_ms = 0;  // Unix time at which `keys` were changed; 0: never
 
   /// Null if there is none.
   const Site* find(SiteId id) const;
@@ -101,7 +109,8 @@ struct SiteList {
   /// The active sites that this one links with. A retired site keeps only its edges.
   std::vector<const Site*> peers() const;
   bool is_peer(const Site& site) const;
-  /// A hash of which core sites are active. Marks count only between sites at which it is equal.
+  /// A hash of which core sites are active, and at an edge of its scope. Marks count only while it stays
+  /// equal, and only between core sites at which it is.
   uint64_t digest() const;
 
   /// Adds the site, or joins it with its entry. If two stores have used one invitation, the site is retired.

@@ -56,7 +56,12 @@ void Stream::set_group(std::string_view name, EntryId last_id, int64_t entries_r
   }
   stage_removal(ranks(StreamSection::kLate, name));
   write();  // older than the base, so that nothing of it looks like an acknowledgement
-  stage_group(name, {now().stamp, last_id, entries_read, last_id});
+  StreamGroup state{now().stamp, last_id, entries_read, last_id};
+  if (TickStore& store = tick_.store_to_write(); store.shared().site.is_linked()) {
+    const Parts parts(store, {store.locate(db_, key_).db, key_, RowKind::kStream});
+    state.is_first = !parts.find(group_name(name)).row;
+  }
+  stage_group(name, state);
   write();
 }
 

@@ -110,6 +110,13 @@ class Site:
         return [dict(part.split("=") for part in line.split(","))
                 for info in infos for line in info.values() if line.startswith(f"name={name},")]
 
+    def is_purged(self):
+        """Whether its first node has no rows of keys, dead or alive."""
+        with self.inside():
+            trees = self.nodes[0].fields("INFO", "merkle")
+        return (trees["merkle_ready"], trees["merkle_noted_changes"]) == ("1", "0") and int(
+            trees["merkle_rows"]) <= 2  # the list of sites, and the marks
+
     def total(self, name, count):
         return sum(int(parts[count]) for parts in self.peer(name))
 

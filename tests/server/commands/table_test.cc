@@ -260,8 +260,8 @@ constexpr std::string_view kLater =
     "cluster|getsetaside cluster|getslotmigrations cluster|listsetaside cluster|migrateslots "
     "cluster|myshardid cluster|secret cluster|slot-stats commandlog delex delifeq digest "
     "hexpire hexpireat hexpiretime hgetdel hgetex hotkeys hpersist hpexpire hpexpireat "
-    "hpexpiretime hpttl hsetex httl increx msetex reconcile script|show sentinel waitaof "
-    "xackdel xcfgset xdelex xidmprecord xnack ";
+    "hpexpiretime hpttl hsetex httl increx msetex reconcile script|show sentinel site "
+    "waitaof xackdel xcfgset xdelex xidmprecord xnack ";
 
 std::string or_dash(const std::string& text) { return text.empty() ? "-" : text; }
 

@@ -173,6 +173,34 @@ TEST_F(EmbeddedCommands, ASlowListenerDelaysNoWriteAndKeepsFewKeys) {
   EXPECT_TRUE(alone_.close().ok());
 }
 
+TEST_F(EmbeddedCommands, AnEdgeWithoutAPortHearsOfChangesAndRejoins) {
+  Node hub = open("hub", {"", {{"site-port", free_ports(1)[0]}}});
+  const auto invite = [&hub] {
+    return hub.execute({"SITE", "INVITE", "till", "EDGE", "WRITE", "{t}"})->text;
+  };
+  ASSERT_TRUE(hub.execute({"SITE", "CREATE", "hub"}).ok());
+  std::atomic<bool> has_heard = false;
+  Node edge = open("edge");
+  EXPECT_TRUE(edge.sync(1s).is(StatusCode::kUnavailable));
+  ASSERT_TRUE(edge.join_site(invite()).ok() && edge.sync(30s).ok());
+  const auto listen = [&](const ChangedKeys& changed) {
+    if (std::ranges::count(changed.keys, "{t}k") != 0) has_heard = true;
+  };
+  ASSERT_TRUE(edge.on_change(listen).ok() && hub.put("{t}k", "v").ok());
+  EXPECT_TRUE(eventually([&] { return has_heard.load(); }));
+
+  ASSERT_TRUE(hub.execute({"SITE", "RETIRE", "till"}).ok());
+  EXPECT_TRUE(eventually([&] { return edge.site_status()->is_retired; }));
+  ASSERT_TRUE(edge.put("{t}unsent", "v").ok());
+  EXPECT_FALSE(edge.sync(1s).ok());
+  const Result<std::string> saved = edge.rejoin(invite());
+  ASSERT_TRUE(saved.ok() && edge.sync(30s).ok());
+  EXPECT_EQ(show(edge.get("{t}k")) + " " + show(edge.get("{t}unsent")), "v absent");
+  EXPECT_EQ(
+      show(open("edge/" + std::filesystem::path(*saved).filename().string()).get("{t}unsent")),
+      "v");
+}
+
 TEST_F(EmbeddedCommands, ASnapshotDiffersInWhatWasWrittenSince) {
   ASSERT_TRUE(alone_.put("same", "v").ok() && alone_.put("changed", "v").ok());
   std::filesystem::copy(*alone_.snapshot(), dir_ / "copy",

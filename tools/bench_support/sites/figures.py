@@ -175,14 +175,12 @@ def idle(options: Options) -> None:
         ]
         await_links(*sites)
         group.lose(1)
-        clients = [client_of(site) for site in sites]
-        clients[0].write(
+        client_of(sites[0]).write(
             encode(*command) for n in range(1000) for command in (("SET", n, n), ("DEL", n)))
         began = time.monotonic()
         await_writes(*sites)
-        wait_until(
-            lambda: all(int(client.info("merkle")["merkle_rows"]) < 10 for client in clients),
-            LONGEST_S, "the tombstones are gone")
+        wait_until(lambda: all(site.is_purged() for site in sites), LONGEST_S,
+                   "the tombstones are gone")
         intervals = (time.monotonic() - began) / interval_s
         print(f"tombstones are gone after {intervals:.1f} anti-entropy intervals")
 

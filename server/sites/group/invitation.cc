@@ -1,4 +1,4 @@
-#include "server/sites/invitation.h"
+#include "server/sites/group/invitation.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -9,18 +9,11 @@
 #include <set>
 
 #include "membership/base/facts.h"
-#include "server/sites/link_channel.h"
 
 namespace syntropy {
 namespace {
 
 constexpr std::string_view kInvitationPrefix = "syntropy-invitation-1:";
-
-Sha256 key_of_site(std::string_view secret, SiteId id) {
-  std::string bytes;
-  put_fixed64_le(&bytes, id);
-  return hmac_sha256(secret, {"syntropy site 1", bytes});
-}
 
 SiteId draw_site_id(bool is_edge, Random& random) {
   constexpr uint64_t kNeverZero = 2;
@@ -30,18 +23,6 @@ SiteId draw_site_id(bool is_edge, Random& random) {
 Status check_site_name(std::string_view name) {
   if (is_site_name(name)) return {};
   return Status::invalid_argument("a site's name has 1 to 64 letters, digits, '-', '_' or '.'");
-}
-
-Status check_scope(const KeyScope& scope) {
-  if (scope.reads.empty() && scope.writes.empty())
-    return Status::invalid_argument("an edge needs a prefix to read or to write");
-  const auto is_long = [](const std::string& prefix) { return prefix.size() > kMaxSiteTextBytes; };
-  for (const std::vector<std::string>* const prefixes : {&scope.reads, &scope.writes}) {
-    if (prefixes->size() <= kMaxSitePrefixes && std::ranges::none_of(*prefixes, is_long)) continue;
-    return Status::invalid_argument(
-        "an edge has at most 16 prefixes to read and 16 to write, of 256 bytes each");
-  }
-  return {};
 }
 
 // Above all numbers so far, and unlike those of the present sites modulo kMaxCoreSites.
@@ -60,14 +41,7 @@ Result<uint32_t> next_site_number(const SiteList& list) {
 }
 
 std::string write_invitation(const SiteList& list, const Site& guest) {
-  SiteList given{guest.id, list.key, list.authority, list.flushed};
-  if (guest.is_edge()) given.key = view(key_of_site(list.key, guest.id));
-  for (const Site& site : list.sites) {
-    const bool is_told =
-        site.id == guest.id || (guest.is_edge() ? site.id == list.self : !site.is_edge());
-    if (is_told) given.join(site, /*is_own_view=*/false);
-  }
-  std::string bytes = encode_site_list(given);
+  std::string bytes = encode_site_list(list_for_guest(list, guest));
   put_fixed64_le(&bytes, XXH3_64bits(bytes.data(), bytes.size()));
   const std::vector<unsigned char> numbers(bytes.begin(), bytes.end());
   return fmt::format("{}{:02x}", kInvitationPrefix, fmt::join(numbers, ""));
@@ -75,30 +49,28 @@ std::string write_invitation(const SiteList& list, const Site& guest) {
 
 }  // namespace
 
-SiteId site_of(const NodeId& node) { return load_le<uint64_t>(node.bytes().data()); }
-
-BusOptions site_bus_options(const SiteList& list, Random& random) {
-  constexpr size_t kMaxLinks = 8192;
-  constexpr uint64_t kHandshakeMs = 10'000;  // sites are far apart
-  std::string id(NodeId::random(random).bytes());
-  store_le<uint64_t>(id.data(), list.self);
-  BusOptions options;
-  options.self = *NodeId::from_bytes(id);
-  options.limits.streams = kMaxLinks;
-  options.limits.strangers = kMaxLinks / 8;
-  options.limits.message_bytes = options.limits.stream_frame_bytes = LinkChannel::kMaxFrameBytes;
-  options.limits.handshake_ms = kHandshakeMs;
-  if (list.own().is_edge()) {
-    Sha256 key{};
-    list.key.copy(key.data(), key.size());
-    options.key = ClusterKey::of(key);
-    return options;
+Status check_scope(const KeyScope& scope) {
+  if (scope.reads.empty() && scope.writes.empty())
+    return Status::invalid_argument("an edge needs a prefix to read or to write");
+  const auto is_long = [](const std::string& prefix) { return prefix.size() > kMaxSiteTextBytes; };
+  for (const std::vector<std::string>* const prefixes : {&scope.reads, &scope.writes}) {
+    if (prefixes->size() <= kMaxSitePrefixes && std::ranges::none_of(*prefixes, is_long)) continue;
+    return Status::invalid_argument(
+        "an edge has at most 16 prefixes to read and 16 to write, of 256 bytes each");
   }
-  options.key = ClusterKey::of(key_of_site(list.key, list.self));
-  options.key_of_peer = [secret = list.key](const NodeId& node) {
-    return ClusterKey::of(key_of_site(secret, site_of(node)));
-  };
-  return options;
+  return {};
+}
+
+SiteList list_for_guest(const SiteList& list, const Site& guest) {
+  SiteList given{guest.id, list.keys, list.authority, list.flushed};
+  if (guest.is_edge()) given.keys = {key_for_edge(list, guest.id)};
+  for (const Site& site : list.sites) {
+    const bool is_told =
+        site.id == guest.id || (guest.is_edge() ? site.id == list.self : !site.is_edge());
+    if (is_told) given.join(site, /*is_own_view=*/false);
+  }
+  given.find(guest.id)->secret_check = newest_secret_check(list);
+  return given;
 }
 
 std::optional<PeerAddress> parse_site_address(std::string_view text) {
@@ -121,8 +93,9 @@ std::optional<PeerAddress> parse_site_address(std::string_view text) {
 Result<SiteList> found_group(std::string_view name, std::string secret, const SiteFacts& facts,
                              Random& random) {
   if (Status checked = check_site_name(name); !checked.ok()) return checked;
-  SiteList list{draw_site_id(/*is_edge=*/false, random), std::move(secret)};
+  SiteList list{draw_site_id(/*is_edge=*/false, random), {std::move(secret)}};
   list.sites.push_back({list.self, std::string(name)});
+  list.sites.back().secret_check = newest_secret_check(list);
   accept_invitation(&list, facts, random);
   return list;
 }
@@ -143,6 +116,7 @@ Result<std::string> invite_site(SiteList* list, std::string_view name,
   Site guest{draw_site_id(scope.has_value(), random), std::string(name), scope ? list->self : 0,
              *number};
   guest.scope = scope.value_or(KeyScope());
+  guest.secret_check = newest_secret_check(*list);
   list->join(guest, /*is_own_view=*/true);
   return write_invitation(*list, guest);
 }
@@ -184,8 +158,7 @@ Status pause_sites(SiteList* list, std::optional<std::string_view> name, bool is
 }
 
 Result<SiteList> read_invitation(std::string_view text) {
-  std::string plain(text.substr(0, 8 * kMaxSiteListBytes));
-  std::erase_if(plain, [](char c) { return c <= ' ' || c > '~'; });
+  const std::string plain = visible_ascii(text.substr(0, 8 * kMaxSiteListBytes));
   if (!plain.starts_with(kInvitationPrefix)) {
     return Status::invalid_argument(
         "that is no invitation: give what 'syntropy site invite' has printed");
@@ -204,7 +177,11 @@ Result<SiteList> read_invitation(std::string_view text) {
   const size_t size = bytes.size() - sizeof(uint64_t);
   if (load_le<uint64_t>(bytes.data() + size) != XXH3_64bits(bytes.data(), size)) return damaged;
   Result<SiteList> list = decode_site_list({bytes.data(), size});
-  return list.ok() ? list : Status::invalid_argument(std::string(list.status().message()));
+  if (!list.ok()) return Status::invalid_argument(std::string(list.status().message()));
+  return list->keys.empty() ||
+                 list->find(list->own().is_edge() ? list->own().hub : list->self) == nullptr
+             ? damaged
+             : list;
 }
 
 void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random) {
@@ -212,6 +189,7 @@ void accept_invitation(SiteList* list, const SiteFacts& facts, Random& random) {
   own.standing = SiteStanding::kActive;
   own.nonce = random.next() | 1;
   own.databases = facts.databases;
+  own.is_standalone = facts.is_standalone;
   own.seen_ms = own.addressed_ms = facts.wall_ms;
   if (!facts.address.empty()) own.addresses = {facts.address};
 }

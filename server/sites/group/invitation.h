@@ -1,7 +1,4 @@
-// How sites come into a group and leave it: ids, keys and invitations.
-//
-// All core sites know one secret. A site dials with the key HMAC-SHA256(secret, its id). An edge gets
-// only its own key. Its id is odd, so it can't pass for a core site.
+// How sites come into a group and leave it: ids and invitations. The keys are in group_secret.h.
 //
 // An invitation is the list with which the new site begins (storage/row/sites/site_list.h):
 //
@@ -15,18 +12,11 @@
 #include <string>
 #include <string_view>
 
-#include "rpc/bus.h"
+#include "server/sites/group/group_secret.h"
 #include "storage/base/random.h"
 #include "storage/row/sites/site_list.h"
 
 namespace syntropy {
-
-constexpr bool is_edge_id(SiteId id) { return id % 2 != 0; }
-
-/// The site that a node on the bus between sites belongs to.
-SiteId site_of(const NodeId& node);
-/// Who a process is on that bus, and its keys and limits.
-BusOptions site_bus_options(const SiteList& list, Random& random);
 
 /// "host:port", or "[host]:port". Unset: the text is neither.
 std::optional<PeerAddress> parse_site_address(std::string_view text);
@@ -36,12 +26,17 @@ struct SiteFacts {
   uint32_t databases = 1;
   uint64_t wall_ms = 0;
   std::string address = {};  // of this node; empty if it only dials
+  bool is_standalone = false;
 };
 
 /// The list of a new group. `secret` is random. kInvalidArgument: that is no name.
 Result<SiteList> found_group(std::string_view name, std::string secret, const SiteFacts& facts,
                              Random& random);
 
+/// kInvalidArgument: an edge can't have these prefixes.
+Status check_scope(const KeyScope& scope);
+/// What that site of the list may know of it, with its keys.
+SiteList list_for_guest(const SiteList& list, const Site& guest);
 /// Adds an invited site to the list, and returns its invitation. With a scope, it is an edge of this site.
 /// kInvalidArgument or kAlreadyExists say why that can't be.
 Result<std::string> invite_site(SiteList* list, std::string_view name,
