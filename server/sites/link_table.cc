@@ -31,7 +31,9 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
   reign_ = reign;
   for (const auto& [stream, connection] : connections_) {
     if (is_new_reign) close(*connection, "the slots or the role of a node have changed");
-    if (connection->link) review_link(*connection, is_new_group, list->keys != before->keys);
+    // Also one that has said hello with the old list.
+    if (!is_new_reign && list->keys != before->keys) close(*connection, "the secret has changed");
+    if (connection->link) review_link(*connection, is_new_group);
   }
   for (auto& [site, peer] : peers_) {
     if (is_new_reign) peer.progress = {};
@@ -45,14 +47,12 @@ bool LinkTable::review(const std::shared_ptr<const SiteList>& list, const Reign&
   return is_new_group;
 }
 
-void LinkTable::review_link(Connection& connection, bool is_new_group, bool has_new_keys) {
+void LinkTable::review_link(Connection& connection, bool is_new_group) {
   const Site* const site = list_->find(connection.site);
   if (site == nullptr || !list_->is_peer(*site) || site->is_paused) {
     close(connection, "the link was paused, or a site was retired");
   } else if (site->is_edge() ? site->scope != connection.link->terms().peer.scope : is_new_group) {
     close(connection, "the list of sites has changed");
-  } else if (has_new_keys) {
-    close(connection, "the secret has changed");
   }
 }
 

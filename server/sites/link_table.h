@@ -74,7 +74,7 @@ class LinkTable {
     std::unique_ptr<SiteLink> link;
   };
 
-  void review_link(Connection& connection, bool is_new_group, bool has_new_keys);
+  void review_link(Connection& connection, bool is_new_group);
   Connection& add(StreamId stream, SiteId site);
   void dial(const Site& site, TimeMs now);
   LinkHello hello_for(const Site& site, const SlotRanges& slots) const;

@@ -117,10 +117,10 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (node.sim().keyspace().spools().pending_count() != 0) return node.name() + " has a spool";
   for (const PeerReport& peer : report->peers) {
     *sent_rows += peer.sent_rows;
-    const auto is_that = [&peer](const auto& site) {
-      return peer.name.substr(0, peer.name.find('-')) == site->name;
-    };
-    const bool is_member = (*std::ranges::find_if(world_.sites(), is_that))->is_member();
+    // An invitation that was made twice leaves an entry that is no site's.
+    const SiteId id = node.sim().keyspace().site().list()->named(peer.name)->id;
+    const bool is_member = std::ranges::any_of(
+        world_.sites(), [id](const auto& site) { return site->id == id && site->is_member(); });
     const bool is_quiet = peer.condition == PeerCondition::kFollowing ||
                           peer.condition == PeerCondition::kInvited ||
                           peer.condition == PeerCondition::kUnshared;

@@ -5,7 +5,7 @@ import random
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import Callable
+from typing import Callable, Iterator
 
 from bench_support.shared.client import Client, key
 from bench_support.shared.generator import Generator, Load, once_each
@@ -21,6 +21,8 @@ from harness.sites import Site, await_links, await_writes
 USUAL_INTERVAL = ("--anti-entropy-interval", 60)
 PACE = 10_000  # writes a second
 VALUE_BYTES = 100
+
+Command = tuple[object, ...]
 
 
 def for_seconds(seconds: float) -> Callable[[float], bool]:
@@ -125,6 +127,44 @@ def catch_up(options: Options) -> None:
             print(f"catching up with {changes:,} of {options.keys:,} keys: "
                   f"{traffic / changed:.2f} times their bytes, {took_ms:.0f} ms or "
                   f"{took_ms / ROUND_TRIP_MS:.0f} round trips with the connection")
+
+
+def wire_bytes(options: Options) -> None:
+    chance, keys = random.Random(1), 2000
+
+    def text(size: int = VALUE_BYTES) -> str:
+        return chance.randbytes(size // 2).hex()
+
+    def hashes(fields: int, count: int) -> Iterator[Command]:
+        for n in range(count):
+            yield ("HSET", f"hash{fields}:{n}", *(w for f in range(fields) for w in (f, text())))
+
+    changes: dict[str, Callable[[int], Command]] = {
+        "SET of 100 B": lambda n: ("SET", key(n), text()),
+        "INCR": lambda n: ("INCR", f"count:{n}"),
+        "HSET of 100 B, 50 fields": lambda n: ("HSET", f"hash50:{n}", n % 50, text()),
+        "HSET of 100 B, 1,000 fields": lambda n: ("HSET", f"hash1000:{n % 50}", n % 997, text()),
+        "EXPIRE of 1 KiB": lambda n: ("EXPIRE", f"long:{n}", 3600),
+        "PFADD, 5,000 elements": lambda n: ("PFADD", f"seen:{n % 200}", text(16)),
+    }
+    with running_group(options, is_far=False) as group:
+        eu, us = group.add("eu"), group.add("us")
+        client = client_of(eu)
+        client.write(encode(*command) for command in (*hashes(50, keys), *hashes(1000, 50)))
+        client.write(encode("SET", f"long:{n}", text(1024)) for n in range(keys))
+        client.write(encode("PFADD", f"seen:{n}", *(text(16) for _ in range(5000)))
+                     for n in range(200))
+
+        def sent() -> int:
+            await_writes(eu, us)
+            time.sleep(3)  # until the marks have said that the peer has all, and INFO is new
+            return eu.total("us", "sent_wire_bytes")
+
+        for name, change in changes.items():
+            before = sent()
+            for n in range(keys):
+                client.ask(*change(n))
+            print(f"{name}: {(sent() - before) / keys:.0f} bytes on the wire")
 
 
 def time_to_follow(site: Site, peer: Site) -> float:

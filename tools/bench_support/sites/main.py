@@ -6,6 +6,7 @@ round trip between two of them takes 80 ms. Needs root, nftables, vde-switch and
             1 unless they are equal afterwards, counters are exact and nothing deleted is back.
   rate      SET at a site whose peer is up, or down, against a primary with one replica; on loopback
   lag       from a write until a client at another site has it; also the sends for each write
+  bytes     what one command costs on the wire; on loopback
   catch-up  bytes and time until a site has the writes that it has missed
   failover  time until a peer follows again after a failover and after a slot move
   idle      bytes of an idle link, and how long deleted keys stay
@@ -29,5 +30,6 @@ def main() -> None:
     flags.add("--repeats", 5, "of rate")
     flags.add("--edges", 100, "each is a process")
     execute_parts(flags, {"cut": survive_cut, "rate": figures.rate, "lag": figures.lag,
-                          "catch-up": figures.catch_up, "failover": figures.failover,
-                          "idle": figures.idle, "edges": figures.edges})
+                          "bytes": figures.wire_bytes, "catch-up": figures.catch_up,
+                          "failover": figures.failover, "idle": figures.idle,
+                          "edges": figures.edges})
