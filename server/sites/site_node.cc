@@ -296,6 +296,7 @@ void SiteNode::publish_report(TimeMs now) {
                own.is_retired(), marks->unloaded().intersects(slots),
                slots.count(),    wall_ms - std::min(wall_ms, since_ms),
                upkeep_.error(),  {}};
+    report->held_bytes = upkeep_.held_bytes();
     report->log_bytes = spill_.bytes();
     report->secrets = list_->keys.size();
     for (const Site& site : list_->sites) {

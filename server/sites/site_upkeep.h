@@ -28,6 +28,10 @@ class SiteUpkeep {
 
   /// Why the last round has failed. Empty: it has not.
   const std::string& error() const { return error_; }
+  /// Of the dead rows that wait for other sites.
+  uint64_t held_bytes() const {
+    return purger_ ? purger_->held_bytes() : context_.store.home().held_bytes();
+  }
 
  private:
   void begin_round(const SiteList& list);

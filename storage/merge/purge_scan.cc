@@ -57,6 +57,8 @@ bool part_may_go(HlcStamp watermark, const RowCoverage& coverage, TickStore& sto
   return expired(*head) && changed.ok() && *changed <= watermark;
 }
 
+enum class Verdict : uint8_t { kStays, kHeld, kWanted };
+
 /// `wanted` judges a row with its newest stamp.
 template <class Wanted>
 Result<PurgeScan> scan(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
@@ -79,9 +81,9 @@ Result<PurgeScan> scan(Keyspace& keyspace, uint16_t first_slot, uint16_t last_sl
     if (!row.ok()) return row.status();
     const Result<HlcStamp> newest = newest_stamp_of(*row);
     if (!newest.ok()) return newest.status();
-    if (wanted(*key, at->key(), *row, *newest)) {
-      scan.rows.push_back({std::string(at->key()), *newest});
-    }
+    const Verdict verdict = wanted(*key, at->key(), *row, *newest);
+    if (verdict == Verdict::kWanted) scan.rows.push_back({std::string(at->key()), *newest});
+    if (verdict == Verdict::kHeld) scan.held_bytes += at->key().size() + at->value().size();
   }
   if (!at->status().ok()) return at->status();
   return scan;
@@ -99,8 +101,12 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
     // A shard's libraries are its own. All other rows must be at all sites.
     const bool is_shared = keyspace.site().is_linked() && key.db != kLibraryDb;
     const HlcStamp limit = is_shared ? std::min(watermark, keyspace.purged_up_to(key.slot)) : watermark;
-    if (!key.subkey.empty()) return part_may_go(limit, frozen.coverage, store, key, row, newest);
-    return may_go(limit, frozen.coverage, key, row_key, row, newest);
+    const auto goes_by = [&](HlcStamp stamp) {
+      return key.subkey.empty() ? may_go(stamp, frozen.coverage, key, row_key, row, newest)
+                                : part_may_go(stamp, frozen.coverage, store, key, row, newest);
+    };
+    if (goes_by(limit)) return Verdict::kWanted;
+    return limit < watermark && goes_by(watermark) ? Verdict::kHeld : Verdict::kStays;
   };
   return scan(keyspace, first_slot, last_slot, from, max_rows, frozen, purgeable);
 }
@@ -108,10 +114,11 @@ Result<PurgeScan> scan_purgeable(Keyspace& keyspace, uint16_t first_slot, uint16
 Result<PurgeScan> scan_rows(Keyspace& keyspace, uint16_t first_slot, uint16_t last_slot,
                             HlcStamp newest_version, std::string_view from, uint64_t max_rows) {
   const auto wanted = [&](const RowKeyView&, std::string_view key, const RowView& row, HlcStamp) {
-    if (is_library_row(key)) return false;
+    if (is_library_row(key)) return Verdict::kStays;
     // Elements are told from flushed ones by versions of their own.
-    return row.version.stamp <= newest_version ||
-           (is_collection(row.kind) && has_older_elements(row, newest_version));
+    const bool is_old = row.version.stamp <= newest_version ||
+                        (is_collection(row.kind) && has_older_elements(row, newest_version));
+    return is_old ? Verdict::kWanted : Verdict::kStays;
   };
   return scan(keyspace, first_slot, last_slot, from, max_rows, keyspace.freeze({}), wanted);
 }

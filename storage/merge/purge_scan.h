@@ -38,6 +38,7 @@ struct PurgedRow {
 struct PurgeScan {
   std::vector<PurgedRow> rows;
   std::string next;  // where to go on; empty: all slots are scanned
+  uint64_t held_bytes = 0;  // of the dead rows that stay only because another site may lack them
 };
 
 /// Looks at no more than `max_rows` (at least 1) rows, dead or alive, of the slots from

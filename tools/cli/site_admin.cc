@@ -221,8 +221,9 @@ Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits) {
 Result<bool> SiteAdmin::status() {
   const Result<SiteView> seen = linked_view();
   if (!seen.ok()) return seen.status();
-  fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged.\n", seen->name, seen->state,
-             age_text(seen->watermark_age_ms));
+  fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged; they take {}.\n", seen->name,
+             seen->state, age_text(seen->watermark_age_ms),
+             bytes_text(static_cast<uint64_t>(seen->held_bytes)));
   for (const std::string& error : seen->errors) fmt::print("{}\n", error);
   bool is_well = seen->state == "serving" && seen->errors.empty();
   constexpr std::string_view kLine = "{:16}  {:4}  {:9}  {:>9}  {:>9}  {:>10}  {:>10}  {:>9}\n";

@@ -88,6 +88,10 @@ constexpr FieldMetric kFieldMetrics[] = {
     {"set_aside_bytes", "syntropy_set_aside_bytes", "Size of the entries that are set aside."},
     {"site_watermark_age_ms", "syntropy_site_watermark_age_seconds",
      "For how long deleted rows wait until all sites have them.", 1000},
+    {"site_held_bytes", "syntropy_site_held_bytes",
+     "Size of the deleted rows that wait for other sites."},
+    {"site_log_bytes", "syntropy_site_log_bytes",
+     "Size of the log that is on disk for sites that are behind."},
     {"merkle_purged_rows", "syntropy_rows_purged_total",
      "Deleted rows that were removed for good."},
 };

@@ -151,6 +151,7 @@ json site_json(const std::vector<NodeReport>& reports) {
   json site;
   site["name"] = view.name;
   site["watermark_age_ms"] = view.watermark_age_ms;
+  site["held_bytes"] = view.held_bytes;
   site["peers"] = json::array();
   for (const auto& [name, peer] : view.peers)
     site["peers"].emplace_back(peer.parts)["error"] = peer.error;

@@ -38,6 +38,7 @@ void Purger::prove(std::optional<HlcStamp> stamp, TimeMs now) {
   passing_ = true;
   watermark_ = stamp;
   from_.clear();
+  held_in_pass_ = 0;
   step_at_ = now;
 }
 
@@ -97,6 +98,7 @@ Purger::Step Purger::look(std::optional<HlcStamp> watermark, const std::string& 
     step.rows.push_back(std::move(row));
   }
   step.next = std::move(scan->next);
+  step.held_bytes = scan->held_bytes;
   return step;
 }
 
@@ -121,11 +123,13 @@ void Purger::purged(uint64_t serial, const Step& step, const Status& status) {
 void Purger::go_on(const Step& step, const Status& status) {
   if (!status.ok()) spdlog::warn("dead rows can't be removed: {}", status.message());
   from_ = step.next;
+  held_in_pass_ += step.held_bytes;
   watermark_ = step.watermark;
   step_at_ = now_ + options_.pause_ms;
   if (!status.ok() || from_.empty()) {
     passing_ = false;
     if (status.ok()) last_ = step.watermark;
+    if (status.ok()) held_bytes_ = held_in_pass_;
   }
   events_.done();
 }

@@ -71,6 +71,8 @@ class Purger {
   TimeMs next_deadline() const { return passing_ ? step_at_ : pass_at_; }
 
   uint64_t purged_rows() const { return purged_rows_; }
+  /// PurgeScan::held_bytes of the last whole pass.
+  uint64_t held_bytes() const { return held_bytes_; }
 
  private:
   // What one look at the store says.
@@ -79,6 +81,7 @@ class Purger {
     HlcStamp watermark = 0;
     std::vector<PurgedRow> rows;
     std::string next;  // empty: the pass is over
+    uint64_t held_bytes = 0;
   };
 
   Step look(std::optional<HlcStamp> watermark, const std::string& from, uint64_t rows);
@@ -103,6 +106,8 @@ class Purger {
   HlcStamp last_ = 0;  // of the last pass
   std::string from_;
   uint64_t purged_rows_ = 0;
+  uint64_t held_bytes_ = 0;
+  uint64_t held_in_pass_ = 0;
 };
 
 }  // namespace syntropy

@@ -245,6 +245,7 @@ class ReplicationDriver final : private CommitListener {
     uint64_t partial_syncs = 0;
     uint64_t mended_rows = 0;
     uint64_t purged_rows = 0;
+    uint64_t held_bytes = 0;
     uint64_t input_bytes = 0;
     uint64_t output_bytes = 0;
   };

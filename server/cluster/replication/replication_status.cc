@@ -96,6 +96,7 @@ void ReplicationDriver::show() {
   shown_.partial_syncs = partial_syncs_;
   shown_.mended_rows = mended_rows_;
   shown_.purged_rows = purger_.purged_rows();
+  shown_.held_bytes = leads_ ? purger_.held_bytes() : 0;
   shown_.input_bytes = input_bytes_;
   shown_.output_bytes = output_bytes_;
 }
@@ -149,6 +150,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
   status.partial_syncs = shown_.partial_syncs;
   status.mended_rows = shown_.mended_rows;
   status.purged_rows = shown_.purged_rows;
+  status.held_bytes = shown_.held_bytes;
   status.input_bytes = shown_.input_bytes;
   status.output_bytes = shown_.output_bytes;
   return status;

@@ -51,6 +51,7 @@ struct ReplicationStatus {
   // Since the start.
   uint64_t full_syncs = 0;   // as primary
   uint64_t purged_rows = 0;  // dead ones, removed for good
+  uint64_t held_bytes = 0;   // Purger::held_bytes()
   uint64_t mended_rows = 0;  // in which replicas differed that follow by the log alone
   uint64_t partial_syncs = 0;
   uint64_t partial_refusals = 0;  // asked to go on where the backlog doesn't reach

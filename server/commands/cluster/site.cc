@@ -292,6 +292,7 @@ void info_sites(const Call& call, InfoSection& out) {
                                                : "serving");
   out.field("site_slots", report->slots);
   out.field("site_watermark_age_ms", report->watermark_age_ms);
+  out.field("site_held_bytes", report->held_bytes);
   out.field("site_log_bytes", report->log_bytes);
   out.field("site_secrets", report->secrets);
   if (!report->shard_error.empty()) out.text("site_shard_error", report->shard_error);

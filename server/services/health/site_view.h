@@ -25,6 +25,7 @@ struct SiteView {
   bool are_all_linked = true;
   std::string state;  // "serving", "loading" or "retired"
   int64_t watermark_age_ms = 0;
+  int64_t held_bytes = 0;
   std::vector<std::string> errors;  // each begins with the address of its primary
   std::map<std::string, Peer> peers;
 

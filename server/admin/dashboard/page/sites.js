@@ -20,9 +20,10 @@ const kColumns = {
   Conflicts: (peer) => number(Number(peer.conflicts)),
 };
 
-function purgeText({peers, watermark_age_ms}) {
+function purgeText({peers, watermark_age_ms, held_bytes}) {
   const oldest = [...peers].sort((a, b) => b.mark_age_ms - a.mark_age_ms)[0];
-  const waiting = `Deleted keys stay on disk for ${age(watermark_age_ms)}`;
+  const size = held_bytes ? ` (${bytes(held_bytes)})` : '';
+  const waiting = `Deleted keys${size} stay on disk for ${age(watermark_age_ms)}`;
   // Marks go round three times before a key is purged, so a prompt site's is much younger than that.
   return oldest && 2 * oldest.mark_age_ms > watermark_age_ms
     ? `${waiting}: they wait for ${oldest.name}.`
