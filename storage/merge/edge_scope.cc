@@ -53,7 +53,8 @@ Result<std::optional<std::string>> change_edge_scope(Tick& tick, const KeyScope&
     if (row && !row->expired(store.shared().clock.wall_ms()))
       return std::optional(std::string(key.key));
   }
-  std::ranges::stable_partition(row_keys, has_subkey);  // a head says which parts are dead
+  // Parts first, because a head says which of them are dead.
+  std::stable_partition(row_keys.begin(), row_keys.end(), has_subkey);
   for (const std::string& row_key : row_keys) {
     const Result<bool> removed =
         RowPurger(tick).purge_row(row_key, kLastStamp, RowPurger::LiveRow::kRemove);
