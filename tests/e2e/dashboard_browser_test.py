@@ -23,6 +23,8 @@ from selenium.webdriver.support.ui import Select, WebDriverWait
 from harness.case import main
 from harness.cluster import SETTLE_TIMEOUT_S
 from harness.dashboard import DashboardCase, basic, eventually
+from harness.server import free_port
+from harness.sites import Site
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 ALL_WELL = ["Yes", "No", "Nothing now"]
@@ -99,6 +101,21 @@ class Page(BrowserCase):
     def fill(self, node):
         """It keeps the keys of its own slots."""
         self.connect(node.server).pipeline([["SET", f"key:{i}", "x" * 100] for i in range(6000)])
+
+    def test_a_site_that_is_away_holds_back_purging(self):
+        port = free_port()
+        eu = Site(self.new_server, "eu", "--dashboard-port", port).start().create()
+        self.addCleanup(eu.disconnect)
+        us = Site(self.new_server, "us").start().join(eu)
+        Site(self.new_server, "shop").start().join(eu, "--edge", "--write", "{shop}")
+        self.resize(1300)
+        self.browser.get(f"http://127.0.0.1:{port}/")
+        self.see(".sites [data-key=us]", "following")
+        us.nodes[0].kill()
+        eu.text("DEL", *range(100))
+        self.see(".sites", "they wait for us")
+        self.see("body", "keeps the deleted keys")
+        self.look("sites")
 
     def test_a_primary_is_killed_and_returns_and_is_promoted(self):
         cluster = self.start_nodes(6, "--anti-entropy-interval", 5).create(3)
