@@ -210,7 +210,7 @@ bool is_stream_element(std::string_view name, const RowView& row) {
     case StreamSection::kProduced:
       return bytes != 0;
     case StreamSection::kGroup:
-      return bytes == 8 * kWordBytes || bytes == 8 * kWordBytes + 1;
+      return bytes == 8 * kWordBytes || (bytes == 8 * kWordBytes + 1 && row.payload.back() == '\1');
     case StreamSection::kLate:
       return bytes == 0;
     case StreamSection::kMeta:

@@ -93,7 +93,7 @@ class SmartClients(E2ETest):
         for name, load in self.loads.items():
             with self.subTest(name):
                 out, err = load.communicate(timeout=60)
-                self.assertEqual(load.returncode, 0, err[-2000:])
+                self.assertEqual(load.returncode, 0, repr(err[:500] + err[-1500:]))
                 told = json.loads(out)
                 self.assertEqual(told["wrong"], [])
                 self.assertGreater(told["written"], LEAST_KEYS)

@@ -1,12 +1,13 @@
 # As load.js, of ruby-redis: ruby load.rb <port of a node> <name>. Its pipelines say ASKING once, for their
 # first command, so those of a slot that moves fail until it has moved. Where a node names one that the
-# next hasn't heard of, it raises what isn't among its errors.
+# next hasn't heard of, it raises what isn't among its errors. So it does if a node dies while it
+# connects.
 require "json"
 require "redis"
 
 TRIES = 40
 PAUSE_S = 0.05
-FAILURES = [Redis::BaseError, Redis::Cluster::Node::ReloadNeeded].freeze
+FAILURES = [Redis::BaseError, Redis::Cluster::Node::ReloadNeeded, Errno::ECONNRESET].freeze
 
 port, name = ARGV
 stopping = false

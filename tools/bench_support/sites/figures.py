@@ -158,7 +158,7 @@ def wire_bytes(options: Options) -> None:
         def sent() -> int:
             await_writes(eu, us)
             time.sleep(3)  # until the marks have said that the peer has all, and INFO is new
-            return eu.total("us", "sent_wire_bytes")
+            return int(eu.total("us", "sent_wire_bytes"))
 
         for name, change in changes.items():
             before = sent()
