@@ -60,6 +60,19 @@ void SiteClients::begin() {
   look();
 }
 
+void SiteClients::delete_for_good(const SimSite& site) {
+  constexpr size_t kMostKeys = 12;
+  for (int tries = 0; tries < 16 && deleted_for_good_.size() < kMostKeys; ++tries) {
+    const std::string& key = site_keys()[world_.random().below(site_keys().size())];
+    LinkedNode* const node = may_delete(key) && site.writes(key) ? server_of(site, key) : nullptr;
+    if (node == nullptr || !deleted_for_good_.insert(key).second) continue;
+    write(*node, key, [&key](Tick& tick) {
+      (void)tick.erase(0, key);
+      return CellWrite{key, std::nullopt, std::nullopt};
+    });
+  }
+}
+
 void SiteClients::forget_since(const LinkedNode& node, size_t write_number) {
   for (CellWrite& write : ledger_.writes()) {
     if (write.node == &node && write.number >= write_number) write.is_durable = false;
@@ -123,10 +136,14 @@ CellWrite* SiteClients::write(LinkedNode& node, const std::string& key) {
     write_long(node, key);
     return nullptr;
   }
+  return write(node, key, [&](Tick& tick) { return values_.write(tick, key, node); });
+}
+
+CellWrite* SiteClients::write(LinkedNode& node, const std::string& key, const Command& command) {
   std::optional<CellWrite> made;
   const auto entry = std::make_shared<CellWrite*>();
   const bool is_done = execute(
-      node, key, [&](Tick& tick) { made = values_.write(tick, key, node); },
+      node, key, [&](Tick& tick) { made = command(tick); },
       [this, entry] {
         if (*entry == nullptr) return;
         (*entry)->is_durable = true;
@@ -182,7 +199,7 @@ void SiteClients::write_some() {
   for (int tries = 0; tries < 3 && !site.writes(key); ++tries)
     key = site_keys()[random.below(site_keys().size())];
   LinkedNode* const node = server_of(site, key);
-  if (node == nullptr) return;
+  if (node == nullptr || deleted_for_good_.contains(key)) return;
   if (!site.writes(key)) return write_forbidden(*node, key);
   const CellWrite* const made = write(*node, key);
   if (made == nullptr || !random.one_in(8) || node->links() == nullptr) return;
@@ -280,6 +297,7 @@ void SiteClients::wait_for_peer(const CellWrite& write) {
 void SiteClients::check_marks(const std::string& key) {
   const uint16_t slot = slot_of(key);
   HlcStamp& watermark = watermarks_[slot];
+  HlcStamp& highest_has = highest_has_[slot];
   for (const auto& site : world_.sites()) {
     LinkedNode* const node =
         site->is_member() && site->reads(key) ? server_of(*site, key) : nullptr;
@@ -287,9 +305,15 @@ void SiteClients::check_marks(const std::string& key) {
     const std::shared_ptr<const SiteMarks> marks = node->sim().keyspace().site().marks();
     const HlcStamp has = marks->has.at(slot);
     watermark = std::max(watermark, marks->watermark.at(slot));
+    highest_has = std::max(highest_has, has);
     ++figures_.checked;
-    const std::string wrong = check(*node, key, [has](const CellWrite& write) {
-      return must_be_everywhere(write) && write.stamp <= has;
+    const bool is_waited_for = site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot);
+    if (is_waited_for && proven_marks(*marks).at(slot) < watermark)
+      return world_.fail(
+          fmt::format("the watermark of {} has not waited for {}", key, node->name()));
+    const HlcStamp due = is_waited_for ? highest_has : has;
+    const std::string wrong = check(*node, key, [due](const CellWrite& write) {
+      return must_be_everywhere(write) && write.stamp <= due;
     });
     if (!wrong.empty()) return world_.fail("a mark claims too much: " + wrong);
   }

@@ -1,7 +1,8 @@
 // SiteClients: the clients of all sites. While they write, they check what the sites promise:
 //
-//   - a primary has all writes up to its stored `has`
-//   - no write is made at or below a watermark, and no watermark is above the `has` of a site
+//   - a primary has all writes up to its stored `has`; if it writes the key, up to that of any site
+//   - no write is made at or below a watermark, and no watermark is above the `has` of a site that writes
+//     the key
 //   - after SITE AWAIT and SITE WAIT, the other site has the write
 //   - a transaction arrives whole
 //
@@ -10,6 +11,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "tests/sites/site_values.h"
@@ -45,6 +47,8 @@ class SiteClients {
   void fill(SimSite& founder);
   /// They go on while the world is troubled.
   void begin();
+  /// Deletes some keys at the site, and nobody writes them again. So nothing hides it if they come back.
+  void delete_for_good(const SimSite& site);
   /// The node's store has gone back to that moment: later writes of it may be lost.
   void forget_since(const LinkedNode& node, size_t write_number);
   /// The node is about to lose its disk. Its writes may be lost, unless its marks say that its shard has them.
@@ -58,7 +62,10 @@ class SiteClients {
   void check_all();
 
  private:
+  using Command = std::function<std::optional<CellWrite>(Tick&)>;
+
   CellWrite* write(LinkedNode& node, const std::string& key);
+  CellWrite* write(LinkedNode& node, const std::string& key, const Command& command);
   void write_long(LinkedNode& node, const std::string& key);
   CellWrite& note(LinkedNode& node, CellWrite write);
   bool execute(LinkedNode& node, const std::string& key, const std::function<void(Tick&)>& command,
@@ -80,7 +87,10 @@ class SiteClients {
   SiteFigures& figures_;
   SiteLedger ledger_;
   SiteValues values_{ledger_, world_.random()};
-  std::map<uint16_t, HlcStamp> watermarks_;  // the highest that a member has had, by slot
+  // The highest that a member has had, by slot.
+  std::map<uint16_t, HlcStamp> watermarks_;
+  std::map<uint16_t, HlcStamp> highest_has_;
+  std::set<std::string> deleted_for_good_;
   uint64_t pairs_ = 0;
 };
 

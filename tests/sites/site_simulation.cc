@@ -108,6 +108,8 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   const std::shared_ptr<const SiteReport> report = node.links()->report();
   if (report->name.empty() || report->is_loading || report->is_retired)
     return node.name() + " is not serving";
+  if (!node.site().settings.is_standalone && node.sim().clients_wait())
+    return node.name() + " holds its clients for a failover";
   if (!report->shard_error.empty()) return node.name() + " makes no marks: " + report->shard_error;
   if (report->log_bytes != 0 || !node.log_files().list()->empty())
     return node.name() + " keeps its log on disk";

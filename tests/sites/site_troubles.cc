@@ -112,6 +112,7 @@ void SiteTroubles::isolate_site() {
   const SimSite& site = world_.any_site();
   world_.trace(site.name + " is cut from all");
   cut_for(site.nodes, all_but(site.nodes), kOutageMs);
+  clients_.delete_for_good(world_.any_site());
 }
 
 // Other sites may still reach a primary that its own has replaced.
@@ -239,26 +240,41 @@ void SiteTroubles::set_clock() {
 
 // --- operators -----------------------------------------------------------------------------------
 
+LinkedNode* SiteTroubles::any_node_that(const std::function<bool(LinkedNode*)>& fits) {
+  Nodes nodes = all_but({});
+  std::erase_if(nodes, std::not_fn(fits));
+  return nodes.empty() ? nullptr : nodes[world_.random().below(nodes.size())];
+}
+
 void SiteTroubles::fail_over() {
-  LinkedNode& node = world_.any_node();
-  SimNode& sim = node.sim();
-  if (node.site().settings.is_standalone || !sim.running() || !sim.membership().primary()) return;
+  LinkedNode* const replica = any_node_that([](LinkedNode* node) {
+    return !node->site().settings.is_standalone && node->sim().running() &&
+           node->sim().membership().primary();
+  });
+  if (replica == nullptr) return;
+  SimNode& sim = replica->sim();
   const FailoverMode mode =
       world_.random().one_in(3) ? FailoverMode::kForce : FailoverMode::kDefault;
   if (!sim.membership().fail_over(mode, sim.now()).ok()) return;
-  world_.trace("failover to " + node.name());
-  note_fault_of(node);
+  world_.trace("failover to " + replica->name());
+  note_fault_of(*replica);
   ++figures_.failovers;
   sim.cluster().obey_membership();
 }
 
 void SiteTroubles::move_slots() {
   SeededRandom& random = world_.random();
-  const SimSite& site = world_.any_node().site();
+  LinkedNode* const member =
+      any_node_that([](LinkedNode* node) { return node->site().shards > 1; });
+  if (member == nullptr) return;
+  const SimSite& site = member->site();
   const auto slot = static_cast<uint16_t>(random.below(kSlotCount));
   LinkedNode* const source = site.leader_of(slot);
-  LinkedNode* const target = site.leader_of(static_cast<uint16_t>(random.below(kSlotCount)));
-  if (source == nullptr || target == nullptr || source == target) return;
+  LinkedNode* const target = any_node_that([&](LinkedNode* node) {
+    return &node->site() == &site && node != source && node->sim().running() &&
+           !node->sim().membership().epochs().slots.empty() && !node->sim().membership().primary();
+  });
+  if (source == nullptr || target == nullptr) return;
   const auto last = static_cast<uint16_t>(slot + random.below(kSlotCount - slot));
   const SlotRanges& own = source->sim().membership().epochs().slots;
   const SlotRanges slots = own.intersection(SlotRanges{{slot, last}});
@@ -306,17 +322,22 @@ void SiteTroubles::rotate_secret() {
 }
 
 void SiteTroubles::keep_copy() {
-  LinkedNode& node = world_.any_node();
-  if (!node.site().settings.is_standalone || !node.sim().up() || has_edges(node.site()) ||
-      !have_all_joined() || !operator_.is_idle() || std::exchange(has_lost_site_, true)) {
+  LinkedNode* const chosen = any_node_that([this](LinkedNode* node) {
+    return node->site().settings.is_standalone && node->sim().up() && !has_edges(node->site());
+  });
+  if (chosen == nullptr || !have_all_joined() || !operator_.is_idle() ||
+      std::exchange(has_lost_site_, true)) {
     return;
   }
+  LinkedNode& node = *chosen;
   world_.trace("the disk of " + node.name() + " is copied");
   is_pausing_ = true;
   const auto disk = std::make_shared<std::unique_ptr<MemoryDisk>>(node.sim().copy_disk());
-  for_a_while(2 * kShortMs, [this, &node, disk, number = clients_.write_count()] {
+  // Mostly long enough for the watermark to pass the copy.
+  for_a_while(2 * kOutageMs, [this, &node, disk, number = clients_.write_count()] {
     restore_copy(node, disk, number);
   });
+  clients_.delete_for_good(node.site());
 }
 
 void SiteTroubles::restore_copy(LinkedNode& node,
@@ -334,6 +355,7 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   if (!sim.engine().write(*batch).ok()) return world_.fail("the copy can't be written");
   clients_.forget_since(node, write_number);
   restored_ = &node;
+  node.site().is_old_copy = true;
   sim.start();
 }
 

@@ -36,6 +36,8 @@ class SiteTroubles {
   void cut(const Nodes& from, const Nodes& to, int change);
   void cut_for(const Nodes& one, const Nodes& other, TimeMs max_ms, bool is_both_ways = true);
   Nodes all_but(const Nodes& nodes) const;
+  /// Null: none fits.
+  LinkedNode* any_node_that(const std::function<bool(LinkedNode*)>& fits);
   bool have_all_joined() const;
   bool has_edges(const SimSite& site) const;
   void note_fault_of(const LinkedNode& node);
@@ -70,8 +72,8 @@ class SiteTroubles {
   std::map<uint64_t, std::function<void()>> undos_;
   uint64_t undo_count_ = 0;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many troubles cut each way
-  bool has_lost_site_ =
-      false;  // one was retired, or comes from an old copy, or the secret has changed
+  // One was retired, or comes from an old copy, or the secret has changed.
+  bool has_lost_site_ = false;
   bool has_lost_disk_ = false;
   bool is_pausing_ = false;
   LinkedNode* restored_ = nullptr;

@@ -133,14 +133,11 @@ Cells SiteValues::read(Tick& tick, const std::string& key) {
 
 std::optional<CellWrite> SiteValues::write(Tick& tick, const std::string& key,
                                            const LinkedNode& node) {
-  const KeyUse use = use_of(key);
-  // Keys that end in 0 are deleted now and then. HyperLogLogs are so as keys of any type.
-  const bool may_delete = key.ends_with('0') && use != KeyUse::kHyperLogLog;
-  if (may_delete && use != KeyUse::kAnyType && random_.one_in(8)) {
+  if (may_delete(key) && random_.one_in(8)) {
     (void)tick.erase(0, key);
     return CellWrite{key, std::nullopt, std::nullopt};
   }
-  switch (use) {
+  switch (use_of(key)) {
     case KeyUse::kString:
       return write_string(tick, key);
     case KeyUse::kCounter:

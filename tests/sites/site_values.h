@@ -29,6 +29,12 @@ enum class KeyUse : char {
 
 inline KeyUse use_of(const std::string& key) { return static_cast<KeyUse>(key[key.size() - 2]); }
 
+/// Whether clients send DEL for the key. HyperLogLogs are deleted only as keys of any type.
+inline bool may_delete(const std::string& key) {
+  const KeyUse use = use_of(key);
+  return key.ends_with('0') && use != KeyUse::kHyperLogLog && use != KeyUse::kAnyType;
+}
+
 /// All keys that clients use.
 const std::vector<std::string>& site_keys();
 

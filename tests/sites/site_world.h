@@ -36,6 +36,7 @@ struct SimSite {
   KeyScope scope;          // of an edge, as its hub has it
   Part part = Part::kOutside;
   SiteId id = 0;
+  bool is_old_copy = false;  // its store has gone back, so it lacks what its marks have promised
 
   bool is_member() const { return part == Part::kMember && (hub == nullptr || hub->is_member()); }
   /// Of an edge, as it has it while it is up and linked; else `scope`.

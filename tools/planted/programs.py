@@ -150,6 +150,8 @@ class Programs:
         """The first test that notices the fault that the program was built with."""
         sound = self.sound[program]
         if program in SIMULATIONS:
+            if FAILED_SECONDS in sound.values():
+                raise TestError(f"the seeds of {program} fail without the fault")
             return self.ask_seeds(program, sum(sound.values()))
         names = [name for name in select(list(sound), patterns) if sound[name] != FAILED_SECONDS]
         if not names:
