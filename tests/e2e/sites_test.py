@@ -355,6 +355,8 @@ class BadInput(SitesCase):
         self.assertEqual(us.text("GET", "k"), "eu")
         self.assert_refused(copycat, ["join", "-"], "was used by another store", invitation)
         self.assertIn(b"LOADING", copycat.call("GET", "k")[1])
+        self.assert_refused(copycat, ["retire", "eu"], "still loading")
+        self.assertIn(b"still loading", copycat.call("SITE", "RETIRE", "eu")[1])
         self.assertEqual(copycat.join(eu).text("GET", "k"), "eu")
         await_links(eu, us, copycat)
 

@@ -9,6 +9,7 @@
 #include "storage/types/element_writer.h"
 #include "storage/types/string_reader.h"
 #include "tests/simulation/long_writes.h"
+#include "tests/sites/row_text.h"
 
 namespace syntropy::testing {
 namespace {
@@ -307,10 +308,14 @@ void SiteClients::check_marks(const std::string& key) {
     watermark = std::max(watermark, marks->watermark.at(slot));
     highest_has = std::max(highest_has, has);
     ++figures_.checked;
-    const bool is_waited_for = site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot);
-    if (is_waited_for && proven_marks(*marks).at(slot) < watermark)
-      return world_.fail(
-          fmt::format("the watermark of {} has not waited for {}", key, node->name()));
+    // A shard of the founder that has no copy left begins with the first marks, as an old copy does.
+    const bool has_gone_back =
+        site->is_old_copy || (site->has_lost_disk && has == SiteMarks::kLoaded);
+    const bool is_waited_for = site->writes(key) && !has_gone_back && !is_replaced(*node, slot);
+    if (is_waited_for && proven_marks(*marks).at(slot) < watermark) {
+      return world_.fail(fmt::format("the watermark of {} is {}, and {} has only {}", key,
+                                     shown_stamp(watermark), node->name(), shown_stamp(has)));
+    }
     const HlcStamp due = is_waited_for ? highest_has : has;
     const std::string wrong = check(*node, key, [due](const CellWrite& write) {
       return must_be_everywhere(write) && write.stamp <= due;

@@ -5,6 +5,7 @@
 #include "server/sites/group/edge_renewal.h"
 #include "server/sites/group/invitation.h"
 #include "storage/base/slot.h"
+#include "tests/sites/site_values.h"
 
 namespace syntropy::testing {
 namespace {
@@ -30,6 +31,14 @@ bool is_formed(LinkedNode* node) {
     return sim.cluster().replication().primary.state == ReplicationStatus::Link::State::kConnected;
   return sim.serves(membership.epochs().slots.ranges().front().first) &&
          membership.group().leadership().has_all;
+}
+
+// `syntropy site` asks all primaries.
+bool is_loading(const SimSite& site) {
+  return std::ranges::any_of(site_keys(), [&site](const std::string& key) {
+    LinkedNode* const leader = site.leader_of(slot_of(key));
+    return leader == nullptr || leader->sim().keyspace().site().is_loading(slot_of(key));
+  });
 }
 
 SiteFacts facts_of(LinkedNode& node) {
@@ -153,8 +162,7 @@ void SiteOperator::retire(SimSite& site) {
       if (std::ranges::any_of(world_.sites(), is_unknown))
         return Status::unavailable("a site is unknown");
       const Site* const known = list->find(site.id);
-      return known != nullptr ? retire_site(list, std::string(known->name),
-                                            node.sim().keyspace().site().is_loading(0))
+      return known != nullptr ? retire_site(list, std::string(known->name), is_loading(node.site()))
                               : Status::not_found("unknown");
     });
   };

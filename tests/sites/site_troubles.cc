@@ -208,6 +208,7 @@ void SiteTroubles::lose_disk() {
   }
   world_.trace(node.name() + " loses its disk");
   ++figures_.lost_disks;
+  node.site().has_lost_disk = true;
   note_fault_of(node);
   clients_.forget_unproven(node);
   sim.kill();

@@ -253,6 +253,11 @@ Result<bool> SiteAdmin::pause(const std::string& name, bool is_paused) {
 }
 
 Result<bool> SiteAdmin::retire(const std::string& name) {
+  // The node that takes the command knows only its own slots.
+  const Result<SiteView> seen = linked_view();
+  if (!seen.ok()) return seen.status();
+  if (seen->state == "loading")
+    return Status::invalid_argument("this site is still loading: send that to another one");
   if (const Result<std::string> done = change({"SITE", "RETIRE", name}); !done.ok())
     return done.status();
   fmt::print("The site '{}' is retired.\n", name);

@@ -110,7 +110,9 @@ void site_rotate_command(Call& call, Sites& sites) {
 
 void site_retire_command(Call& call, Sites& sites) {
   const auto retire = [&call](SiteList* list, Random&) {
-    return retire_site(list, call.args[2], call.server.keyspace.site().is_loading(0));
+    const SiteState& site = call.server.keyspace.site();
+    return retire_site(list, call.args[2],
+                       call.server.has_slots() ? site.is_loading(0) : site.is_loading());
   };
   reply_site_status(call, sites.change_list(retire));
 }
