@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The steps of docs/operating.md, from real programs of a release. SYNTROPY_E2E_LEVEL_1 and
-SYNTROPY_E2E_LEVEL_2 name a syntropyd that reads that format level and announces none. Without
-them these tests are skipped; tests/server/cluster/rolling_upgrade_test.cc has the rules."""
+SYNTROPY_E2E_LEVEL_2 name a syntropyd that reads that format level and announces none, and
+SYNTROPY_E2E_LEVEL_4 one without sites. Without them these tests are skipped;
+tests/server/cluster/rolling_upgrade_test.cc has the rules."""
 
 import contextlib
 import os
@@ -78,6 +79,21 @@ class RollingUpgrade(E2ETest):
         self.assert_replicated(new, *NEW_TYPES, ["SET", "long", LONG])
         self.assertEqual(cli("compare", node(new), node(old))[0], 0)
         self.assertEqual(cli("cluster", "status", "-p", old.port)[0], 0)
+
+    def test_from_level_4_a_site_is_created_only_when_the_last_node_is_upgraded(self):
+        new, old = self.half_upgraded(4)
+        counting = (["INCR", "n"], ["HINCRBY", "h", "n", 1], ["ZINCRBY", "z", 1, "n"])
+        self.assert_replicated(new, *NEW_TYPES, *counting, ["DEL", "n"], *counting)
+        self.assertEqual(cli("compare", node(new), node(old))[0], 0)
+        new.text("CONFIG", "SET", "site-port", free_port())
+        code, _, error = cli("site", "create", "eu", "-p", new.port)
+        self.assertEqual(code, 2, error)
+        self.assertIn(f"{node(old)} runs a version without sites", error)
+        self.restart(old, server_under_test())
+        wait_until(lambda: cli("site", "create", "eu", "-p", new.port)[0] == 0, SETTLE_TIMEOUT_S,
+                   "the site is created")
+        self.assert_replicated(new, *counting)
+        self.assertEqual((new.text("GET", "n"), new.text("ZSCORE", "z", "n")), ("2", "3"))
 
     def upgrade_shard(self, primary, replica, writers):
         """The clients write before, during and after each step."""
