@@ -317,9 +317,10 @@ void LinkTable::on_closed(StreamId stream, const Status& why) {
   if (at == connections_.end()) return;
   Connection& connection = *at->second;
   connection.stream = 0;
-  const bool is_dialing = connection.state == Connection::State::kDialing;
+  const bool lacks_address = connection.state == Connection::State::kDialing &&
+                             !why.message().starts_with(connection.address);
   close(connection,
-        is_dialing ? connection.address + ": " + std::string(why.message()) : why.message());
+        lacks_address ? connection.address + ": " + std::string(why.message()) : why.message());
 }
 
 void LinkTable::pump(Connection& connection, TimeMs now) {

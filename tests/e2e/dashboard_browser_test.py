@@ -111,10 +111,11 @@ class Page(BrowserCase):
         self.resize(1300)
         self.browser.get(f"http://127.0.0.1:{port}/")
         self.see(".sites [data-key=us]", "following")
+        self.see(".answers", "Other sites have copies")
         us.nodes[0].kill()
         eu.text("DEL", *range(100))
-        self.see(".sites", "they wait for us")
-        self.see("body", "keeps the deleted keys")
+        self.see(".sites", "they wait for the site 'us'")
+        self.see("body", "has held back purging")
         self.look("sites")
 
     def test_a_primary_is_killed_and_returns_and_is_promoted(self):

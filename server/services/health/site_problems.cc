@@ -80,9 +80,9 @@ std::vector<HealthProblem> site_problems(const SiteReport& report, uint64_t purg
     found.push_back({peer.is_edge ? Severity::kNotice : Severity::kWarning,
                      "site-holds-purge",
                      {},
-                     fmt::format("The site '{}' keeps the deleted keys of the last {} min on disk; "
-                                 "{} bytes wait for other sites here",
-                                 peer.name, peer.mark_age_ms / 60'000, report.held_bytes),
+                     fmt::format("The site '{}' has held back purging for {} s: {} bytes of "
+                                 "deleted keys wait on this node's disk",
+                                 peer.name, peer.mark_age_ms / 1000, report.held_bytes),
                      "Bring that site back, or remove it with 'syntropy site retire'."});
   }
   std::ranges::stable_sort(found, {}, &HealthProblem::level);

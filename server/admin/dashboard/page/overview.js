@@ -68,6 +68,9 @@ function risk(cluster) {
   const danger = problemOf(cluster, 'disk-failed', 'sync-failed', 'shard-down');
   if (danger) return ['critical', 'Yes', `${danger.title}.`];
   const shards = cluster.shards.filter((shard) => shard.count);
+  const isCopy = (peer) => peer.kind === 'core' && peer.state === 'following';
+  if (!shards.length && cluster.site?.peers.some(isCopy))
+    return ['notice', 'The newest writes', 'Other sites have copies, but get each write a moment later.'];
   if (!shards.length)
     return ['notice', 'One copy', 'No cluster replicates this node. Keep backups elsewhere.'];
   const weak = shards.filter((shard) => shard.copies < 2);

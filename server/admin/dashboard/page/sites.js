@@ -26,7 +26,7 @@ function purgeText({peers, watermark_age_ms, held_bytes}) {
   const waiting = `Deleted keys${size} stay on disk for ${age(watermark_age_ms)}`;
   // Marks go round three times before a key is purged, so a prompt site's is much younger than that.
   return oldest && 2 * oldest.mark_age_ms > watermark_age_ms
-    ? `${waiting}: they wait for ${oldest.name}.`
+    ? `${waiting}: they wait for the site '${oldest.name}'.`
     : `${waiting}, until all sites have the deletion.`;
 }
 
