@@ -65,7 +65,7 @@ class FieldWriter {
     for (const T& item : list) put(item);
   }
   void put(const HasFields auto& value) {
-    std::apply([this](const auto&... field) { (put(field), ...); }, fields(value));
+    std::apply([this](const auto&... field) { (this->put(field), ...); }, fields(value));
   }
 
  private:
@@ -95,7 +95,7 @@ class FieldReader {
   bool read(std::vector<SlotAddress>& owners) { return read_list(owners, kSlotCount); }
   bool read(std::vector<SiteRow>& rows) { return read_list(rows, kMaxLinkRows); }
   bool read(HasFields auto& value) {
-    return std::apply([this](auto&... field) { return (read(field) && ...); }, fields(value));
+    return std::apply([this](auto&... field) { return (this->read(field) && ...); }, fields(value));
   }
 
  private:

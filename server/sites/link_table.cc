@@ -202,7 +202,8 @@ void LinkTable::admit(Connection& connection) {
     return refuse(connection,
                   {RefusalKind::kElsewhere, "no node that leads the slots has answered"});
   LinkTerms terms = make_link_terms(next.own(), site, hello, slots, reign_.lineage);
-  std::optional<LinkRefusal> refusal = check_marks(terms, *context_.keyspace().site().marks());
+  std::optional<LinkRefusal> refusal =
+      check_marks(terms, *list_, *context_.keyspace().site().marks());
   if (!refusal) refusal = std::move(renewal);
   if (refusal) return refuse(connection, std::move(*refusal));
   if (next != *list_) return store_list(connection);

@@ -33,6 +33,14 @@ bool is_old_copy(const Site& site, const SiteMarks& marks, const SiteMarks& of_p
   return site.is_edge() ? behind.intersects(site.scope.write_slots()) : !behind.empty();
 }
 
+// A site without core peers raises its marks by its own clock. If a core site comes that has copied its
+// rows already, it has forgotten that site, and those marks prove nothing.
+bool has_run_ahead_alone(const LinkTerms& terms, const SiteList& list, const SiteMarks& own) {
+  if (terms.has_edge() || !std::ranges::all_of(list.peers(), &Site::is_edge)) return false;
+  const SlotRanges loaded = terms.slots.difference(terms.peer_marks.unloaded());
+  return proven_marks(terms.peer_marks).below(proven_marks(own)).intersects(loaded);
+}
+
 LinkRefusal invalid(std::string text) { return {RefusalKind::kInvalid, std::move(text)}; }
 
 std::optional<LinkRefusal> check_standing(const SiteList& list, const Site& claimed) {
@@ -148,8 +156,10 @@ std::optional<LinkRefusal> admit_site(SiteList* list, const LinkHello& hello, ui
   return std::nullopt;
 }
 
-std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteMarks& own) {
-  const bool is_own_old = is_old_copy(terms.own, own, terms.peer_marks, terms.slots);
+std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteList& list,
+                                       const SiteMarks& own) {
+  const bool is_own_old = is_old_copy(terms.own, own, terms.peer_marks, terms.slots) ||
+                          has_run_ahead_alone(terms, list, own);
   if (is_own_old || is_old_copy(terms.peer, terms.peer_marks, own, terms.slots)) {
     return LinkRefusal{RefusalKind::kOldCopy,
                        fmt::format("the site '{}' has come from an old copy, and would bring back "

@@ -58,6 +58,8 @@ std::optional<LinkRefusal> admit_site(SiteList* list, const LinkHello& hello, ui
                                       uint64_t max_drift_ms);
 
 /// Refuses the link if one of the two has come from an old copy, or if neither has rows to give.
-std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteMarks& own);
+/// `list`: this site's, before admit_site().
+std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteList& list,
+                                       const SiteMarks& own);
 
 }  // namespace syntropy

@@ -3,6 +3,7 @@
 
 #include "server/sites/group/invitation.h"
 #include "server/sites/link_channel.h"
+#include "server/sites/link_terms.h"
 #include "server/sites/mark_book.h"
 #include "server/sites/write_progress.h"
 #include "storage/base/slot.h"
@@ -97,6 +98,22 @@ TEST(InvitationTest, AGroupHasSixteenCoreSitesWithDistinctStreamNumbers) {
   ASSERT_TRUE(retire_site(&list, "5", /*is_loading=*/false).ok());
   ASSERT_TRUE(invite_site(&list, "more", std::nullopt, random).ok());
   EXPECT_EQ(list.named("more")->number % kMaxCoreSites, 5U);
+}
+
+// The copy is from before the first link, so nothing holds back its marks.
+TEST(LinkTermsTest, AnOldCopyThatHasRunAheadAloneIsRefused) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  LinkTerms terms = make_link_terms(list.own(), *list.named("us"), {}, SlotRanges::all(), {});
+  const SiteMarks own{SlotStamps(900), SlotStamps(400)};
+  EXPECT_FALSE(check_marks(terms, list, own)) << "a site that has yet to load is let in";
+  terms.peer_marks = {SlotStamps(500), SlotStamps(300)};
+  const std::optional<LinkRefusal> refusal = check_marks(terms, list, own);
+  ASSERT_TRUE(refusal);
+  EXPECT_TRUE(refusal->text.starts_with("the site 'eu' has come from an old copy"));
+  list.find(terms.peer.id)->standing = SiteStanding::kActive;
+  EXPECT_FALSE(check_marks(terms, list, own));
 }
 
 TEST(GroupSecretTest, ARotationEndsOnlyWhenNoSiteWouldBeLockedOut) {
