@@ -168,7 +168,10 @@ class StreamMerge {
   }
 
   void review_late(const StreamName& element, bool was_late) {
-    if (was_delivered(element.group, element.entry)) {
+    // Nodes that disagree raise a mark's version in turn, so it may be above that of the key's deletion.
+    const Element entry = read(entry_name(element.entry));
+    const bool went_with_key = entry.kind != RowKind::kTombstone && !is_alive(entry);
+    if (went_with_key || was_delivered(element.group, element.entry)) {
       return bury(entry_name(StreamSection::kLate, element.group, element.entry));
     }
     // A node that had the mark and not yet the entry has dropped the mark.

@@ -225,6 +225,30 @@ TEST_F(SiteStoreTest, AGroupThatTwoSitesHaveMadeKeepsTheEarlierStart) {
   EXPECT_EQ(next_after(eu_), 7U);
 }
 
+TEST_F(SiteStoreTest, ALateMarkDoesNotBringBackADeletedStream) {
+  const auto add = [](LinkedStore& site, EntryId id) {
+    site.run([&](Tick& tick) { Stream(tick, 0, "key").add(id, {{"field", "value"}}); });
+  };
+  add(us_, {3, 0});
+  add(eu_, {5, 0});
+  eu_.run([](Tick& tick) { Stream(tick, 0, "key").set_group("group", {}, 0); });
+  eu_.run([](Tick& tick) {
+    Stream(tick, 0, "key").deliver({"group", "c"}, 1, true, [](TaggedId, std::string_view) {});
+  });
+  ASSERT_TRUE(eu_.merge(us_.rows()).ok());
+  std::vector<SiteRow> marks = eu_.rows();
+  std::erase_if(marks, [](const SiteRow& row) { return row.key.find("l\5group") == row.key.npos; });
+  ASSERT_EQ(marks.size(), 1U);
+  pass_time();
+  eu_.run([](Tick& tick) { (void)tick.erase(0, "key"); });
+  marks[0].value.clear();
+  encode_row({RowKind::kString, {eu_.keyspace->clock_stamp() + 1, 0}, 0, {}}, &marks[0].value);
+  ASSERT_TRUE(eu_.merge(marks).ok());
+  pass_time();
+  eu_.purge_all();
+  EXPECT_TRUE(eu_.rows().empty());
+}
+
 TEST_F(SiteStoreTest, MarksThatAreHandedOverCountOnlyBehindAllRows) {
   const HlcStamp now = hlc_stamp(clock_.wall_ms(), 0);
   ASSERT_TRUE(LogApplier(*eu_.keyspace).take_over(eu_.marks_record(now)).ok());
