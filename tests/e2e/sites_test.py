@@ -306,6 +306,8 @@ class Upkeep(SitesCase):
         self.assert_refused(eu, ["rotate", "--finish"], "doesn't have the new secret yet")
         us.do("rotate", "-", given=secret)
         self.eventually(lambda: us.cli("site", "rotate", "--finish")[0] == 0, "us has finished")
+        self.eventually(lambda: "'us'" not in eu.cli("site", "rotate", "--finish")[2],
+                        "eu has heard of it")
         self.assert_refused(eu, ["rotate", "--finish"], "'shop' doesn't have")
         edge.start().text("SET", "{shop}k", "v")
         self.eventually(lambda: eu.cli("site", "rotate", "--finish")[0] == 0, "eu has finished")
