@@ -28,6 +28,7 @@ std::optional<LineageId> lineage_of(LinkedNode& node) {
 
 // It may not have heard of it yet.
 bool is_replaced(LinkedNode& node, uint16_t slot) {
+  if (node.site().past_epochs.at(slot) > node.store().home().slots().epoch) return true;
   return std::ranges::any_of(node.site().nodes, [&](LinkedNode* other) {
     if (other == &node) return !node.leads(slot);
     return other->sim().up() && other->sim().membership().epochs().slots.contains(slot) &&

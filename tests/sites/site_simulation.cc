@@ -117,10 +117,14 @@ std::string SiteSimulation::link_unrest(LinkedNode& node, uint64_t* sent_rows) {
   if (node.site().hub != nullptr && node.site().own_scope() != node.site().scope)
     return node.name() + " has old prefixes";
   if (node.sim().keyspace().spools().pending_count() != 0) return node.name() + " has a spool";
+  // A member of a strict shard may have discarded rows since the report was made.
+  const std::shared_ptr<const SiteList> list = node.sim().keyspace().site().list();
   for (const PeerReport& peer : report->peers) {
+    const Site* const listed = list ? list->named(peer.name) : nullptr;
+    if (listed == nullptr) return node.name() + " doesn't list " + peer.name;
     *sent_rows += peer.sent_rows;
     // An invitation that was made twice leaves an entry that is no site's.
-    const SiteId id = node.sim().keyspace().site().list()->named(peer.name)->id;
+    const SiteId id = listed->id;
     const bool is_member = std::ranges::any_of(
         world_.sites(), [id](const auto& site) { return site->id == id && site->is_member(); });
     const bool is_quiet = peer.condition == PeerCondition::kFollowing ||

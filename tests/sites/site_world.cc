@@ -101,6 +101,10 @@ void LinkedNode::start_links(const SiteList& list) {
 }
 
 void LinkedNode::end_life() {
+  if (!site_.settings.is_standalone) {
+    const auto& epochs = sim_.membership().epochs();
+    site_.past_epochs.raise(SlotStamps(epochs.slots, epochs.config_epoch));
+  }
   if (links_) links_->stop();
   work_.reset();
   links_.reset();
