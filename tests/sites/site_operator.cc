@@ -33,20 +33,19 @@ bool is_formed(LinkedNode* node) {
          membership.group().leadership().has_all;
 }
 
-// `syntropy site` asks all primaries.
-bool is_loading(const SimSite& site) {
-  return std::ranges::any_of(site_keys(), [&site](const std::string& key) {
-    LinkedNode* const leader = site.leader_of(slot_of(key));
-    return leader == nullptr || leader->sim().keyspace().site().is_loading(slot_of(key));
-  });
-}
-
 SiteFacts facts_of(LinkedNode& node) {
   return {1, node.sim().clock().wall_ms(), node.site().hub == nullptr ? node.address() : "",
           node.site().settings.is_standalone};
 }
 
 }  // namespace
+
+bool is_loading(const SimSite& site) {
+  return std::ranges::any_of(site_keys(), [&site](const std::string& key) {
+    LinkedNode* const leader = site.leader_of(slot_of(key));
+    return leader == nullptr || leader->sim().keyspace().site().is_loading(slot_of(key));
+  });
+}
 
 void SiteOperator::start_sites() {
   for (const auto& node : world_.nodes()) node->sim().start();
@@ -156,7 +155,7 @@ void SiteOperator::retire(SimSite& site) {
       // A site that only the retired one knows would be left behind, and refused as an old copy.
       const auto is_unknown = [&](const auto& other) {
         const Site* const entry = list->find(other->id);
-        return other->hub == nullptr && other.get() != &site &&
+        return other->hub == nullptr && other->part != SimSite::Part::kLeaving &&
                (entry == nullptr || !entry->is_active());
       };
       if (std::ranges::any_of(world_.sites(), is_unknown))

@@ -49,6 +49,7 @@ void SiteTroubles::for_a_while(TimeMs max_ms, std::function<void()> undo) {
 bool SiteTroubles::mend() {
   while (!undos_.empty()) undos_.extract(undos_.begin()).mapped()();
   retire_if_refused();
+  retire_heirs();
   return operator_.is_idle();
 }
 
@@ -357,7 +358,26 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   clients_.forget_since(node, write_number);
   restored_ = &node;
   node.site().is_old_copy = true;
+  for (const auto& site : world_.sites()) {
+    if (site->hub == nullptr && site.get() != &node.site() && is_loading(*site))
+      loading_at_restore_.push_back(site.get());
+  }
   sim.start();
+}
+
+// A site that has loaded from the old copy is one too.
+void SiteTroubles::retire_heirs() {
+  for (SimSite* const site : loading_at_restore_) {
+    const auto names_it = [site](const PeerReport& peer) {
+      return peer.error.starts_with("the site '" + site->name + "-") &&
+             peer.error.find("old copy") != std::string::npos;
+    };
+    const auto is_refused = [&](LinkedNode* node) {
+      return node->links() != nullptr &&
+             std::ranges::any_of(node->links()->report()->peers, names_it);
+    };
+    if (site->is_member() && std::ranges::any_of(site->nodes, is_refused)) operator_.retire(*site);
+  }
 }
 
 void SiteTroubles::retire_if_refused() {

@@ -63,6 +63,7 @@ class SiteTroubles {
   void restore_copy(LinkedNode& node, const std::shared_ptr<std::unique_ptr<MemoryDisk>>& disk,
                     size_t write_number);
   void retire_if_refused();
+  void retire_heirs();
 
   SiteWorld& world_;
   SiteOperator& operator_;
@@ -77,6 +78,7 @@ class SiteTroubles {
   bool has_lost_disk_ = false;
   bool is_pausing_ = false;
   LinkedNode* restored_ = nullptr;
+  std::vector<SimSite*> loading_at_restore_;
 };
 
 }  // namespace syntropy::testing
