@@ -41,6 +41,14 @@ bool has_run_ahead_alone(const LinkTerms& terms, const SiteList& list, const Sit
   return proven_marks(terms.peer_marks).below(proven_marks(own)).intersects(loaded);
 }
 
+// Neither has slots to give, or each would wait for the other to finish loading before it sends.
+bool are_both_loading(const LinkTerms& terms, const SiteMarks& own) {
+  const SlotRanges here = own.unloaded().intersection(terms.slots);
+  const SlotRanges there = terms.peer_marks.unloaded().intersection(terms.slots);
+  return here.intersection(there).contains(terms.slots) ||
+         (!here.difference(there).empty() && !there.difference(here).empty());
+}
+
 LinkRefusal invalid(std::string text) { return {RefusalKind::kInvalid, std::move(text)}; }
 
 std::optional<LinkRefusal> check_standing(const SiteList& list, const Site& claimed) {
@@ -168,9 +176,7 @@ std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteList& l
   }
   // An edge compares only once, so its hub must have all rows by then.
   const bool has_too_little =
-      terms.peer.is_edge()
-          ? own.unloaded().intersects(terms.slots)
-          : own.unloaded().intersection(terms.peer_marks.unloaded()).contains(terms.slots);
+      terms.peer.is_edge() ? own.unloaded().intersects(terms.slots) : are_both_loading(terms, own);
   if (has_too_little)
     return LinkRefusal{RefusalKind::kLater,
                        fmt::format("the site '{}' is still loading", terms.own.name)};

@@ -116,6 +116,20 @@ TEST(LinkTermsTest, AnOldCopyThatHasRunAheadAloneIsRefused) {
   EXPECT_FALSE(check_marks(terms, list, own));
 }
 
+TEST(LinkTermsTest, TwoSitesThatHaveLoadedDifferentSlotsLinkLater) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  list.find(list.named("us")->id)->standing = SiteStanding::kActive;
+  LinkTerms terms = make_link_terms(list.own(), *list.named("us"), {}, SlotRanges::all(), {});
+  const SiteMarks all{SlotStamps(SiteMarks::kLoaded), SlotStamps()};
+  terms.peer_marks = all.only({{0, 99}});
+  EXPECT_FALSE(check_marks(terms, list, all));
+  const std::optional<LinkRefusal> refusal = check_marks(terms, list, all.only({{100, 199}}));
+  ASSERT_TRUE(refusal);
+  EXPECT_EQ(refusal->kind, RefusalKind::kLater);
+}
+
 TEST(GroupSecretTest, ARotationEndsOnlyWhenNoSiteWouldBeLockedOut) {
   SeededRandom random(1);
   SiteList list = group_of(random);
