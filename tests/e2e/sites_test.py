@@ -103,6 +103,7 @@ class Conflicts(SitesCase):
                          "100 keys are deleted, here and at all linked sites.\n")
         for problem in ("site-holds-purge", "site-down"):
             self.eventually(lambda kind=problem: kind in self.problems(eu), problem)
+        self.assertFalse(eu.is_purged())
         self.assertGreater(int(eu.nodes[0].fields("INFO", "sites")["site_held_bytes"]), 100 * 20)
         self.assertEqual(eu.cli("site", "status")[0], 1)
         us.start()
