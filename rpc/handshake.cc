@@ -30,10 +30,21 @@ NodeId id_at(std::string_view payload, size_t at) {
   return *NodeId::from_bytes(payload.substr(at, NodeId::kBytes));
 }
 
+std::string who_refused(bool by_peer) {
+  return by_peer ? "the peer refused us: " : "we refused the peer: ";
+}
+
+// Keys that depend on the dialer don't come from the option `cluster-secret`.
+Status refusal_status(const HandshakeConfig& config, Refusal refusal, bool by_peer) {
+  const bool is_of_dialer = config.keys_of_dialer && refusal == Refusal::kWrongSecret;
+  return Status::unavailable(is_of_dialer ? who_refused(by_peer) + "our secrets differ"
+                                          : describe(refusal, by_peer));
+}
+
 }  // namespace
 
 std::string describe(Refusal refusal, bool by_peer) {
-  const std::string who = by_peer ? "the peer refused us: " : "we refused the peer: ";
+  const std::string who = who_refused(by_peer);
   switch (refusal) {
     case Refusal::kVersion:
       return who + "no version of the bus protocol in common";
@@ -186,7 +197,7 @@ Status Handshake::on_refusal(std::string_view payload) {
   state_ = State::kFailed;
   refusal_ = static_cast<Refusal>(payload[0]);
   if (refusal_ == Refusal::kSelf) return meet_twin();
-  return Status::unavailable(describe(*refusal_, true));
+  return refusal_status(config_, *refusal_, /*by_peer=*/true);
 }
 
 Status Handshake::meet_twin() {
@@ -224,7 +235,7 @@ Status Handshake::fail(Refusal reason) {
   refusal_ = reason;
   const char byte = static_cast<char>(reason);
   append_frame(kRefusal, {&byte, 1}, &check_, &output_);
-  return Status::unavailable(describe(reason, false));
+  return refusal_status(config_, reason, /*by_peer=*/false);
 }
 
 Status Handshake::malformed() {
