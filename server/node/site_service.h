@@ -49,6 +49,7 @@ class SiteService final : public Sites {
 
   std::shared_ptr<SiteNode> node() const override;
   std::shared_ptr<const SiteReport> report() const override;
+  bool is_site_loading() const override { return store_.load()->is_site_loading(); }
   Status create(std::string_view name) override;
   Status join(std::string_view invitation) override;
   Result<std::string> rejoin(std::string_view invitation) override;

@@ -62,6 +62,17 @@ std::vector<std::string> ClusterHome::addresses() const {
   return found;
 }
 
+SlotRanges ClusterHome::loaded_elsewhere() const {
+  const std::shared_ptr<const Routing> routing = cluster_.gate().routing();
+  SlotRanges loaded;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [node, slots] : slots_by_node(routing)) {
+    const auto unloaded = unloaded_.find(node);
+    if (unloaded != unloaded_.end()) loaded.add(slots.difference(unloaded->second));
+  }
+  return loaded;
+}
+
 Status ClusterHome::check_linkable() const {
   const std::shared_ptr<const Routing> routing = cluster_.gate().routing();
   for (const Routing::Node& node : routing->nodes) {
@@ -88,6 +99,7 @@ std::string ClusterHome::message(bool has_list, bool wants_answer) const {
   put_text(&bytes, address_);
   put_fixed64_le(&bytes, hash_);
   put_text(&bytes, has_list ? encoded_list_ : std::string_view());
+  keyspace_.site().marks()->unloaded().encode(&bytes);
   return bytes;
 }
 
@@ -114,6 +126,8 @@ Result<std::vector<std::string>> ClusterHome::receive(const NodeId& from, std::s
       address.size() > kMaxSiteTextBytes) {
     return Status::corruption("a message about sites is ill-formed");
   }
+  Result<SlotRanges> unloaded = SlotRanges::decode(&reader);
+  if (!unloaded.ok()) return unloaded.status();
   const bool is_primary = !cluster_.gate().routing()->primary;
   if (is_primary && !list.empty()) {
     Result<SiteList> theirs = decode_site_list(list);
@@ -123,6 +137,7 @@ Result<std::vector<std::string>> ClusterHome::receive(const NodeId& from, std::s
   std::vector<std::string> answers;
   const std::lock_guard lock(mutex_);
   if (!address.empty()) addresses_[from] = address;
+  unloaded_[from] = std::move(*unloaded);
   refresh_list();
   if (wants_answer == 0) return answers;
   // The first answer asks for the other's list. The answer to one with a list asks for nothing.

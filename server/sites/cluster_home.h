@@ -1,7 +1,9 @@
 // ClusterHome: the SiteHome of a node in a cluster or a replica set. It also spreads the list of sites
 // between the primaries, and each node's address for links, over the cluster's bus (kSitesType):
 //
-//   message := wants_answer:u8 address:text hash:u64 list:text        hash: XXH3-64 of the sender's list
+//   message := wants_answer:u8 address:text hash:u64 list:text unloaded:slots
+//
+// `hash` is XXH3-64 of the sender's list, and `unloaded` is SiteMarks::unloaded() of its store.
 //
 // A linked node sends one without a list to all nodes when it starts, and to one node each second. If two
 // primaries have different hashes, each sends its list and joins the other's.
@@ -42,6 +44,7 @@ class ClusterHome final : public SiteHome {
   LedSlots slots() const override;
   std::vector<SlotAddress> owners() const override;
   std::vector<std::string> addresses() const override;
+  SlotRanges loaded_elsewhere() const override;
   uint64_t held_bytes() const override { return cluster_.replication().held_bytes; }
   void announce(const std::string& address, TimeMs now) override;
   bool may_discard(uint64_t offset) const override;
@@ -65,6 +68,7 @@ class ClusterHome final : public SiteHome {
   mutable std::shared_ptr<const Routing> routing_;  // that `slots_` are of
   mutable std::map<NodeId, SlotRanges> slots_;
   std::map<NodeId, std::string> addresses_;
+  std::map<NodeId, SlotRanges> unloaded_;  // of the other nodes
   std::string address_;
   std::shared_ptr<const SiteList> list_;  // that the next two are of
   std::string encoded_list_;

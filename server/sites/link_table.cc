@@ -202,6 +202,8 @@ void LinkTable::admit(Connection& connection) {
     return refuse(connection,
                   {RefusalKind::kElsewhere, "no node that leads the slots has answered"});
   LinkTerms terms = make_link_terms(next.own(), site, hello, slots, reign_.lineage);
+  if (!terms.has_edge())
+    context_.marks.note_unloaded(site.id, terms.peer_marks.unloaded().intersection(slots));
   std::optional<LinkRefusal> refusal =
       check_marks(terms, *list_, *context_.keyspace().site().marks());
   if (!refusal) refusal = std::move(renewal);

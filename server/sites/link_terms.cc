@@ -41,6 +41,14 @@ bool has_run_ahead_alone(const LinkTerms& terms, const SiteList& list, const Sit
   return proven_marks(terms.peer_marks).below(proven_marks(own)).intersects(loaded);
 }
 
+// The peer has joined through a site that this one retired before it heard of the peer.
+bool was_left_behind(const LinkTerms& terms, const SiteList& list) {
+  const auto is_retired_core = [](const Site& site) {
+    return !site.is_edge() && site.is_retired();
+  };
+  return list.find(terms.peer.id) == nullptr && std::ranges::any_of(list.sites, is_retired_core);
+}
+
 // Neither has slots to give, or each would wait for the other to finish loading before it sends.
 bool are_both_loading(const LinkTerms& terms, const SiteMarks& own) {
   const SlotRanges here = own.unloaded().intersection(terms.slots);
@@ -166,9 +174,10 @@ std::optional<LinkRefusal> admit_site(SiteList* list, const LinkHello& hello, ui
 
 std::optional<LinkRefusal> check_marks(const LinkTerms& terms, const SiteList& list,
                                        const SiteMarks& own) {
+  const bool is_ahead = has_run_ahead_alone(terms, list, own);
   const bool is_own_old = is_old_copy(terms.own, own, terms.peer_marks, terms.slots) ||
-                          has_run_ahead_alone(terms, list, own);
-  if (is_own_old || is_old_copy(terms.peer, terms.peer_marks, own, terms.slots)) {
+                          (is_ahead && !was_left_behind(terms, list));
+  if (is_own_old || is_ahead || is_old_copy(terms.peer, terms.peer_marks, own, terms.slots)) {
     return LinkRefusal{RefusalKind::kOldCopy,
                        fmt::format("the site '{}' has come from an old copy, and would bring back "
                                    "deleted keys: retire it, and run 'syntropy site rejoin' there",

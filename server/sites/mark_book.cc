@@ -11,7 +11,7 @@ SlotStamps MarkBook::Round::has(const SlotRanges& unloaded) const {
 SiteMarks MarkBook::Round::to_store(SiteMarks stored, const SlotRanges& owned) const {
   // The founder's first marks. A slot that this shard gets without its rows is then copied from a peer.
   if (stored.has == SlotStamps(SiteMarks::kLoaded)) stored = stored.only(owned);
-  if (!has_source) stored.has.raise(SlotStamps(slots, SiteMarks::kLoaded));
+  stored.has.raise(SlotStamps(sourceless, SiteMarks::kLoaded));
   const SlotRanges unloaded = stored.unloaded();
   SlotStamps watermark = before.has;
   watermark.lower(of_all.has);
@@ -22,6 +22,7 @@ SiteMarks MarkBook::Round::to_store(SiteMarks stored, const SlotRanges& owned) c
 
 void MarkBook::reset() {
   heard_.clear();
+  unloaded_.clear();
   own_ = for_cores_ = for_edges_ = {};
   ++version_;
 }
@@ -42,10 +43,14 @@ HlcStamp MarkBook::sent_by(const SiteList& list, const Site& site, const SlotRan
 }
 
 MarkBook::Round MarkBook::begin(const SiteList& list, const SlotRanges& slots) const {
-  Round round{slots, SiteMark::of(UINT64_MAX), SiteMark::of(UINT64_MAX), own_};
+  Round round{slots, SiteMark::of(UINT64_MAX), SiteMark::of(UINT64_MAX), own_, slots};
+  const bool is_founder = !list.own().is_edge() && list.own().number == 0;
   for (const Site* const site : list.peers()) {
     (site->is_edge() ? round.of_edges : round.of_all).lower(counted_mark(list, *site));
-    round.has_source = round.has_source || !site->is_edge();
+    if (site->is_edge()) continue;
+    const auto lacks = is_founder ? unloaded_.find(site->id) : unloaded_.end();
+    round.sourceless =
+        lacks != unloaded_.end() ? round.sourceless.intersection(lacks->second) : SlotRanges();
   }
   round.of_all.lower(round.of_edges);
   return round;

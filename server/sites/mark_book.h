@@ -33,11 +33,11 @@ class MarkBook {
  public:
   /// What one round goes by.
   struct Round {
-    SlotRanges slots;         // that the shard leads
-    SiteMark of_all;          // UINT64_MAX for a slot that no peer counts for
-    SiteMark of_edges;        // the same, of this site's edges alone
-    SiteMark before;          // the shard's own
-    bool has_source = false;  // a peer can give it the slots that are not loaded
+    SlotRanges slots;       // that the shard leads
+    SiteMark of_all;        // UINT64_MAX for a slot that no peer counts for
+    SiteMark of_edges;      // the same, of this site's edges alone
+    SiteMark before;        // the shard's own
+    SlotRanges sourceless;  // of `slots`, those that it can't expect from a peer
 
     /// The marks to store in place of `stored`. `owned` has `slots`, and those that are about to leave.
     SiteMarks to_store(SiteMarks stored, const SlotRanges& owned) const;
@@ -50,6 +50,8 @@ class MarkBook {
   void receive(SiteId site, const SiteMark& mark) { heard_[site].raise(mark); }
   /// A node of the site says that it has stored no more than that, for these slots.
   void limit(SiteId site, const SlotRanges& slots, const SlotStamps& has);
+  /// A core site says that it has not loaded these slots. If all do, the founder begins them empty.
+  void note_unloaded(SiteId site, const SlotRanges& slots) { unloaded_[site].add(slots); }
 
   Round begin(const SiteList& list, const SlotRanges& slots) const;
   /// `clock`: the stamp for `sent`. `unloaded`: of the marks that were stored.
@@ -66,6 +68,7 @@ class MarkBook {
   SiteMark counted_mark(const SiteList& list, const Site& site) const;
 
   std::map<SiteId, SiteMark> heard_;
+  std::map<SiteId, SlotRanges> unloaded_;
   SiteMark own_;
   SiteMark for_cores_;
   SiteMark for_edges_;

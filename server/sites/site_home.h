@@ -34,6 +34,8 @@ class SiteHome {
   virtual std::vector<SlotAddress> owners() const { return {}; }
   /// The same for all its nodes.
   virtual std::vector<std::string> addresses() const { return {}; }
+  /// The slots of other primaries that they have loaded, as far as this node has heard.
+  virtual SlotRanges loaded_elsewhere() const { return {}; }
   /// Purger::held_bytes() of the shard, unless is_alone().
   virtual uint64_t held_bytes() const { return 0; }
   /// To be called often while the store is linked. `address` is this node's; empty for an edge.

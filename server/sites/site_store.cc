@@ -58,6 +58,12 @@ Reign SiteStore::reign() const {
   return {home_.slots().led, position.history.back().id};
 }
 
+bool SiteStore::is_site_loading() const {
+  SlotRanges loaded = home_.slots().owned.difference(keyspace_.site().marks()->unloaded());
+  loaded.add(home_.loaded_elsewhere());
+  return loaded != SlotRanges::all();
+}
+
 Status SiteStore::commit(const std::optional<Reign>& wanted,
                          const std::function<Status(Tick&)>& fill) {
   Tick tick(keyspace_);

@@ -1,7 +1,7 @@
 // SiteStore: what links and operators do to the store of a primary. Each call is one commit, unless it says
 // otherwise. It fails with kUnavailable if this node doesn't lead the slots, or has begun another lineage.
 //
-// Thread safety: any thread that may wait for the disk. reign() doesn't wait.
+// Thread safety: any thread that may wait for the disk. reign() and is_site_loading() don't wait.
 #pragma once
 
 #include <functional>
@@ -37,6 +37,8 @@ class SiteStore {
   SiteHome& home() const { return home_; }
   const EchoTable& echoes() const { return echoes_; }
   Reign reign() const;
+  /// Whether a slot of the site is not known to be loaded, here or at another primary.
+  bool is_site_loading() const;
 
   /// What create() and join() would refuse. The keyspace need not be replicated for these two.
   Status check_create() const;

@@ -1,6 +1,6 @@
 // Sites: what commands and the embedded API ask about the sites of a node (docs/sites.md).
 //
-// Thread safety: any thread. All but node() and report() wait for the disk.
+// Thread safety: any thread. All but the const functions wait for the disk.
 #pragma once
 
 #include <functional>
@@ -20,6 +20,8 @@ class Sites {
   virtual std::shared_ptr<SiteNode> node() const = 0;
   /// Never null. Without node() it has the site's name and the reason, if the store is linked.
   virtual std::shared_ptr<const SiteReport> report() const = 0;
+  /// SiteStore::is_site_loading().
+  virtual bool is_site_loading() const = 0;
 
   // These three must run on a worker. In a cluster, only the owner of slot 0 takes them. After
   // kInvalidArgument and kAlreadyExists no data has changed. After kUnavailable, trying again may help.

@@ -29,11 +29,21 @@ Result<HlcStamp> write_site_row(Tick& tick, const std::string& row_key, std::str
   return store.shared().versions.last();
 }
 
-SiteMarks first_marks(TickStore& store, const Site& own) {
+bool has_keys(Tick& tick) {
+  for (uint32_t db = 0; db < tick.store().shared().databases.count; ++db) {
+    if (tick.key_count(static_cast<uint16_t>(db)) != 0) return true;
+  }
+  return false;
+}
+
+SiteMarks first_marks(Tick& tick, const SiteList& list) {
+  const Site& own = list.own();
   if (own.is_edge())
     return {SlotStamps(own.scope.read_slots(), 0, SiteMarks::kLoaded), SlotStamps()};
   if (own.number != 0) return {};
-  return {SlotStamps(SiteMarks::kLoaded), SlotStamps(store.databases().purged_up_to())};
+  // An empty shard that comes after other core sites may replace one that has lost its disks.
+  if (!std::ranges::all_of(list.peers(), &Site::is_edge) && !has_keys(tick)) return {};
+  return {SlotStamps(SiteMarks::kLoaded), SlotStamps(tick.store().databases().purged_up_to())};
 }
 
 Status take_over_list(Tick& tick, std::string_view payload) {
@@ -68,7 +78,7 @@ Status write_site_list(Tick& tick, const SiteList& list) {
   if (!stored.ok()) return stored.status();
   Status written = write_site_row(tick, site_list_row_key(), payload).status();
   if (!written.ok() || !stored->empty()) return written;
-  return write_site_marks(tick, first_marks(tick.store(), list.own())).status();
+  return write_site_marks(tick, first_marks(tick, list)).status();
 }
 
 Result<SiteMarks> read_site_marks(Tick& tick) {

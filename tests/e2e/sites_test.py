@@ -11,7 +11,7 @@ import redis
 from harness.case import E2ETest, main, wait_until
 from harness.certificates import Certificate
 from harness.cli import cli
-from harness.cluster import SETTLE_TIMEOUT_S
+from harness.cluster import SETTLE_TIMEOUT_S, Node
 from harness.dashboard import WebNode
 from harness.server import free_port
 from harness.sites import Site, await_links, await_writes
@@ -225,6 +225,44 @@ class Shapes(SitesCase):
         for site in (eu, us):
             self.assertEqual({site.text("GET", f"count{n}") for n in range(50)}, {"6"})
             self.assertEqual(site.text("DBSIZE"), "247")
+
+    def test_a_shard_of_the_founder_that_has_lost_its_disk_loads_from_a_peer(self):
+        eu = self.site("eu", shards=3, nodes=3).create()
+        us = self.site("us").join(eu)
+        for n in range(100):
+            eu.text("SET", f"k{n}", n)
+        await_writes(eu, us)
+        first, lost = eu.nodes[0], eu.nodes.pop()
+        lost_id = lost.id()
+        slots = first.nodes()[lost_id]["slots"][0].split("-")
+        lost.kill()
+        self.eventually(lambda: first.call("CLUSTER", "FORGET", lost_id)[1] == b"OK", "forgotten")
+        spare = Node(self.new_server("--cluster-enabled", "yes", "--site-port", free_port(),
+                                     "--cluster-port", bus_port := free_port()), bus_port)
+        spare.start()
+        eu.nodes.append(spare)
+        first.text("CLUSTER", "MEET", "127.0.0.1", spare.port, bus_port)
+        self.eventually(lambda: "site_name:eu" in spare.text("INFO", "sites"), "it has the list")
+        self.eventually(lambda: spare.call("CLUSTER", "ADDSLOTSRANGE", *slots)[1] == b"OK",
+                        "it has the slots")
+        await_links(eu, us)
+        self.eventually(first.is_ok, "all slots are served")
+        self.assertEqual([eu.text("GET", f"k{n}") for n in range(100)], list(map(str, range(100))))
+        self.assertEqual(eu.do("compare"), "us: equal\n")
+
+    def test_a_cluster_retires_its_source_while_a_shard_loads_only_by_force(self):
+        eu = self.site("eu", "--cluster-node-timeout", 60_000, shards=2, nodes=2).create()
+        us = self.site("us", shards=2, nodes=2)
+        invitation = eu.do("invite", "us")
+        stopped = max(eu.nodes, key=lambda node: node.nodes()[node.id()]["slots"]).server
+        eu.text("SET", "{b}k", "v")  # in the first shard
+        stopped.stop()
+        us.do("join", "-", "--no-wait", given=invitation)
+        self.eventually(lambda: us.call("GET", "{b}k")[1] == b"v", "the first shard has loaded")
+        self.assert_refused(us, ["retire", "eu"], "still loading")
+        self.assertIn(b"LOADING", us.call("GET", "{a}k")[1])
+        us.do("retire", "eu", "--force")
+        self.eventually(lambda: us.call("SET", "{a}k", "v")[1] == b"OK", "the second one serves")
 
     def test_an_edge_holds_its_prefixes_and_no_others(self):
         hub = self.site("hub").create()

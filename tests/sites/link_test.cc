@@ -1,6 +1,8 @@
 // The parts of links that need no store.
 #include <gtest/gtest.h>
 
+#include <utility>
+
 #include "server/sites/group/invitation.h"
 #include "server/sites/link_channel.h"
 #include "server/sites/link_terms.h"
@@ -116,6 +118,19 @@ TEST(LinkTermsTest, AnOldCopyThatHasRunAheadAloneIsRefused) {
   EXPECT_FALSE(check_marks(terms, list, own));
 }
 
+TEST(LinkTermsTest, ASiteThatOnlyARetiredOneKnewIsNamedAsTheOldCopy) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  ASSERT_TRUE(invite_site(&list, "us", std::nullopt, random).ok());
+  ASSERT_TRUE(retire_site(&list, "us", /*is_loading=*/false).ok());
+  const Site unknown{.id = 2, .name = "asia", .number = 2};
+  LinkTerms terms = make_link_terms(list.own(), unknown, {}, SlotRanges::all(), {});
+  terms.peer_marks = {SlotStamps(500), SlotStamps(300)};
+  const auto refusal = check_marks(terms, list, {SlotStamps(900), SlotStamps(400)});
+  ASSERT_TRUE(refusal);
+  EXPECT_TRUE(refusal->text.starts_with("the site 'asia' has come from an old copy"));
+}
+
 TEST(LinkTermsTest, TwoSitesThatHaveLoadedDifferentSlotsLinkLater) {
   SeededRandom random(1);
   SiteList list = group_of(random);
@@ -177,6 +192,26 @@ TEST(MarkBookTest, TheWatermarkWaitsUntilThePeerHasTheWrites) {
   }
   EXPECT_EQ(stored.has, SlotStamps(400));
   EXPECT_EQ(stored.watermark, SlotStamps(50));
+}
+
+TEST(MarkBookTest, OnlyTheFounderBeginsSlotsEmptyAndOnlyThoseThatAllPeersLack) {
+  SeededRandom random(1);
+  SiteList list = group_of(random);
+  for (const char* const name : {"us", "asia"}) {
+    ASSERT_TRUE(invite_site(&list, name, std::nullopt, random).ok());
+    list.find(list.named(name)->id)->standing = SiteStanding::kActive;
+  }
+  MarkBook book;
+  const auto loaded = [&] {
+    const SiteMarks marks = book.begin(list, SlotRanges::all()).to_store({}, SlotRanges::all());
+    return SlotRanges::all().difference(marks.unloaded());
+  };
+  book.note_unloaded(list.named("us")->id, {{0, 199}});
+  EXPECT_TRUE(loaded().empty());
+  book.note_unloaded(list.named("asia")->id, {{100, 299}});
+  EXPECT_EQ(loaded(), (SlotRanges{{100, 199}}));
+  book.note_unloaded(std::exchange(list.self, list.named("us")->id), SlotRanges::all());
+  EXPECT_TRUE(loaded().empty());
 }
 
 TEST(WriteProgressTest, TheClockOfAReplacedPrimarySaysNothingOfItsSuccessor) {

@@ -309,10 +309,7 @@ void SiteClients::check_marks(const std::string& key) {
     watermark = std::max(watermark, marks->watermark.at(slot));
     highest_has = std::max(highest_has, has);
     ++figures_.checked;
-    // A shard of the founder that has no copy left begins with the first marks, as an old copy does.
-    const bool has_gone_back =
-        site->is_old_copy || (site->has_lost_disk && has == SiteMarks::kLoaded);
-    const bool is_waited_for = site->writes(key) && !has_gone_back && !is_replaced(*node, slot);
+    const bool is_waited_for = site->writes(key) && !site->is_old_copy && !is_replaced(*node, slot);
     if (is_waited_for && proven_marks(*marks).at(slot) < watermark) {
       return world_.fail(fmt::format("the watermark of {} is {}, and {} has only {}", key,
                                      shown_stamp(watermark), node->name(), shown_stamp(has)));

@@ -4,8 +4,6 @@
 
 #include "server/sites/group/edge_renewal.h"
 #include "server/sites/group/invitation.h"
-#include "storage/base/slot.h"
-#include "tests/sites/site_values.h"
 
 namespace syntropy::testing {
 namespace {
@@ -39,13 +37,6 @@ SiteFacts facts_of(LinkedNode& node) {
 }
 
 }  // namespace
-
-bool is_loading(const SimSite& site) {
-  return std::ranges::any_of(site_keys(), [&site](const std::string& key) {
-    LinkedNode* const leader = site.leader_of(slot_of(key));
-    return leader == nullptr || leader->sim().keyspace().site().is_loading(slot_of(key));
-  });
-}
 
 void SiteOperator::start_sites() {
   for (const auto& node : world_.nodes()) node->sim().start();
@@ -161,8 +152,9 @@ void SiteOperator::retire(SimSite& site) {
       if (std::ranges::any_of(world_.sites(), is_unknown))
         return Status::unavailable("a site is unknown");
       const Site* const known = list->find(site.id);
-      return known != nullptr ? retire_site(list, std::string(known->name), is_loading(node.site()))
-                              : Status::not_found("unknown");
+      return known != nullptr
+                 ? retire_site(list, std::string(known->name), node.store().is_site_loading())
+                 : Status::not_found("unknown");
     });
   };
   change([this,

@@ -11,9 +11,6 @@
 
 namespace syntropy::testing {
 
-/// Whether a primary of the site is missing, or has yet to load. `syntropy site retire` asks them all.
-bool is_loading(const SimSite& site);
-
 class SiteOperator {
  public:
   explicit SiteOperator(SiteWorld& world) : world_(world) {}

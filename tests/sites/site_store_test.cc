@@ -20,9 +20,9 @@
 namespace syntropy::testing {
 namespace {
 
-// A standalone site that has all slots.
-struct LinkedStore {
-  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+// A standalone store that has all slots.
+struct LoneStore {
+  LoneStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
       : clock(time), random(writer) {
     KeyspaceOptions options;
     options.databases = 1;
@@ -32,7 +32,6 @@ struct LinkedStore {
     keyspace = std::move(*Keyspace::open(engine, clock, purge, options));
     EXPECT_TRUE(LogApplier(*keyspace).begin_lineage(LineageId::random(random)).ok());
     store.emplace(*keyspace, home);
-    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
   }
 
   void run(const std::function<void(Tick&)>& command) {
@@ -103,6 +102,14 @@ struct LinkedStore {
   std::optional<SiteStore> store;
 };
 
+// The founder of a group.
+struct LinkedStore : LoneStore {
+  LinkedStore(Clock& time, WriterId writer, size_t max_row_elements = 100)
+      : LoneStore(time, writer, max_row_elements) {
+    EXPECT_TRUE(store->create(*found_group("site", "secret", {}, random)).ok());
+  }
+};
+
 class SiteStoreTest : public ::testing::Test {
  protected:
   void pass_time() { clock_.advance_ms(100); }
@@ -111,6 +118,22 @@ class SiteStoreTest : public ::testing::Test {
   LinkedStore eu_{clock_, 1};
   LinkedStore us_{clock_, 3};
 };
+
+TEST_F(SiteStoreTest, AnEmptyShardOfTheFounderLoadsFromAPeerIfThereIsOne) {
+  SeededRandom random(1);
+  const SiteList alone = *found_group("eu", "secret", {}, random);
+  SiteList with_peer = alone;
+  with_peer.join({.id = 2, .name = "us", .number = 1, .standing = SiteStanding::kActive}, true);
+  const auto is_loading = [this](const SiteList& list, bool has_key) {
+    LoneStore shard(clock_, 3);
+    if (has_key) shard.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "v", 0); });
+    EXPECT_TRUE(shard.store->adopt(list).ok());
+    return shard.store->is_site_loading();
+  };
+  EXPECT_TRUE(is_loading(with_peer, /*has_key=*/false));
+  EXPECT_FALSE(is_loading(with_peer, /*has_key=*/true));
+  EXPECT_FALSE(is_loading(alone, /*has_key=*/false));
+}
 
 TEST_F(SiteStoreTest, AHubTakesNoRowOfABatchThatLeavesTheEdgesPrefixes) {
   us_.run([](Tick& tick) {

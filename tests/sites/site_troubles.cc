@@ -9,6 +9,12 @@ namespace {
 
 constexpr TimeMs kShortMs = 1500;   // three node timeouts
 constexpr TimeMs kOutageMs = 4000;  // many purge intervals
+constexpr TimeMs kLookMs = 10;      // less than the time between two reports of a node
+
+// Each invitation has a number of its own.
+bool is_named(const SimSite& site, const std::string& name) {
+  return name == site.name || name.starts_with(site.name + "-");
+}
 
 }  // namespace
 
@@ -62,6 +68,19 @@ bool SiteTroubles::have_all_joined() const {
 bool SiteTroubles::has_edges(const SimSite& site) const {
   return std::ranges::any_of(world_.sites(),
                              [&site](const auto& other) { return other->hub == &site; });
+}
+
+// Whether another core site has loaded all slots. The nodes of `site` run, and are linked.
+bool SiteTroubles::has_source(const SimSite& site) const {
+  return std::ranges::any_of(world_.sites(), [&site](const auto& other) {
+    const auto knows_it = [&other](LinkedNode* node) {
+      const std::shared_ptr<const SiteList> list = node->sim().keyspace().site().list();
+      return list->find(other->id) != nullptr && list->is_peer(*list->find(other->id));
+    };
+    LinkedNode* const leader = other->hub == nullptr ? other->leader_of(0) : nullptr;
+    return leader != nullptr && !leader->store().is_site_loading() &&
+           std::ranges::all_of(site.nodes, knows_it);
+  });
 }
 
 void SiteTroubles::note_fault_of(const LinkedNode& node) {
@@ -137,13 +156,14 @@ void SiteTroubles::lose_messages() {
 
 // --- nodes ---------------------------------------------------------------------------------------
 
-void SiteTroubles::kill() {
-  LinkedNode& node = world_.any_node();
+void SiteTroubles::kill() { kill_for(world_.any_node(), kShortMs); }
+
+void SiteTroubles::kill_for(LinkedNode& node, TimeMs max_ms) {
   if (!node.sim().up()) return;
   world_.trace("kill " + node.name());
   note_fault_of(node);
   node.sim().kill();
-  for_a_while(kShortMs, [this, &node] {
+  for_a_while(max_ms, [this, &node] {
     world_.trace(node.name() + " starts");
     node.sim().start();
   });
@@ -209,9 +229,14 @@ void SiteTroubles::lose_disk() {
   }
   world_.trace(node.name() + " loses its disk");
   ++figures_.lost_disks;
-  node.site().has_lost_disk = true;
   note_fault_of(node);
   clients_.forget_unproven(node);
+  // At times no replica is there to take over, and only another site has the keys.
+  if (world_.options().seed % 4 < 2 && has_source(site) && !std::exchange(has_lost_site_, true)) {
+    for (LinkedNode* const other : site.nodes) {
+      if (other->sim().membership().primary() == sim.id()) kill_for(*other, 2 * kOutageMs);
+    }
+  }
   sim.kill();
   sim.empty_disk();
   for_a_while(kShortMs, [&sim] { sim.start(); });
@@ -358,16 +383,34 @@ void SiteTroubles::restore_copy(LinkedNode& node,
   clients_.forget_since(node, write_number);
   restored_ = &node;
   node.site().is_old_copy = true;
-  for (const auto& site : world_.sites()) {
-    if (site->hub == nullptr && site.get() != &node.site() && is_loading(*site))
-      loading_at_restore_.push_back(site.get());
-  }
+  find_heirs();
   sim.start();
 }
 
-// A site that has loaded from the old copy is one too.
+// A site that compares with the old copy while it loads is an old copy too, and passes that on.
+void SiteTroubles::find_heirs() {
+  world_.in(kLookMs, [this] { find_heirs(); });
+  for (LinkedNode* const node : all_but(restored_->site().nodes)) {
+    if (node->links() == nullptr || node->site().hub != nullptr) continue;
+    const std::shared_ptr<const SiteReport> report = node->links()->report();
+    LoadSeen& seen = loads_[node];
+    // A report may come between the end of the loading and the end of its comparison.
+    if (report->is_loading) seen.loading_until = world_.now() + 10 * kLookMs;
+    for (const PeerReport& peer : report->peers) {
+      const auto is_it = [&peer](const SimSite* site) { return is_named(*site, peer.name); };
+      uint64_t& known = seen.comparisons.try_emplace(peer.name, peer.comparisons).first->second;
+      const bool compares = std::exchange(known, peer.comparisons) < peer.comparisons ||
+                            peer.condition == PeerCondition::kComparing;
+      const bool is_old = is_it(&restored_->site()) || std::ranges::any_of(heirs_, is_it);
+      if (is_old && compares && world_.now() < seen.loading_until) heirs_.insert(&node->site());
+    }
+  }
+}
+
 void SiteTroubles::retire_heirs() {
-  for (SimSite* const site : loading_at_restore_) {
+  for (const auto& owned : world_.sites()) {
+    SimSite* const site = owned.get();
+    if (!heirs_.contains(site)) continue;
     const auto names_it = [site](const PeerReport& peer) {
       return peer.error.starts_with("the site '" + site->name + "-") &&
              peer.error.find("old copy") != std::string::npos;

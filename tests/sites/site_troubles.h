@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,6 +30,11 @@ class SiteTroubles {
 
  private:
   using Nodes = std::vector<LinkedNode*>;
+  /// From the reports of a node.
+  struct LoadSeen {
+    TimeMs loading_until = 0;
+    std::map<std::string, uint64_t> comparisons;  // by the name of the peer
+  };
 
   void strike();
   /// `undo` runs after that time, or at the first mend().
@@ -40,12 +46,14 @@ class SiteTroubles {
   LinkedNode* any_node_that(const std::function<bool(LinkedNode*)>& fits);
   bool have_all_joined() const;
   bool has_edges(const SimSite& site) const;
+  bool has_source(const SimSite& site) const;
   void note_fault_of(const LinkedNode& node);
 
   void part_two_sites();
   void isolate_site();
   void isolate_node();
   void kill();
+  void kill_for(LinkedNode& node, TimeMs max_ms);
   void lose_power();
   void stop_process();
   void fail_disk();
@@ -62,6 +70,7 @@ class SiteTroubles {
   void keep_copy();
   void restore_copy(LinkedNode& node, const std::shared_ptr<std::unique_ptr<MemoryDisk>>& disk,
                     size_t write_number);
+  void find_heirs();
   void retire_if_refused();
   void retire_heirs();
 
@@ -73,12 +82,13 @@ class SiteTroubles {
   std::map<uint64_t, std::function<void()>> undos_;
   uint64_t undo_count_ = 0;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many troubles cut each way
-  // One was retired, or comes from an old copy, or the secret has changed.
+  // One was retired, or comes from an old copy, or the secret has changed, or a shard has no copy.
   bool has_lost_site_ = false;
   bool has_lost_disk_ = false;
   bool is_pausing_ = false;
   LinkedNode* restored_ = nullptr;
-  std::vector<SimSite*> loading_at_restore_;
+  std::set<const SimSite*> heirs_;
+  std::map<const LinkedNode*, LoadSeen> loads_;
 };
 
 }  // namespace syntropy::testing

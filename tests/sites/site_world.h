@@ -37,8 +37,7 @@ struct SimSite {
   Part part = Part::kOutside;
   SiteId id = 0;
   bool is_old_copy = false;  // its store has gone back, so it lacks what its marks have promised
-  bool has_lost_disk = false;
-  SlotStamps past_epochs;  // the highest with which a node had each slot when it ended
+  SlotStamps past_epochs;    // the highest with which a node had each slot when it ended
 
   bool is_member() const { return part == Part::kMember && (hub == nullptr || hub->is_member()); }
   /// Of an edge, as it has it while it is up and linked; else `scope`.

@@ -35,6 +35,7 @@ struct SiteArguments {
   KeyScope scope;
   bool finishes = false;
   bool no_wait = false;
+  bool is_forced = false;
   bool is_confirmed = false;
 };
 
@@ -111,6 +112,19 @@ void add_invite_command(const SiteCommands& commands) {
     option->needs(edge);
 }
 
+void add_retire_command(const SiteCommands& commands) {
+  CLI::App* const retire = commands.add("retire", "Remove another site from the group for good",
+                                        [](SiteAdmin& admin, const auto& given) {
+                                          return admin.retire(given.name, given.is_forced);
+                                        });
+  retire
+      ->add_option("name", commands.arguments().name,
+                   "The site; its writes that have not arrived stay there")
+      ->required();
+  retire->add_flag("--force", commands.arguments().is_forced,
+                   "Also while this site is loading; keys that no remaining site has are lost");
+}
+
 void add_prefixes_command(const SiteCommands& commands) {
   CLI::App* const prefixes =
       commands.add("prefixes", "Replace the prefixes of an edge; it keeps those that it writes",
@@ -169,11 +183,7 @@ void add_site_command(CLI::App& app, int* exit_code) {
              })
         ->add_option("name", name, "The other site; without it, all");
   }
-  commands
-      .add("retire", "Remove another site from the group for good",
-           [](SiteAdmin& admin, const auto& given) { return admin.retire(given.name); })
-      ->add_option("name", name, "The site; its writes that have not arrived stay there")
-      ->required();
+  add_retire_command(commands);
   add_prefixes_command(commands);
   add_rotate_command(commands);
   commands.add_join("rejoin", "Save a retired node's store, empty it, and join again",

@@ -221,8 +221,8 @@ Result<bool> SiteAdmin::rejoin(const std::string& invitation, bool waits) {
 Result<bool> SiteAdmin::status() {
   const Result<SiteView> seen = linked_view();
   if (!seen.ok()) return seen.status();
-  fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged; they take {}.\n", seen->name,
-             seen->state, age_text(seen->watermark_age_ms),
+  fmt::print("The site '{}' is {}. Deleted keys wait {} to be purged. Other sites hold back {}.\n",
+             seen->name, seen->state, age_text(seen->watermark_age_ms),
              bytes_text(static_cast<uint64_t>(seen->held_bytes)));
   for (const std::string& error : seen->errors) fmt::print("{}\n", error);
   bool is_well = seen->state == "serving" && seen->errors.empty();
@@ -252,14 +252,10 @@ Result<bool> SiteAdmin::pause(const std::string& name, bool is_paused) {
   return true;
 }
 
-Result<bool> SiteAdmin::retire(const std::string& name) {
-  // The node that takes the command knows only its own slots.
-  const Result<SiteView> seen = linked_view();
-  if (!seen.ok()) return seen.status();
-  if (seen->state == "loading")
-    return Status::invalid_argument("this site is still loading: send that to another one");
-  if (const Result<std::string> done = change({"SITE", "RETIRE", name}); !done.ok())
-    return done.status();
+Result<bool> SiteAdmin::retire(const std::string& name, bool is_forced) {
+  RespCommand command = {"SITE", "RETIRE", name};
+  if (is_forced) command.emplace_back("FORCE");
+  if (const Result<std::string> done = change(command); !done.ok()) return done.status();
   fmt::print("The site '{}' is retired.\n", name);
   return true;
 }

@@ -31,7 +31,7 @@ class SiteAdmin {
   Result<bool> status();
   /// An empty name stands for all sites.
   Result<bool> pause(const std::string& name, bool is_paused);
-  Result<bool> retire(const std::string& name);
+  Result<bool> retire(const std::string& name, bool is_forced);
   /// An empty name stands for all core sites, and all edges that are linked now. False: rows differed.
   Result<bool> compare(const std::string& name);
   /// Deletes all keys of all databases, one by one.

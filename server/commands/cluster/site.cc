@@ -109,10 +109,10 @@ void site_rotate_command(Call& call, Sites& sites) {
 }
 
 void site_retire_command(Call& call, Sites& sites) {
-  const auto retire = [&call](SiteList* list, Random&) {
-    const SiteState& site = call.server.keyspace.site();
-    return retire_site(list, call.args[2],
-                       call.server.has_slots() ? site.is_loading(0) : site.is_loading());
+  const bool is_forced = call.argc() == 4 && equals_ignoring_case(call.args[3], "force");
+  if (call.argc() > 3 && !is_forced) return reply_syntax_error(call);
+  const auto retire = [&](SiteList* list, Random&) {
+    return retire_site(list, call.args[2], !is_forced && sites.is_site_loading());
   };
   reply_site_status(call, sites.change_list(retire));
 }
@@ -247,8 +247,8 @@ constexpr auto kSiteSubcommands = std::to_array<CommandSpec>({
                  "O(N) where N is the number of rows", "invitation"),
     keyless_spec("resume", -2, kSiteChange, with_sites<site_pause_command<false>>, kSiteSince,
                  "Ends the pause of the link with a site, or with all sites.", "O(1)", "[name]"),
-    keyless_spec("retire", 3, kSiteChange, with_sites<site_retire_command>, kSiteSince,
-                 "Removes a site from the group for good.", "O(1)", "name"),
+    keyless_spec("retire", -3, kSiteChange, with_sites<site_retire_command>, kSiteSince,
+                 "Removes a site from the group for good.", "O(1)", "name [FORCE]"),
     keyless_spec("rotate", -3, kSiteChange, with_sites<site_rotate_command>, kSiteSince,
                  "Accepts a new secret of the group, or drops the old one.",
                  "O(N) where N is the number of sites", "BEGIN secret|FINISH"),

@@ -134,12 +134,15 @@ Result<const Site*> find_other_site(const SiteList& list, std::string_view name)
 Status retire_site(SiteList* list, std::string_view name, bool is_loading) {
   const Result<const Site*> site = find_other_site(*list, name);
   if (!site.ok()) return site.status();
-  if (is_loading)
-    return Status::invalid_argument("this site is still loading: send that to another one");
   if (list->own().is_edge())
     return Status::invalid_argument("an edge retires no sites: ask its hub");
   if (list->own().is_retired() && !(*site)->is_edge())
     return Status::invalid_argument("this site was retired");
+  if (is_loading) {
+    return Status::invalid_argument(
+        "this site is still loading, as far as this node has heard: try later or at another site, "
+        "or force it and do without the keys that are missing");
+  }
   list->find((*site)->id)->standing = SiteStanding::kRetired;
   return {};
 }
