@@ -1,6 +1,5 @@
 """What links cost, and how quick they are."""
 
-import os
 import random
 import statistics
 import time
@@ -223,26 +222,3 @@ def idle(options: Options) -> None:
                    "the tombstones are gone")
         intervals = (time.monotonic() - began) / interval_s
         print(f"tombstones are gone after {intervals:.1f} anti-entropy intervals")
-
-
-def edges(options: Options) -> None:
-    with running_group(options, is_far=False) as group:
-        hub = group.add("hub", *USUAL_INTERVAL)
-        server, client = hub.nodes[0].server, client_of(hub)
-        client.write(encode("SET", f"{{shop{n}}}{i}", os.urandom(VALUE_BYTES))
-                     for n in range(options.edges) for i in range(100))
-        memory = int(client.info("memory")["used_memory_rss"])
-        small = ("--maxmemory", "64mb", "--io-threads", 1, "--read-threads", 1, "--hz", 1)
-        for number in range(options.edges):
-            edge = group.start(f"shop{number}", *USUAL_INTERVAL, *small)
-            edge.join(hub, "--edge", "--write", f"{{{edge.name}}}")
-        chance = random.Random(1)
-        for pace in (0, 100):
-            before = server.cpu_seconds()
-            client.write_steadily(
-                lambda: bytes(encode("INCR", f"{{shop{chance.randrange(options.edges)}}}n")), pace,
-                0.01, for_seconds(3 * options.seconds))
-            cores = (server.cpu_seconds() - before) / 3 / options.seconds
-            more = int(client.info("memory")["used_memory_rss"]) - memory
-            print(f"a hub with {options.edges} edges and {pace} writes a second: "
-                  f"{cores:.3f} cores, {more / 2**20:.0f} MiB more than without")

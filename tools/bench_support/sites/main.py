@@ -19,6 +19,7 @@ round trip between two of them takes 80 ms. Needs root, nftables, vde-switch and
 from bench_support.shared.program import Flags, execute_parts
 from bench_support.sites import figures
 from bench_support.sites.cut import survive_cut
+from bench_support.sites.edges import measure_hub
 
 
 def main() -> None:
@@ -32,4 +33,4 @@ def main() -> None:
     execute_parts(flags, {"cut": survive_cut, "rate": figures.rate, "lag": figures.lag,
                           "bytes": figures.wire_bytes, "catch-up": figures.catch_up,
                           "failover": figures.failover, "idle": figures.idle,
-                          "edges": figures.edges})
+                          "edges": measure_hub})
