@@ -47,14 +47,33 @@ Status SiteMerger::merge(const SiteRow& row) {
   return whole.ok() ? merge_whole(row.key, *whole) : whole.status();
 }
 
+// A comparison may bring a dead part after this store has purged its key. Nothing would remove it again.
+Result<bool> SiteMerger::is_part_of_purged_key(std::string_view row_key,
+                                               std::string_view row_value) {
+  if (!has_subkey(row_key)) return false;
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  const Result<RowView> part = key.ok() ? decode_row(row_value) : key.status();
+  const Result<HlcStamp> newest = part.ok() ? newest_stamp_of(*part) : part.status();
+  if (!newest.ok()) return newest.status();
+  if (*newest > store_.purged_up_to(key->slot)) return false;
+  std::string first_row_key;
+  encode_row_key(key->db, key->key, {}, &first_row_key);
+  const Result<RowPlace*> first = store_.locate_given(first_row_key);
+  return first.ok() ? Result<bool>(!(*first)->row) : first.status();
+}
+
 Result<bool> SiteMerger::merge_news(std::string_view row_key, std::string_view row_value) {
   RowMerger merger(tick_);
   // A peer purges without waiting for a site that loads, or for an edge that only reads the key. So old
   // rows are news here, and no missing tombstone means anything.
   const SiteState& site = store_.shared().site;
   const auto slot = load_be<uint16_t>(row_key.data());
-  if (site.only_reads(row_key) || site.is_loading(slot))
-    return merger.merge_copied(row_key, row_value);
+  if (site.is_loading(slot)) return merger.merge_copied(row_key, row_value);
+  if (site.only_reads(row_key)) {
+    const Result<bool> is_dead = is_part_of_purged_key(row_key, row_value);
+    if (!is_dead.ok()) return is_dead.status();
+    return *is_dead ? false : merger.merge_copied(row_key, row_value);
+  }
   // The peer has every deletion that was purged here, so the old elements of a newer row need no check.
   const Result<RowPlace*> at = store_.locate_given(row_key);
   const Result<RowView> row = at.ok() ? decode_row(row_value) : at.status();

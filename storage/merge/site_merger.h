@@ -57,6 +57,7 @@ class SiteMerger {
 
  private:
   Result<std::string> expand(const SiteRow& delta);
+  Result<bool> is_part_of_purged_key(std::string_view row_key, std::string_view row_value);
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value);
   Status merge_whole(std::string_view row_key, std::string_view row_value);
 

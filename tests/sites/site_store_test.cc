@@ -149,6 +149,24 @@ TEST_F(SiteStoreTest, AHubTakesNoRowOfABatchThatLeavesTheEdgesPrefixes) {
   EXPECT_TRUE(eu_.rows().empty());
 }
 
+TEST_F(SiteStoreTest, AnEdgeTakesNoPartOfAKeyThatItHasPurged) {
+  LinkedStore hub(clock_, 5, /*max_row_elements=*/0);
+  SiteList list = *hub.keyspace->site().list();
+  SiteList given = *read_invitation(*invite_site(&list, "till", KeyScope{{"key"}, {}}, hub.random));
+  accept_invitation(&given, {.databases = 1}, hub.random);
+  LoneStore edge(clock_, 7, /*max_row_elements=*/0);
+  ASSERT_TRUE(edge.store->join(given).ok());
+  for (const char* const name : {"one", "two"})
+    hub.change(RowKind::kSet, {name, ElementChange::What::kAdd, {}});
+  std::vector<SiteRow> parts = hub.rows();
+  std::erase_if(parts, [](const SiteRow& row) { return !has_subkey(row.key); });
+  ASSERT_FALSE(parts.empty());
+  pass_time();
+  edge.purge_all();
+  ASSERT_TRUE(edge.merge(parts).ok());
+  EXPECT_TRUE(edge.rows().empty());
+}
+
 TEST_F(SiteStoreTest, HyperLogLogsThatBeganAtDifferentWatermarksUniteAtBothSites) {
   eu_.purge_all();
   pass_time();
