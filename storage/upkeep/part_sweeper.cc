@@ -7,6 +7,7 @@
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/counter.h"
 
@@ -89,6 +90,15 @@ void remove_if_dead(TickStore& store, const std::string& row_key) {
   if (!part || parts.life(*part, row_key) == Life::kCounted) return;
   parts.remove(at, name_of(key), *newest_stamp_of(*part));
   parts.save();
+}
+
+// Parts that a merge brings ahead of their key's first row stay listed if that is of another kind.
+bool has_head(Keyspace& keyspace, std::string_view summary_record) {
+  const Result<PartOwner> owner = owner_of_record(summary_record);
+  if (!owner.ok()) return false;
+  const Result<std::optional<std::string>> first =
+      read_record(keyspace.engine(), owner->head_key());
+  return first.ok() && kind_of_parts(first->value_or("")) == owner->kind;
 }
 
 }  // namespace
@@ -198,16 +208,16 @@ void PartSweeper::end_pass() {
 Result<uint64_t> count_listed_parts(Keyspace& keyspace) {
   TickStore store(keyspace.shared());
   uint64_t listed = 0;
-  store.rows().walk(std::string(1, kPartSummaryPrefix), std::string(1, kPartPagePrefix),
-                    [&](std::string_view, std::string_view value) {
-                      const Result<PartSummary> summary = decode_part_summary(value);
-                      const uint16_t db = decode_part_record(value).value_or(PartRecord{}).db;
-                      if (summary.ok() && db < keyspace.databases() &&
-                          summary->newest.stamp > store.databases().flush_stamp(db)) {
-                        listed += summary->listed;
-                      }
-                      return true;
-                    });
+  const auto count = [&](std::string_view key, std::string_view value) {
+    const Result<PartSummary> summary = decode_part_summary(value);
+    const uint16_t db = decode_part_record(value).value_or(PartRecord{}).db;
+    if (summary.ok() && summary->listed != 0 && db < keyspace.databases() &&
+        summary->newest.stamp > store.databases().flush_stamp(db) && has_head(keyspace, key)) {
+      listed += summary->listed;
+    }
+    return true;
+  };
+  store.rows().walk(std::string(1, kPartSummaryPrefix), std::string(1, kPartPagePrefix), count);
   if (!store.rows().ok()) return store.rows().outcome();
   return listed;
 }

@@ -58,7 +58,7 @@ class PartSweeper {
   bool needs_walk_ = false;  // the first pass has left dead parts in the slot
 };
 
-/// How many parts belong to values, and so are not dead. Reads one record for each value that has parts.
+/// How many parts belong to values, and so are not dead. Reads two records for each value that has parts.
 Result<uint64_t> count_listed_parts(Keyspace& keyspace);
 
 }  // namespace syntropy

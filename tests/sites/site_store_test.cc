@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -14,6 +15,7 @@
 #include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/streams/stream.h"
+#include "storage/upkeep/part_sweeper.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_engine.h"
 
@@ -165,6 +167,20 @@ TEST_F(SiteStoreTest, AnEdgeTakesNoPartOfAKeyThatItHasPurged) {
   edge.purge_all();
   ASSERT_TRUE(edge.merge(parts).ok());
   EXPECT_TRUE(edge.rows().empty());
+}
+
+// The purger looks for dead rows only if it has more rows than keys and listed parts.
+TEST_F(SiteStoreTest, PartsThatCameAheadOfAValueOfAnotherKindCountAsDead) {
+  LinkedStore sender(clock_, 5, /*max_row_elements=*/0);
+  for (const char* const name : {"one", "two"})
+    sender.change(RowKind::kSet, {name, ElementChange::What::kAdd, {}});
+  ASSERT_EQ(*count_listed_parts(*sender.keyspace), 2U);
+  sender.run([](Tick& tick) { tick.put(0, "key", RowKind::kString, "v", 0); });
+  std::vector<SiteRow> rows = sender.rows();
+  std::ranges::reverse(rows);
+  ASSERT_TRUE(eu_.merge(rows).ok());
+  EXPECT_EQ(eu_.rows().size(), 3U);
+  EXPECT_EQ(*count_listed_parts(*eu_.keyspace), 0U);
 }
 
 TEST_F(SiteStoreTest, HyperLogLogsThatBeganAtDifferentWatermarksUniteAtBothSites) {
