@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <memory_resource>
 #include <unordered_map>
 #include <utility>
 
@@ -66,7 +67,10 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const Kno
   const Result<size_t> whole = read_records(end, bytes);
   if (!whole.ok()) return whole.status();
   std::vector<std::pair<std::string_view, std::string_view>> rows;
-  std::unordered_map<std::string_view, size_t> places;  // in `rows`
+  constexpr size_t kUsualRowBytes = 128;
+  std::pmr::monotonic_buffer_resource arena;
+  std::pmr::unordered_map<std::string_view, size_t> places(&arena);  // in `rows`
+  places.reserve(std::min(*whole, bytes) / kUsualRowBytes);
   for (std::string_view rest(unread_.data(), *whole); !rest.empty();) {
     const size_t size = *log_record_size(rest);
     std::shared_ptr<const EchoTable::Entry> echo =
@@ -87,6 +91,7 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const Kno
     offset_ += size;
   }
   Batch batch;
+  batch.rows.reserve(rows.size());
   for (const auto& [row_key, value] : rows) {
     const SiteRow& row = batch.rows.emplace_back(row_to_send(row_key, value, known));
     batch.bytes += row.key.size() + row.value.size();

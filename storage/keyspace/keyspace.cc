@@ -6,6 +6,7 @@
 #include <numeric>
 #include <optional>
 #include <shared_mutex>
+#include <span>
 
 #include "storage/base/slot.h"
 #include "storage/base/stop_point.h"
@@ -276,9 +277,18 @@ uint64_t Keyspace::expiring_count(uint16_t db) const {
 }
 
 Status Keyspace::fetch(const std::vector<std::string>& row_keys) {
+  // Another site's batch names many rows, mostly cached ones. The waits for a group's memory overlap.
+  constexpr size_t kGroup = 32;
+  std::vector<uint64_t> hashes;
+  hashes.reserve(row_keys.size());
+  for (const std::string& row_key : row_keys)
+    hashes.push_back(XXH3_64bits(row_key.data(), row_key.size()));
   std::string value;
-  for (const std::string& row_key : row_keys) {
-    const uint64_t hash = XXH3_64bits(row_key.data(), row_key.size());
+  for (size_t i = 0; i < row_keys.size(); ++i) {
+    if (i % kGroup == 0)
+      shared_.cache.prefetch(std::span(hashes).subspan(i, std::min(kGroup, hashes.size() - i)));
+    const std::string& row_key = row_keys[i];
+    const uint64_t hash = hashes[i];
     const RowCache::Lookup cached = shared_.cache.lookup(hash, row_key);
     if (cached.row || cached.absent) continue;
     const Status read = shared_.engine.get(row_key, ReadTier::kDisk, &value);

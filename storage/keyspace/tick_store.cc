@@ -44,6 +44,10 @@ RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
 }
 
 Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {
+  // A merge names its row several times, and to check a key costs two hashes.
+  RowPlace& last = rows_.located();
+  if (last.known && last.db < shared_.databases.count && equal_short(last.row_key, row_key))
+    return &last;
   const Result<RowKeyView> key = decode_row_key(row_key);
   if (!key.ok()) return key.status();
   if (key->db >= shared_.databases.count && !is_library_row(row_key)) {

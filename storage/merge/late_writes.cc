@@ -441,7 +441,7 @@ Status LateWrites::before_flush(uint16_t physical_db, HlcStamp stamp) {
 
 // Valid until the tick ends. Unset: there is no row, or it is flushed or ill-formed.
 std::optional<RowView> LateWrites::stored(uint16_t physical_db, std::string_view row_key) {
-  const RowPlace at = store_.rows().find(physical_db, std::string(row_key));
+  const RowPlace& at = store_.rows().locate(physical_db, row_key);  // the merge asks for it next
   if (!at.row) return std::nullopt;
   const Result<RowView> row = decode_row(at.row->value());
   if (!row.ok() || row->version.stamp <= store_.databases().flush_stamp(physical_db) ||
