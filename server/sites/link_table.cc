@@ -263,6 +263,7 @@ void LinkTable::begin_link(Connection& connection, LinkTerms terms) {
   connection.slots = terms.slots;
   connection.state = Connection::State::kLinked;
   connection.hello = {};
+  connection.peer = &peer;
   connection.link =
       std::make_unique<SiteLink>(context_, std::move(terms), peer, connection.channel);
   for (LinkMessage& message : std::exchange(connection.early, {}))
@@ -312,6 +313,7 @@ void LinkTable::note_end(Connection& connection, std::optional<RefusalKind> kind
 
 void LinkTable::close(Connection& connection, std::string_view why) {
   note_end(connection, std::nullopt, why);
+  has_closed_ = true;
   if (connection.stream != 0) context_.transport.close_stream(std::exchange(connection.stream, 0));
 }
 
@@ -342,13 +344,16 @@ void LinkTable::pump(Connection& connection, TimeMs now) {
     return context_.transport.write(connection.stream, type, payload);
   };
   connection.channel.flush(write, context_.options.rate, now);
-  if (connection.link) peers_[connection.site].traffic.add(connection.channel.take_traffic());
+  if (connection.link) connection.peer->traffic.add(connection.channel.take_traffic());
 }
 
+// A hub runs this for each commit and each frame, with a connection for each edge.
 void LinkTable::pump(TimeMs now) {
   for (const auto& [stream, connection] : connections_) pump(*connection, now);
-  std::erase_if(by_site_, [](const auto& entry) { return entry.second->stream == 0; });
-  std::erase_if(connections_, [](const auto& entry) { return entry.second->stream == 0; });
+  if (std::exchange(has_closed_, false)) {
+    std::erase_if(by_site_, [](const auto& entry) { return entry.second->stream == 0; });
+    std::erase_if(connections_, [](const auto& entry) { return entry.second->stream == 0; });
+  }
   if (!list_) return;
   for (const Site& site : list_->sites) {
     if (!site.is_edge() && !site.is_paused && list_->is_peer(site)) dial(site, now);

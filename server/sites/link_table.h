@@ -72,6 +72,7 @@ class LinkTable {
     LinkChannel channel;
     LoopCalls calls;
     std::unique_ptr<SiteLink> link;
+    PeerState* peer = nullptr;  // in `peers_`; null until there is a link
   };
 
   void review_link(Connection& connection, bool is_new_group);
@@ -99,6 +100,7 @@ class LinkTable {
   std::map<SiteId, SiteDialer> dialers_;
   std::map<StreamId, std::unique_ptr<Connection>> connections_;  // a closed one has no stream
   std::multimap<SiteId, Connection*> by_site_;
+  bool has_closed_ = false;  // a connection waits for pump() to remove it
 };
 
 }  // namespace syntropy

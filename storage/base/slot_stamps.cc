@@ -4,6 +4,11 @@
 #include <utility>
 
 namespace syntropy {
+namespace {
+
+uint16_t last_slot_of(const SlotStamps::Run& run) { return run.slots.last; }
+
+}  // namespace
 
 // Gives the stamp to the slots from the end of the last run on, before `end`.
 void SlotStamps::append(uint32_t end, HlcStamp stamp) {
@@ -39,12 +44,17 @@ SlotStamps SlotStamps::combine(const SlotStamps& other, const Choose& choose) co
 }
 
 HlcStamp SlotStamps::at(uint16_t slot) const {
-  return std::ranges::lower_bound(runs_, slot, {}, [](const Run& run) { return run.slots.last; })
-      ->stamp;
+  return std::ranges::lower_bound(runs_, slot, {}, last_slot_of)->stamp;
 }
 
 HlcStamp SlotStamps::least(const SlotRanges& slots) const {
-  return std::ranges::min(only(slots, UINT64_MAX).runs_, {}, &Run::stamp).stamp;
+  HlcStamp least = UINT64_MAX;
+  for (const SlotRange& range : slots.ranges()) {
+    auto run = std::ranges::lower_bound(runs_, range.first, {}, last_slot_of);
+    for (; run != runs_.end() && run->slots.first <= range.last; ++run)
+      least = std::min(least, run->stamp);
+  }
+  return least;
 }
 
 SlotRanges SlotStamps::below(const SlotStamps& other) const {

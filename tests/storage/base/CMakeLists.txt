@@ -5,5 +5,6 @@ syntropy_test(
           hlc_test.cc
           random_test.cc
           slot_ranges_test.cc
+          slot_stamps_test.cc
           slot_test.cc
   LINK syntropy_storage_base)
