@@ -1,5 +1,6 @@
 """What links cost, and how quick they are."""
 
+import contextlib
 import random
 import statistics
 import time
@@ -33,17 +34,25 @@ def fill(group: Group, site: Site, keys: int) -> None:
         Generator(group.binaries).run(site.nodes[0].server, once_each("SET key:{k} {v}", keys))
 
 
-def rate(options: Options) -> None:
+def set_load(options: Options, pipeline: int) -> Load:
+    return Load(("SET key:{k} {v}", ), keys=100_000, pipeline=pipeline, seconds=options.seconds / 5)
+
+
+def start_pair(group: Group) -> ReplicaSet:
+    return ReplicaSet(group.new_server, "--cluster-consistency", "merge", count=2).start()
+
+
+def rate_on_loopback(options: Options) -> None:
+    """The peer merges all writes as they come, on the same processors."""
     with running_group(options, is_far=False) as group:
-        pair = ReplicaSet(group.new_server, "--cluster-consistency", "merge", count=2).start()
+        pair = start_pair(group)
         linked = group.add("up", *USUAL_INTERVAL)
         await_links(linked, peer := group.add("peer", *USUAL_INTERVAL))
         alone = group.start("down", *USUAL_INTERVAL).create()
         group.start("absent").join(alone).nodes[0].kill()
         servers = [pair.primary().server, linked.nodes[0].server, alone.nodes[0].server]
         for pipeline in (1, 16):
-            load = Load(("SET key:{k} {v}", ), keys=100_000, pipeline=pipeline,
-                        seconds=options.seconds / 5)
+            load = set_load(options, pipeline)
             rates: dict[int, list[float]] = {server.port: [] for server in servers}
             for repeat in range(options.repeats):
                 for server in in_turn(servers, repeat):
@@ -54,6 +63,34 @@ def rate(options: Options) -> None:
                   f"{ratio(up, replicated)} with the peer up, "
                   f"{ratio(down, replicated)} with the peer down")
         pair.disconnect()
+
+
+def rate_with_far_peer(options: Options) -> None:
+    """The link carries only a part of the writes meanwhile. The others wait in the site's log."""
+    with running_group(options) as group:
+        pair = start_pair(group)
+        linked = group.add("up", *USUAL_INTERVAL)
+        await_links(linked, group.add("peer", *USUAL_INTERVAL))
+        group.lose(1)
+        sides = [(pair.primary().server, contextlib.nullcontext),
+                 (linked.nodes[0].server, linked.inside)]
+        for pipeline in (1, 16):
+            load = set_load(options, pipeline)
+            rates: dict[int, list[float]] = {server.port: [] for server, _ in sides}
+            for repeat in range(options.repeats):
+                for server, inside in in_turn(sides, repeat):
+                    with inside():
+                        sample = Generator(options.binaries).run(server, load)
+                    rates[server.port].append(sample["rps"])
+            replicated, far = rates.values()
+            print(f"SET, pipeline {pipeline}, to a primary with one replica: "
+                  f"{ratio(far, replicated)} with the peer {ROUND_TRIP_MS} ms away and 1% loss")
+        pair.disconnect()
+
+
+def rate(options: Options) -> None:
+    rate_on_loopback(options)
+    rate_with_far_peer(options)
 
 
 def probe_lags(source: Client, target: Client, seconds: float) -> list[float]:

@@ -5,6 +5,7 @@ round trip between two of them takes 80 ms. Needs root, nftables, vde-switch and
             They are cut apart for ten minutes, with a failover and a slot move meanwhile. Ends with
             1 unless they are equal afterwards, counters are exact and nothing deleted is back.
   rate      SET at a site whose peer is up, or down, against a primary with one replica; on loopback
+            and with a far peer
   lag       from a write until a client at another site has it; also the sends for each write
   bytes     what one command costs on the wire; on loopback
   catch-up  bytes and time until a site has the writes that it has missed
