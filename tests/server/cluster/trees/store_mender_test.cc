@@ -3,11 +3,14 @@
 #include "server/cluster/trees/store_mender.h"
 
 #include <gtest/gtest.h>
+#include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -100,16 +103,29 @@ class MendedStore : public ::testing::Test {
     return found;
   }
 
-  /// While the store is closed: a block of each of the tables, `every` of them apart.
-  void damage_tables(size_t every) {
-    std::vector<std::string> tables;
+  /// The table files that hold nothing but rows, in the order of their keys. Their numbers don't tell
+  /// that, because compactions run in any order.
+  std::vector<std::string> tables_of_rows() {
+    std::map<std::string, std::string> by_last_key;
     for (const auto& entry : fs::directory_iterator(dir_ / "store")) {
-      if (entry.path().extension() == ".sst") tables.push_back(entry.path());
+      if (entry.path().extension() != ".sst") continue;
+      rocksdb::SstFileReader table{rocksdb::Options()};
+      if (!table.Open(entry.path()).ok()) throw std::runtime_error(entry.path());
+      const std::unique_ptr<rocksdb::Iterator> last(table.NewIterator({}));
+      last->SeekToLast();
+      if (last->Valid() && last->key().ToStringView() < kRowKeysEnd)
+        by_last_key.emplace(last->key().ToString(), entry.path());
     }
-    std::sort(tables.begin(), tables.end());
+    std::vector<std::string> tables;
+    for (const auto& [key, path] : by_last_key) tables.push_back(path);
+    return tables;
+  }
+
+  /// While the store is closed: a block of each of the tables of rows, `every` of them apart.
+  void damage_tables(size_t every) {
+    const std::vector<std::string> tables = tables_of_rows();
     ASSERT_GT(tables.size(), 8u);
-    // The last ones hold the node's own records.
-    for (size_t i = 1; i + 2 < tables.size(); i += every) {
+    for (size_t i = 1; i < tables.size(); i += every) {
       std::fstream file(tables[i], std::ios::in | std::ios::out | std::ios::binary);
       file.seekp(100);
       file.write("damaged", 7);
