@@ -82,7 +82,10 @@ std::optional<RefusalReason> Voter::objection(const NodeId& from, const VoteRequ
 
 void Voter::grant(const NodeId& from, const VoteRequest& request, TimeMs now,
                   uint32_t node_timeout_ms) {
-  std::erase_if(given_, [&](const Given& given) { return given.primary == request.primary; });
+  // An earlier candidate may have won unheard, however this election ends.
+  std::erase_if(given_, [&](const Given& given) {
+    return given.primary == request.primary && (given.candidate == from || !open(given));
+  });
   note(request.primary, from, request.epoch, now, node_timeout_ms);
   ownership_.vote(request.epoch, from, request.primary);
 }

@@ -95,7 +95,7 @@ class Voter {
   Ownership& ownership_;
   const ElectionView& view_;
   bool recalled_ = false;
-  std::vector<Given> given_;  // a handful: one per failed primary
+  std::vector<Given> given_;  // a handful: one per failed primary and candidate
   std::vector<Kept> kept_;    // a handful: one per candidate, by arrival of its first
 };
 

@@ -53,6 +53,11 @@ TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   EXPECT_GT(sum.set_aside, 0u);
 }
 
+// In this seed, the winner is cut off at once. Its sibling then asks for votes, and gives up.
+TEST_F(ClusterSimulation, APrimaryDoesNotServeAfterAWinnerThatNobodyHasHeard) {
+  EXPECT_EQ(Simulation({.seed = 10886}).run(), "") << "replay: simulate_cluster --seed 10886";
+}
+
 TEST_F(ClusterSimulation, LongWritesStayWhole) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     Simulation simulation({.seed = seed, .long_writes = true});

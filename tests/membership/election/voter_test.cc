@@ -132,6 +132,16 @@ TEST_F(VoterTest, ElectionIsOverWhenTheCandidateWithdrewOrTheClaimRose) {
   EXPECT_FALSE(voter_.election_open(node(1)));
 }
 
+TEST_F(VoterTest, ElectionStaysOpenThoughALaterCandidateWithdraws) {
+  EXPECT_EQ(answer(11, request(4)), 0);
+  view_.fail.insert(node(11));
+  EXPECT_EQ(answer(12, request(5)), 0);
+  voter_.step(node(12), VoteWithdrawn{5, node(1)});
+  EXPECT_TRUE(voter_.election_open(node(1))) << "the first candidate may have won";
+  voter_.step(node(11), VoteWithdrawn{4, node(1)});
+  EXPECT_FALSE(voter_.election_open(node(1)));
+}
+
 TEST_F(VoterTest, RemindsTheCandidateOfAVoteUntilItTellsHowTheElectionEnded) {
   EXPECT_EQ(answer(11, request(4), 1000), 0);
   std::vector<TimeMs> reminded;
