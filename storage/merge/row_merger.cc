@@ -77,16 +77,15 @@ Result<bool> RowMerger::merge_unless_purged(std::string_view row_key, std::strin
   if (!newest.ok()) return newest.status();
   const Result<RowPlace*> at = store_.locate_given(row_key);
   if (!at.ok()) return at.status();
-  if ((*at)->row && !is_collection(row->kind)) return merge_row(row_key, row_value);
-  const HlcStamp purged = store_.purged_up_to(load_be<uint16_t>(row_key.data()));
-  if (*newest <= purged && !(*at)->row) return false;
+  const auto purged = [&] { return store_.purged_up_to(load_be<uint16_t>(row_key.data())); };
+  if (!(*at)->row && *newest <= purged()) return false;
   if (!is_collection(row->kind)) return merge_row(row_key, row_value);
   const Status checked = check_collection(*row);
   if (!checked.ok()) return checked;
   // What is stored knows what was deleted.
-  if ((*at)->row) return merge_news(row_key, row_value, Deletions::kCount, purged);
+  if ((*at)->row) return merge_news(row_key, row_value, Deletions::kCount, purged());
   std::string news;
-  drop_purged(*row, purged, &news);
+  drop_purged(*row, purged(), &news);
   return merge_row(row_key, news);
 }
 
