@@ -52,6 +52,7 @@ class LinkChannel {
   void push(const LinkMessage& message);
   /// Whether so little is waiting that more rows may be pushed.
   bool has_room() const { return queued_bytes_ < 16 * kMaxFrameBytes; }
+  bool is_flushed() const { return queue_.empty(); }
 
   /// Returns false if it has not taken the frame.
   using Writer = std::function<bool(uint8_t type, std::string_view payload)>;

@@ -42,6 +42,9 @@ class LinkReceiver {
   /// Not ok: the link must end. kInvalidArgument: the peer has sent a row that it may not write.
   const Status& status() const { return status_; }
   bool is_following() const { return state_ == State::kFollowing; }
+  bool is_idle() const {
+    return is_following() && !is_working_ && !awaits_copies_ && ack_at_ == UINT64_MAX;
+  }
   /// How many rows the comparison of this round has brought. Unset: it has not ended.
   std::optional<uint64_t> differences() const {
     return is_following() ? std::optional(differences_) : std::nullopt;

@@ -45,6 +45,7 @@ class LinkSender {
   /// Not ok: the link must end.
   const Status& status() const { return status_; }
   bool is_shipping() const { return state_ == State::kShipping; }
+  bool is_idle() const { return is_shipping() && !is_waiting_ && !cycle_ && !is_polled_; }
   /// Whether the peer holds all of the link's rows before that offset, as safely as its clients' writes.
   bool is_held(uint64_t offset) const;
   /// For how long the oldest batch has been on its way. 0: none is.

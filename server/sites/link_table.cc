@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "server/sites/group/edge_renewal.h"
@@ -62,6 +63,7 @@ LinkTable::Connection& LinkTable::add(StreamId stream, SiteId site) {
   connection->stream = stream;
   connection->ends_at = context_.transport.now() + silence_ms(*connection);
   by_site_.emplace(site, connection.get());
+  active_.insert(stream);
   return *connection;
 }
 
@@ -121,6 +123,7 @@ Status LinkTable::on_frame(StreamId stream, uint8_t type, std::string_view paylo
   const auto at = connections_.find(stream);
   if (at == connections_.end() || at->second->state == Connection::State::kClosing) return {};
   Connection& connection = *at->second;
+  active_.insert(stream);
   connection.ends_at = context_.transport.now() + silence_ms(connection);
   Result<std::optional<LinkMessage>> message = connection.channel.receive(type, payload);
   if (!message.ok()) {
@@ -263,7 +266,6 @@ void LinkTable::begin_link(Connection& connection, LinkTerms terms) {
   connection.slots = terms.slots;
   connection.state = Connection::State::kLinked;
   connection.hello = {};
-  connection.peer = &peer;
   connection.link =
       std::make_unique<SiteLink>(context_, std::move(terms), peer, connection.channel);
   for (LinkMessage& message : std::exchange(connection.early, {}))
@@ -313,7 +315,6 @@ void LinkTable::note_end(Connection& connection, std::optional<RefusalKind> kind
 
 void LinkTable::close(Connection& connection, std::string_view why) {
   note_end(connection, std::nullopt, why);
-  has_closed_ = true;
   if (connection.stream != 0) context_.transport.close_stream(std::exchange(connection.stream, 0));
 }
 
@@ -344,15 +345,33 @@ void LinkTable::pump(Connection& connection, TimeMs now) {
     return context_.transport.write(connection.stream, type, payload);
   };
   connection.channel.flush(write, context_.options.rate, now);
-  if (connection.link) connection.peer->traffic.add(connection.channel.take_traffic());
+  if (connection.link) peers_[connection.site].traffic.add(connection.channel.take_traffic());
 }
 
-// A hub runs this for each commit and each frame, with a connection for each edge.
+bool LinkTable::may_rest(const Connection& connection) {
+  return is_edge_id(connection.site) && connection.link && connection.link->is_idle() &&
+         connection.channel.is_flushed();
+}
+
+void LinkTable::remove(StreamId stream) {
+  const auto removed = connections_.extract(stream);
+  const Connection* const connection = removed.mapped().get();
+  const auto [begin, end] = by_site_.equal_range(connection->site);
+  by_site_.erase(std::find_if(
+      begin, end, [connection](const auto& entry) { return entry.second == connection; }));
+}
+
 void LinkTable::pump(TimeMs now) {
-  for (const auto& [stream, connection] : connections_) pump(*connection, now);
-  if (std::exchange(has_closed_, false)) {
-    std::erase_if(by_site_, [](const auto& entry) { return entry.second->stream == 0; });
-    std::erase_if(connections_, [](const auto& entry) { return entry.second->stream == 0; });
+  if (now >= sweep_at_) {
+    sweep_at_ = now + context_.options.edge_pace_ms;
+    for (const auto& [stream, connection] : connections_) active_.insert(active_.end(), stream);
+  }
+  for (auto at = active_.begin(); at != active_.end();) {
+    Connection& connection = *connections_.at(*at);
+    pump(connection, now);
+    const bool is_closed = connection.stream == 0;
+    if (is_closed) remove(*at);
+    at = is_closed || may_rest(connection) ? active_.erase(at) : std::next(at);
   }
   if (!list_) return;
   for (const Site& site : list_->sites) {
@@ -362,10 +381,11 @@ void LinkTable::pump(TimeMs now) {
 
 // Dials and silence are left to the node's regular ticks.
 TimeMs LinkTable::next_deadline() const {
-  TimeMs next = UINT64_MAX;
-  for (const auto& [stream, connection] : connections_) {
-    next = std::min(next, connection->channel.next_deadline());
-    if (connection->link) next = std::min(next, connection->link->next_deadline());
+  TimeMs next = active_.size() < connections_.size() ? sweep_at_ : UINT64_MAX;
+  for (const StreamId stream : active_) {
+    const Connection& connection = *connections_.at(stream);
+    next = std::min(next, connection.channel.next_deadline());
+    if (connection.link) next = std::min(next, connection.link->next_deadline());
   }
   return next;
 }

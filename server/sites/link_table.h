@@ -7,6 +7,9 @@
 // Of two core sites the later one dials. The other does so too if it stays without a link, because it
 // may have been retired, or have moved.
 //
+// A hub has a link for each edge, and most of them are idle. Such a link rests: pump() leaves it out until
+// a frame comes, or until the next sweep of all connections, every SiteOptions::edge_pace_ms.
+//
 // Invariants
 //   1. Each slot has at most one link with each site. So a peer's rows and marks come in one order.
 //   2. All links began in the present reign, and those with core sites under the present digest.
@@ -18,6 +21,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,7 +45,7 @@ class LinkTable {
   Status on_frame(StreamId stream, uint8_t type, std::string_view payload);
   void on_closed(StreamId stream, const Status& why);
 
-  /// Dials, and has all links do what is due. review() comes first.
+  /// Dials, and has the links do what is due. review() comes first.
   void pump(TimeMs now);
   TimeMs next_deadline() const;
   /// The next pump() dials that site without a pause.
@@ -72,7 +76,6 @@ class LinkTable {
     LinkChannel channel;
     LoopCalls calls;
     std::unique_ptr<SiteLink> link;
-    PeerState* peer = nullptr;  // in `peers_`; null until there is a link
   };
 
   void review_link(Connection& connection, bool is_new_group);
@@ -90,6 +93,8 @@ class LinkTable {
   void note_end(Connection& connection, std::optional<RefusalKind> kind, std::string_view why);
   void close(Connection& connection, std::string_view why);
   void pump(Connection& connection, TimeMs now);
+  static bool may_rest(const Connection& connection);
+  void remove(StreamId stream);
   TimeMs silence_ms(const Connection& connection) const;
 
   const LinkContext& context_;
@@ -100,7 +105,8 @@ class LinkTable {
   std::map<SiteId, SiteDialer> dialers_;
   std::map<StreamId, std::unique_ptr<Connection>> connections_;  // a closed one has no stream
   std::multimap<SiteId, Connection*> by_site_;
-  bool has_closed_ = false;  // a connection waits for pump() to remove it
+  std::set<StreamId> active_;  // the connections that don't rest
+  TimeMs sweep_at_ = 0;
 };
 
 }  // namespace syntropy

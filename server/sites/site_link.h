@@ -19,6 +19,8 @@ class SiteLink {
   const LinkSender& sender() const { return sender_; }
   const LinkReceiver& receiver() const { return receiver_; }
   bool is_following() const { return sender_.is_shipping() && receiver_.is_following(); }
+  /// Whether it follows, and only a frame, a commit or the time can bring it new work.
+  bool is_idle() const { return sender_.is_idle() && receiver_.is_idle(); }
 
   /// Any message but a LinkHello or a LinkRefusal.
   void receive(LinkMessage message);
