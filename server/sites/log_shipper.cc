@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <memory_resource>
 #include <unordered_map>
 #include <utility>
 
@@ -68,8 +67,7 @@ Result<LogShipper::Batch> LogShipper::next(uint64_t end, size_t bytes, const Kno
   if (!whole.ok()) return whole.status();
   std::vector<std::pair<std::string_view, std::string_view>> rows;
   constexpr size_t kUsualRowBytes = 128;
-  std::pmr::monotonic_buffer_resource arena;
-  std::pmr::unordered_map<std::string_view, size_t> places(&arena);  // in `rows`
+  std::unordered_map<std::string_view, size_t> places;  // in `rows`
   places.reserve(std::min(*whole, bytes) / kUsualRowBytes);
   for (std::string_view rest(unread_.data(), *whole); !rest.empty();) {
     const size_t size = *log_record_size(rest);
