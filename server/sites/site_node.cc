@@ -82,6 +82,11 @@ void SiteNode::on_stream_closed(StreamId stream, const Status& why) {
   wake();
 }
 
+// From any thread. No link ships more often than once a millisecond, so one commit in that time wakes the loop.
+void SiteNode::log_moved() {
+  if (!has_log_moved_.exchange(true)) wake();
+}
+
 // From any thread.
 void SiteNode::wake() {
   if (is_woken_.exchange(true)) return;
@@ -93,6 +98,12 @@ void SiteNode::wake() {
 
 void SiteNode::pump() {
   const TimeMs now = context_.transport.now();
+  if (now >= listen_at_) {
+    listen_at_ = UINT64_MAX;
+    has_log_moved_ = false;
+  } else if (has_log_moved_) {
+    listen_at_ = now + 1;
+  }
   list_ = context_.keyspace().site().list();
   const bool is_new = links_.review(list_, list_ ? context_.store.reign() : Reign());
   if (is_new) upkeep_.reset(now);
@@ -111,7 +122,7 @@ void SiteNode::pump() {
   links_.pump(now);
   if (now >= report_at_) publish_report(now);
   std::erase_if(waits_, [now](const Wait& wait) { return wait.check(now >= wait.deadline); });
-  TimeMs next = std::min(tick_at_, links_.next_deadline());
+  TimeMs next = std::min({tick_at_, listen_at_, links_.next_deadline()});
   for (const Wait& wait : waits_) next = std::min(next, wait.deadline);
   context_.transport.set_alarm(next);
 }

@@ -77,7 +77,7 @@ class SiteNode final : private TransportHandler, private CommitListener {
   void on_stream_writable(StreamId) override { wake(); }
   void on_stream_closed(StreamId stream, const Status& why) override;
   void on_alarm(TimeMs) override { pump(); }
-  void log_moved() override { wake(); }
+  void log_moved() override;
 
   void wake();
   void pump();
@@ -98,7 +98,9 @@ class SiteNode final : private TransportHandler, private CommitListener {
   TimeMs tick_at_ = 0;
   TimeMs report_at_ = 0;
   TimeMs started_at_ = 0;
-  std::atomic<bool> is_woken_{false};  // a pump is on its way
+  std::atomic<bool> is_woken_{false};       // a pump is on its way
+  std::atomic<bool> has_log_moved_{false};  // further commits wake nobody
+  TimeMs listen_at_ = UINT64_MAX;           // when they do again
 
   mutable std::mutex mutex_;  // guards all below
   bool is_stopped_ = false;
