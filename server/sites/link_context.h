@@ -56,6 +56,7 @@ struct PeerState {
   LinkTraffic traffic;
   SiteMergeCounts merged;
   uint64_t comparisons = 0;
+  uint64_t round_trips = 0;    // each LinkFollow and LinkAsk
   uint64_t sent_rows = 0;      // from the log
   int64_t clock_ahead_ms = 0;  // of the peer, with the time in transit
 

@@ -41,6 +41,7 @@ void LinkReceiver::follow(const std::optional<LogPoint>& from, bool is_check) {
   ack_ = {++round_};
   ack_at_ = UINT64_MAX;
   Keyspace& keyspace = context_.keyspace();
+  ++peer_.round_trips;
   channel_.push(
       LinkFollow{round_, from, is_check, keyspace.stats().writer_id, keyspace.latest_stamp()});
 }
@@ -94,7 +95,10 @@ void LinkReceiver::step_pull(std::vector<std::string> replies) {
     if (!step.ok()) return;
     peer_.merged.add(step->counts);
     differences_ += step->counts.changed + step->counts.refused;
-    if (!step->requests.empty()) channel_.push(LinkAsk{round_, std::move(step->requests)});
+    if (!step->requests.empty()) {
+      ++peer_.round_trips;
+      channel_.push(LinkAsk{round_, std::move(step->requests)});
+    }
     if (!step->is_done) return;
     ++peer_.comparisons;
     channel_.push(LinkCompared{round_, differences_});

@@ -263,6 +263,7 @@ PeerReport SiteNode::report_on(const Site& site, TimeMs now) {
                     .traffic = peer.traffic,
                     .sent_rows = peer.sent_rows,
                     .comparisons = peer.comparisons,
+                    .round_trips = peer.round_trips,
                     .merged = peer.merged,
                     .error = peer.error};
   const SlotRanges& slots = links_.reign().slots;

@@ -61,6 +61,7 @@ struct PeerReport {
   LinkTraffic traffic = {};  // this and the counts below are since the start
   uint64_t sent_rows = 0;
   uint64_t comparisons = 0;
+  uint64_t round_trips = 0;  // that this node has waited for, to compare or to resume
   SiteMergeCounts merged = {};
   std::string error = {};  // why the last link has ended or was refused; printable
 };

@@ -331,7 +331,9 @@ class Upkeep(SitesCase):
         files = pathlib.Path(eu.nodes[0].server.directory, "site-log")
         self.eventually(lambda: not any(files.iterdir()), "the files are removed")
         eu.text("CONFIG", "SET", "site-log-size", "2mb")
+        round_trips = us.total("eu", "round_trips")
         self.assertEqual(self.write_during_a_cut(eu, us), 1)
+        self.assertGreaterEqual(us.total("eu", "round_trips") - round_trips, 2)
         self.assertEqual(eu.do("compare"), "us: equal\n")
 
     def test_the_secret_is_rotated_and_an_old_invitation_is_useless(self):

@@ -162,7 +162,8 @@ def catch_up(options: Options) -> None:
             changed = sum(len(name) + VALUE_BYTES for name in set(names))
             print(f"catching up with {changes:,} of {options.keys:,} keys: "
                   f"{traffic / changed:.2f} times their bytes, {took_ms:.0f} ms or "
-                  f"{took_ms / ROUND_TRIP_MS:.0f} round trips with the connection")
+                  f"{took_ms / ROUND_TRIP_MS:.0f} round trips with the connection, "
+                  f"{us.total('eu', 'round_trips')} round trips without it")
 
 
 def wire_bytes(options: Options) -> None:
