@@ -98,6 +98,17 @@ SimSite& SiteOperator::any_core_member(const SimSite& but) {
   }
 }
 
+// A site that only retired ones have known is in no list, so there is nothing to retire.
+bool SiteOperator::may_be_known(const SimSite& site) const {
+  const auto may_know = [&site](const auto& node) {
+    if (!node->site().is_member()) return false;
+    if (!node->sim().up()) return true;
+    const std::shared_ptr<const SiteList> list = node->sim().keyspace().site().list();
+    return list && list->find(site.id) != nullptr;
+  };
+  return world_.is_troubled() || std::ranges::any_of(world_.nodes(), may_know);
+}
+
 void SiteOperator::found(SimSite& site) {
   const auto create = [this](LinkedNode& node) {
     const Result<SiteList> list =
@@ -152,9 +163,9 @@ void SiteOperator::retire(SimSite& site) {
       if (std::ranges::any_of(world_.sites(), is_unknown))
         return Status::unavailable("a site is unknown");
       const Site* const known = list->find(site.id);
-      return known != nullptr
-                 ? retire_site(list, std::string(known->name), node.store().is_site_loading())
-                 : Status::not_found("unknown");
+      if (known != nullptr)
+        return retire_site(list, std::string(known->name), node.store().is_site_loading());
+      return may_be_known(site) ? Status::not_found("unknown") : Status();
     });
   };
   change([this,

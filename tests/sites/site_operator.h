@@ -36,6 +36,7 @@ class SiteOperator {
   void form_cluster(SimSite& site);
   void rotate_at(size_t step);
   SimSite& any_core_member(const SimSite& but);
+  bool may_be_known(const SimSite& site) const;
   /// Runs `change` at the primary of slot 0 of the site that `where` returns, until a majority has it.
   void change(const std::function<SimSite&()>& where, const Change& change,
               const std::function<void()>& next);
