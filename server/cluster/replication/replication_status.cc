@@ -90,7 +90,9 @@ void ReplicationDriver::show() {
   shown_.link_followed = upstream_.followed_at;
   if (witness_log_) shown_.link_heard = shown_.link_followed = witness_log_->stored_at();
   shown_.term = leads_ ? leadership_.term : promise_.term;
-  shown_.members = leadership_.config.members.size();
+  // Until a change of the members has ended, the shard needs a majority of the former ones too.
+  const ShardConfig& config = leadership_.config;
+  shown_.members = (config.is_joint() ? config.former : config.members).size();
   shown_.committed = acks_.tracker.commit_point().majority;
   shown_.full_syncs = full_syncs_;
   shown_.partial_syncs = partial_syncs_;

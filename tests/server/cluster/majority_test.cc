@@ -162,6 +162,16 @@ TEST_F(MajorityTest, MembersOutliveARestartOfAllNodes) {
   EXPECT_TRUE(run_until([&] { return admits(node(0)); }, kFailoverMs));
 }
 
+TEST_F(MajorityTest, ShardThatShowsThreeMembersCanLoseOne) {
+  form(2, 4);
+  ASSERT_TRUE(node(3).membership().replicate(node(0).id(), node(3).now()).ok());
+  node(3).cluster().obey_membership();
+  ASSERT_TRUE(run_until([&] { return members(0) == 3; }, kFailoverMs));
+  node(2).kill();
+  run(2 * settings_.node_timeout);
+  EXPECT_EQ(set_nx(node(0), key_), Reply::kAbsent);
+}
+
 TEST_F(MajorityTest, ForgottenMemberLeavesWithoutANewTerm) {
   form(1, 5);
   node(4).kill();
