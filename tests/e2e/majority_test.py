@@ -18,10 +18,6 @@ class MajorityTest(E2ETest):
         self.cluster = Cluster(self, nodes, node_timeout_ms, options).create(primaries)
         self.primary = self.cluster[0]
         self.replicas = self.cluster.replica_of(self.primary)
-        for primary in self.cluster.nodes[:primaries]:
-            count = str(1 + len(self.cluster.replica_of(primary)))
-            wait_until(lambda: primary.fields("INFO", "replication").get("shard_members") == count,
-                       SETTLE_TIMEOUT_S, "all replicas are members")
 
     def stop(self, node):
         pid = node.server.process.pid

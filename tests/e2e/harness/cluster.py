@@ -130,7 +130,18 @@ class Cluster:
         wait_until(lambda: all(sum(peer["primary"] is not None for peer in node.nodes().values())
                                == replicas for node in self.nodes),
                    SETTLE_TIMEOUT_S, "all know who is a replica")
+        for node in self.nodes[:min(primaries, replicas)]:
+            self.wait_members(node)
         return self
+
+    def wait_members(self, primary):
+        """Each replica of the primary counts in its shard. A replica follows a moment before that.
+        Redis and older versions have no members."""
+        if "shard_consistency" not in primary.fields("INFO", "replication"):
+            return
+        count = str(1 + len(self.replica_of(primary)))
+        wait_until(lambda: primary.fields("INFO", "replication").get("shard_members") == count,
+                   SETTLE_TIMEOUT_S, f"all replicas of port {primary.port} are members")
 
     def wait_known(self, count, nodes=None):
         """Every node has heard from `count` nodes."""

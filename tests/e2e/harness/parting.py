@@ -9,8 +9,6 @@ class Parting:
 
     def __init__(self, test):
         self.old, self.new = Cluster(test, 2, node_timeout_ms=1000).create(1).nodes
-        wait_until(lambda: self.old.fields("INFO", "replication").get("shard_members") == "2",
-                   SETTLE_TIMEOUT_S, "the replica is a member")
 
     def part(self):
         """What the primary writes from now on reaches no other node."""
