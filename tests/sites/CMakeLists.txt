@@ -15,5 +15,6 @@ syntropy_lump(site_simulation 4)
 
 syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulation syntropy::jemalloc)
 
-syntropy_test(site_tests SOURCES hub_test.cc link_test.cc site_simulation_test.cc site_store_test.cc
-              LINK site_simulation syntropy::jemalloc)
+syntropy_test(
+  site_tests SOURCES link_test.cc shipping_delay_test.cc site_simulation_test.cc site_store_test.cc
+  LINK site_simulation syntropy::jemalloc)
