@@ -425,6 +425,7 @@ class Shards(BackupCase):
             run(client, "DEL a", "SET {a}2 later")
         adding = ["cluster", "add", node(spares[0]), "--in-place-of", node(lost[0]),
                   "-p", entry.port, "--yes"]
+        lost[1].text("CONFIG", "SET", "cluster-replica-no-failover", "yes")  # until it dies too
         lost[0].kill()
         self.assertIn("not lost", self.tool(*adding, code=2))
         lost[1].kill()

@@ -70,7 +70,8 @@ class ReplicaSet:
         return [node for node in self.nodes if node is not primary]
 
     def demote(self, node):
-        """Makes another member the primary."""
+        """Starts the members that are down, and makes another member the primary."""
+        self.start()  # the node may win an election that is under way
         wait_until(lambda: not node.is_primary() or node.call("FAILOVER") is None,
                    SETTLE_TIMEOUT_S, "it hands over")
         self.start()
