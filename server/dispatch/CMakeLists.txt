@@ -7,6 +7,7 @@ syntropy_library(
           pipeline.cc
           session.cc
           blocked_clients.cc
+          copy_reader.cc
           forwarder.cc
           rehearsal.cc
           script_runner.cc

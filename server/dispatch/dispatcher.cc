@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include "server/commands/connection/connection.h"
+#include "server/dispatch/copy_reader.h"
 #include "server/dispatch/resolve.h"
 #include "server/dispatch/spool_runner.h"
 #include "server/execution/access_checks.h"
@@ -245,7 +246,10 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);
   if (!answer) answer = run_single(session, request, turn);
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
-  if (answer == Answer::kLockedKey) return Wait::kPause;
+  if (answer == Answer::kLockedKey) {
+    const bool has_source = CopyReader(server_).can_answer(client, request, turn);
+    return has_source ? session.await_worker(request.args) : Wait::kPause;
+  }
   if (answer == Answer::kTooLong) return session.await_worker(request.args);
   if (client.waiter) {
     client.waiter->end = client.end_wait;
@@ -282,7 +286,8 @@ bool Dispatcher::run_long(Client& client, const Request& request, std::string* o
   if (request.runs_scripts) return scripts_.run_on_worker(client, request, output, turn);
   if ((request.flags & kSpools) != 0)
     return SpoolRunner(server_).run(client, request, output, turn);
-  return commands_.run(client, request, ReadTier::kDisk, output, turn) == Answer::kAnswered;
+  return commands_.run(client, request, ReadTier::kDisk, output, turn) == Answer::kAnswered ||
+         CopyReader(server_).run(client, request, output, turn);
 }
 
 std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& turn) {

@@ -6,7 +6,7 @@
 //                                               BlockedClients, end_request()
 //
 // It decides only where an admitted request runs: here, or on a worker. There a long write goes to a
-// SpoolRunner.
+// SpoolRunner, and a read of a copy that is not complete yet to a CopyReader.
 //
 // Thread safety: one per thread; all share the ServerContext.
 #pragma once

@@ -64,22 +64,38 @@ bool Tick::allow_long_read(uint64_t parts) {
   if (rows_.tier() == ReadTier::kMemory || may_spool_) {
     is_too_long_ = true;
   } else if (lock_ == Lock::kShared) {
-    freeze();
+    freeze(shared_.engine.snapshot());
   }
   return !is_too_long_;
 }
 
-void Tick::freeze() {
+void Tick::freeze(std::shared_ptr<const EngineSnapshot> snapshot) {
   assert(lock_ == Lock::kShared);
-  snapshot_ = shared_.engine.snapshot();
+  snapshot_ = std::move(snapshot);
   rows_.read_from(snapshot_.get());
   databases_.freeze();
   unlock();
 }
 
 void Tick::begin_spooling(SpoolWriter& spool) {
-  freeze();
+  freeze(shared_.engine.snapshot());
   spool_ = &spool;
+}
+
+// Expiry, eviction, flushes and other nodes' rows don't wait for the lock on the copy.
+std::shared_ptr<const CopySource> Tick::read_copy_source(uint16_t db, std::string_view key) {
+  SpoolTable& spools = *shared_.spools;
+  std::shared_ptr<const CopySource> source = spools.source_of(databases_.physical(db), key);
+  if (source == nullptr) return nullptr;
+  const RowPlace& at = store_.locate(db, key);
+  if (!at.row || at.row->value() != source->copy_head ||
+      !store_.live(*decode_row(source->copy_head), at.db, at.row_key)) {
+    spools.drop_source(*source);
+    return nullptr;
+  }
+  freeze(source->snapshot);
+  databases_.redirect(db, source->physical_db, source->flush_stamp);
+  return source;
 }
 
 bool Tick::check_locks_for(std::string_view key) {

@@ -53,6 +53,7 @@
 namespace syntropy {
 
 class SpoolWriter;
+struct CopySource;
 
 /// Where a scan stands: the next (slot, hash) to visit. 0,0 is the start.
 struct ScanPosition {
@@ -169,6 +170,11 @@ class Tick {
     return !shared_.parts.has_locks.load(std::memory_order_relaxed) || check_locks_for(key);
   }
 
+  /// For a command that holds the lock shared, and reads only this key. If a pending spool copies a
+  /// value there, the command goes on with the snapshot of its source until end_shared(): `db` is the
+  /// source's database, and the command must read the source's key instead. Null: there is no source.
+  std::shared_ptr<const CopySource> read_copy_source(uint16_t db, std::string_view key);
+
   /// If the current command turns out to be long, is_too_long() tells the caller to run it again with
   /// a SpoolWriter.
   void offer_spool() { may_spool_ = true; }
@@ -186,6 +192,8 @@ class Tick {
   void begin_spooling(SpoolWriter& spool);
   /// Null unless the tick spools.
   SpoolWriter* spool() const { return spool_; }
+  /// Of a tick that spools.
+  const std::shared_ptr<const EngineSnapshot>& snapshot() const { return snapshot_; }
   /// Whether the key is there after the command's writes so far. A tick that spools can't get() them.
   bool will_exist(uint16_t db, std::string_view key);
   /// A version above all that is in the key's value, and above those that were given before.
@@ -312,7 +320,7 @@ class Tick {
   std::optional<RowView> get_to_spool(uint16_t db, std::string_view key);
   bool check_locks_for(std::string_view key);
   bool allow_changes(std::span<const ElementChange> changes);
-  void freeze();
+  void freeze(std::shared_ptr<const EngineSnapshot> snapshot);
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,
                                               uint64_t budget, const Visitor& visit,
                                               uint16_t end_slot);
@@ -326,7 +334,7 @@ class Tick {
 
   void unlock();
 
-  std::unique_ptr<EngineSnapshot> snapshot_;  // of a long read
+  std::shared_ptr<const EngineSnapshot> snapshot_;  // of a long read
   TickStore store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();

@@ -100,6 +100,11 @@ class TickDatabases {
     for (size_t db = 0; db < frozen_.size(); ++db)
       frozen_[db] = {committed_.physical[db].load(), committed_.at[db].flush_stamp.load()};
   }
+  /// After freeze(): the client's database has the rows of another one, as they were at that flush stamp.
+  void redirect(uint16_t db, uint16_t physical_db, HlcStamp flush_stamp) {
+    frozen_[db].physical = physical_db;
+    frozen_[physical_db].flush_stamp = flush_stamp;
+  }
   void thaw() { frozen_.clear(); }
 
  private:

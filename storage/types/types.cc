@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "storage/base/limits.h"
+#include "storage/keyspace/spool/spool_writer.h"
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
@@ -334,6 +335,7 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
   if (!tick.allow_long_write(parts, 0)) return {};
   const bool spools = tick.spool() != nullptr;
   if (!spools && parts > kMostElementsAtOnce) return too_large_collection();
+  if (spools) tick.spool()->note_copy(value.physical_db, value.key);
   if (spools && row.kind == RowKind::kStream) {
     Stream(tick, db, key).copy(value);
     return {};

@@ -164,6 +164,14 @@ class LongWrites(CompareCase):
         self.expect_renamed(self.connect(server))
         self.assertEqual(cli("verify", node(server))[0], 0)
 
+    def test_the_renamed_value_is_read_at_once_also_while_its_source_is_built_anew(self):
+        client = self.connect(self.start_server())
+        self.begin_rename(client)
+        replies = client.pipeline([["ZADD", "{t}new", -1, "next"], ["ZCARD", "{t}live"],
+                                   ["ZRANK", "{t}live", "m7"], ["INFO", "storage"]])
+        self.assertEqual(replies[1:3], [(":", b"%d" % self.MEMBERS), (":", b"7")])
+        self.assertIn(b"storage_pending_spools:1\r", replies[3][1])
+
     def test_a_clean_stop_finishes_it(self):
         server = self.start_server()
         self.begin_rename(self.connect(server))

@@ -25,6 +25,7 @@ Status SpoolTable::load(Engine& engine) {
     last_id_ = std::max(last_id_, key->id);
     at->seek(encode_spool_key({key->prefix, key->id, UINT32_MAX}) + '\0');
   }
+  std::erase_if(sources_, [this](const auto& source) { return !has_spool(source.first); });
   note_release();
   return at->status();
 }
@@ -79,6 +80,29 @@ void SpoolTable::close(SpoolId id, bool leaves_garbage) {
   note_release();
 }
 
+void SpoolTable::keep_source(SpoolId id, CopySource source) {
+  const std::lock_guard lock(mutex_);
+  assert(open_.contains(id));
+  if (sources_.size() < kMaxSources)
+    sources_[id] = std::make_shared<const CopySource>(std::move(source));
+}
+
+std::shared_ptr<const CopySource> SpoolTable::source_of(uint16_t physical_db,
+                                                        std::string_view key) const {
+  const std::lock_guard lock(mutex_);
+  for (const Pending& one : pending_) {
+    const PartOwner owner = one.header.owner();
+    if (owner.db == physical_db && owner.key == key && sources_.contains(one.id))
+      return sources_.at(one.id);
+  }
+  return nullptr;
+}
+
+void SpoolTable::drop_source(const CopySource& source) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(sources_, [&](const auto& kept) { return kept.second.get() == &source; });
+}
+
 void SpoolTable::add_pending(SpoolId id, SpoolHeader header) {
   pending_.push_back({id, std::move(header)});
   has_locks_ = true;
@@ -91,11 +115,14 @@ void SpoolTable::note_record(std::string_view key, std::string_view value) {
   if (!record.is_header()) {
     // A replica doesn't know whether the header will come.
     if (!value.empty() && !open_.contains(record.id)) may_have_garbage_ = true;
+    // Its header was not committed. close() can't tell: it may come before that commit.
+    if (value.empty() && !has_spool(record.id)) sources_.erase(record.id);
     return;
   }
   std::erase_if(pending_, [&](const Pending& one) { return one.id == record.id; });
-  if (value.empty()) return note_release();
-  add_pending(record.id, *decode_spool_header(value));
+  if (!value.empty()) return add_pending(record.id, *decode_spool_header(value));
+  sources_.erase(record.id);
+  note_release();
 }
 
 size_t SpoolTable::pending_count() const {
@@ -118,9 +145,13 @@ void SpoolTable::note_applied(SpoolId id, uint32_t chunk) {
   spool->next_chunk = chunk + 1;
 }
 
+bool SpoolTable::has_spool(SpoolId id) const {
+  return open_.contains(id) || std::ranges::find(pending_, id, &Pending::id) != pending_.end();
+}
+
 bool SpoolTable::is_in_use(SpoolId id) const {
   const std::lock_guard lock(mutex_);
-  return open_.contains(id) || std::ranges::find(pending_, id, &Pending::id) != pending_.end();
+  return has_spool(id);
 }
 
 Status SpoolTable::failure() const {

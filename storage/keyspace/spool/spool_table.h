@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <span>
@@ -25,6 +26,7 @@
 #include <vector>
 
 #include "storage/engine/engine.h"
+#include "storage/keyspace/spool/copy_source.h"
 #include "storage/row/spool_records.h"
 
 namespace syntropy {
@@ -58,6 +60,16 @@ class SpoolTable {
   std::optional<SpoolId> open(std::span<const std::string_view> keys, SpoolId floor);
   void unlock_keys(SpoolId id);
   void close(SpoolId id, bool leaves_garbage);
+
+  // --- the sources of copies -------------------------------------------------------------------------
+
+  /// Each source keeps the write buffers of its snapshot in memory.
+  static constexpr size_t kMaxSources = 4;
+  /// Keeps the source until the open spool has ended, unless it keeps kMaxSources already.
+  void keep_source(SpoolId id, CopySource source);
+  /// Of the pending spool at the key. Null: there is none, or it has no source.
+  std::shared_ptr<const CopySource> source_of(uint16_t physical_db, std::string_view key) const;
+  void drop_source(const CopySource& source);
 
   // --- for TickCommit, under the keyspace's lock -----------------------------------------------------
 
@@ -112,6 +124,7 @@ class SpoolTable {
   };
 
   // With mutex_ held.
+  bool has_spool(SpoolId id) const;
   bool has_lock_on(std::string_view key, bool for_writing) const;
   void add_pending(SpoolId id, SpoolHeader header);
   void note_release();
@@ -126,6 +139,7 @@ class SpoolTable {
   mutable std::condition_variable released_;
   std::map<SpoolId, std::vector<std::string>> open_;  // with the keys that each locks, sorted
   std::deque<Pending> pending_;
+  std::map<SpoolId, std::shared_ptr<const CopySource>> sources_;
   std::deque<Finished> finished_;  // that no proof has passed yet, by the time of their end
   SpoolId last_id_ = 0;
   Status failure_;

@@ -49,6 +49,11 @@ void SpoolWriter::replace(uint16_t db, std::string_view key, RowKind kind, uint6
   target_ = {db, std::string(key), kind, /*replaces=*/true, expires_at_ms};
 }
 
+void SpoolWriter::note_copy(uint16_t physical_db, std::string_view key) {
+  source_ = {reader_->snapshot(), physical_db,
+             reader_->store().databases().flush_stamp(physical_db), std::string(key)};
+}
+
 bool SpoolWriter::edit(uint16_t db, std::string_view key, RowKind kind) {
   if (is_target(db, key)) return false;
   assert(!target_);
@@ -180,6 +185,10 @@ void SpoolWriter::commit_header(Tick& tick, const Target& target,
       target.replaces ? collection.replace_head(target.expires_at_ms) : collection.renew_head();
   apply_spooled_changes(store, header, first);
   put_spool_record(store, {kSpoolPrefix, id_, 0}, encode_spool_header(header));
+  const RowRef head = store.locate(target.db, target.key).row;
+  if (!source_ || !head) return;
+  source_->copy_head = head->value();
+  keyspace_.spools().keep_source(id_, *std::exchange(source_, std::nullopt));
 }
 
 }  // namespace syntropy

@@ -9,6 +9,7 @@
 //      the whole command has happened, also after a crash or a failover. If the changes are few, they
 //      are all in that tick, and there is no header.
 //   4. A SpoolApplier turns the other chunks into parts. Until then the collection is locked.
+//      If it is a copy, readers may use its source meanwhile (copy_source.h).
 //
 // Expiry, eviction, flushes and other nodes' rows don't wait for locks. If one of them changes a key
 // that the command has read, commit() says so, and the command runs again.
@@ -26,6 +27,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/keyspace/spool/copy_source.h"
 #include "storage/keyspace/tick.h"
 #include "storage/row/spool_records.h"
 
@@ -61,6 +63,8 @@ class SpoolWriter {
   /// `live_row` is empty if the key is absent.
   void note_read(uint16_t db, std::string_view key, RowRef live_row);
   void replace(uint16_t db, std::string_view key, RowKind kind, uint64_t expires_at_ms);
+  /// What the command puts in place is the collection at this key, with all its contents and its expiry.
+  void note_copy(uint16_t physical_db, std::string_view key);
   /// The changes that follow are to the collection at the key, which replace() may have begun.
   /// False: they continue earlier ones.
   bool edit(uint16_t db, std::string_view key, RowKind kind);
@@ -114,6 +118,7 @@ class SpoolWriter {
   std::vector<Read> reads_;
   std::vector<std::pair<uint16_t, std::string>> erased_;
   std::optional<Target> target_;
+  std::optional<CopySource> source_;
   std::vector<std::string> held_ = {
       std::string()};        // chunks in memory; the last one is being filled
   size_t last_changes_ = 0;  // in the last of them

@@ -146,14 +146,17 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t l
   return forms[random() % forms.size()];
 }
 
-// All that a client can know of the key.
+// All that a client can know of the key. Only XINFO waits for the spool of a copy, so it comes last.
 std::string contents(SpoolingNode& node, const std::string& key) {
   std::string all = node.ask({"TYPE", key});
-  for (const Words& words : std::vector<Words>{{"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
+  for (const Words& words : std::vector<Words>{{"XRANGE", key, "-", "+"},
+                                               {"XPENDING", key, "g0"},
                                                {"ZRANGE", key, "0", "-1", "WITHSCORES"},
                                                {"LRANGE", key, "0", "-1"},
                                                {"SMEMBERS", key},
                                                {"HGETALL", key},
+                                               {"HLEN", key},
+                                               {"HPTTL", key, "FIELDS", "4", "1", "2", "3", "4"},
                                                {"PTTL", key}}) {
     const std::string reply = node.ask(words);
     const bool has_order = words[0] != "SMEMBERS" && words[0] != "HGETALL";
@@ -162,7 +165,7 @@ std::string contents(SpoolingNode& node, const std::string& key) {
     std::ranges::sort(parts);
     for (const std::string& part : parts) all += part;
   }
-  return all + node.ask({"HPTTL", key, "FIELDS", "4", "1", "2", "3", "4"});
+  return all + node.ask({"XINFO", "STREAM", key, "FULL", "COUNT", "0"});
 }
 
 class Twins {
@@ -195,6 +198,7 @@ class Twins {
     compare_all();
     while (spooling_.step()) {
     }
+    compare_all();
     EXPECT_EQ(spooling_.spool_records(), 0U);
     if (spooling_.keyspace->physical_database(0) != 0) spooling_.ask({"SWAPDB", "0", "1"});
     check_derived(*spooling_.keyspace, spooling_.clock.wall_ms());
@@ -265,6 +269,12 @@ class SpoolTest : public ::testing::Test {
     while (node_.step()) {
     }
   }
+  void evict(std::string_view key) {
+    Tick tick(*node_.keyspace);
+    tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+    tick.begin_write();
+    ASSERT_TRUE(tick.erase(0, key) && tick.commit().ok());
+  }
   bool waits(const std::string& bytes) {
     Session& session = node_.connect();
     node_.exchange(session, bytes);
@@ -296,13 +306,97 @@ TEST_F(SpoolTest, OnlyClientsOfTheValueWaitWhileItIsApplied) {
   EXPECT_EQ(node_.exchange(other_, "EXISTS new\r\nZADD new 1 a\r\nDBSIZE\r\n"),
             integer(0) + integer(1) + integer(2));
   for (const char* const bytes :
-       {"ZCARD live\r\n", "SET live 1\r\n", "DEL live\r\n", "MULTI\r\nZCARD live\r\nEXEC\r\n",
+       {"ZUNION 1 live\r\n", "EXISTS live new\r\n", "SORT_RO live BY w*\r\n", "OBJECT FREQ live\r\n",
+        "SET live 1\r\n", "DEL live\r\n", "MULTI\r\nZCARD live\r\nEXEC\r\n",
         "EVAL \"return redis.pcall('ZCARD', 'live')\" 0\r\n", "WATCH live\r\n",
         "ZUNIONSTORE live 1 new\r\n", "BZPOPMIN live 0\r\n"}) {
     EXPECT_TRUE(waits(bytes)) << bytes;
   }
-  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
+  EXPECT_EQ(node_.ask({"ZINTERCARD", "1", "live"}), integer(30));
   EXPECT_EQ(node_.pending(), 0U);
+}
+
+TEST_F(SpoolTest, ReadsOfACopyDoNotWaitWhateverBecomesOfItsSource) {
+  rename();
+  node_.fill({"ZADD", "new"}, 100, 105, 2);
+  while (node_.pending() != 0) {
+    EXPECT_EQ(node_.exchange(other_, "ZCARD live\r\nZRANGE live -1 -1\r\nZSCORE live 40\r\n"),
+              integer(30) + array({bulk("29")}) + "$-1\r\n");
+    node_.step();
+  }
+  EXPECT_EQ(node_.keyspace->spools().source_of(0, "live"), nullptr);
+  EXPECT_EQ(node_.ask({"ZRANGE", "live", "-1", "-1"}), array({bulk("29")}));
+}
+
+TEST_F(SpoolTest, CopyOutlivesAFlushOfTheDatabaseOfItsSource) {
+  ASSERT_EQ(node_.ask({"COPY", "new", "copy", "DB", "1"}), integer(1));
+  for (const char* const bytes : {"FLUSHDB\r\n", "SWAPDB 1 2\r\n", "SELECT 2\r\n"})
+    ASSERT_EQ(node_.exchange(other_, bytes), kOk);
+  EXPECT_EQ(node_.exchange(other_, "ZCARD copy\r\n"), integer(30));
+  EXPECT_EQ(node_.pending(), 1U);
+  EXPECT_EQ(node_.ask({"ZCARD", "copy"}), integer(0));
+}
+
+TEST_F(SpoolTest, SourceIsNotReadOnceTheCopyIsGone) {
+  const std::function<void()> ways[] = {[&] { node_.ask({"FLUSHDB"}); },
+                                        [&] { evict("live"); },
+                                        [&] { node_.clock.advance_ms(2000); }};
+  for (const auto& way : ways) {
+    node_.fill({"ZADD", "new"}, 0, 30, 2);
+    ASSERT_EQ(node_.ask({"EXPIRE", "new", "1"}), integer(1));
+    rename();
+    way();
+    EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(0));
+    finish();
+  }
+}
+
+TEST_F(SpoolTest, ReaderOfACopyTracksTheCopyAndNotItsSource) {
+  ASSERT_EQ(node_.exchange(other_, "HELLO 3\r\nCLIENT TRACKING on\r\n").front(), '%');
+  rename();
+  EXPECT_EQ(node_.exchange(other_, "ZCARD live\r\n"), integer(30));
+  const auto tracked = [&] {
+    return node_.ask({"INFO", "stats"}).find("tracking_total_keys:1\r\n") != std::string::npos;
+  };
+  EXPECT_TRUE(tracked());
+  node_.ask({"SET", "new", "1"});
+  EXPECT_TRUE(tracked());
+  EXPECT_EQ(node_.command_totals("zcard").calls, 1U);
+}
+
+TEST_F(SpoolTest, OnlyAFewSourcesAreKept) {
+  for (size_t i = 0; i <= SpoolTable::kMaxSources; ++i) {
+    const std::string copy = "copy" + std::to_string(i);
+    ASSERT_EQ(node_.ask({"COPY", "new", copy}), integer(1));
+    EXPECT_EQ(waits("ZCARD " + copy + "\r\n"), i == SpoolTable::kMaxSources);
+  }
+  finish();
+  rename();
+  EXPECT_FALSE(waits("ZCARD live\r\n"));
+}
+
+TEST_F(SpoolTest, SourceGoesWithItsSpoolAlsoIfTheCommitFails) {
+  for (const bool fails : {false, true}) {
+    std::weak_ptr<const EngineSnapshot> snapshot;
+    {
+      const std::string_view keys[] = {"new", "live"};
+      Tick reader(*node_.keyspace);
+      SpoolWriter spool(*node_.keyspace);
+      reader.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+      ASSERT_TRUE(spool.begin(reader, keys));
+      ASSERT_TRUE(copy_value(reader, *find_value(reader, 0, "new"), 0, "live").ok());
+      snapshot = reader.snapshot();
+      Tick tick(*node_.keyspace);
+      tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+      tick.begin_write();
+      ASSERT_EQ(spool.commit(tick), SpoolWriter::Outcome::kWritten);
+      if (fails) node_.engine.fail_next_write(Status::io_error("no space"));
+      ASSERT_EQ(tick.commit().ok(), !fails);
+      node_.engine.mend();
+    }
+    finish();
+    EXPECT_TRUE(snapshot.expired()) << fails;
+  }
 }
 
 TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
@@ -340,6 +434,7 @@ TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
     finish();  // the chunks are no garbage
   });
   EXPECT_EQ(outcome, SpoolWriter::Outcome::kWritten);
+  finish();
   EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
 }
 
@@ -355,10 +450,7 @@ TEST_F(SpoolTest, ValueThatGoesWhileItIsAppliedStaysGone) {
   const std::function<void()> ways[] = {
       [&] { node_.ask({"FLUSHALL"}); },
       [&] {
-        Tick evicting(*node_.keyspace);
-        evicting.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
-        evicting.begin_write();
-        ASSERT_TRUE(evicting.erase(0, "live") && evicting.commit().ok());
+        evict("live");
         node_.clock.advance_ms(60'000);  // the sweeper pauses after a merge
         for (PartSweeper sweeper(*node_.keyspace); *sweeper.step();) {
         }
@@ -424,6 +516,7 @@ TEST_F(SpoolTest, ClientsGetTheErrorWhileItCannotGoOn) {
   EXPECT_FALSE(SpoolApplier(*node_.keyspace).step().ok());
   EXPECT_NE(node_.exchange(other_, "ZCARD live\r\n").find("the disk is gone"), std::string::npos);
   EXPECT_TRUE(node_.step());
+  finish();
   EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
 }
 

@@ -1,0 +1,59 @@
+#include "server/dispatch/copy_reader.h"
+
+#include <cassert>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "server/execution/key_positions.h"
+#include "storage/keyspace/spool/spool_table.h"
+
+namespace syntropy {
+namespace {
+
+// The others read further keys (SORT_RO), name the key in their reply (XREAD), or tell of the key and
+// not of its contents (OBJECT).
+bool reads_only_first_argument(const Request& request) {
+  if ((request.flags & (kReadOnly | kMovableKeys | kRunsScript)) != kReadOnly) return false;
+  size_t keys = 0;
+  for_each_key(*request.spec, request.args, [&](std::string_view) { ++keys; });
+  return keys == 1 && request.spec->keys.first == 1;
+}
+
+}  // namespace
+
+bool CopyReader::can_answer(const Client& client, const Request& request, const Turn& turn) const {
+  return reads_only_first_argument(request) &&
+         server_.keyspace.spools().source_of(turn.tick.physical_database(client.db),
+                                             request.args[1]) != nullptr;
+}
+
+bool CopyReader::run(Client& client, const Request& request, std::string* output,
+                     Turn& turn) const {
+  assert(output->empty());
+  if (!reads_only_first_argument(request)) return false;
+  ReplyWriter reply(output, client.protocol);
+  std::shared_ptr<const CopySource> source;
+  const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kShared}, [&] {
+    source = turn.tick.read_copy_source(client.db, request.args[1]);
+    if (source == nullptr) return;
+    std::vector<std::string_view> args(request.args.begin(), request.args.end());
+    args[1] = source->key;
+    // Not call_handler(): the client must not track the source, nor use it.
+    Call call{args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
+    request.spec->handler(call);
+  });
+  if (source == nullptr) return false;
+  // Other errors may name the key. Without its source, the request waits for the copy.
+  if (outcome != RunOutcome::kDone ||
+      (output->starts_with('-') && !output->starts_with("-WRONGTYPE "))) {
+    server_.keyspace.spools().drop_source(*source);
+    output->clear();
+    return false;
+  }
+  commands_.account(client, {*request.spec, request.args, request.keys.only_slot()}, *output,
+                    turn.lap(), turn);
+  return true;
+}
+
+}  // namespace syntropy
