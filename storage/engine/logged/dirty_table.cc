@@ -13,7 +13,7 @@
 namespace syntropy {
 namespace {
 
-constexpr size_t kMinDirtySlots = 64;
+constexpr size_t kMinShardSlots = 4;
 // A place is the number of a chunk, counted from 1, and an offset in units of the alignment.
 constexpr size_t kEntryAlignment = alignof(DirtyEntry);
 constexpr int kChunkOffsetBits = 14;
@@ -32,19 +32,25 @@ bool has_snapshot_between(std::span<const uint64_t> snapshots, uint64_t from, ui
 
 }  // namespace
 
-DirtyTable::DirtyTable(size_t expected_entries)
-    : slots_(std::bit_ceil(std::max(kMinDirtySlots, expected_entries * 3 / 2))) {}
+DirtyTable::DirtyTable(size_t expected_entries) {
+  for (Shard& shard : shards_)
+    shard.resize(std::bit_ceil(std::max(kMinShardSlots, expected_entries * 3 / 2 / kShards)));
+}
 
 DirtyTable::~DirtyTable() {
+  for (const Shard& shard : shards_) destroy_entries(shard);
+}
+
+void DirtyTable::destroy_entries(const Shard& shard) {
   // The processor fetches the entry, and then its row, some slots ahead.
   constexpr size_t kAhead = 16;
-  const auto place_at = [this](size_t i) { return slots_[i & (slots_.size() - 1)].place; };
-  for (size_t i = 0; i < slots_.size(); ++i) {
+  const std::vector<Slot>& slots = shard.slots;
+  const auto place_at = [&](size_t i) { return i < slots.size() ? slots[i].place : 0; };
+  for (size_t i = 0; i < slots.size(); ++i) {
     if (const uint32_t place = place_at(i + 2 * kAhead)) __builtin_prefetch(entry_at(place));
-    if (const uint32_t place = place_at(i + kAhead); place != 0 && i + kAhead < slots_.size()) {
+    if (const uint32_t place = place_at(i + kAhead))
       __builtin_prefetch(entry_at(place)->newest.row.get());
-    }
-    if (slots_[i].place != 0) entry_at(slots_[i].place)->~DirtyEntry();
+    if (slots[i].place != 0) entry_at(slots[i].place)->~DirtyEntry();
   }
 }
 
@@ -54,23 +60,25 @@ DirtyEntry* DirtyTable::entry_at(uint32_t place) const {
 }
 
 // The slot of the key, or the free one where it belongs.
-size_t DirtyTable::slot_of(uint64_t hash, std::string_view key) const {
-  for (size_t i = home_of(hash);; i = (i + 1) & (slots_.size() - 1)) {
-    const Slot& slot = slots_[i];
+size_t DirtyTable::slot_of(const Shard& shard, uint64_t hash, std::string_view key) const {
+  for (size_t i = shard.home_of(hash);; i = shard.after(i)) {
+    const Slot& slot = shard.slots[i];
     if (slot.place == 0) return i;
     if (slot.hash == hash >> 32 && equal_short(entry_at(slot.place)->key(), key)) return i;
   }
 }
 
 DirtyEntry* DirtyTable::find(uint64_t hash, std::string_view key) const {
-  const uint32_t place = slots_[slot_of(hash, key)].place;
+  const Shard& shard = shards_[shard_of(hash)];
+  const uint32_t place = shard.slots[slot_of(shard, hash, key)].place;
   return place == 0 ? nullptr : entry_at(place);
 }
 
 void DirtyTable::prefetch_entry(uint64_t hash) const {
-  for (size_t i = home_of(hash); slots_[i].place != 0; i = (i + 1) & (slots_.size() - 1)) {
-    if (slots_[i].hash != hash >> 32) continue;
-    const DirtyEntry* const entry = entry_at(slots_[i].place);
+  const Shard& shard = shards_[shard_of(hash)];
+  for (size_t i = shard.home_of(hash); shard.slots[i].place != 0; i = shard.after(i)) {
+    if (shard.slots[i].hash != hash >> 32) continue;
+    const DirtyEntry* const entry = entry_at(shard.slots[i].place);
     __builtin_prefetch(entry);
     __builtin_prefetch(entry + 2);  // most keys end there
     return;
@@ -89,9 +97,11 @@ uint32_t DirtyTable::allocate(size_t bytes) {
 }
 
 DirtyEntry& DirtyTable::find_or_add(uint64_t hash, std::string_view key) {
-  if (3 * entries() >= 2 * slots_.size()) grow();
-  Slot& slot = slots_[slot_of(hash, key)];
+  Shard& shard = shards_[shard_of(hash)];
+  if (size_t{3} * shard.taken >= 2 * shard.slots.size()) shard.resize(2 * shard.slots.size());
+  Slot& slot = shard.slots[slot_of(shard, hash, key)];
   if (slot.place != 0) return *entry_at(slot.place);
+  ++shard.taken;
   const size_t entry_bytes =
       (sizeof(DirtyEntry) + key.size() + kEntryAlignment - 1) / kEntryAlignment * kEntryAlignment;
   slot = {static_cast<uint32_t>(hash >> 32), allocate(entry_bytes)};
@@ -106,14 +116,15 @@ DirtyEntry& DirtyTable::find_or_add(uint64_t hash, std::string_view key) {
   return *entry;
 }
 
-void DirtyTable::grow() {
-  std::vector<Slot> old(2 * slots_.size());
-  old.swap(slots_);
+void DirtyTable::Shard::resize(size_t count) {
+  assert(std::has_single_bit(count) && count > taken);
+  const std::vector<Slot> old = std::exchange(slots, std::vector<Slot>(count));
+  mask = static_cast<uint32_t>(count - 1);
   for (const Slot& slot : old) {
     if (slot.place == 0) continue;
-    size_t i = slot.hash & (slots_.size() - 1);
-    while (slots_[i].place != 0) i = (i + 1) & (slots_.size() - 1);
-    slots_[i] = slot;
+    size_t i = slot.hash & mask;
+    while (slots[i].place != 0) i = after(i);
+    slots[i] = slot;
   }
 }
 

@@ -1,7 +1,8 @@
 // DirtyTable: the keys that one segment of the log has changed, with their newest values. A key
 // stands in it once, however often it is written.
 //
-// It is a hash table over entries that never move, and that stay until the table goes.
+// It is a hash table over entries that never move, and that stay until the table goes. Its slots are
+// in shards that grow one by one: doubling millions of slots at once would stop writers for 50 ms.
 //
 // Thread safety: runs() from any thread. DirtySet (dirty_set.h) says who may call the rest.
 #pragma once
@@ -37,7 +38,10 @@ class DirtyTable {
   /// A new entry has no version yet.
   DirtyEntry& find_or_add(uint64_t hash, std::string_view key);
   // Ask the processor for the memory that a lookup reads: the slot, and some time later the entry.
-  void prefetch_slot(uint64_t hash) const { __builtin_prefetch(&slots_[home_of(hash)]); }
+  void prefetch_slot(uint64_t hash) const {
+    const Shard& shard = shards_[shard_of(hash)];
+    __builtin_prefetch(&shard.slots[shard.home_of(hash)]);
+  }
   void prefetch_entry(uint64_t hash) const;
 
   /// Gives the entry a new version; an empty `row` erases the key. Of the older versions, those stay
@@ -47,8 +51,10 @@ class DirtyTable {
   /// In no particular order.
   template <class Visit>
   void for_each(const Visit& visit) const {
-    for (const Slot& slot : slots_) {
-      if (slot.place != 0) visit(*entry_at(slot.place));
+    for (const Shard& shard : shards_) {
+      for (const Slot& slot : shard.slots) {
+        if (slot.place != 0) visit(*entry_at(slot.place));
+      }
     }
   }
   /// Runs that have all entries with lower <= key < upper, and maybe others. Empty `upper`: no bound.
@@ -60,16 +66,28 @@ class DirtyTable {
     uint32_t place = 0;  // the entry's chunk and its offset there; 0: the slot is free
   };
 
-  size_t home_of(uint64_t hash) const { return (hash >> 32) & (slots_.size() - 1); }
-  size_t slot_of(uint64_t hash, std::string_view key) const;
+  struct Shard {
+    size_t home_of(uint64_t hash) const { return (hash >> 32) & mask; }
+    size_t after(size_t slot) const { return (slot + 1) & mask; }
+    /// `count` is a power of two, above `taken`.
+    void resize(size_t count);
+
+    std::vector<Slot> slots;  // open addressing
+    uint32_t mask = 0;        // their number, less 1
+    uint32_t taken = 0;
+  };
+  static constexpr size_t kShards = 32;
+
+  static size_t shard_of(uint64_t hash) { return hash % kShards; }
+  size_t slot_of(const Shard& shard, uint64_t hash, std::string_view key) const;
+  void destroy_entries(const Shard& shard);
   DirtyEntry* entry_at(uint32_t place) const;
   uint32_t allocate(size_t bytes);
-  void grow();
   void count_bytes(size_t added, size_t freed) {
     bytes_.store(bytes() + added - freed, std::memory_order_relaxed);
   }
 
-  std::vector<Slot> slots_;  // open addressing; a power of two
+  std::array<Shard, kShards> shards_;
   std::vector<std::unique_ptr<char[]>> chunks_;
   size_t chunk_used_ = 0;  // bytes of the last chunk
   // Rows and local records apart: the timers that walk local records needn't sort the rows.
