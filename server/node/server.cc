@@ -611,9 +611,12 @@ void Server::expire() {
   });
 }
 
+// It takes a part of each round of the timer, or all of it while clients ask for little.
 void Server::sweep_parts() {
+  constexpr uint64_t kFewOpsPerSecond = 1000;
   if (keyspace_->spools().pending_count() != 0) return;  // it may overwrite the dead parts
-  if (!sweeper_->has_work() || !engine_->health().ok() || sweeping_.exchange(true)) return;
+  if (stopping_ || !sweeper_->has_work() || !engine_->health().ok()) return;
+  if (sweeping_.exchange(true)) return;
   workers_->post([this](ThreadStats&) {
     const uint64_t until_us = clock_.monotonic_us() + kExpireSpanUs;
     Result<bool> more = true;
@@ -621,6 +624,8 @@ void Server::sweep_parts() {
       more = sweeper_->step();
     durability_->note_write();
     sweeping_.store(false);
+    const bool goes_on = more.ok() && *more && !engine_->is_behind();
+    if (goes_on && stats_->rates().ops < kFewOpsPerSecond) sweep_parts();
   });
 }
 

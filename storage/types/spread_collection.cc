@@ -99,17 +99,7 @@ uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& 
 // Whether reading all parts of the slot in their order is quicker than seeking ours one by one.
 bool SpreadCollection::fills_its_slot() const {
   constexpr uint64_t kStepsPerSeek = 16;
-  const uint64_t most = kStepsPerSeek * parts_.summary().listed;
-  const uint16_t slot = slot_of(owner_.key);
-  uint64_t rows = 0;
-  rows_.walk(part_records_of_slot(kPartSummaryPrefix, slot),
-             part_records_of_slot(kPartSummaryPrefix, slot + 1),
-             [&](std::string_view, std::string_view value) {
-               const Result<PartSummary> summary = decode_part_summary(value);
-               rows += summary.ok() ? summary->rows : 0;
-               return rows <= most;
-             });
-  return rows <= most;
+  return has_at_most_parts(rows_, slot_of(owner_.key), kStepsPerSeek * parts_.summary().listed);
 }
 
 void SpreadCollection::walk_slot(const Visitor& visit) const {

@@ -27,6 +27,7 @@ class SpreadCollection {
   uint64_t size() const;
   /// Of all names together.
   uint64_t name_bytes() const { return parts_.summary().name_bytes; }
+  const PartDirectory& directory() const { return parts_.directory(); }
   std::optional<RowView> find(std::string_view name) const;
   bool contains(std::string_view name) const { return living(parts_.find(name)).has_value(); }
   void for_each(const Visitor& visit) const;

@@ -19,20 +19,19 @@ constexpr size_t kSweptPerStep = 128;  // the writers' lock is held that long
 // A repair that brings a deleted value back may send parts before the head that revives them.
 constexpr uint64_t kPauseAfterMergeMs = 10'000;
 
-// The first slot from `from` on that has a sweep record.
-std::optional<uint16_t> slot_to_sweep(TickStore& store, uint32_t from) {
-  std::optional<uint16_t> slot;
+// The key of the first sweep record from the slot `from` on. Empty: there is none.
+std::string first_sweep_record(TickStore& store, uint32_t from) {
+  std::string first;
   store.rows().walk(part_records_of_slot(kPartSweepPrefix, from), std::string(1, kPartExpiryPrefix),
                     [&](std::string_view key, std::string_view value) {
                       const std::optional<PartRecord> record = decode_part_record(value);
                       const Result<PartOwner> owner = owner_of_record(key);
                       if (!record || !owner.ok() || owner->db >= store.shared().databases.count)
                         return true;
-                      if (record->stamp > store.databases().flush_stamp(owner->db))
-                        slot = slot_of(owner->key);
-                      return !slot;
+                      if (record->stamp > store.databases().flush_stamp(owner->db)) first = key;
+                      return first.empty();
                     });
-  return slot;
+  return first;
 }
 
 // Looks at some parts of a slot from `*from` on, without the lock, and moves that on.
@@ -77,19 +76,33 @@ std::vector<std::string> leftover_names(TickRows& rows, const Parts& parts, cons
   return names;
 }
 
-bool has_dead_parts(TickStore& store, std::string_view sweep_record) {
+uint64_t count_dead_parts(TickStore& store, std::string_view sweep_record) {
   const Parts parts(store, *owner_of_record(sweep_record));
-  return parts.summary().rows > parts.summary().listed;
+  return parts.summary().rows - std::min(parts.summary().listed, parts.summary().rows);
 }
 
-void remove_if_dead(TickStore& store, const std::string& row_key) {
-  const RowKeyView key = *decode_row_key(row_key);
-  Parts parts(store, owner_of(key));
-  RowPlace at = store.rows().find(key.db, row_key);
-  const std::optional<RowView> part = parts.row_at(at);
-  if (!part || parts.life(*part, row_key) == Life::kCounted) return;
-  parts.remove(at, name_of(key), *newest_stamp_of(*part));
-  parts.save();
+// Whether walking the slot is quicker than looking up the dead parts of the record's value.
+bool is_worth_a_walk(TickStore& store, uint16_t slot, std::string_view sweep_record) {
+  constexpr uint64_t kStepsPerLookup = 4;
+  const uint64_t dead = count_dead_parts(store, sweep_record);
+  return dead >= kPartsReadPerStep && has_at_most_parts(store.rows(), slot, kStepsPerLookup * dead);
+}
+
+// Neighbours of one value share one change of its summary.
+void remove_those_dead(TickStore& store, const std::vector<std::string>& row_keys) {
+  for (auto next = row_keys.begin(); next != row_keys.end();) {
+    const PartOwner owner = owner_of(*decode_row_key(*next));
+    Parts parts(store, owner);
+    for (; next != row_keys.end(); ++next) {
+      const RowKeyView key = *decode_row_key(*next);
+      if (owner_of(key) != owner) break;
+      RowPlace at = store.rows().find(key.db, *next);
+      const std::optional<RowView> part = parts.row_at(at);
+      if (!part || parts.life(*part, *next) == Life::kCounted) continue;
+      parts.remove(at, name_of(key), *newest_stamp_of(*part));
+    }
+    parts.save();
+  }
 }
 
 // Parts that a merge brings ahead of their key's first row stay listed if that is of another kind.
@@ -126,9 +139,9 @@ Result<bool> PartSweeper::step() {
   if (const Status fetched = keyspace_.fetch(batch->row_keys); !fetched.ok()) return fetched;
   if (!batch->row_keys.empty()) tick.begin_write();
   if (shared.has_copies()) return false;
-  for (const std::string& row_key : batch->row_keys) remove_if_dead(tick.store(), row_key);
+  remove_those_dead(tick.store(), batch->row_keys);
   for (const std::string& record : batch->finished)
-    needs_walk_ = needs_walk_ || has_dead_parts(tick.store(), record);
+    needs_walk_ = needs_walk_ || count_dead_parts(tick.store(), record) != 0;
   end_pass();
   const Status done = tick.error().ok() ? tick.commit() : tick.error();
   return done.ok() ? Result<bool>(true) : done;
@@ -140,14 +153,16 @@ Result<bool> PartSweeper::choose_slot(Tick& tick) {
   tick.begin_shared();  // waits until a tick that has set `unswept` has committed
   parts.unswept = false;
   tick.end_shared();
-  std::optional<uint16_t> slot = slot_to_sweep(tick.store(), slot_);
-  if (!slot && slot_ != 0) slot = slot_to_sweep(tick.store(), 0);
-  if (!slot && tick.error().ok()) return false;
+  std::string record = first_sweep_record(tick.store(), slot_);
+  if (record.empty() && slot_ != 0) record = first_sweep_record(tick.store(), 0);
+  if (record.empty() && tick.error().ok()) return false;
   parts.unswept = true;
-  if (!slot) return tick.error();
-  pass_ = Pass::kByName;
-  slot_ = *slot;
-  next_ = part_records_of_slot(kPartSweepPrefix, slot_);
+  if (record.empty()) return tick.error();
+  const uint16_t slot = slot_of(owner_of_record(record)->key);
+  const bool walks = is_worth_a_walk(tick.store(), slot, record);
+  pass_ = walks ? Pass::kByWalk : Pass::kByName;
+  slot_ = slot;
+  next_ = walks ? parts_begin(slot) : part_records_of_slot(kPartSweepPrefix, slot);
   needs_walk_ = false;
   return true;
 }

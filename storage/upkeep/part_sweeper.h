@@ -6,6 +6,7 @@
 //      up, so the cost doesn't depend on what else the slot holds.
 //   2. If dead parts remain, it walks all parts of the slot. That happens if a new value at the key has
 //      reused the pages.
+// If much of the slot is dead, it begins with the walk, which reads the table files in their order.
 //
 // Invariant: a part is removed only if it is found dead while the keyspace's lock is held exclusively.
 //

@@ -104,7 +104,7 @@ uint64_t PartDirectory::pages_wanted() const {
 bool PartDirectory::add(std::string_view name) {
   const bool is_first = summary_.pages == 0;
   if (is_first) summary_.pages = 1;
-  const uint64_t number = page_at(position_of(name));
+  const uint64_t number = page_of(name);
   const Page page = is_first ? Page{} : read(number);
   if (std::find(page.names.begin(), page.names.end(), name) != page.names.end()) return false;
   if (page.record) {
@@ -122,7 +122,7 @@ bool PartDirectory::add(std::string_view name) {
 
 bool PartDirectory::remove(std::string_view name) {
   if (summary_.pages == 0) return false;
-  const Page page = read(page_at(position_of(name)));
+  const Page page = read(page_of(name));
   const auto listed = std::ranges::find(page.names, name);
   if (listed == page.names.end()) return false;
   const auto offset = static_cast<size_t>(listed->data() - page.record->value().data());
@@ -181,7 +181,7 @@ void PartDirectory::split() {
   std::vector<std::string_view> staying;
   std::vector<std::string_view> moving;
   for (const std::string_view name : parent.names) {
-    (page_at(position_of(name)) == added ? moving : staying).push_back(name);
+    (page_of(name) == added ? moving : staying).push_back(name);
   }
   write(parent_of(added), staying);
   write(added, moving);

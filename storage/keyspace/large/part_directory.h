@@ -40,6 +40,8 @@ class PartDirectory {
   };
   /// `number` is below PartSummary::pages.
   Page read(uint64_t number) const;
+  /// The number of the page that has the name, if any has. There is at least one page.
+  uint64_t page_of(std::string_view name) const { return page_at(position_of(name)); }
   /// The names from `*position` to the end of its page; moves it there.
   Page read_on(uint64_t* position) const;
 

@@ -44,6 +44,18 @@ std::vector<uint16_t> slots_with_parts(TickRows& rows, uint16_t first, uint16_t 
   return slots;
 }
 
+bool has_at_most_parts(TickRows& rows, uint16_t slot, uint64_t most) {
+  uint64_t parts = 0;
+  rows.walk(part_records_of_slot(kPartSummaryPrefix, slot),
+            part_records_of_slot(kPartSummaryPrefix, slot + 1),
+            [&](std::string_view, std::string_view value) {
+              const Result<PartSummary> summary = decode_part_summary(value);
+              parts += summary.ok() ? summary->rows : 0;
+              return parts <= most;
+            });
+  return parts <= most;
+}
+
 void follow_head(TickStore& store, std::string_view head_row_key, RowKind kind) {
   const RowKeyView key = *decode_row_key(head_row_key);
   if (kind == RowKind::kStream)

@@ -118,6 +118,9 @@ class Parts {
 /// Those from `first` to `last` that may have parts. Reads the disk.
 std::vector<uint16_t> slots_with_parts(TickRows& rows, uint16_t first, uint16_t last);
 
+/// Whether the slot has at most so many parts, dead ones too. Stops reading summaries when it has more.
+bool has_at_most_parts(TickRows& rows, uint16_t slot, uint64_t most);
+
 /// How far the expiry records of parts are drained.
 ExpiryWatermark part_watermark(TickRows& rows);
 

@@ -10,6 +10,7 @@
 
 #include "storage/merge/row_purger.h"
 #include "storage/row/score.h"
+#include "storage/types/algebra/member_lookup.h"
 #include "storage/types/algebra/sorted_set_algebra.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/element_writer.h"
@@ -313,6 +314,20 @@ TEST_F(CostsTest, TheSweepFindsPartsWhoseNamesWereOverwritten) {
   EXPECT_EQ(stored_parts("t"), 300U);
 }
 
+TEST_F(CostsTest, AValueThatFillsItsSlotIsSweptInTheOrderOfItsRows) {
+  fill("{t}live", RowKind::kSet, 0, 200);
+  const auto stored = [&] { return scan(engine_, parts_begin(slot_of("t")), parts_end(slot_of("t"))); };
+  fill("{t}dead", RowKind::kSortedSet, 0, 3000);
+  run([](Tick& tick) { tick.erase(0, "{t}dead"); });
+  const auto before = stored();
+  ASSERT_TRUE(sweeper_->step().ok());
+  const auto after = stored();
+  EXPECT_LT(after.size(), before.size());
+  EXPECT_TRUE(std::equal(after.rbegin(), std::next(after.rbegin(), 2900), before.rbegin()));
+  sweep();
+  EXPECT_EQ(stored_parts("t"), 200U);
+}
+
 TEST_F(CostsTest, TheSweepTakesManyValuesOfOneSlot) {
   for (const std::string& key : numbered(0, 140)) fill("{t}" + key, RowKind::kList, 0, 33);
   run([](Tick& tick) {
@@ -370,6 +385,20 @@ TEST_F(CostsTest, SetsOfLikeSizeAreComparedByTheirDirectories) {
     EXPECT_EQ(intersection_size(two_sets(tick, "a", "b"), UINT64_MAX), 500U);
   });
   EXPECT_LT(work.reads, 3U * 500);
+}
+
+TEST_F(CostsTest, SetsWithoutRoomForATableReadEachPageOnce) {
+  fill("a", RowKind::kSet, 0, 2000);
+  fill("b", RowKind::kSet, 1500, 4000);
+  const Work work = run([](Tick& tick) {
+    const std::vector<CollectionReader> sets = two_sets(tick, "a", "b");
+    uint64_t budget_bytes = 0;
+    MemberLookup lookup(sets[1], sets[0].size(), budget_bytes);
+    sets[0].for_each([&](std::string_view member, const RowView&) {
+      EXPECT_EQ(lookup.score_of(member).has_value(), std::stoi(std::string(member)) >= 1500);
+    });
+  });
+  EXPECT_LT(work.reads, 500U);
 }
 
 TEST_F(CostsTest, ALargeSetIsNotListedForFewLookups) {
