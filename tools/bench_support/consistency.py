@@ -36,8 +36,7 @@ def measure(options: Options, mode: str) -> list[float]:
     """The figures of FORMATS."""
     with LocalCluster(options.syntropyd, NODES, options.node_timeout, MODES[mode][0]) as cluster:
         primary, *replicas = cluster.create(1).nodes
-        wait_until(lambda: primary.fields("INFO", "replication").get("shard_members") == str(NODES)
-                   and primary.call("DEL", "probe")[0] == ":", SETTLE_S, "the shard serves")
+        wait_until(lambda: primary.call("DEL", "probe")[0] == ":", SETTLE_S, "the shard serves")
         load.fill_strings(primary.server, options.keys, options.value_bytes)
         rates = []
         for test in ("set", "get"):
