@@ -17,7 +17,7 @@ from harness.case import main, wait_until
 from harness.cli import CLI, CompareCase, fill, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
 from harness.resp import Connection, ConnectionClosed
-from harness.server import find_redis_server, free_port
+from harness.server import SANITIZER, find_redis_server, free_port
 from harness.waiting import plain
 
 NO_DELAY = ("--repl-diskless-sync-delay", 0, "--appendonly", "no", "--repl-backlog-size", "64mb")
@@ -64,6 +64,8 @@ class Load:
                          ["INCR", tag + "count"],
                          ["RPUSH", tag + "log", number]):
                 self.acknowledged.append(number)
+            if SANITIZER:  # or the source would take more writes than the target can follow
+                time.sleep(0.01)
         for connection in self.connections.values():
             connection.close()
 

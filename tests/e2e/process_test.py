@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 from harness.case import E2ETest, main
-from harness.server import free_port, wait_until
+from harness.server import SANITIZER, free_port, wait_until
 
 DEBIAN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "server", "config",
                       "redis-7.0.conf")
@@ -93,7 +93,7 @@ class ProcessTest(E2ETest):
         self.assertIn("there is no such command", removed.stderr)
 
     def test_a_start_without_enough_descriptors_names_the_limit(self):
-        if os.environ.get("SYNTROPY_E2E_SANITIZER") == "undefined":
+        if SANITIZER == "undefined":
             self.skipTest("this sanitizer needs a descriptor to check the type of an object")
         server = self.new_server()
         for limit in (8, 12, 16):

@@ -15,7 +15,7 @@ from differential_test import reference_server, run_seed
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, fill
 from harness.replica_set import SET_NAME, wait_formed
-from harness.server import AS_REDIS_7_0, free_port
+from harness.server import AS_REDIS_7_0, SANITIZER, free_port
 
 OK = ("+", b"OK")
 # Who sends what. A number instead of a command reads so many pushes; "&" doesn't wait for a reply.
@@ -70,7 +70,7 @@ class Formed(E2ETest):
         info = self.replica.fields("INFO")
         self.assertEqual([info[name] for name in ("cluster_enabled", "redis_mode", "role")],
                          ["0", "standalone", "slave"])
-        large = os.urandom(20 << 20)
+        large = os.urandom((2 if SANITIZER else 20) << 20)
         self.assertEqual(self.replica.call("SET", "large", large), OK)
         self.assertTrue(self.replica.call("GET", "large")[1] == large)
 

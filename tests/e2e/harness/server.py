@@ -20,6 +20,7 @@ STOP_TIMEOUT_S = 60
 COVERAGE_EXIT_S = 3
 LOG_TAIL_BYTES = 6000
 AS_REDIS_7_0 = ("--redis-compatibility", "7.0")  # for a server that is compared with Debian's Redis
+SANITIZER = os.environ.get("SYNTROPY_E2E_SANITIZER", "")  # makes the server several times as slow
 POWER_LIBRARY = "SYNTROPY_E2E_POWER_CUT"  # the variable that names what is preloaded (power_cut.c)
 
 
