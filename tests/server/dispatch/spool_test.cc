@@ -306,8 +306,8 @@ TEST_F(SpoolTest, OnlyClientsOfTheValueWaitWhileItIsApplied) {
   EXPECT_EQ(node_.exchange(other_, "EXISTS new\r\nZADD new 1 a\r\nDBSIZE\r\n"),
             integer(0) + integer(1) + integer(2));
   for (const char* const bytes :
-       {"ZUNION 1 live\r\n", "EXISTS live new\r\n", "SORT_RO live BY w*\r\n", "OBJECT FREQ live\r\n",
-        "SET live 1\r\n", "DEL live\r\n", "MULTI\r\nZCARD live\r\nEXEC\r\n",
+       {"ZUNION 1 live\r\n", "EXISTS live new\r\n", "SORT_RO live BY w*\r\n",
+        "OBJECT FREQ live\r\n", "SET live 1\r\n", "DEL live\r\n", "MULTI\r\nZCARD live\r\nEXEC\r\n",
         "EVAL \"return redis.pcall('ZCARD', 'live')\" 0\r\n", "WATCH live\r\n",
         "ZUNIONSTORE live 1 new\r\n", "BZPOPMIN live 0\r\n"}) {
     EXPECT_TRUE(waits(bytes)) << bytes;
@@ -338,8 +338,7 @@ TEST_F(SpoolTest, CopyOutlivesAFlushOfTheDatabaseOfItsSource) {
 }
 
 TEST_F(SpoolTest, SourceIsNotReadOnceTheCopyIsGone) {
-  const std::function<void()> ways[] = {[&] { node_.ask({"FLUSHDB"}); },
-                                        [&] { evict("live"); },
+  const std::function<void()> ways[] = {[&] { node_.ask({"FLUSHDB"}); }, [&] { evict("live"); },
                                         [&] { node_.clock.advance_ms(2000); }};
   for (const auto& way : ways) {
     node_.fill({"ZADD", "new"}, 0, 30, 2);

@@ -29,6 +29,7 @@ namespace {
 
 struct Work {
   uint64_t reads = 0;  // lookups, seeks and steps
+  uint64_t lookups = 0;
   uint64_t bytes_written = 0;
 };
 
@@ -61,6 +62,7 @@ class CountingEngine final : public Engine {
 
   Status get(std::string_view key, ReadTier tier, std::string* value) override {
     ++work.reads;
+    ++work.lookups;
     return memory_.get(key, tier, value);
   }
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
@@ -316,7 +318,9 @@ TEST_F(CostsTest, TheSweepFindsPartsWhoseNamesWereOverwritten) {
 
 TEST_F(CostsTest, AValueThatFillsItsSlotIsSweptInTheOrderOfItsRows) {
   fill("{t}live", RowKind::kSet, 0, 200);
-  const auto stored = [&] { return scan(engine_, parts_begin(slot_of("t")), parts_end(slot_of("t"))); };
+  const auto stored = [&] {
+    return scan(engine_, parts_begin(slot_of("t")), parts_end(slot_of("t")));
+  };
   fill("{t}dead", RowKind::kSortedSet, 0, 3000);
   run([](Tick& tick) { tick.erase(0, "{t}dead"); });
   const auto before = stored();
@@ -324,7 +328,8 @@ TEST_F(CostsTest, AValueThatFillsItsSlotIsSweptInTheOrderOfItsRows) {
   const auto after = stored();
   EXPECT_LT(after.size(), before.size());
   EXPECT_TRUE(std::equal(after.rbegin(), std::next(after.rbegin(), 2900), before.rbegin()));
-  sweep();
+  keyspace_->set_row_cache_bytes(1 << 20);
+  EXPECT_LT(sweep().lookups, 300U);
   EXPECT_EQ(stored_parts("t"), 200U);
 }
 
