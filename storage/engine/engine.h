@@ -87,6 +87,11 @@ class EngineBatch {
 class EngineSnapshot {
  public:
   virtual ~EngineSnapshot() = default;
+  /// `held` lives at least as long as the snapshot.
+  void hold(std::shared_ptr<const void> held) { held_ = std::move(held); }
+
+ private:
+  std::shared_ptr<const void> held_;
 };
 
 /// Walks keys in ascending byte order. One thread at a time. Views live until the next move.

@@ -3,10 +3,12 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <cassert>
 #include <numeric>
 #include <optional>
 #include <shared_mutex>
 #include <span>
+#include <utility>
 
 #include "storage/base/slot.h"
 #include "storage/base/stop_point.h"
@@ -60,6 +62,16 @@ uint64_t bytes_of(const Engine& engine, uint16_t db) {
   uint64_t bytes = 0;
   for (size_t i = 0; i < sizes.size(); i += 2) bytes += sizes[i];  // between them are the others
   return bytes;
+}
+
+// Fixes the marks that are settled next, if there are some. True: they wait for a snapshot to end.
+bool has_older_snapshots(UnsettledPurge& unsettled) {
+  const std::lock_guard lock(unsettled.mutex);
+  if (!unsettled.next && (unsettled.watermark_ms != 0 || !unsettled.flush_stamps.empty())) {
+    unsettled.next = {unsettled.watermark_ms, unsettled.flush_stamps, unsettled.discards,
+                      std::exchange(unsettled.snapshots, std::make_shared<char>())};
+  }
+  return unsettled.next && !unsettled.next->older_snapshots.expired();
 }
 
 }  // namespace
@@ -196,6 +208,7 @@ Status Keyspace::load_watermark() {
 }
 
 Result<bool> Keyspace::settle_purge() {
+  if (has_older_snapshots(shared_.unsettled)) return false;  // a compaction would free little
   Result<bool> flushed = settle_marks();
   if (!flushed.ok()) return flushed;
   DeadSpace::Moment moment{.now_ms = shared_.clock.monotonic_us() / 1000,
@@ -212,19 +225,15 @@ uint64_t Keyspace::stored_row_bytes() const {
 
 // Returns whether there was a flush among what it has settled.
 Result<bool> Keyspace::settle_marks() {
-  uint64_t watermark_ms = 0;
-  std::vector<std::pair<uint16_t, HlcStamp>> flushed;
-  uint64_t discards = 0;
   {
-    std::lock_guard lock(shared_.unsettled.mutex);
-    discards = shared_.unsettled.discards;
-    watermark_ms = shared_.unsettled.watermark_ms;
-    flushed = shared_.unsettled.flush_stamps;
+    const std::lock_guard lock(shared_.unsettled.mutex);
+    if (!shared_.unsettled.next) return false;
   }
-  if (watermark_ms == 0 && flushed.empty()) return false;
   const Status synced = shared_.engine.sync();
   if (!synced.ok()) return synced;
   const std::lock_guard lock(shared_.unsettled.mutex);
+  const auto [watermark_ms, flushed, discards, ended] = *std::exchange(shared_.unsettled.next, {});
+  assert(ended.expired());
   shared_.purge.set_drained_watermark(watermark_ms);
   if (discards != shared_.unsettled.discards) return false;
   for (const auto& [db, stamp] : flushed) shared_.purge.set_flush_stamp(db, stamp);
@@ -358,7 +367,7 @@ RowCoverage Keyspace::coverage() {
 FrozenRows Keyspace::freeze(const std::function<void(uint64_t commit)>& frozen) {
   FrozenRows rows;
   const std::shared_lock lock(shared_.lock);
-  rows.snapshot = shared_.engine.snapshot();
+  rows.snapshot = shared_.take_snapshot();
   rows.commit = shared_.commits;
   rows.coverage = shared_.coverage();
   rows.coverage.snapshot = rows.snapshot.get();

@@ -118,8 +118,9 @@ class Keyspace {
   void set_gives_slots(bool gives) { shared_.expiry.gives_slots = gives; }
 
   /// Lets compaction remove what was flushed or drained: makes durable first what says so, because
-  /// a removal is for good. Called once in a while by a timer, from one thread. Returns whether
-  /// flushes, deletions or expiry have killed so much that it is worth compacting the whole store now.
+  /// a removal is for good. It does nothing while a snapshot from before is open. Called once in a while
+  /// by a timer, from one thread. Returns whether flushes, deletions or expiry have killed so much that
+  /// it is worth compacting the whole store now.
   Result<bool> settle_purge();
 
   /// The purge watermark: 0 when nothing was ever purged. Stored in the same write as the removals

@@ -17,8 +17,9 @@
 // Whoever raises the watermark or a flush stamp does so only once the record that says so is
 // durable: a compaction acts on it for good, and must not run ahead of what a restart remembers.
 //
-// Dropping a dead row never brings an older version of it back, and readers with an open snapshot
-// don't miss it, because they skip dead rows themselves (storage/engine/rocks/rocks_engine.cc, PurgeAdapter).
+// Dropping a dead row never brings an older version of it back. It does take the row out of open
+// snapshots (storage/engine/rocks/rocks_engine.cc, PurgeAdapter). So the watermark and the flush stamps
+// also wait for the snapshots in which the row was alive (Keyspace::settle_purge()).
 //
 // Thread safety: all functions may be called from any thread at any time.
 #pragma once

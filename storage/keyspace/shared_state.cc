@@ -43,6 +43,13 @@ RowCoverage SharedState::coverage() const {
   return now;
 }
 
+std::unique_ptr<EngineSnapshot> SharedState::take_snapshot() {
+  std::unique_ptr<EngineSnapshot> snapshot = engine.snapshot();
+  const std::lock_guard guard(unsettled.mutex);
+  snapshot->hold(unsettled.snapshots);
+  return snapshot;
+}
+
 void SharedState::set_watermark(ExpiryWatermark to) {
   expiry.watermark = std::move(to);
   expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_relaxed);
@@ -51,6 +58,8 @@ void SharedState::set_watermark(ExpiryWatermark to) {
   purge.limit_drained_watermark(expiry.watermark.expires_at_ms);
   if (expiry.watermark.expires_at_ms > 0)
     unsettled.watermark_ms = expiry.watermark.expires_at_ms - 1;
+  if (unsettled.next)  // the clock may have been set back
+    unsettled.next->watermark_ms = std::min(unsettled.next->watermark_ms, unsettled.watermark_ms);
 }
 
 void SharedState::set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys) {

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -95,9 +96,21 @@ struct CommittedExpiry {
   std::atomic<uint64_t> expired_keys{0};  // since the start
 };
 
-/// What the purge policy may learn once it is durable. Guarded by its own mutex.
+/// What the purge policy may learn once it is durable, and no snapshot is older: a compaction removes
+/// rows from snapshots too. Guarded by its own mutex.
 struct UnsettledPurge {
+  /// The marks below as of one moment.
+  struct Next {
+    uint64_t watermark_ms = 0;
+    std::vector<std::pair<uint16_t, HlcStamp>> flush_stamps;
+    uint64_t discards = 0;
+    std::weak_ptr<const void> older_snapshots;  // expires when all have ended
+  };
+
   std::mutex mutex;
+  std::optional<Next> next;
+  /// Each snapshot holds it that was taken since the moment of the last `next`.
+  std::shared_ptr<const void> snapshots = std::make_shared<char>();
   uint64_t watermark_ms = 0;  // 0: nothing new
   std::vector<std::pair<uint16_t, HlcStamp>> flush_stamps;
   std::map<uint16_t, uint64_t> flushed_keys;  // by physical database; since a compaction was due
@@ -171,6 +184,9 @@ struct SharedState {
   }
   /// Needs `lock`, shared or exclusive.
   RowCoverage coverage() const;
+  /// Engine::snapshot(), from which no compaction removes what is flushed or expires later. Needs
+  /// `lock`, shared or exclusive.
+  std::unique_ptr<EngineSnapshot> take_snapshot();
   void set_watermark(ExpiryWatermark to);
   void set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys);
 

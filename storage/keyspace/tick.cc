@@ -64,7 +64,7 @@ bool Tick::allow_long_read(uint64_t parts) {
   if (rows_.tier() == ReadTier::kMemory || may_spool_) {
     is_too_long_ = true;
   } else if (lock_ == Lock::kShared) {
-    freeze(shared_.engine.snapshot());
+    freeze(shared_.take_snapshot());
   }
   return !is_too_long_;
 }
@@ -78,7 +78,7 @@ void Tick::freeze(std::shared_ptr<const EngineSnapshot> snapshot) {
 }
 
 void Tick::begin_spooling(SpoolWriter& spool) {
-  freeze(shared_.engine.snapshot());
+  freeze(shared_.take_snapshot());
   spool_ = &spool;
 }
 

@@ -15,6 +15,7 @@ import threading
 import time
 import unittest
 
+from disk_space_test import stored_bytes
 from harness.case import main, wait_until
 from harness.cli import CLI, FAR, CompareCase, cli, fill, key, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
@@ -290,6 +291,19 @@ class SingleNode(BackupCase):
         run(self.client, ["BACKUP", "NOTE", now_ms() - 100_000_000])
         self.source.stop()
         self.assertIn("backup-old", self.connect(self.source.start()).text("INFO", "problems"))
+
+    def test_a_flush_takes_no_row_out_of_a_backup_that_has_begun(self):
+        first_page = ("BACKUP", "ROWS", "", "@", "")
+        fill(self.client, 2000)
+        run(self.client, "DEBUG RELOAD", "BACKUP OPEN")
+        rows = self.client.call(*first_page)
+        run(self.connect(self.source), "FLUSHALL")
+        deadline = time.monotonic() + 3  # the node looks for flushed rows once a second
+        while time.monotonic() < deadline:
+            self.assertTrue(self.client.call(*first_page) == rows)
+        run(self.client, "BACKUP COPIED")
+        wait_until(lambda: stored_bytes(self.source) < 10_000, 30,
+                   "the flushed rows have left the disk")
 
     def test_refusals_say_why(self):
         run(self.client, "SELECT 5", "SET a 1", "CONFIG SET requirepass secret")

@@ -47,6 +47,7 @@ class KeyspaceRun {
     clock_.advance_ms(random_.below(40));
     if (jumps_ && random_.one_in(5)) set_clock();
     if (jumps_ && random_.one_in(5)) expire();
+    if (!jumps_ && random_.one_in(10)) freeze();
     switch (random_.below(12)) {
       case 0:
         return restart();
@@ -70,6 +71,7 @@ class KeyspaceRun {
   }
 
   void check() {
+    check_frozen();
     Tick tick(*keyspace_);
     tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
     tick.begin_write();
@@ -81,6 +83,30 @@ class KeyspaceRun {
   }
 
  private:
+  // As a backup does. The snapshot stays until the next one, or the end of the process.
+  void freeze() {
+    frozen_ = keyspace_->freeze({});
+    frozen_keys_.clear();
+    for (uint16_t db = 0; db < kDatabases; ++db) {
+      for (const auto& [key, value] : model_[db]) {
+        if (live(value))
+          encode_row_key(keyspace_->physical_database(db), key, {}, &frozen_keys_.emplace_back());
+      }
+    }
+  }
+
+  void check_frozen() {
+    std::string row;
+    for (const std::string& row_key : frozen_keys_)
+      ASSERT_TRUE(engine_.get_at(*frozen_.snapshot, row_key, &row).ok()) << "a snapshot lost a row";
+  }
+
+  void end_process() {
+    frozen_ = {};
+    frozen_keys_.clear();
+    keyspace_.reset();
+  }
+
   void set_clock() {
     constexpr uint64_t kAheadMs[] = {0, 0, 60, 20'000, 86'400'000};
     clock_.set_wall_ms(clock_.wall_ms() - ahead_ms_);
@@ -274,12 +300,12 @@ class KeyspaceRun {
   }
 
   void restart() {
-    keyspace_.reset();
+    end_process();
     reopen();
   }
 
   void lose_power() {
-    keyspace_.reset();
+    end_process();
     engine_.lose_unsynced();
     model_ = durable_;
     reopen();
@@ -317,6 +343,8 @@ class KeyspaceRun {
   MemoryEngine engine_{&filter_};
   std::unique_ptr<PurgePolicy> purge_;
   std::unique_ptr<Keyspace> keyspace_;
+  FrozenRows frozen_;
+  std::vector<std::string> frozen_keys_;  // of the rows that were alive in it
   Model model_;
   Model durable_;
 };

@@ -206,6 +206,38 @@ TEST(SyncOrder, AFlushThatComesDuringTheSyncIsSettledByTheNextOne) {
   EXPECT_TRUE(store.may_go(1, "k"));
 }
 
+TEST(SyncOrder, CompactionTakesNoRowThatWasAliveInAnOpenSnapshot) {
+  SyncedStore store;
+  store.put(0, "flushed");
+  store.put(1, "expired", 10);
+  store.put(1, "later", 20);
+  std::optional<FrozenRows> older = store.keyspace->freeze({});
+  store.flush(0);
+  store.clock.advance_ms(30);
+  ASSERT_TRUE(expire_due(*store.keyspace, store.clock.wall_ms(), 10).ok());
+  for (int second = 0; second < 3; ++second) EXPECT_FALSE(*store.keyspace->settle_purge());
+  EXPECT_FALSE(store.may_go(0, "flushed") || store.may_go(1, "expired"));
+
+  // Snapshots that follow each other without a gap don't keep the rows for ever.
+  const FrozenRows newer = store.keyspace->freeze({});
+  older.reset();
+  ASSERT_TRUE(store.keyspace->settle_purge().ok());
+  EXPECT_TRUE(store.may_go(0, "flushed") && store.may_go(1, "expired"));
+}
+
+TEST(SyncOrder, ALongReadKeepsTheRowsOfAFlushToo) {
+  SyncedStore store;
+  store.put(0, "k");
+  Tick reader(*store.keyspace);
+  reader.begin_command(store.clock.wall_ms(), ReadTier::kDisk);
+  reader.begin_shared();
+  ASSERT_TRUE(reader.allow_long_read(UINT32_MAX));
+  store.flush(0);
+  ASSERT_TRUE(store.keyspace->settle_purge().ok());
+  ASSERT_TRUE(store.engine.compact({}, {}, nullptr).ok());
+  EXPECT_TRUE(reader.get(0, "k").has_value());
+}
+
 TEST(SyncOrder, RowsThatExpireDuringTheSyncAreSettledByTheNextOne) {
   SyncedStore store;
   store.put(0, "one", 10);
