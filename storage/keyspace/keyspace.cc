@@ -18,6 +18,7 @@
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/unit_table.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/part_records.h"
 
 namespace syntropy {
 namespace {
@@ -62,6 +63,23 @@ uint64_t bytes_of(const Engine& engine, uint16_t db) {
   uint64_t bytes = 0;
   for (size_t i = 0; i < sizes.size(); i += 2) bytes += sizes[i];  // between them are the others
   return bytes;
+}
+
+// The share of all parts that flushes have killed, by the summaries of the first slots' values.
+double flushed_share_of_parts(const SharedState& shared) {
+  constexpr int kMaxSummaries = 50'000;
+  const std::string begin(1, kPartSummaryPrefix);
+  const auto at = shared.engine.iterate(begin, std::string(1, kPartPagePrefix), nullptr);
+  uint64_t all = 0;
+  uint64_t flushed = 0;
+  at->seek(begin);
+  for (int read = 0; at->valid() && read < kMaxSummaries; at->next(), ++read) {
+    const Result<PartSummary> summary = decode_part_summary(at->value());
+    if (!summary.ok()) continue;
+    all += summary->rows;
+    if (shared.purge.may_drop(at->key(), at->value())) flushed += summary->rows;
+  }
+  return static_cast<double>(flushed) / static_cast<double>(std::max<uint64_t>(all, 1));
 }
 
 // Fixes the marks that are settled next, if there are some. True: they wait for a snapshot to end.
@@ -244,22 +262,34 @@ Result<bool> Keyspace::settle_marks() {
   return !flushed.empty();
 }
 
-// By the bytes of each flushed database, as far as its keys are dead ones.
+// By the bytes of each flushed database, as far as its keys are dead ones, and by the flushed parts.
 bool Keyspace::flushes_pay_for_compaction() {
   std::map<uint16_t, uint64_t> flushed;
   {
     const std::lock_guard lock(shared_.unsettled.mutex);
     flushed = shared_.unsettled.flushed_keys;
   }
-  uint64_t dead_bytes = 0;
-  for (const auto& [db, keys] : flushed) {
-    const auto alive =
-        static_cast<double>(std::max<int64_t>(shared_.databases.at[db].keys.load(), 0));
-    const auto dead = static_cast<double>(keys);
-    dead_bytes += static_cast<uint64_t>(static_cast<double>(bytes_of(shared_.engine, db)) * dead /
-                                        (dead + alive));
+  const auto alive_in = [this](uint16_t db) {
+    return static_cast<double>(std::max<int64_t>(shared_.databases.at[db].keys.load(), 0));
+  };
+  bool has_other_keys = false;
+  for (uint32_t db = 0; db < databases(); ++db) {
+    const auto physical = static_cast<uint16_t>(db);
+    has_other_keys = has_other_keys || (!flushed.contains(physical) && alive_in(physical) != 0);
   }
-  if (dead_bytes == 0 || dead_bytes * DeadSpace::kRewrittenPerFreed < stored_row_bytes()) return false;
+  const auto all_bytes = static_cast<double>(stored_row_bytes());
+  double dead_bytes = 0;
+  for (const auto& [db, keys] : flushed) {
+    // The sizes of ranges leave out much of a database that has few keys in a slot.
+    const double bytes = has_other_keys ? static_cast<double>(bytes_of(shared_.engine, db))
+                                        : all_bytes / static_cast<double>(flushed.size());
+    dead_bytes += bytes * static_cast<double>(keys) / (static_cast<double>(keys) + alive_in(db));
+  }
+  if (shared_.parts.any && !flushed.empty()) {
+    dead_bytes +=
+        static_cast<double>(bytes_of(shared_.engine, kPartsArea)) * flushed_share_of_parts(shared_);
+  }
+  if (dead_bytes == 0 || dead_bytes * DeadSpace::kRewrittenPerFreed < all_bytes) return false;
   const std::lock_guard lock(shared_.unsettled.mutex);
   shared_.unsettled.flushed_keys.clear();
   return true;

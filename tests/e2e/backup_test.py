@@ -294,7 +294,7 @@ class SingleNode(BackupCase):
 
     def test_a_flush_takes_no_row_out_of_a_backup_that_has_begun(self):
         first_page = ("BACKUP", "ROWS", "", "@", "")
-        fill(self.client, 2000)
+        self.client.pipeline([("SET", number, os.urandom(5000)) for number in range(200)])
         run(self.client, "DEBUG RELOAD", "BACKUP OPEN")
         rows = self.client.call(*first_page)
         run(self.connect(self.source), "FLUSHALL")

@@ -38,6 +38,24 @@ class DiskSpace(E2ETest):
         wait_until(lambda: stored_bytes(server) < 3 * VALUE_BYTES, 60, "the space is free")
         self.assertEqual(connection.integer("STRLEN", "k0"), VALUE_BYTES)
 
+    def expect_a_flush_to_free(self, *commands):
+        server = self.start_server()
+        if server.is_redis:
+            self.skipTest("names files of Syntropy")
+        connection = self.connect(server)
+        connection.pipeline([*commands, ("DEBUG", "RELOAD")])
+        full = stored_bytes(server)
+        self.assertEqual(connection.text("FLUSHDB"), "OK")
+        wait_until(lambda: stored_bytes(server) < full / 4, 30, "the space is free")
+
+    def test_a_flush_frees_few_long_values(self):
+        self.expect_a_flush_to_free(*(("SET", i, os.urandom(5000)) for i in range(200)))
+
+    def test_a_flush_frees_a_large_value_beside_the_keys_of_another_database(self):
+        self.expect_a_flush_to_free(
+            *(("SET", i, i) for i in range(1000)), ("SELECT", 1),
+            ("HSET", "h", *(word for i in range(20_000) for word in (i, os.urandom(100)))))
+
 
 if __name__ == "__main__":
     main()
