@@ -350,6 +350,15 @@ TEST_F(SpoolTest, SourceIsNotReadOnceTheCopyIsGone) {
   }
 }
 
+TEST_F(SpoolTest, SourceIsNotReadOnceTheCopyHasChanged) {
+  rename();
+  Tick merging(*node_.keyspace);  // as another node's row, it doesn't wait for the spool
+  merging.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  merging.begin_write();
+  ASSERT_TRUE(merging.set_expiry(0, "live", node_.clock.wall_ms() + 5000) && merging.commit().ok());
+  EXPECT_EQ(node_.ask({"PTTL", "live"}), integer(5000));
+}
+
 TEST_F(SpoolTest, ReaderOfACopyTracksTheCopyAndNotItsSource) {
   ASSERT_EQ(node_.exchange(other_, "HELLO 3\r\nCLIENT TRACKING on\r\n").front(), '%');
   rename();
