@@ -119,13 +119,11 @@ class Alone(CompareCase):
         b.text("HINCRBY", KEYS[0], "f1", 100)
         b.text("SADD", KEYS[1], "new")
         b.text("SETRANGE", KEYS[2], 9000, "new")
-        # Of a megabyte. It depends on the rows' versions: mostly 13,400, and 21,400 in 1 run of 60.
-        few_bytes = 30_000
-        wait_until(lambda: self.compare(*map(node, servers))[1]["bytes_b"] < few_bytes, 30,
+        wait_until(lambda: self.compare(*map(node, servers))[1]["bytes_b"] < 20_000, 30,
                    "the trees have grown to the size of the slot")
         _, report = self.compare(*map(node, servers), command="repair")
         self.assertEqual(self.found(report), {"different": KEYS})
-        self.assertLess(report["bytes_b"], few_bytes)
+        self.assertLess(report["bytes_b"], 20_000)
         self.assertEqual(a.text("HGET", KEYS[0], "f1"), "111")
         self.assertTrue(contents(a) == contents(b))
         self.assertEqual(cli("verify", node(servers[1]))[0], 0)

@@ -61,13 +61,6 @@ class SlotMoves(CompareCase):
         port = int(error(reply).rpartition(":")[2])
         return next(node for node in self.cluster.nodes if node.port == port).call(*command)
 
-    def read(self, node, key):
-        """A slot has no owner for a moment while a move or a failover ends."""
-        def served():
-            reply = self.ask(node, "GET", key)
-            return None if error(reply).startswith("CLUSTERDOWN") else reply
-        return wait_until(served, SETTLE_TIMEOUT_S, f"{key} is served")[1]
-
     def write(self, key, value):
         """Until it is written, wherever it belongs."""
         wait_until(lambda: not error(self.ask(self.cluster[0], "SET", key, value)),
@@ -89,7 +82,7 @@ class SlotMoves(CompareCase):
         for key, value in expected.items():
             at = owners[self.slots[key]]
             self.assertEqual(len(at), 1, f"owners of slot {self.slots[key]}")
-            self.assertEqual(self.read(at[0], key), value.encode(), key)
+            self.assertEqual(self.ask(at[0], "GET", key)[1], value.encode(), key)
         wait_until(lambda: sum(node.keys() for node in self.cluster.nodes if node.is_primary())
                    == len(expected), SETTLE_TIMEOUT_S, "no row is doubled")
 
