@@ -178,8 +178,8 @@ MAX_SECONDS = {"rename": MAX_QUICK_S, "rename-bitmap": MAX_QUICK_S, "ltrim": MAX
 
 
 def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
-    """Returns "seconds" until the reply, "readable" until the check's reply, "longest" in ms,
-    "growth" in MiB, and "calls"."""
+    """Returns "seconds" until the reply, "readable" until the check's reply, "written" until a
+    long write has ended, "longest" in ms, "growth" in MiB, and "calls"."""
     with contender.server(bench.folder) as server:
         scene = Scene(bench, server, bench.options.elements)
         action = CASES[name](scene)
@@ -195,12 +195,16 @@ def take_turn(bench: Bench, contender: Contender, name: str) -> Sample:
             seconds = time.monotonic() - began
             scene.expect(action.check, action.reply)
             readable = time.monotonic() - began
+            # A copy is read before all its rows are written, and their writer may pause.
+            while b"storage_pending_spools:1" in server.ask("INFO", "storage"):
+                time.sleep(0.1)
+            written = time.monotonic() - began
             server.rest(BUSY_SHARE)
             other.terminate()
             longest = sample_of(server, other)["longest"]
         growth = max(0, server.peak_bytes() - before) / MIB
-    return {"seconds": seconds, "readable": readable, "longest": longest, "growth": growth,
-            "calls": calls}
+    return {"seconds": seconds, "readable": readable, "written": written, "longest": longest,
+            "growth": growth, "calls": calls}
 
 
 def measure_case(bench: Bench, name: str) -> dict[str, list[Sample]]:
