@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "server/cluster/redirect.h"
+
 namespace syntropy {
 namespace {
 
@@ -28,9 +30,7 @@ std::string cut_off(const Membership& membership) {
 void HealthLog::note(const Membership& membership, ClusterHealth health, const Routing* routing,
                      TimeMs now, TimeMs patience_ms) {
   if (!began_) began_ = now;
-  if (routing != nullptr && !routing->covered && health == ClusterHealth::kOk) {
-    health = ClusterHealth::kUncovered;
-  }
+  health = health_for_clients(health, routing, /*may_serve=*/true);
   if (health == written_) return;
   if (!written_ && health != ClusterHealth::kOk && now < *began_ + patience_ms) return;
   written_ = health;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "membership/membership.h"
+
 namespace syntropy {
 namespace {
 
@@ -112,6 +114,12 @@ Redirect redirect(const Routing& routing, const RequestKeys& keys, const Request
   if (mine) return {};
   if (terms.readonly && !terms.writes && routing.primary && owner->id == routing.primary) return {};
   return {Kind::kMoved, slot, owner};
+}
+
+ClusterHealth health_for_clients(ClusterHealth health, const Routing* routing, bool may_serve) {
+  if (health != ClusterHealth::kOk) return health;
+  if (!may_serve) return ClusterHealth::kCutOff;
+  return routing != nullptr && routing->covered ? health : ClusterHealth::kUncovered;
 }
 
 }  // namespace syntropy

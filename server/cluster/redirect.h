@@ -22,6 +22,8 @@
 
 namespace syntropy {
 
+enum class ClusterHealth : uint8_t;  // membership/membership.h
+
 /// The keys of a request, one after the other.
 class RequestKeys {
  public:
@@ -103,5 +105,9 @@ Redirect redirect(const Routing& routing, const RequestKeys& keys, const Request
 inline constexpr std::string_view kClusterDown = "CLUSTERDOWN The cluster is down";
 inline constexpr std::string_view kReadOnlyReplica =
     "READONLY You can't write against a read only replica.";
+
+/// The state that clients meet, where membership says `health`. The routing lags behind: a primary
+/// gets its own only once its log has begun. `routing` may be null. `may_serve`: ClusterGate's.
+ClusterHealth health_for_clients(ClusterHealth health, const Routing* routing, bool may_serve);
 
 }  // namespace syntropy

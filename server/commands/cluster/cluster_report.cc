@@ -1,6 +1,7 @@
 // CLUSTER: the subcommands that tell what this node sees.
 #include <utility>
 
+#include "server/cluster/redirect.h"
 #include "server/commands/cluster/cluster_commands.h"
 #include "server/commands/cluster/cluster_view.h"
 #include "server/config/config_store.h"
@@ -37,7 +38,12 @@ void cluster_myshardid_command(Call& call) {
 }
 
 void cluster_info_command(Call& call) {
-  call.reply.verbatim("txt", info_text(view_of(call), call.server.cluster->traffic()));
+  ClusterView view = view_of(call);
+  const ClusterGate& gate = call.server.cluster->gate();
+  const Clock& clock = call.server.clock;
+  view.health = health_for_clients(view.health, gate.routing().get(),
+                                   gate.may_serve(clock.lease_ms(), clock.wall_ms()));
+  call.reply.verbatim("txt", info_text(view, call.server.cluster->traffic()));
 }
 
 void cluster_nodes_command(Call& call) {

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "rpc/codec.h"
+#include "server/cluster/redirect.h"
 #include "tests/server/cluster/cluster_scene.h"
 
 namespace syntropy {
@@ -43,6 +44,23 @@ class ClusterNodeTest : public testing::ClusterScene {
 };
 
 // --- what is stored before it is told ------------------------------------------------------------
+
+TEST_F(ClusterNodeTest, RestartedPrimarySaysOkOnlyOnceItServes) {
+  form(3, 3);
+  SimNode& primary = node(0);
+  primary.kill();
+  primary.start();
+  bool was_ahead = false;
+  const auto says_ok = [&] {
+    const ClusterHealth health = primary.membership().health(primary.now());
+    was_ahead = was_ahead || (health == ClusterHealth::kOk && !primary.serves(0));
+    return health_for_clients(health, primary.cluster().gate().routing().get(),
+                              primary.may_serve()) == ClusterHealth::kOk;
+  };
+  ASSERT_TRUE(run_until(says_ok, 30'000));
+  EXPECT_TRUE(primary.serves(0));
+  EXPECT_TRUE(was_ahead) << "membership is content before the log has begun";
+}
 
 TEST_F(ClusterNodeTest, VoteIsOnDiskBeforeItLeaves) {
   form(3, 4);

@@ -137,6 +137,16 @@ TEST_F(ClusterTest, SlotsShardsAndInfoDescribeTheView) {
   EXPECT_THAT(info, HasSubstr("cluster_current_epoch:2\r\n"));
 }
 
+TEST_F(ClusterTest, StateIsOkOnlyWhileClientsAreServed) {
+  join({primary('1', SlotRanges::all(), 1)});
+  EXPECT_THAT(run("CLUSTER INFO"), HasSubstr("cluster_state:ok\r\n"));
+  cluster().gate().set_serve_until(0);
+  EXPECT_THAT(run("CLUSTER INFO"), HasSubstr("cluster_fail_reason:cut-off\r\n"));
+  cluster().gate().set_serve_until(UINT64_MAX);
+  cluster().gate().publish(std::make_shared<Routing>());  // as after a start
+  EXPECT_THAT(run("CLUSTER INFO"), HasSubstr("cluster_fail_reason:slots-not-covered\r\n"));
+}
+
 TEST_F(ClusterTest, ReplicasAreLinesOfNodes) {
   join_three();
   const std::string line = hex('3') + " 127.0.0.1:7003@17003 slave " + hex('2') + " 0 " +
