@@ -558,7 +558,9 @@ bool Reconciler::is_hidden(uint64_t element) const {
   return after != hidden_ranges_.begin() && index < std::prev(after)->second;
 }
 
+// Nearly all of these nodes are equal, and two sums show that as well as four.
 void Reconciler::ask_hidden() {
+  frontier_.words = std::min<size_t>(frontier_.words, 2);
   frontier_ranges_ = std::exchange(hidden_ranges_, {});
   frontier_round_ = round_ + 1;
 }

@@ -256,6 +256,22 @@ TEST(Reconcile, CostsWhatTheDifferencesCost) {
   }
 }
 
+// All rows of a hash tag lie below one node of the opening census, which looks equal once in 64 times.
+TEST(Reconcile, DifferencesThatTheCensusMissesCostAKilobyteMore) {
+  uint64_t fewest_bytes = UINT64_MAX;
+  uint64_t most_bytes = 0;
+  for (uint64_t seed = 1; seed <= 400; ++seed) {
+    SeededRandom random(seed);
+    Pair pair = deal(random, 9, 9, kPositions / kSlotCount);
+    const Outcome run = reconcile(&pair.mine, &pair.theirs, {});
+    ASSERT_EQ(run.found, pair.expected) << "seed " << seed;
+    fewest_bytes = std::min(fewest_bytes, run.summary.identify_bytes);
+    most_bytes = std::max(most_bytes, run.summary.identify_bytes);
+  }
+  EXPECT_GT(most_bytes, fewest_bytes + 900) << "no census has missed them";
+  EXPECT_LT(most_bytes, fewest_bytes + 1200);
+}
+
 // Two versions of a row with the same element: only the checks tell.
 class Twins final : public ReconcileStore {
  public:
