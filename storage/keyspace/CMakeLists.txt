@@ -25,6 +25,7 @@ syntropy_library(
           large/string_pieces.cc
           cache/key_uses.cc
           cache/row_cache.cc
+          cache/row_fetch.cc
           cache/uncached_keys.cc
           commit/commit_listener.cc
           commit/commit_view.cc
@@ -32,7 +33,6 @@ syntropy_library(
           commit/derived_events.cc
           commit/row_changes.cc
           commit/size_changes.cc
-          dead_space.cc
           format_gate.cc
           keyspace.cc
           libraries.cc
@@ -40,6 +40,9 @@ syntropy_library(
           shared_state.cc
           sites/site_state.cc
           size_ledger.cc
+          space/dead_space.cc
+          space/flushed_space.cc
+          space/unsettled_purge.cc
           spool/element_sorter.cc
           spool/spool_applier.cc
           spool/spool_table.cc

@@ -3,22 +3,19 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <cassert>
 #include <numeric>
 #include <optional>
 #include <shared_mutex>
-#include <span>
 #include <utility>
 
-#include "storage/base/slot.h"
-#include "storage/base/stop_point.h"
 #include "storage/keyspace/cache/key_uses.h"
+#include "storage/keyspace/cache/row_fetch.h"
 #include "storage/keyspace/size_ledger.h"
+#include "storage/keyspace/space/flushed_space.h"
 #include "storage/keyspace/spool/spool_table.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/unit_table.h"
 #include "storage/row/local_keys.h"
-#include "storage/row/part_records.h"
 
 namespace syntropy {
 namespace {
@@ -47,49 +44,6 @@ Result<bool> has_held_parts(Engine& engine) {
   const Result<std::optional<std::string>> parts = read_record(engine, parts_record_key());
   if (!parts.ok()) return parts.status();
   return parts->has_value() || *format == encode_format(kPartsStoreFormat);
-}
-
-// About how many bytes the rows of a physical database take.
-uint64_t bytes_of(const Engine& engine, uint16_t db) {
-  std::vector<std::string> bounds;
-  bounds.reserve(2 * size_t{kSlotCount});
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-    const bool last = db == UINT16_MAX;
-    encode_row_position(static_cast<uint16_t>(slot), db, 0, &bounds.emplace_back());
-    encode_row_position(static_cast<uint16_t>(slot + last), last ? 0 : db + 1, 0,
-                        &bounds.emplace_back());
-  }
-  const std::vector<uint64_t> sizes = engine.sizes(bounds);
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < sizes.size(); i += 2) bytes += sizes[i];  // between them are the others
-  return bytes;
-}
-
-// The share of all parts that flushes have killed, by the summaries of the first slots' values.
-double flushed_share_of_parts(const SharedState& shared) {
-  constexpr int kMaxSummaries = 50'000;
-  const std::string begin(1, kPartSummaryPrefix);
-  const auto at = shared.engine.iterate(begin, std::string(1, kPartPagePrefix), nullptr);
-  uint64_t all = 0;
-  uint64_t flushed = 0;
-  at->seek(begin);
-  for (int read = 0; at->valid() && read < kMaxSummaries; at->next(), ++read) {
-    const Result<PartSummary> summary = decode_part_summary(at->value());
-    if (!summary.ok()) continue;
-    all += summary->rows;
-    if (shared.purge.may_drop(at->key(), at->value())) flushed += summary->rows;
-  }
-  return static_cast<double>(flushed) / static_cast<double>(std::max<uint64_t>(all, 1));
-}
-
-// Fixes the marks that are settled next, if there are some. True: they wait for a snapshot to end.
-bool has_older_snapshots(UnsettledPurge& unsettled) {
-  const std::lock_guard lock(unsettled.mutex);
-  if (!unsettled.next && (unsettled.watermark_ms != 0 || !unsettled.flush_stamps.empty())) {
-    unsettled.next = {unsettled.watermark_ms, unsettled.flush_stamps, unsettled.discards,
-                      std::exchange(unsettled.snapshots, std::make_shared<char>())};
-  }
-  return unsettled.next && !unsettled.next->older_snapshots.expired();
 }
 
 }  // namespace
@@ -226,73 +180,19 @@ Status Keyspace::load_watermark() {
 }
 
 Result<bool> Keyspace::settle_purge() {
-  if (has_older_snapshots(shared_.unsettled)) return false;  // a compaction would free little
-  Result<bool> flushed = settle_marks();
-  if (!flushed.ok()) return flushed;
+  using Settled = UnsettledPurge::Settled;
+  const Result<Settled> settled = shared_.unsettled.settle(shared_.engine);
+  if (!settled.ok()) return settled.status();
+  if (*settled == Settled::kNotYet) return false;  // a compaction would free little
   DeadSpace::Moment moment{.now_ms = shared_.clock.monotonic_us() / 1000,
                            .expired_keys = shared_.expiry.expired_keys.load()};
   for (uint32_t db = 0; db < databases(); ++db) moment.keys += key_count(static_cast<uint16_t>(db));
-  const bool deleted = shared_.dead_space.take_if_due(moment, [this] { return stored_row_bytes(); });
-  return (*flushed && flushes_pay_for_compaction()) || deleted;
-}
-
-uint64_t Keyspace::stored_row_bytes() const {
-  const std::vector<uint64_t> all = shared_.engine.sizes({std::string(), kRowKeysEnd});
-  return all.empty() ? 0 : all.front();
-}
-
-// Returns whether there was a flush among what it has settled.
-Result<bool> Keyspace::settle_marks() {
-  {
-    const std::lock_guard lock(shared_.unsettled.mutex);
-    if (!shared_.unsettled.next) return false;
-  }
-  const Status synced = shared_.engine.sync();
-  if (!synced.ok()) return synced;
-  const std::lock_guard lock(shared_.unsettled.mutex);
-  const auto [watermark_ms, flushed, discards, ended] = *std::exchange(shared_.unsettled.next, {});
-  assert(ended.expired());
-  shared_.purge.set_drained_watermark(watermark_ms);
-  if (discards != shared_.unsettled.discards) return false;
-  for (const auto& [db, stamp] : flushed) shared_.purge.set_flush_stamp(db, stamp);
-  if (shared_.unsettled.watermark_ms == watermark_ms) shared_.unsettled.watermark_ms = 0;
-  shared_.unsettled.flush_stamps.erase(
-      shared_.unsettled.flush_stamps.begin(),
-      shared_.unsettled.flush_stamps.begin() + static_cast<std::ptrdiff_t>(flushed.size()));
-  return !flushed.empty();
-}
-
-// By the bytes of each flushed database, as far as its keys are dead ones, and by the flushed parts.
-bool Keyspace::flushes_pay_for_compaction() {
-  std::map<uint16_t, uint64_t> flushed;
-  {
-    const std::lock_guard lock(shared_.unsettled.mutex);
-    flushed = shared_.unsettled.flushed_keys;
-  }
-  const auto alive_in = [this](uint16_t db) {
-    return static_cast<double>(std::max<int64_t>(shared_.databases.at[db].keys.load(), 0));
-  };
-  bool has_other_keys = false;
-  for (uint32_t db = 0; db < databases(); ++db) {
-    const auto physical = static_cast<uint16_t>(db);
-    has_other_keys = has_other_keys || (!flushed.contains(physical) && alive_in(physical) != 0);
-  }
-  const auto all_bytes = static_cast<double>(stored_row_bytes());
-  double dead_bytes = 0;
-  for (const auto& [db, keys] : flushed) {
-    // The sizes of ranges leave out much of a database that has few keys in a slot.
-    const double bytes = has_other_keys ? static_cast<double>(bytes_of(shared_.engine, db))
-                                        : all_bytes / static_cast<double>(flushed.size());
-    dead_bytes += bytes * static_cast<double>(keys) / (static_cast<double>(keys) + alive_in(db));
-  }
-  if (shared_.parts.any && !flushed.empty()) {
-    dead_bytes +=
-        static_cast<double>(bytes_of(shared_.engine, kPartsArea)) * flushed_share_of_parts(shared_);
-  }
-  if (dead_bytes == 0 || dead_bytes * DeadSpace::kRewrittenPerFreed < all_bytes) return false;
-  const std::lock_guard lock(shared_.unsettled.mutex);
-  shared_.unsettled.flushed_keys.clear();
-  return true;
+  const bool deleted =
+      shared_.dead_space.take_if_due(moment, [this] { return stored_row_bytes(shared_.engine); });
+  const bool flushed = *settled == Settled::kFlush &&
+                       flushes_pay_for_compaction(shared_, shared_.unsettled.flushed_keys());
+  if (flushed) shared_.unsettled.forget_flushed_keys();
+  return flushed || deleted;
 }
 
 void Keyspace::refresh_clock() {
@@ -316,29 +216,7 @@ uint64_t Keyspace::expiring_count(uint16_t db) const {
 }
 
 Status Keyspace::fetch(const std::vector<std::string>& row_keys) {
-  // Another site's batch names many rows, mostly cached ones. The waits for a group's memory overlap.
-  constexpr size_t kGroup = 32;
-  std::vector<uint64_t> hashes;
-  hashes.reserve(row_keys.size());
-  for (const std::string& row_key : row_keys)
-    hashes.push_back(XXH3_64bits(row_key.data(), row_key.size()));
-  std::string value;
-  for (size_t i = 0; i < row_keys.size(); ++i) {
-    if (i % kGroup == 0)
-      shared_.cache.prefetch(std::span(hashes).subspan(i, std::min(kGroup, hashes.size() - i)));
-    const std::string& row_key = row_keys[i];
-    const uint64_t hash = hashes[i];
-    const RowCache::Lookup cached = shared_.cache.lookup(hash, row_key);
-    if (cached.row || cached.absent) continue;
-    const Status read = shared_.engine.get(row_key, ReadTier::kDisk, &value);
-    if (read.ok()) {
-      pass_stop_point(StopPoint::kRowRead);
-      shared_.cache.fill(RowBlock::make(hash, row_key, value), cached.generation);
-    } else if (!read.is(StatusCode::kNotFound)) {
-      return read;
-    }
-  }
-  return Status();
+  return fetch_rows(shared_.engine, row_keys, shared_.cache);
 }
 
 Result<RowRef> Keyspace::committed_row(const std::string& row_key) {

@@ -216,9 +216,6 @@ class Keyspace {
   Status load_databases();
   Status load_database_map();
   Status load_watermark();
-  Result<bool> settle_marks();
-  bool flushes_pay_for_compaction();
-  uint64_t stored_row_bytes() const;
 
   SharedState shared_;
   std::unique_ptr<ReplicationLog> log_;  // that shared_ points to

@@ -45,29 +45,20 @@ RowCoverage SharedState::coverage() const {
 
 std::unique_ptr<EngineSnapshot> SharedState::take_snapshot() {
   std::unique_ptr<EngineSnapshot> snapshot = engine.snapshot();
-  const std::lock_guard guard(unsettled.mutex);
-  snapshot->hold(unsettled.snapshots);
+  unsettled.wait_for(*snapshot);
   return snapshot;
 }
 
 void SharedState::set_watermark(ExpiryWatermark to) {
   expiry.watermark = std::move(to);
   expiry.watermark_ms.store(expiry.watermark.expires_at_ms, std::memory_order_relaxed);
-  // Of the last millisecond some may still have to be drained.
-  const std::lock_guard guard(unsettled.mutex);
-  purge.limit_drained_watermark(expiry.watermark.expires_at_ms);
-  if (expiry.watermark.expires_at_ms > 0)
-    unsettled.watermark_ms = expiry.watermark.expires_at_ms - 1;
-  if (unsettled.next)  // the clock may have been set back
-    unsettled.next->watermark_ms = std::min(unsettled.next->watermark_ms, unsettled.watermark_ms);
+  unsettled.note_watermark(expiry.watermark.expires_at_ms);
 }
 
 void SharedState::set_flush_stamp(uint16_t db, HlcStamp stamp, uint64_t surviving_keys) {
   databases.at[db].flush_stamp.store(stamp);
   const auto keys = static_cast<uint64_t>(std::max<int64_t>(databases.at[db].keys.load(), 0));
-  const std::lock_guard guard(unsettled.mutex);
-  if (keys > surviving_keys) unsettled.flushed_keys[db] += keys - surviving_keys;
-  unsettled.flush_stamps.emplace_back(db, stamp);
+  unsettled.note_flush(db, stamp, keys - std::min(keys, surviving_keys));
 }
 
 }  // namespace syntropy

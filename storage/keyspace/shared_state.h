@@ -22,10 +22,11 @@
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/commit/key_changes.h"
 #include "storage/keyspace/commit/row_changes.h"
-#include "storage/keyspace/dead_space.h"
 #include "storage/keyspace/format_gate.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/sites/site_state.h"
+#include "storage/keyspace/space/dead_space.h"
+#include "storage/keyspace/space/unsettled_purge.h"
 #include "storage/keyspace/version_clock.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/local_records.h"
@@ -94,27 +95,6 @@ struct CommittedExpiry {
   std::atomic<ExpiryRole> role{ExpiryRole::kWriter};
   std::atomic<bool> gives_slots{false};   // Keyspace::set_gives_slots()
   std::atomic<uint64_t> expired_keys{0};  // since the start
-};
-
-/// What the purge policy may learn once it is durable, and no snapshot is older: a compaction removes
-/// rows from snapshots too. Guarded by its own mutex.
-struct UnsettledPurge {
-  /// The marks below as of one moment.
-  struct Next {
-    uint64_t watermark_ms = 0;
-    std::vector<std::pair<uint16_t, HlcStamp>> flush_stamps;
-    uint64_t discards = 0;
-    std::weak_ptr<const void> older_snapshots;  // expires when all have ended
-  };
-
-  std::mutex mutex;
-  std::optional<Next> next;
-  /// Each snapshot holds it that was taken since the moment of the last `next`.
-  std::shared_ptr<const void> snapshots = std::make_shared<char>();
-  uint64_t watermark_ms = 0;  // 0: nothing new
-  std::vector<std::pair<uint16_t, HlcStamp>> flush_stamps;
-  std::map<uint16_t, uint64_t> flushed_keys;  // by physical database; since a compaction was due
-  uint64_t discards = 0;                      // what was unsettled before one is void
 };
 
 /// When a value is kept in parts (storage/row/part.h). Nodes need not agree on these.
@@ -201,7 +181,7 @@ struct SharedState {
   FormatGate formats{};
   SiteState site{};
   CommittedExpiry expiry{};
-  UnsettledPurge unsettled{};
+  UnsettledPurge unsettled{purge};
   DeadSpace dead_space{};
   KeyspaceLock lock{};
   std::atomic<ReplicationLog*> log{nullptr};  // null: the store isn't replicated

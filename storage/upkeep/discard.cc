@@ -72,14 +72,8 @@ Status discard_rows(Keyspace& keyspace) {
   shared.site.note_row(site_list_row_key(), {});
   shared.site.note_row(site_marks_row_key(), {});
   shared.databases.library_epoch += 2;
-  {
-    // Rows below these stamps may come from now on, and compaction must leave them alone.
-    const std::lock_guard purge_lock(shared.unsettled.mutex);
-    shared.purge.forget_flush_stamps();
-    shared.unsettled.flush_stamps.clear();
-    shared.unsettled.flushed_keys.clear();
-    ++shared.unsettled.discards;
-  }
+  // Rows below these stamps may come from now on, and compaction must leave them alone.
+  shared.unsettled.forget_flushes();
   shared.cache.begin_empty();
   shared.sizes->count_again();
   shared.listeners.reset_rows(KilledRows::kAll);

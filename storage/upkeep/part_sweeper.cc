@@ -1,13 +1,12 @@
 #include "storage/upkeep/part_sweeper.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "storage/base/slot.h"
+#include "storage/keyspace/cache/row_fetch.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/stored_records.h"
@@ -58,32 +57,6 @@ std::vector<std::string> find_dead_parts(TickStore& store, std::string* from) {
                       return true;
                     });
   return dead;
-}
-
-// Keyspace::fetch() of rows that are in their order, and close to each other. One iterator reads them
-// all, where each lookup would search every level of the table files. The walk that has found them
-// can't fill the cache: it takes only what was read after a miss.
-Status fetch_neighbours(SharedState& shared, const std::vector<std::string>& row_keys) {
-  if (row_keys.empty()) return {};
-  std::vector<uint64_t> hashes;
-  hashes.reserve(row_keys.size());
-  for (const std::string& key : row_keys) hashes.push_back(XXH3_64bits(key.data(), key.size()));
-  shared.cache.prefetch(hashes);
-  std::vector<RowCache::Lookup> lookups;
-  lookups.reserve(row_keys.size());
-  for (size_t i = 0; i < row_keys.size(); ++i)
-    lookups.push_back(shared.cache.lookup(hashes[i], row_keys[i]));
-  const std::unique_ptr<EngineIterator> stored =
-      shared.engine.iterate(row_keys.front(), row_keys.back() + '\0', nullptr);
-  stored->seek(row_keys.front());
-  for (size_t i = 0; i < row_keys.size(); ++i) {
-    if (lookups[i].row) continue;
-    while (stored->valid() && stored->key() < row_keys[i]) stored->next();
-    if (!stored->valid() || stored->key() != row_keys[i]) continue;
-    shared.cache.fill(RowBlock::make(hashes[i], row_keys[i], stored->value()),
-                      lookups[i].generation);
-  }
-  return stored->status();
 }
 
 // The names on a page of the directory, or in a node of the order index, that is no longer in use.
@@ -165,8 +138,8 @@ Result<bool> PartSweeper::step() {
   const Result<Batch> batch =
       pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
   if (!batch.ok()) return batch.status();
-  const Status fetched = pass_ == Pass::kByName ? keyspace_.fetch(batch->row_keys)
-                                                : fetch_neighbours(shared, batch->row_keys);
+  const auto fetch = pass_ == Pass::kByName ? fetch_rows : fetch_neighbours;
+  const Status fetched = fetch(shared.engine, batch->row_keys, shared.cache);
   if (!fetched.ok()) return fetched;
   if (!batch->row_keys.empty()) tick.begin_write();
   if (shared.has_copies()) return false;

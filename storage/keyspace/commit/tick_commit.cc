@@ -129,10 +129,8 @@ Status TickCommit::write_and_notify() {
 Status TickCommit::write_batch() {
   hide_rows();
   // Compaction must leave alone what is written with a clock that was set back.
-  if (expiry_.watermark().expires_at_ms < shared_.expiry.watermark.expires_at_ms) {
-    const std::lock_guard purge_lock(shared_.unsettled.mutex);
-    shared_.purge.limit_drained_watermark(expiry_.watermark().expires_at_ms);
-  }
+  if (expiry_.watermark().expires_at_ms < shared_.expiry.watermark.expires_at_ms)
+    shared_.unsettled.limit_watermark(expiry_.watermark().expires_at_ms);
   // Readers without the lock wait for such a commit to end; of all others each row stands alone.
   const bool changes_databases =
       databases_.rearranged() || expiry_.overrun() != shared_.expiry.overrun;

@@ -1,4 +1,4 @@
-#include "storage/keyspace/dead_space.h"
+#include "storage/keyspace/space/dead_space.h"
 
 #include <gtest/gtest.h>
 

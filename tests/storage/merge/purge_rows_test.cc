@@ -298,6 +298,20 @@ TEST_F(PurgeRows, FlushIsWorthACompactionFromATenthOfTheStoreOn) {
   EXPECT_TRUE(*writer_.keyspace().settle_purge());
 }
 
+TEST_F(PurgeRows, FlushOfOneLargeValuePaysForACompaction) {
+  const auto fill = [](Tick& tick) {
+    for (int i = 0; i < 1000; ++i) {
+      const std::string name = std::to_string(i);
+      tick.put(0, name, RowKind::kString, "v", 0);
+      ElementChange field{.name = name, .value = "v"};
+      tick.change_elements(1, "h", RowKind::kHash, {&field, 1});
+    }
+  };
+  ASSERT_TRUE(writer_.run(fill).ok());
+  ASSERT_TRUE(writer_.run([](Tick& tick) { tick.flush_db(1); }).ok());
+  EXPECT_TRUE(*writer_.keyspace().settle_purge());
+}
+
 TEST_F(PurgeRows, StoreThatForgetsItsRowsLetsCompactionTakeNoneOfTheNextOnes) {
   writer_.put("k", "v");
   const std::string old = *writer_.row("k");

@@ -1,0 +1,22 @@
+// Reads rows from the engine into the row cache, so that a tick finds them in memory. Rows that the cache
+// has, or knows to be absent, are not read. The first error ends a call.
+//
+// Thread safety: any thread that may wait for the disk.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "storage/engine/engine.h"
+#include "storage/keyspace/cache/row_cache.h"
+
+namespace syntropy {
+
+/// Looks each row up.
+Status fetch_rows(Engine& engine, std::span<const std::string> row_keys, RowCache& cache);
+
+/// For keys that ascend, and are close to each other. One iterator reads them all, where each lookup
+/// would search every level of the table files.
+Status fetch_neighbours(Engine& engine, std::span<const std::string> row_keys, RowCache& cache);
+
+}  // namespace syntropy
