@@ -75,7 +75,8 @@ enum CommandFlag : uint32_t {
   kEndsInMember = 1u << 29,  // its last argument is a member of a sorted set, worth prefetching
   kStaysWhereItMoves = 1u << 28,  // served here while its slot is on its way (MIGRATE)
   /// If it is long, it runs on a snapshot, and its writes go to a spool (server/dispatch/spool_runner.h).
-  /// Its handler names all its keys, changes one collection, and never reads what it has written.
+  /// Its handler names all keys that its writes depend on, changes one collection, and never reads what
+  /// it has written.
   kSpools = 1u << 30,
 };
 

@@ -53,6 +53,7 @@ void Tick::end_shared() {
   if (!rows_.is_frozen()) return;
   rows_.read_from(nullptr);
   snapshot_.reset();
+  partial_keys_.clear();
   spool_ = nullptr;
   databases_.thaw();
 }
@@ -64,7 +65,7 @@ bool Tick::allow_long_read(uint64_t parts) {
   if (rows_.tier() == ReadTier::kMemory || may_spool_) {
     is_too_long_ = true;
   } else if (lock_ == Lock::kShared) {
-    freeze(shared_.take_snapshot());
+    freeze_present();
   }
   return !is_too_long_;
 }
@@ -77,8 +78,13 @@ void Tick::freeze(std::shared_ptr<const EngineSnapshot> snapshot) {
   unlock();
 }
 
-void Tick::begin_spooling(SpoolWriter& spool) {
+void Tick::freeze_present() {
+  partial_keys_ = shared_.spools->pending_keys();
   freeze(shared_.take_snapshot());
+}
+
+void Tick::begin_spooling(SpoolWriter& spool) {
+  freeze_present();
   spool_ = &spool;
 }
 
@@ -102,11 +108,16 @@ bool Tick::check_locks_for(std::string_view key) {
   const SpoolTable& spools = *shared_.spools;
   if (!respects_locks_ || rows_.is_frozen() || !spools.is_locked(key, lock_ == Lock::kExclusive))
     return true;
+  lock_out(key);
+  return false;
+}
+
+void Tick::lock_out(std::string_view key) {
+  const SpoolTable& spools = *shared_.spools;
   const Status failure = spools.is_locked(key, /*for_writing=*/false) ? spools.failure() : Status();
   is_locked_out_ = failure.ok();
   const std::string why = failure.ok() ? "try again" : std::string(failure.message());
   rows_.fail_at(key, Status::invalid_argument("a long write to the key has not ended: " + why));
-  return false;
 }
 
 bool Tick::will_exist(uint16_t db, std::string_view key) {
@@ -203,7 +214,7 @@ void Tick::prefetch() {
 }
 
 std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
-  if (rows_.is_frozen()) return spool_ != nullptr ? get_to_spool(db, key) : get_once(db, key);
+  if (rows_.is_frozen()) return get_frozen(db, key);
   if (lock_ != Lock::kNone) return get_once(db, key);
   // Without the lock, the row, the mapping and the flush stamps aren't of one moment by themselves.
   while (true) {
@@ -225,9 +236,14 @@ std::optional<RowView> Tick::get(uint16_t db, std::string_view key) {
   }
 }
 
-std::optional<RowView> Tick::get_to_spool(uint16_t db, std::string_view key) {
+// Most commands have checked their keys before the snapshot, but SORT finds further ones.
+std::optional<RowView> Tick::get_frozen(uint16_t db, std::string_view key) {
+  if (respects_locks_ && std::ranges::count(partial_keys_, key) != 0) {
+    lock_out(key);
+    return std::nullopt;
+  }
   const std::optional<RowView> row = get_once(db, key);
-  spool_->note_read(db, key, row ? rows_.located().row : RowRef());
+  if (spool_ != nullptr) spool_->note_read(db, key, row ? rows_.located().row : RowRef());
   return row;
 }
 

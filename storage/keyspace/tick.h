@@ -317,10 +317,12 @@ class Tick {
   enum class Lock { kNone, kShared, kExclusive };
 
   std::optional<RowView> get_once(uint16_t db, std::string_view key);
-  std::optional<RowView> get_to_spool(uint16_t db, std::string_view key);
+  std::optional<RowView> get_frozen(uint16_t db, std::string_view key);
   bool check_locks_for(std::string_view key);
+  void lock_out(std::string_view key);
   bool allow_changes(std::span<const ElementChange> changes);
   void freeze(std::shared_ptr<const EngineSnapshot> snapshot);
+  void freeze_present();
   Result<std::optional<ScanPosition>> scan_on(uint16_t physical_db, ScanPosition from,
                                               uint64_t budget, const Visitor& visit,
                                               uint16_t end_slot);
@@ -335,6 +337,7 @@ class Tick {
   void unlock();
 
   std::shared_ptr<const EngineSnapshot> snapshot_;  // of a long read
+  std::vector<std::string> partial_keys_;           // whose spools were pending in that snapshot
   TickStore store_;
   SharedState& shared_ = store_.shared();
   TickRows& rows_ = store_.rows();

@@ -29,6 +29,10 @@ struct SortQuery {
   std::optional<std::string_view> destination;
   uint64_t offset = 0;
   uint64_t count = UINT64_MAX;
+
+  bool reads_other_keys() const {
+    return (by && sorts) || std::ranges::any_of(gets, [](auto pattern) { return pattern != "#"; });
+  }
 };
 
 // A pattern stays in the slot of the key if its hash tag comes before its star.
@@ -189,6 +193,8 @@ void answer_sorted(Call& call, const SortQuery& query, std::span<const SortItem>
 void sort_command(Call& call) {
   std::optional<SortQuery> query = parse_sort_query(call);
   if (!query) return;
+  // A spool would have to check each key of a pattern again, while all clients wait.
+  if (query->destination && query->reads_other_keys() && !call.tick.allow_other_write()) return;
   std::vector<SortItem> items;
   if (const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1])) {
     if (const RowKind kind = value->row.kind;
@@ -217,7 +223,7 @@ bool sort_keys(std::span<const std::string_view> args, std::vector<size_t>* inde
 constexpr CommandSpec kSortCommands[] = {
     {.name = "sort",
      .arity = -2,
-     .flags = kWrite | kDenyOom | kMovableKeys,
+     .flags = kWrite | kDenyOom | kMovableKeys | kSpools,
      .keys = {1, 1, 1, "RO access"},
      .handler = sort_command,
      .since = "1.0.0",

@@ -131,7 +131,7 @@ void zmpop_command(Call& call) {
 constexpr CommandSpec kSortedSetCommands[] = {
     {.name = "bzmpop",
      .arity = -5,
-     .flags = kWrite | kBlocking | kMovableKeys,
+     .flags = kWrite | kBlocking | kMovableKeys | kSpools,
      .keys = {0, 0, 0, "RW access delete", 2},
      .handler = zmpop_command,
      .since = "7.0.0",

@@ -44,6 +44,14 @@ bool SpoolTable::is_locked(std::string_view key, bool for_writing) const {
   return has_lock_on(key, for_writing);
 }
 
+std::vector<std::string> SpoolTable::pending_keys() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> keys;
+  keys.reserve(pending_.size());
+  for (const Pending& one : pending_) keys.emplace_back(one.header.owner().key);
+  return keys;
+}
+
 void SpoolTable::await_release(uint64_t seen, std::chrono::milliseconds timeout) const {
   std::unique_lock lock(mutex_);
   released_.wait_for(lock, timeout, [&] { return releases_ != seen; });

@@ -49,6 +49,8 @@ class SpoolTable {
   // --- locks ---------------------------------------------------------------------------------------
 
   bool is_locked(std::string_view key, bool for_writing) const;
+  /// The keys of the pending spools.
+  std::vector<std::string> pending_keys() const;
   /// Grows when a lock or a Pause ends.
   uint64_t releases() const { return releases_.load(); }
   /// Returns when releases() is no longer `seen`, or after the timeout.

@@ -144,11 +144,14 @@ bool SpoolWriter::reads_hold(Tick& tick) const {
   });
 }
 
+void SpoolWriter::unlock_keys() { keyspace_.spools().unlock_keys(id_); }
+
 SpoolWriter::Outcome SpoolWriter::commit(Tick& tick) {
   assert(id_ != 0 && status_.ok() && !is_unfit_);
-  keyspace_.spools().unlock_keys(id_);
+  unlock_keys();
   const bool may_pend = keyspace_.can_spool() && !keyspace_.spools().is_paused();
-  if (!reads_hold(tick) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
+  const bool writes = target_ || !erased_.empty();  // a mere read holds as of its snapshot
+  if ((writes && !reads_hold(tick)) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
   if (target_) commit_target(tick, *target_);
   for (const auto& [db, key] : erased_) tick.erase(db, key);
   std::ranges::move(reader_->key_changes().events, std::back_inserter(tick.key_changes().events));

@@ -57,6 +57,8 @@ class SpoolWriter {
   /// `tick` has begun a command, and holds the lock exclusively. The caller commits it. Gives it the
   /// reader's events and count of changes. The reader must not have failed, and this is not unfit.
   Outcome commit(Tick& tick);
+  /// For a caller that holds the lock exclusively, and writes the keys itself before commit().
+  void unlock_keys();
 
   // --- for the reader. Databases have the numbers that clients see. -----------------------------------
 

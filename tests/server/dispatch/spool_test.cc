@@ -122,14 +122,17 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t l
   };
   add('s', {{"SUNIONSTORE", key, other, third},
             {"SINTERSTORE", key, other, third},
-            {"SDIFFSTORE", key, other, third}});
+            {"SDIFFSTORE", key, other, third},
+            {"SORT", key, "DESC", "STORE", "l" + number(3)},
+            {"SORT", key, "BY", "h*->1", "GET", "h*->2", "STORE", "l" + number(3)}});
   add('l', {{"LTRIM", key, low, high},
             {"LTRIM", key, "-" + number(4), "-1"},
             {"LPOP", key, high},
             {"RPOP", key, low},
             {"LREM", key, "0", "1"},
             {"LREM", key, "-" + low, "2"},
-            {"LMPOP", "2", key, other, "LEFT", "COUNT", high}});
+            {"LMPOP", "2", key, other, "LEFT", "COUNT", high},
+            {"SORT", key, "LIMIT", number(3), high, "STORE", other}});
   add('z', {{"ZUNIONSTORE", key, "2", other, third, "WEIGHTS", "2", "-0.1"},
             {"ZUNIONSTORE", key, "3", other, third, key, "AGGREGATE", "MIN"},
             {"ZINTERSTORE", key, "2", other, third},
@@ -137,6 +140,7 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t l
             {"ZRANGESTORE", key, other, low, high},
             {"ZREMRANGEBYSCORE", key, low, high},
             {"ZREMRANGEBYRANK", key, number(3), "-" + number(3)},
+            {"GEORADIUS", key, "-179.9", "-85", "100", "km", "STORE", other},
             {"ZPOPMIN", key, low},
             {"ZMPOP", "1", key, "MAX", "COUNT", high}});
   add('x', {{"XTRIM", key, "MAXLEN", number(12)},
@@ -407,6 +411,27 @@ TEST_F(SpoolTest, SourceGoesWithItsSpoolAlsoIfTheCommitFails) {
   }
 }
 
+TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
+  node_.fill({"RPUSH", "l"}, 0, 9000);
+  node_.fill({"HSET", "h"}, 0, 40, 2);
+  for (const char* const command : {"SORT_RO", "SORT"}) {
+    ASSERT_EQ(node_.ask({"COPY", "h", "w8999", "REPLACE"}), integer(1));
+    Words words = {command, "l", "DESC", "LIMIT", "0", "1"};
+    std::vector<std::string> fields;
+    for (int i = 0; i < 40; ++i) {
+      words.insert(words.end(), {"GET", "w*->" + std::to_string(i)});
+      fields.push_back(bulk(std::to_string(i)));
+    }
+    Tick tick(*node_.keyspace);
+    const auto config = node_.config.current();
+    Turn turn{tick, node_.stats.slot(0), *config, node_.clock.wall_ms(), Turn::Clock::now()};
+    other_.await_worker(std::vector<std::string_view>(words.begin(), words.end()));
+    EXPECT_EQ(Dispatcher(node_.context).run_on_worker(other_, turn), std::nullopt) << command;
+    finish();
+    EXPECT_EQ(node_.ask(words), array(fields));
+  }
+}
+
 TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
   rename();
   node_.exchange(other_, "MULTI\r\nINCR n\r\nZCARD live\r\nEXEC\r\n");
@@ -430,6 +455,14 @@ TEST_F(SpoolTest, BlockedClientIsServedFromTheWholeValue) {
   EXPECT_EQ(serve(), "");
   finish();
   EXPECT_EQ(serve(), array({bulk("fresh"), bulk("29"), bulk("29")}));
+}
+
+TEST_F(SpoolTest, BlockingPopsOfManyElementsAreSpooled) {
+  node_.fill({"RPUSH", "l"}, 0, 30);
+  EXPECT_TRUE(node_.ask({"BLMPOP", "0", "1", "l", "LEFT", "COUNT", "20"}).ends_with(bulk("19")));
+  EXPECT_TRUE(node_.ask({"BZMPOP", "0", "1", "new", "MIN", "COUNT", "20"}).ends_with(bulk("19")));
+  EXPECT_EQ(node_.pending(), 2U);
+  EXPECT_EQ(node_.ask({"LLEN", "l"}) + node_.ask({"ZCARD", "new"}), integer(10) + integer(10));
 }
 
 TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
