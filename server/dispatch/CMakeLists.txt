@@ -13,6 +13,8 @@ syntropy_library(
           script_runner.cc
           series_runner.cc
           spool_runner.cc
+          spooled_command.cc
+          transaction_copies.cc
           unit_scope.cc
           relay.cc
           relay_message.cc

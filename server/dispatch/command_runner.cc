@@ -5,6 +5,7 @@
 
 #include "server/commands/common/key_events.h"
 #include "server/commands/scripting/script_run.h"
+#include "server/dispatch/transaction_copies.h"
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/key_positions.h"
@@ -36,6 +37,13 @@ bool load_rows(const Client& client, Tick& tick) {
     for_each_key(spec, args, [&](std::string_view key) { (void)tick.get(client.db, key); });
   });
   return tick.misses().empty() && !tick.is_locked_out();
+}
+
+// False: the transaction has long copies, and the tick says that a worker must spool them.
+bool allow_copies(const Client& client, Tick& tick) {
+  if (!tick.may_spool()) return true;
+  if (!TransactionCopies::find(client, tick).empty()) return tick.allow_long_write(UINT64_MAX, 0);
+  return tick.misses().empty();
 }
 
 // Not a transaction that has begun: a key that it doesn't name was locked.
@@ -151,7 +159,8 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
                                      ReplyWriter& reply, Turn& turn) const {
   if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
   const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
-  if (!is_aborted && !load_rows(client, turn.tick)) return;
+  if (turn.copies != nullptr) turn.copies->unlock_keys();
+  if (!is_aborted && (!load_rows(client, turn.tick) || !allow_copies(client, turn.tick))) return;
   const bool may_leave =
       !is_aborted && tier == ReadTier::kMemory && lock_of(exec) == RunLock::kShared;
   if (may_leave && !try_large_reads(server_, client, turn)) return;
@@ -174,7 +183,14 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
     turn.tick.next_in_command();
     const std::string denied =
         access_refusal(server_, client, command.spec, args, AccessPath::kExec);
-    denied.empty() ? call(client, command, writer, turn) : writer.error(denied);
+    const auto place = static_cast<size_t>(&queued - transaction.queue.data());
+    if (!denied.empty()) {
+      writer.error(denied);
+    } else if (turn.copies == nullptr || !turn.copies->commit(place, turn.tick, writer)) {
+      call(client, command, writer, turn);
+    } else if (turn.unit != nullptr) {
+      turn.unit->note_command(client.db, command.spec, args);
+    }
     account(client, command, own_reply, turn.lap(), turn);
     reply.raw(own_reply);
     reply.set_protocol(client.protocol);

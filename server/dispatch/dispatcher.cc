@@ -284,7 +284,7 @@ Answer Dispatcher::run_single(Session& session, const Request& request, Turn& tu
 
 bool Dispatcher::run_long(Client& client, const Request& request, std::string* output, Turn& turn) {
   if (request.runs_scripts) return scripts_.run_on_worker(client, request, output, turn);
-  if ((request.flags & kSpools) != 0)
+  if ((request.all_flags & kSpools) != 0)
     return SpoolRunner(server_).run(client, request, output, turn);
   return commands_.run(client, request, ReadTier::kDisk, output, turn) == Answer::kAnswered ||
          CopyReader(server_).run(client, request, output, turn);
@@ -311,7 +311,7 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
   if (!run_long(client, request, &output, turn)) return std::nullopt;
   const Commit commit = commit_tick(turn.tick, server_.durability);
   scripts_.finish();
-  if ((request.flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();
+  if ((request.all_flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();
   // What made an XREAD long is gone, and only the I/O thread can let it wait.
   if (std::exchange(client.waiter, nullptr)) return std::nullopt;
   const ReplyGate gate = wait_for_gate(commit, server_, turn.guarantee(client, request));

@@ -33,7 +33,7 @@ Admission admit_again(const ServerContext& server, Client& client, Request& requ
 bool is_still_admitted(const ServerContext& server, Client& client, const Request& request,
                        Turn& turn);
 
-/// Whether a spool has locked one of the keys that the request names. Not for EXEC.
+/// Whether a spool has locked one of the keys that the request names. EXEC names none.
 bool names_locked_key(const ServerContext& server, const Request& request);
 
 /// Calls `visit(spec, args)` with the request, or with each command that EXEC would run.

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "server/dispatch/resolve.h"
+#include "server/dispatch/spooled_command.h"
+#include "server/dispatch/transaction_copies.h"
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/key_positions.h"
 #include "server/services/upkeep/background_pace.h"
@@ -23,6 +25,7 @@ bool SpoolRunner::run(Client& client, const Request& request, std::string* outpu
                       Turn& turn) const {
   constexpr int kMaxTries = 3;
   assert(output->empty());
+  if (request.is_exec()) return run_transaction(client, request, output, turn);
   const Turn::Clock::time_point began = turn.last;
   for (int tries = 0; tries < kMaxTries && may_spool(server_, request); ++tries) {
     const Try result = try_once(client, request, output, turn);
@@ -37,6 +40,21 @@ bool SpoolRunner::run(Client& client, const Request& request, std::string* outpu
   }
   return is_still_admitted(server_, client, request, turn) &&
          commands_.run(client, request, ReadTier::kDisk, output, turn) == Answer::kAnswered;
+}
+
+bool SpoolRunner::run_transaction(Client& client, const Request& exec, std::string* output,
+                                  Turn& turn) const {
+  TransactionCopies copies;
+  if (may_spool(server_, exec)) {
+    await_turn();
+    if (!copies.prepare(server_, client, turn)) return false;
+    await_turn();
+  }
+  if (!is_still_admitted(server_, client, exec, turn)) return false;
+  turn.copies = &copies;
+  const Answer answer = commands_.run(client, exec, ReadTier::kDisk, output, turn);
+  turn.copies = nullptr;
+  return answer == Answer::kAnswered;
 }
 
 // A client that makes spools faster than they are applied helps to apply them.
@@ -56,23 +74,24 @@ SpoolRunner::Try SpoolRunner::try_once(Client& client, const Request& request, s
   std::vector<std::string_view> keys;
   for_each_key(*request.spec, request.args, [&](std::string_view key) { keys.push_back(key); });
   await_turn();
-  Tick reader(server_.keyspace);
-  SpoolWriter spool(server_.keyspace, [this] { pace_background_write(server_.keyspace); });
-  Turn reading{reader, turn.stats, turn.config, server_.clock.wall_ms(), turn.last};
-  ReplyWriter writer(reply, client.protocol);
-  bool has_begun = false;
-  const RunOutcome outcome = run_command(reader, {.now_ms = reading.now_ms}, [&] {
-    has_begun = spool.begin(reader, keys);
-    if (has_begun) commands_.call(client, {*request.spec, request.args}, writer, reading);
-  });
-  if (!has_begun || outcome == RunOutcome::kLocked) return Try::kMustWait;
-  if (spool.is_unfit()) return Try::kUnfit;
-  if (outcome == RunOutcome::kDone && reply->starts_with('-')) return Try::kAnswered;
-  if (outcome == RunOutcome::kDone) return commit(spool, client, request, reply, turn);
-  if (spool.status().ok()) {
-    replace_by_error(reply, client, tick_error(reader.error()));
+  SpooledCommand command(server_, client, {*request.spec, request.args}, keys, turn);
+  reply->swap(command.reply());
+  switch (command.state()) {
+    case SpooledCommand::State::kReady:
+      return commit(command.spool(), client, request, reply, turn);
+    case SpooledCommand::State::kRefused:
+      return Try::kAnswered;
+    case SpooledCommand::State::kLocked:
+      return Try::kMustWait;
+    case SpooledCommand::State::kUnfit:
+      return Try::kUnfit;
+    case SpooledCommand::State::kFailed:
+      break;
+  }
+  if (const Status& spooled = command.spool().status(); spooled.ok()) {
+    replace_by_error(reply, client, tick_error(command.error()));
   } else if (is_still_admitted(server_, client, request, turn)) {
-    replace_by_error(reply, client, "ERR " + std::string(spool.status().message()));
+    replace_by_error(reply, client, "ERR " + std::string(spooled.message()));
   } else {
     return Try::kMustWait;  // admission says why the node takes no writes
   }

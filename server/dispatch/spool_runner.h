@@ -1,5 +1,5 @@
-// SpoolRunner: runs a long write on a worker, so that only the clients of its keys wait for it
-// (storage/keyspace/spool/spool_writer.h).
+// SpoolRunner: runs a long write on a worker, so that only the clients of its keys wait for it. That is one
+// command (spooled_command.h), or a transaction that copies large values (transaction_copies.h).
 //
 // Thread safety: one worker, on the thread of its turn.
 #pragma once
@@ -18,7 +18,7 @@ class SpoolRunner {
 
   /// Whether the request may go to a spool now, if it turns out to be long.
   static bool may_spool(const ServerContext& server, const Request& request) {
-    return (request.flags & kSpools) != 0 && server.keyspace.can_spool();
+    return (request.all_flags & kSpools) != 0 && server.keyspace.can_spool();
   }
 
   /// Writes the reply to `output`, which is empty; the caller then commits the turn's tick.
@@ -33,6 +33,7 @@ class SpoolRunner {
     kMustWait,  // on its I/O thread
   };
 
+  bool run_transaction(Client& client, const Request& exec, std::string* output, Turn& turn) const;
   Try try_once(Client& client, const Request& request, std::string* reply, Turn& turn) const;
   Try commit(SpoolWriter& spool, Client& client, const Request& request, std::string* reply,
              Turn& turn) const;

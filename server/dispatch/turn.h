@@ -19,6 +19,7 @@
 namespace syntropy {
 
 class Session;
+class TransactionCopies;
 class UnitScope;
 
 /// Where a reply lies in a session's output: the bytes [begin, end).
@@ -68,6 +69,7 @@ struct Turn {
   uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
   UnitScope* unit = nullptr;  // of the request that runs; null: it is no unit
+  TransactionCopies* copies = nullptr;  // of the transaction that runs on this worker; may be null
 
   /// The same for the whole turn. Null until the node has one.
   const Routing* routing(const Cluster& cluster) {

@@ -179,9 +179,13 @@ class Tick {
   /// a SpoolWriter.
   void offer_spool() { may_spool_ = true; }
   bool may_spool() const { return may_spool_; }
+  /// Whether a change of so many elements and bytes is too short for a spool.
+  bool fits_tick(uint64_t changes, uint64_t bytes = 0) const {
+    return shared_.part_limits.fits_tick(changes, bytes);
+  }
   /// The command is about to change so many elements and bytes in all. False: see offer_spool().
   bool allow_long_write(uint64_t changes, uint64_t bytes) {
-    if (may_spool_ && !shared_.part_limits.fits_tick(changes, bytes)) is_too_long_ = true;
+    if (may_spool_ && !fits_tick(changes, bytes)) is_too_long_ = true;
     return !is_too_long_;
   }
   /// The command is about to make a write that no spool takes. False: it is in a tick that spools, and

@@ -45,6 +45,8 @@ void reset_use(Tick& tick, uint16_t db, std::string_view key, std::optional<KeyU
 
 /// How many parts belong to it. Reads one record.
 uint64_t part_count(Tick& tick, const StoredValue& value);
+/// Whether one of them has an expiry of its own.
+bool has_expiring_parts(Tick& tick, const StoredValue& value);
 
 /// The bytes of its parts with their row keys, estimated from at least `samples` of them, and exact if
 /// it has no more. 0 if it has none.

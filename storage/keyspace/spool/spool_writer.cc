@@ -150,8 +150,7 @@ SpoolWriter::Outcome SpoolWriter::commit(Tick& tick) {
   assert(id_ != 0 && status_.ok() && !is_unfit_);
   unlock_keys();
   const bool may_pend = keyspace_.can_spool() && !keyspace_.spools().is_paused();
-  const bool writes = target_ || !erased_.empty();  // a mere read holds as of its snapshot
-  if ((writes && !reads_hold(tick)) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
+  if ((writes() && !reads_hold(tick)) || (chunks_ != 0 && !may_pend)) return Outcome::kStale;
   if (target_) commit_target(tick, *target_);
   for (const auto& [db, key] : erased_) tick.erase(db, key);
   std::ranges::move(reader_->key_changes().events, std::back_inserter(tick.key_changes().events));

@@ -50,6 +50,9 @@ class SpoolWriter {
   /// The command needs a write that can't be spooled, so it must run in an ordinary tick.
   bool is_unfit() const { return is_unfit_; }
 
+  /// False: the command has only read. Its reply holds as of its snapshot, so it is never stale.
+  bool writes() const { return target_ || !erased_.empty(); }
+
   enum class Outcome : uint8_t {
     kWritten,
     kStale,  // nothing is written: run the command again

@@ -150,6 +150,23 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t l
   return forms[random() % forms.size()];
 }
 
+// Mostly on two keys, so that the commands of a transaction concern each other.
+Words random_queued(std::mt19937& random, char type, uint64_t& last_id) {
+  const std::string key = type + std::to_string(random() % 3);
+  const std::string other = type + std::to_string(random() % 3);
+  const std::vector<Words> forms = {{"RENAME", key, other},
+                                    {"RENAME", key, other},
+                                    {"COPY", key, other, "REPLACE"},
+                                    {"RENAMENX", key, other},
+                                    {"DEL", key},
+                                    {"PEXPIRE", key, std::to_string(random() % 3 * 200)},
+                                    {"PERSIST", key},
+                                    {type == 'z' ? "ZCARD" : type == 'h' ? "HLEN" : "LLEN", key},
+                                    random_filler(random, key, last_id),
+                                    random_long_write(random, key, last_id)};
+  return forms[random() % forms.size()];
+}
+
 // All that a client can know of the key. Only XINFO waits for the spool of a copy, so it comes last.
 std::string contents(SpoolingNode& node, const std::string& key) {
   std::string all = node.ask({"TYPE", key});
@@ -189,6 +206,8 @@ class Twins {
     if (random_() % 8 == 0) {
       const std::string payload = unwrapped(plain_.ask({"DUMP", key}));
       both({"RESTORE", key.substr(0, 1) + "0", "0", payload, "REPLACE"});
+    } else if (random_() % 3 == 0) {
+      run_transaction(key[0]);
     } else {
       both(random_long_write(random_, key, last_id_));
     }
@@ -207,6 +226,7 @@ class Twins {
     if (spooling_.keyspace->physical_database(0) != 0) spooling_.ask({"SWAPDB", "0", "1"});
     check_derived(*spooling_.keyspace, spooling_.clock.wall_ms());
     EXPECT_GT(spools_, 10U);
+    EXPECT_GT(spooled_transactions_, 0U);
     for (const char* const name : {"rename", "ltrim", "zunionstore"})
       EXPECT_EQ(spooling_.command_totals(name).calls, plain_.command_totals(name).calls);
   }
@@ -215,6 +235,14 @@ class Twins {
   static void replicate(SpoolingNode& node) {
     SeededRandom random(1);
     ASSERT_TRUE(node.keyspace->start_replication({}, LineageId::random(random)).ok());
+  }
+
+  void run_transaction(char type) {
+    both({"MULTI"});
+    for (uint32_t i = random_() % 4; i < 4; ++i) both(random_queued(random_, type, last_id_));
+    const size_t pending = spooling_.pending();
+    both({"EXEC"});
+    spooled_transactions_ += spooling_.pending() > pending;
   }
 
   void both(const Words& words) {
@@ -247,6 +275,7 @@ class Twins {
   SpoolingNode plain_{false};
   uint64_t last_id_ = 0;
   size_t spools_ = 0;
+  size_t spooled_transactions_ = 0;
 };
 
 TEST(Spool, RepliesEventsAndDataAreThoseOfOneCommit) {
@@ -283,6 +312,12 @@ class SpoolTest : public ::testing::Test {
     Session& session = node_.connect();
     node_.exchange(session, bytes);
     return session.wait() == Session::Wait::kPause;
+  }
+  /// The reply of EXEC.
+  std::string transact(const std::vector<Words>& commands) {
+    EXPECT_EQ(node_.ask({"MULTI"}), kOk);
+    for (const Words& words : commands) EXPECT_EQ(node_.ask(words), "+QUEUED\r\n");
+    return node_.ask({"EXEC"});
   }
   /// Copies "new" to "live" as a worker does. `meanwhile` runs before the commit.
   SpoolWriter::Outcome copy_around(const std::function<void()>& meanwhile) {
@@ -439,6 +474,56 @@ TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
   finish();
   other_.resume();
   EXPECT_EQ(node_.exchange(other_, {}), array({integer(1), integer(30)}));
+}
+
+TEST_F(SpoolTest, TransactionSpoolsItsRename) {
+  const std::string ok(kOk);
+  EXPECT_EQ(transact({{"DEL", "live"}, {"RENAME", "new", "live"}, {"EXPIRE", "live", "9"},
+                      {"ZADD", "new", "1", "a"}}),
+            array({integer(1), ok, integer(1), integer(1)}));
+  EXPECT_EQ(node_.pending(), 1U);
+  EXPECT_EQ(node_.exchange(other_, "ZCARD new\r\n"), integer(1));
+  EXPECT_EQ(node_.ask({"TTL", "live"}) + node_.ask({"ZCARD", "live"}), integer(9) + integer(30));
+  EXPECT_EQ(node_.command_totals("rename").calls, 1U);
+}
+
+TEST_F(SpoolTest, TransactionSpoolsBothRenamesOfASwap) {
+  transact({{"RENAME", "live", "old"}, {"RENAME", "new", "live"}});
+  EXPECT_EQ(node_.exchange(other_, "ZCARD old\r\nZCARD live\r\nEXISTS new\r\n"),
+            integer(40) + integer(30) + integer(0));
+  EXPECT_EQ(node_.pending(), 2U);
+  finish();
+  EXPECT_EQ(node_.ask({"ZINTERCARD", "2", "old", "live"}), integer(10));
+  check_derived(*node_.keyspace, node_.clock.wall_ms());
+}
+
+TEST_F(SpoolTest, TransactionThatMayReadItsCopyIsOneCommit) {
+  node_.fill({"HSET", "h"}, 0, 40, 2);
+  ASSERT_EQ(node_.ask({"HEXPIRE", "h", "9", "FIELDS", "1", "0"}), array({integer(1)}));
+  for (const Words& later : std::vector<Words>{{"HLEN", "copy"},
+                                               {"EXPIRE", "copy", "9"},
+                                               {"SORT", "new", "BY", "cop*->1"},
+                                               {"SELECT", "0"},
+                                               {"DEBUG", "DIGEST"},
+                                               {"EVAL", "return 1", "0"}}) {
+    transact({{"COPY", "h", "copy", "REPLACE"}, later});
+    EXPECT_EQ(node_.pending(), 0U) << later[0];
+  }
+}
+
+TEST_F(SpoolTest, TransactionWhoseWatchedKeyHasChangedLeavesNoSpool) {
+  ASSERT_EQ(node_.ask({"WATCH", "turn"}), kOk);
+  ASSERT_EQ(node_.exchange(other_, "INCR turn\r\n"), integer(1));
+  EXPECT_EQ(transact({{"RENAME", "new", "live"}}), "*-1\r\n");
+  finish();
+  EXPECT_EQ(node_.spool_records(), 0U);
+  EXPECT_EQ(node_.ask({"ZCARD", "new"}) + node_.ask({"ZCARD", "live"}), integer(30) + integer(40));
+}
+
+TEST_F(SpoolTest, CopyThatWasRefusedAheadOfItsTransactionRunsAgainInIt) {
+  EXPECT_EQ(transact({{"DEL", "live"}, {"RENAMENX", "new", "live"}}),
+            array({integer(1), integer(1)}));
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(30));
 }
 
 TEST_F(SpoolTest, BlockedClientIsServedFromTheWholeValue) {
