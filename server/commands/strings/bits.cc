@@ -24,7 +24,7 @@ uint64_t to_big_endian(uint64_t word) {
 
 uint8_t byte_at(std::string_view bytes, size_t index) { return static_cast<uint8_t>(bytes[index]); }
 
-uint64_t count_all(std::string_view bytes) {
+[[gnu::always_inline]] inline uint64_t count_by_words(std::string_view bytes) {
   uint64_t count = 0;
   while (bytes.size() >= kWord) {
     count += static_cast<uint64_t>(std::popcount(load_word(bytes.data())));
@@ -34,6 +34,20 @@ uint64_t count_all(std::string_view bytes) {
     count += static_cast<uint64_t>(std::popcount(static_cast<uint8_t>(c)));
   }
   return count;
+}
+
+// Not every x86-64 has the instruction. Without it, the compiler calls a function for each word.
+#if defined(__x86_64__)
+[[gnu::target("popcnt")]] uint64_t count_by_instruction(std::string_view bytes) {
+  return count_by_words(bytes);
+}
+#endif
+
+uint64_t count_all(std::string_view bytes) {
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("popcnt")) return count_by_instruction(bytes);
+#endif
+  return count_by_words(bytes);
 }
 
 // *target = operation(*target, source) over as many bytes as both have.
