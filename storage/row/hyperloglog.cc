@@ -55,6 +55,19 @@ uint8_t dense_register(const char* encoded, size_t index) {
   return static_cast<uint8_t>((dense_four(encoded, index) >> (6 * (index % 4))) & 0x3F);
 }
 
+// Eight registers share six bytes. Three steps part them, and each doubles the number of fields.
+uint64_t unpack_eight(uint64_t six) {
+  const uint64_t fours = (six & 0xFFFFFF) | (six << 8 & 0x00FFFFFF00000000);
+  const uint64_t twos = (fours & 0x00000FFF00000FFF) | (fours << 4 & 0x0FFF00000FFF0000);
+  return (twos & 0x003F003F003F003F) | (twos << 2 & 0x3F003F003F003F00);
+}
+
+uint64_t pack_eight(uint64_t eight) {
+  const uint64_t twos = (eight & 0x003F003F003F003F) | (eight >> 2 & 0x0FC00FC00FC00FC0);
+  const uint64_t fours = (twos & 0x00000FFF00000FFF) | (twos >> 4 & 0x00FFF00000FFF000);
+  return (fours & 0xFFFFFF) | (fours >> 8 & 0xFFFFFF000000);
+}
+
 // Where the word of dense_four() begins.
 size_t dense_word_offset(size_t index) { return kHeaderBytes - 1 + index / 4 * 3; }
 
@@ -251,18 +264,24 @@ double tau(double x) {
 // How many registers have each value.
 using RegisterCounts = std::array<uint32_t, 64>;
 
-RegisterCounts count_dense(const char* encoded) {
+// `four_at(index)` has four registers, each in a field of kFieldBits.
+template <int kFieldBits, class FourAt>
+RegisterCounts count_by_fours(const FourAt& four_at) {
   std::array<RegisterCounts, 4> counts{};  // so that an increment needn't wait for the one before
   for (size_t index = 0; index < kRegisters; index += 4) {
-    const uint32_t four = dense_four(encoded, index);
+    const uint32_t four = four_at(index);
     ++counts[0][four & 0x3F];
-    ++counts[1][four >> 6 & 0x3F];
-    ++counts[2][four >> 12 & 0x3F];
-    ++counts[3][four >> 18];
+    ++counts[1][four >> kFieldBits & 0x3F];
+    ++counts[2][four >> 2 * kFieldBits & 0x3F];
+    ++counts[3][four >> 3 * kFieldBits];
   }
   for (size_t value = 0; value < counts[0].size(); ++value)
     counts[0][value] += counts[1][value] + counts[2][value] + counts[3][value];
   return counts[0];
+}
+
+RegisterCounts count_dense(const char* encoded) {
+  return count_by_fours<6>([encoded](size_t index) { return dense_four(encoded, index); });
 }
 
 RegisterCounts count_sparse(std::string_view encoded) {
@@ -304,14 +323,15 @@ Status HyperLogLog::unite(std::string_view encoded) {
   if (!has_header || encoded[kEncodingAt] != 0 || encoded.size() != kHeaderBytes + kDenseBytes) {
     return Status::invalid_argument("the string is not a HyperLogLog");
   }
-  std::array<uint8_t, kRegisters> other;
-  for (size_t index = 0; index < kRegisters; index += 4) {
-    const uint32_t four = dense_four(encoded.data(), index);
-    store_le<uint32_t>(
-        reinterpret_cast<char*>(&other[index]),
-        (four & 0x3F) | (four << 2 & 0x3F00) | (four << 4 & 0x3F0000) | (four << 6 & 0x3F000000));
-  }
-  for (size_t index = 0; index < kRegisters; ++index) raise(index, other[index]);
+  // Loops that each do one thing become vector instructions.
+  std::array<uint64_t, kRegisters / 8> words;
+  for (size_t i = 0; i < words.size(); ++i)
+    words[i] = load_le<uint64_t>(encoded.data() + kHeaderBytes - 2 + 6 * i);
+  std::array<char, kRegisters> other;
+  for (size_t i = 0; i < words.size(); ++i)
+    store_le<uint64_t>(&other[8 * i], unpack_eight(words[i] >> 16));
+  for (size_t index = 0; index < kRegisters; ++index)
+    raise(index, static_cast<uint8_t>(other[index]));
   return {};
 }
 
@@ -361,9 +381,9 @@ bool HyperLogLog::add_to(std::string* canonical, std::string_view element) {
 }
 
 uint64_t HyperLogLog::estimate() const {
-  RegisterCounts counts{};
-  for (const uint8_t value : registers_) ++counts[value];
-  return estimate_from(counts);
+  const auto* const bytes = reinterpret_cast<const char*>(registers_.data());
+  return estimate_from(
+      count_by_fours<8>([bytes](size_t index) { return load_le<uint32_t>(bytes + index); }));
 }
 
 uint64_t HyperLogLog::estimate_of(std::string_view canonical) {
@@ -372,12 +392,10 @@ uint64_t HyperLogLog::estimate_of(std::string_view canonical) {
 }
 
 std::string HyperLogLog::encode() const {
-  size_t used = 0;
+  uint16_t used = 0;  // narrow, so that a vector holds many counts
   uint8_t highest = 0;
-  for (const uint8_t value : registers_) {
-    used += value != 0 ? 1 : 0;
-    highest = std::max(highest, value);
-  }
+  for (const uint8_t value : registers_) used += value != 0;
+  for (const uint8_t value : registers_) highest = std::max(highest, value);
   const bool must_be_dense = used > kMostSparseRegisters || highest > kMostSparseValue;
   std::string out = canonical_header(must_be_dense);
   must_be_dense ? encode_dense(&out) : encode_sparse(&out);
@@ -385,13 +403,13 @@ std::string HyperLogLog::encode() const {
 }
 
 void HyperLogLog::encode_dense(std::string* out) const {
-  out->resize(kHeaderBytes + kDenseBytes + 1);
-  for (size_t index = 0; index < kRegisters; index += 4) {
-    uint32_t four = 0;
-    for (size_t i = 0; i < 4; ++i) four |= uint32_t{registers_[index + i]} << (6 * i);
-    store_le<uint32_t>(out->data() + kHeaderBytes + index / 4 * 3, four);
-  }
-  out->pop_back();
+  const auto* const bytes = reinterpret_cast<const char*>(registers_.data());
+  std::array<uint64_t, kRegisters / 8> words;
+  for (size_t i = 0; i < words.size(); ++i) words[i] = pack_eight(load_le<uint64_t>(bytes + 8 * i));
+  out->resize(kHeaderBytes + kDenseBytes + 2);  // the last word has two bytes too many
+  char* const body = out->data() + kHeaderBytes;
+  for (size_t i = 0; i < words.size(); ++i) store_le<uint64_t>(body + 6 * i, words[i]);
+  out->resize(kHeaderBytes + kDenseBytes);
 }
 
 void HyperLogLog::encode_sparse(std::string* out) const {
