@@ -12,6 +12,20 @@ constexpr uint32_t kLooksWithoutIndex = 4;
 // If more than one in so many are wanted, reading all is quicker than drawing them one by one.
 constexpr uint64_t kSparseSample = 4;
 
+// Leaves so many, or all; each as likely as any other.
+template <class Element>
+void keep_random(uint64_t count, Random& random, std::vector<Element>* elements) {
+  count = std::min<uint64_t>(count, elements->size());
+  for (size_t i = 0; i < count; ++i)
+    std::swap((*elements)[i], (*elements)[i + random.below(elements->size() - i)]);
+  elements->resize(count);
+}
+
+NamedValue copy_of(std::string_view name, const RowView& row) {
+  DigitsBuffer digits;
+  return {std::string(name), std::string(string_value(row, &digits))};
+}
+
 }  // namespace
 
 CollectionReader::CollectionReader(Tick& tick, uint16_t db, std::string_view key, RowKind kind)
@@ -101,16 +115,31 @@ uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& 
 
 std::vector<NamedValue> CollectionReader::all() const {
   std::vector<NamedValue> elements;
-  DigitsBuffer digits;
-  for_each([&](std::string_view name, const RowView& row) {
-    elements.push_back({std::string(name), std::string(string_value(row, &digits))});
-  });
+  for_each([&](std::string_view name, const RowView& row) { elements.push_back(copy_of(name, row)); });
   return elements;
+}
+
+std::vector<ElementView> CollectionReader::living_in_row() const {
+  const bool are_all_alive = !view_.may_expire && view_.living == view_.count;
+  std::vector<ElementView> living;
+  living.reserve(view_.living);
+  ElementReader reader(view_.elements);
+  for (ElementView element; reader.next(&element);) {
+    if (are_all_alive || is_alive(element.row())) living.push_back(element);
+  }
+  return living;
 }
 
 std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random) const {
   std::vector<NamedValue> chosen;
-  if (spread() != nullptr && count < size() / kSparseSample) {
+  if (spread() == nullptr) {
+    std::vector<ElementView> living = living_in_row();
+    keep_random(count, random, &living);
+    chosen.reserve(living.size());
+    for (const ElementView& element : living) chosen.push_back(copy_of(element.name, element.row()));
+    return chosen;
+  }
+  if (count < size() / kSparseSample) {
     std::unordered_set<std::string> names;
     while (chosen.size() < count) {
       std::optional<NamedValue> one = spread_->any(random);
@@ -120,10 +149,7 @@ std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random)
     return chosen;
   }
   chosen = all();
-  count = std::min<uint64_t>(count, chosen.size());
-  for (size_t i = 0; i < count; ++i)
-    std::swap(chosen[i], chosen[i + random.below(chosen.size() - i)]);
-  chosen.resize(count);
+  keep_random(count, random, &chosen);
   return chosen;
 }
 

@@ -73,6 +73,7 @@ class CollectionReader {
  private:
   void read(const StoredValue& value);
   std::vector<NamedValue> all() const;
+  std::vector<ElementView> living_in_row() const;
   bool is_alive(const RowView& row) const {
     return row.kind != RowKind::kTombstone && !row.expired(tick_->now_ms());
   }
