@@ -97,6 +97,10 @@ void CollectionReader::for_each(const Visitor& visit) const {
   }
 }
 
+void CollectionReader::list_names(const Visitor& visit) const {
+  spread() != nullptr ? spread_->list_names(visit) : for_each(visit);
+}
+
 void CollectionReader::for_each_name(const std::function<bool(std::string_view)>& visit) const {
   constexpr uint64_t kNamesPerStep = 256;
   bool goes_on = true;

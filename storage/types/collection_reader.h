@@ -58,7 +58,9 @@ class CollectionReader {
   /// Visits all, as many as size() says. Those in one row ascend by name. Of a member of a set or
   /// sorted set, only the payload of the row is given.
   void for_each(const Visitor& visit) const;
-  /// The same with the names, while `visit` returns true. It reads little beyond the last one.
+  /// The same, in the same order, for a caller that looks only at the names.
+  void list_names(const Visitor& visit) const;
+  /// The names in any order, while `visit` returns true. It reads little beyond the last one.
   void for_each_name(const std::function<bool(std::string_view name)>& visit) const;
   /// Visits about `count` from `cursor` on, which is 0 at first; all, if they are in one row. Returns
   /// where to go on, or 0 at the end. An element that is there throughout is visited at least once.

@@ -131,6 +131,20 @@ void SpreadCollection::for_each(const Visitor& visit) const {
   if (tick_.allow_long_read(parts_.summary().listed)) visit_all(visit);
 }
 
+// Only its part says whether a field has expired. And a snapshot may be walked in another order.
+void SpreadCollection::list_names(const Visitor& visit) const {
+  if (!tick_.allow_long_read(parts_.summary().listed)) return;
+  if (parts_.summary().expiring != 0 || rows_.is_frozen() || has_scores(owner_.kind))
+    return visit_all(visit);
+  uint64_t visited = 0;
+  for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.error().ok();) {
+    const PartDirectory::Page page = parts_.directory().read_on(&position);
+    for (const std::string_view name : page.names) visit(name, RowView{});
+    visited += page.names.size();
+  }
+  if (visited != size()) fail();
+}
+
 void SpreadCollection::list_members(const Visitor& visit) const {
   if (tick_.allow_long_read(parts_.summary().listed / kMembersPerRead)) visit_all(visit);
 }

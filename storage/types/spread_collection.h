@@ -31,6 +31,7 @@ class SpreadCollection {
   std::optional<RowView> find(std::string_view name) const;
   bool contains(std::string_view name) const { return living(parts_.find(name)).has_value(); }
   void for_each(const Visitor& visit) const;
+  void list_names(const Visitor& visit) const;
   /// for_each() of a set or sorted set, for a caller that does little with each member.
   void list_members(const Visitor& visit) const;
   uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;

@@ -77,7 +77,7 @@ void hkeys_command(Call& call) {
   const auto hash = hash_at(call);
   if (!hash) return;
   call.reply.array(hash->size());
-  hash->for_each([&](std::string_view name, const RowView&) { call.reply.bulk(name); });
+  hash->list_names([&](std::string_view name, const RowView&) { call.reply.bulk(name); });
 }
 
 void hvals_command(Call& call) {
