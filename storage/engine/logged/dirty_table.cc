@@ -54,6 +54,12 @@ void DirtyTable::destroy_entries(const Shard& shard) {
   }
 }
 
+size_t DirtyTable::slots() const {
+  size_t count = 0;
+  for (const Shard& shard : shards_) count += shard.slots.size();
+  return count;
+}
+
 DirtyEntry* DirtyTable::entry_at(uint32_t place) const {
   const size_t offset = (place & ((1U << kChunkOffsetBits) - 1)) * kEntryAlignment;
   return reinterpret_cast<DirtyEntry*>(chunks_[(place >> kChunkOffsetBits) - 1].get() + offset);

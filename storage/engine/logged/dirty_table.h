@@ -29,6 +29,8 @@ class DirtyTable {
   DirtyTable& operator=(const DirtyTable&) = delete;
 
   size_t entries() const { return entries_.load(std::memory_order_relaxed); }
+  /// Of all shards, taken or free.
+  size_t slots() const;
   /// The memory that the entries, their values and the order take. Any thread.
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 

@@ -354,6 +354,21 @@ TEST_F(LoggedEngineTest, MemoryStaysBoundedAndReadersSeeWholeCommitsWithAThread)
   EXPECT_EQ(contents_of(engine()).size(), 5002U);
 }
 
+// Doubling all slots at once would stop the writers.
+TEST(DirtyTable, NoAdditionMovesMoreThanASmallShareOfTheEntries) {
+  constexpr size_t kEntries = 50'000;
+  DirtyTable table;
+  size_t most_slots = 0;
+  for (size_t i = 0; i < kEntries; ++i) {
+    const std::string key = std::to_string(i);
+    const size_t before = table.slots();
+    table.find_or_add(XXH3_64bits(key.data(), key.size()), key);
+    most_slots = std::max(most_slots, table.slots() - before);
+  }
+  EXPECT_GT(table.slots(), kEntries);
+  EXPECT_LT(most_slots, kEntries / 16);
+}
+
 TEST(DirtyOrder, ManyAdditionsMakeFewRuns) {
   DirtyTable table;
   size_t most_runs = 0;
