@@ -1,6 +1,7 @@
 #include "storage/types/ordered_reader.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "storage/row/score.h"
 
@@ -64,9 +65,15 @@ void OrderedReader::walk_index(RankRange ranks, bool backwards, bool with_values
     if (!with_values) return visit(key, {});
     return value.empty() ? visit_part(key, visit) : visit(key, value.substr(1));
   };
+  uint64_t walked = 0;
+  uint64_t charged = 0;
   const auto visit_leaf = [&](const OrderNode& leaf, size_t from, size_t to) {
-    constexpr size_t kEntriesPerPart = 8;  // cost as much as reading one
-    if (!tick_.allow_long_read((to - from) / kEntriesPerPart)) return false;
+    constexpr uint64_t kEntriesPerPart = 8;  // cost as much as reading one
+    // A walk that has come so far will likely reach its end. If that is far, it leaves the lock now.
+    constexpr uint64_t kProbedEntries = 4096;
+    walked += to - from;
+    const uint64_t cost = (walked <= kProbedEntries ? walked : ranks.size()) / kEntriesPerPart;
+    if (!tick_.allow_long_read(cost - std::exchange(charged, cost))) return false;
     while (from < to) {
       const size_t i = backwards ? --to : from++;
       if (!visit_entry(leaf.key(i), leaf.value(i))) return false;

@@ -133,6 +133,7 @@ std::vector<SortItem> read_items(Tick& tick, const StoredValue& value, SortQuery
   const RankRange ranks =
       query->sorts ? elements.all()
                    : elements.all().part(std::exchange(query->offset, 0), query->count, backwards);
+  if (!tick.allow_long_read(ranks.size())) return items;
   elements.walk(ranks, backwards, [&](std::string_view name, std::string_view element) {
     items.push_back({std::string(value.row.kind == RowKind::kList ? element : name)});
     return true;

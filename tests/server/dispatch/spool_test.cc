@@ -13,6 +13,7 @@
 #include "server/services/clients/key_watch.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/spool/spool_writer.h"
+#include "storage/types/ordered_reader.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
 #include "storage/upkeep/part_sweeper.h"
@@ -444,6 +445,19 @@ TEST_F(SpoolTest, SourceGoesWithItsSpoolAlsoIfTheCommitFails) {
     finish();
     EXPECT_TRUE(snapshot.expired()) << fails;
   }
+}
+
+TEST_F(SpoolTest, LongWalkLeavesTheIoThreadEarly) {
+  node_.fill({"RPUSH", "l"}, 0, 70'000);
+  Tick tick(*node_.keyspace);
+  tick.begin_command(node_.clock.wall_ms(), ReadTier::kMemory);
+  const OrderedReader list(tick, 0, "l", RowKind::kList);
+  size_t visited = 0;
+  list.walk(list.all(), false, [&](auto, auto) { return ++visited < 3000; });
+  EXPECT_FALSE(tick.is_too_long()) << "it has stopped early";
+  list.walk(list.all(), false, [&](auto, auto) { return ++visited != 0; });
+  EXPECT_TRUE(tick.is_too_long());
+  EXPECT_LT(visited, 8000U);
 }
 
 TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
