@@ -195,6 +195,7 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
     reply.raw(own_reply);
     reply.set_protocol(client.protocol);
   }
+  if (turn.copies != nullptr) turn.copies->finish(turn.tick);
   client.in_transaction = false;
 }
 

@@ -1,5 +1,7 @@
 #include "server/dispatch/copy_reader.h"
 
+#include <algorithm>
+#include <array>
 #include <cassert>
 #include <memory>
 #include <string_view>
@@ -20,12 +22,19 @@ bool reads_only_first_argument(const Request& request) {
   return keys == 1 && request.spec->keys.first == 1;
 }
 
+bool has_answer(const CopySource* source, const Request& request) {
+  constexpr std::array<std::string_view, 4> kExpiryReads = {"ttl", "pttl", "expiretime",
+                                                            "pexpiretime"};
+  return source != nullptr &&
+         !(source->has_other_expiry && std::ranges::count(kExpiryReads, request.spec->name) != 0);
+}
+
 }  // namespace
 
 bool CopyReader::can_answer(const Client& client, const Request& request, const Turn& turn) const {
-  return reads_only_first_argument(request) &&
-         server_.keyspace.spools().source_of(turn.tick.physical_database(client.db),
-                                             request.args[1]) != nullptr;
+  if (!reads_only_first_argument(request)) return false;
+  const uint16_t db = turn.tick.physical_database(client.db);
+  return has_answer(server_.keyspace.spools().source_of(db, request.args[1]).get(), request);
 }
 
 bool CopyReader::run(Client& client, const Request& request, std::string* output,
@@ -36,14 +45,14 @@ bool CopyReader::run(Client& client, const Request& request, std::string* output
   std::shared_ptr<const CopySource> source;
   const RunOutcome outcome = run_command(turn.tick, {turn.now_ms, RunLock::kShared}, [&] {
     source = turn.tick.read_copy_source(client.db, request.args[1]);
-    if (source == nullptr) return;
+    if (!has_answer(source.get(), request)) return;
     std::vector<std::string_view> args(request.args.begin(), request.args.end());
     args[1] = source->key;
     // Not call_handler(): the client must not track the source, nor use it.
     Call call{args, *request.spec, client, turn.tick, reply, server_, turn.now_ms};
     request.spec->handler(call);
   });
-  if (source == nullptr) return false;
+  if (!has_answer(source.get(), request)) return false;
   // Other errors may name the key. Without its source, the request waits for the copy.
   if (outcome != RunOutcome::kDone ||
       (output->starts_with('-') && !output->starts_with("-WRONGTYPE "))) {

@@ -105,4 +105,8 @@ bool TransactionCopies::commit(size_t place, Tick& tick, ReplyWriter& reply) {
   return true;
 }
 
+void TransactionCopies::finish(Tick& tick) {
+  for (auto& [place, copy] : copies_) copy.spool().follow_expiry(tick);
+}
+
 }  // namespace syntropy

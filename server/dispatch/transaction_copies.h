@@ -34,6 +34,8 @@ class TransactionCopies {
   /// Runs the command at that place of the queue, and writes its reply. False: it has no spool that is
   /// still valid, and nothing is done.
   bool commit(size_t place, Tick& tick, ReplyWriter& reply);
+  /// After the transaction's last command.
+  void finish(Tick& tick);
 
  private:
   std::map<size_t, SpooledCommand> copies_;  // by their places

@@ -23,6 +23,7 @@ struct CopySource {
   std::string key;
   /// The head of the copy, as its spool's commit wrote it. Every change of a value changes its head.
   std::string copy_head = {};
+  bool has_other_expiry = false;  // the copy has got one, and the source has none
 };
 
 }  // namespace syntropy

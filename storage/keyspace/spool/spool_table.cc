@@ -91,7 +91,7 @@ void SpoolTable::close(SpoolId id, bool leaves_garbage) {
 void SpoolTable::keep_source(SpoolId id, CopySource source) {
   const std::lock_guard lock(mutex_);
   assert(open_.contains(id));
-  if (sources_.size() < kMaxSources)
+  if (sources_.size() < kMaxSources || sources_.contains(id))
     sources_[id] = std::make_shared<const CopySource>(std::move(source));
 }
 

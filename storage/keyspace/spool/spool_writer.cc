@@ -190,7 +190,17 @@ void SpoolWriter::commit_header(Tick& tick, const Target& target,
   const RowRef head = store.locate(target.db, target.key).row;
   if (!source_ || !head) return;
   source_->copy_head = head->value();
-  keyspace_.spools().keep_source(id_, *std::exchange(source_, std::nullopt));
+  keyspace_.spools().keep_source(id_, *source_);
+}
+
+// A source that expires could do so before its copy.
+void SpoolWriter::follow_expiry(Tick& tick) {
+  if (!source_ || source_->copy_head.empty() || target_->expires_at_ms != 0) return;
+  const RowRef head = tick.store().locate(target_->db, target_->key).row;
+  if (!head || head->value() == source_->copy_head) return;
+  source_->copy_head = head->value();
+  source_->has_other_expiry = true;
+  keyspace_.spools().keep_source(id_, *source_);
 }
 
 }  // namespace syntropy

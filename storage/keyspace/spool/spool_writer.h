@@ -62,6 +62,9 @@ class SpoolWriter {
   Outcome commit(Tick& tick);
   /// For a caller that holds the lock exclusively, and writes the keys itself before commit().
   void unlock_keys();
+  /// After commit(), if the same tick may have set the expiry of a copy, and has changed nothing else of
+  /// it. Readers then go on using the source.
+  void follow_expiry(Tick& tick);
 
   // --- for the reader. Databases have the numbers that clients see. -----------------------------------
 

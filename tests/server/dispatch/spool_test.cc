@@ -496,9 +496,17 @@ TEST_F(SpoolTest, TransactionSpoolsItsRename) {
                       {"ZADD", "new", "1", "a"}}),
             array({integer(1), ok, integer(1), integer(1)}));
   EXPECT_EQ(node_.pending(), 1U);
-  EXPECT_EQ(node_.exchange(other_, "ZCARD new\r\n"), integer(1));
+  EXPECT_EQ(node_.exchange(other_, "ZCARD new\r\nZCARD live\r\n"), integer(1) + integer(30));
   EXPECT_EQ(node_.ask({"TTL", "live"}) + node_.ask({"ZCARD", "live"}), integer(9) + integer(30));
   EXPECT_EQ(node_.command_totals("rename").calls, 1U);
+}
+
+TEST_F(SpoolTest, CopyLivesAsLongAsItsTransactionSays) {
+  ASSERT_EQ(node_.ask({"EXPIRE", "new", "1"}), integer(1));
+  transact({{"RENAME", "live", "old"}, {"EXPIRE", "old", "1"}});
+  transact({{"RENAME", "new", "live"}, {"EXPIRE", "live", "9"}});
+  node_.clock.advance_ms(2000);
+  EXPECT_EQ(node_.ask({"ZCARD", "old"}) + node_.ask({"ZCARD", "live"}), integer(0) + integer(30));
 }
 
 TEST_F(SpoolTest, TransactionSpoolsBothRenamesOfASwap) {
