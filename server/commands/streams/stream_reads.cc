@@ -262,7 +262,10 @@ bool has_stream_answer(Tick& tick, uint16_t db, std::string_view key, std::strin
 
 void xread_command(Call& call) {
   const std::optional<ReadRequest> request = parse_read(call);
-  if (!request || read_streams(call, *request)) return;
+  if (!request) return;
+  // A spool changes one stream, and CLAIM reads what it has written.
+  const bool is_unfit = request->consumer && (request->keys.size() > 1 || request->min_idle_ms);
+  if ((is_unfit && !call.tick.allow_other_write()) || read_streams(call, *request)) return;
   if (!request->timeout_ms || call.client.in_transaction || call.client.served_key)
     return call.reply.null_array();
   if (!request->consumer) {
@@ -295,7 +298,7 @@ constexpr CommandSpec kStreamReadCommands[] = {
      .find_keys = find_stream_keys},
     {.name = "xreadgroup",
      .arity = -7,
-     .flags = kWrite | kBlocking | kMovableKeys,
+     .flags = kWrite | kBlocking | kMovableKeys | kSpools,
      .keys = {.flags = "RO access", .streams_from = 4},
      .handler = xread_command,
      .since = "5.0.0",

@@ -54,6 +54,23 @@ class TrimOptions {
     return error.empty();
   }
 
+  /// Adds the entry, and trims the stream.
+  void add_and_trim(Stream& stream, EntryId id, std::span<const std::string_view> fields) {
+    const bool trims_first = call_.tick.spool() != nullptr;  // that doesn't show what it is given
+    if (trims_first && trim_->max_length != UINT64_MAX) --trim_->max_length;
+    uint64_t removed = trims_first ? apply(stream) : 0;
+    stream.add(id, fields);
+    notify(call_, kStreamEvent, "xadd");
+    if (!trims_first) removed = apply(stream, fields);
+    if (removed != 0) notify(call_, kStreamEvent, "xtrim");
+  }
+
+  /// Whether there is a trim that may as well come before the entry of that id is added.
+  bool may_trim_first(EntryId id) const {
+    return trim_ && !trim_->is_approximate && trim_->max_length != 0 && trim_->min_id <= id &&
+           references_.value_or(StreamReferences::kKeep) == StreamReferences::kKeep;
+  }
+
   /// `added` are the fields of the entry that XADD has just added.
   uint64_t apply(Stream& stream, std::span<const std::string_view> added = {}) {
     constexpr uint64_t kDefaultLimit = 100 * StreamNodes::kMaxEntries;
@@ -61,9 +78,7 @@ class TrimOptions {
     trim_->references = references_.value_or(StreamReferences::kKeep);
     if (trim_->is_approximate && !added.empty()) trim_->min_step = StreamNodes::entries_like(added);
     if (trim_->is_approximate && limit_ != 0U) trim_->limit = limit_.value_or(kDefaultLimit);
-    const uint64_t removed = stream.trim(*trim_);
-    if (removed != 0) notify(call_, kStreamEvent, "xtrim");
-    return removed;
+    return stream.trim(*trim_);
   }
 
  private:
@@ -140,9 +155,9 @@ void xadd_command(Call& call) {
   if (*id <= last_id)
     return call.reply.error(
         "ERR The ID specified in XADD is equal or smaller than the target stream top item");
-  stream.add(*id, fields);
-  notify(call, kStreamEvent, "xadd");
-  options.apply(stream, fields);
+  const bool fits_spool = stream.exists() && options.may_trim_first(*id) && !idempotence.is_wanted();
+  if (!fits_spool && !call.tick.allow_other_write()) return;
+  options.add_and_trim(stream, *id, fields);
   if (idempotence.is_wanted()) idempotence.remember(fields, *id);
   reply_id(call.reply, *id);
 }
@@ -197,7 +212,10 @@ void xtrim_command(Call& call) {
   if (*end != call.argc()) return reply_syntax_error(call);
   if (!options.check(/*must_trim=*/true)) return;
   Stream stream(call.tick, call.db(), call.args[1]);
-  if (check_type(call, stream)) reply_count(call, options.apply(stream));
+  if (!check_type(call, stream)) return;
+  const uint64_t removed = options.apply(stream);
+  if (removed != 0) notify(call, kStreamEvent, "xtrim");
+  reply_count(call, removed);
 }
 
 void xdel_command(Call& call) {
@@ -277,7 +295,7 @@ void xsetid_command(Call& call) {
 constexpr CommandSpec kStreamCommands[] = {
     {.name = "xadd",
      .arity = -5,
-     .flags = kWrite | kDenyOom | kFast,
+     .flags = kWrite | kDenyOom | kFast | kSpools,
      .keys = {1, 1, 1, "RW update"},
      .handler = xadd_command,
      .since = "5.0.0",

@@ -128,7 +128,7 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   const std::string delivery =
       encode_delivery({std::string(consumer.name), consumer.now_ms, 1, state.base});
   uint64_t delivered = 0;
-  TickStore& store = tick_.store_to_write();
+  TickStore& store = tick_.store();
   std::optional<Parts> parts;
   if (store.shared().has_copies())
     parts.emplace(store, PartOwner{store.locate(db_, key_).db, key_, RowKind::kStream});
@@ -169,7 +169,8 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
   };
   if (walk(ahead, count - delivered, false, std::cref(advance)) != 0)
     stage_group(consumer.group, state);
-  if (const auto last = delivered != 0 ? times(consumer) : std::nullopt)
+  // This saves the caller's touch_consumer() a write. A spool would get the consumer twice.
+  if (const auto last = delivered != 0 && !tick_.spool() ? times(consumer) : std::nullopt)
     stage_seen(consumer, last, needs_ack);
   write();
   return delivered;

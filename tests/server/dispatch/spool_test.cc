@@ -105,7 +105,8 @@ Words random_filler(std::mt19937& random, const std::string& key, uint64_t& last
   return words;
 }
 
-Words random_long_write(std::mt19937& random, const std::string& key, uint64_t last_id) {
+Words random_long_write(std::mt19937& random, const std::string& key, uint64_t& last_id) {
+  const std::string next_id = std::to_string(++last_id);
   const auto number = [&](uint32_t below) { return std::to_string(random() % below); };
   const std::string other = key.substr(0, 1) + number(3);
   const std::string third = (random() % 4 == 0 ? "s" : key.substr(0, 1)) + number(3);
@@ -146,6 +147,11 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t l
             {"ZMPOP", "1", key, "MAX", "COUNT", high}});
   add('x', {{"XTRIM", key, "MAXLEN", number(12)},
             {"XTRIM", key, "MINID", std::to_string(last_id - std::min<uint64_t>(last_id, 40))},
+            {"XADD", key, "MAXLEN", number(12), next_id, "f", low},
+            {"XADD", key, "MINID", std::to_string(last_id + 1 - random() % (last_id + 1) % 9),
+             next_id, "f", low},
+            {"XREADGROUP", "GROUP", "g" + number(2), "c" + number(2), "STREAMS", key, "0"},
+            {"XREADGROUP", "GROUP", "g0", "c" + number(2), "STREAMS", key, other, ">", ">"},
             {"XGROUP", "DESTROY", key, "g" + number(2)},
             {"XGROUP", "DELCONSUMER", key, "g" + number(2), "c" + number(2)}});
   return forms[random() % forms.size()];
@@ -570,6 +576,17 @@ TEST_F(SpoolTest, BlockingPopsOfManyElementsAreSpooled) {
   EXPECT_TRUE(node_.ask({"BZMPOP", "0", "1", "new", "MIN", "COUNT", "20"}).ends_with(bulk("19")));
   EXPECT_EQ(node_.pending(), 2U);
   EXPECT_EQ(node_.ask({"LLEN", "l"}) + node_.ask({"ZCARD", "new"}), integer(10) + integer(10));
+}
+
+TEST_F(SpoolTest, DeliveryOfManyEntriesAndTheTrimOfAnXaddAreSpooled) {
+  for (int i = 1; i <= 30; ++i) node_.ask({"XADD", "x", std::to_string(i), "f", "v"});
+  ASSERT_EQ(node_.ask({"XGROUP", "CREATE", "x", "g", "0"}), kOk);
+  node_.ask({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">"});
+  EXPECT_EQ(node_.pending(), 1U);
+  EXPECT_EQ(node_.ask({"XACK", "x", "g", "1", "30"}), integer(2));
+  EXPECT_EQ(node_.ask({"XADD", "x", "MAXLEN", "15", "31", "f", "v"}), bulk("31-0"));
+  EXPECT_EQ(node_.pending(), 1U);
+  EXPECT_EQ(node_.ask({"XLEN", "x"}), integer(15));
 }
 
 TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
