@@ -125,6 +125,11 @@ uint64_t ReplicationLog::unread_bytes() const {
   return position_.offset - std::min(position_.offset, *near_readers_.begin());
 }
 
+std::optional<uint64_t> ReplicationLog::most_applied() const {
+  const std::lock_guard lock(mutex_);
+  return applied_.empty() ? std::nullopt : std::optional(*applied_.rbegin());
+}
+
 Status ReplicationLog::check_writer(uint64_t generation) const {
   if (writer() && generation < fence_.load(std::memory_order_acquire)) {
     return Status::unavailable("the slots have moved to another node");
@@ -247,7 +252,14 @@ LogReader::LogReader(ReplicationLog& log, uint64_t offset, For whom)
 LogReader::~LogReader() {
   const std::lock_guard lock(log_.mutex_);
   leave();
+  if (applied_) log_.applied_.erase(log_.applied_.find(*applied_));
   log_.trim();
+}
+
+void LogReader::note_applied(uint64_t offset) {
+  const std::lock_guard lock(log_.mutex_);
+  if (applied_) log_.applied_.erase(log_.applied_.find(*applied_));
+  log_.applied_.insert(applied_.emplace(offset));
 }
 
 void LogReader::enter() {

@@ -107,6 +107,8 @@ class ReplicationLog {
   uint64_t held_bytes() const;
   /// How far the slowest LogReader of this site is behind; 0 if there is none.
   uint64_t unread_bytes() const;
+  /// The greatest offset of LogReader::note_applied(). nullopt: no reader has told one.
+  std::optional<uint64_t> most_applied() const;
 
   /// While true, ticks that change rows are refused as if this node weren't the writer, and all
   /// else goes on: a manual failover. A change of roles ends it. Under the keyspace's lock.
@@ -176,6 +178,7 @@ class ReplicationLog {
   uint64_t held_bytes_ = 0;
   std::multiset<uint64_t> readers_;       // where each LogReader stands
   std::multiset<uint64_t> near_readers_;  // and each that is of this site
+  std::multiset<uint64_t> applied_;       // what those have told of their replicas
 };
 
 /// Reads the log on and on, and holds it back from dropping what it has yet to read, within bounds.
@@ -193,6 +196,8 @@ class LogReader {
   uint64_t offset() const { return offset_; }
   /// As ReplicationLog::read(), and goes on behind what it gave.
   Result<std::string> read(size_t max_bytes);
+  /// The replica that it reads for has applied the log up to there.
+  void note_applied(uint64_t offset);
 
  private:
   // With the log's mutex held.
@@ -202,6 +207,7 @@ class LogReader {
   ReplicationLog& log_;
   uint64_t offset_;
   const For whom_;
+  std::optional<uint64_t> applied_;
 };
 
 }  // namespace syntropy

@@ -241,6 +241,7 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   // A replica begins to recover within a session if another node had forgotten it.
   if (message.promise.term >= ack_.promise.term) ack_.promise = message.promise;
   if (!ack_.following) return;
+  reader_->note_applied(ack_.applied);
   state_ = State::kStreaming;
   if (options_.check_interval_ms != 0 && check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
 }

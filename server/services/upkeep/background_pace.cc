@@ -3,26 +3,38 @@
 #include <chrono>
 #include <thread>
 
+#include "storage/keyspace/spool/spool_applier.h"
+
 namespace syntropy {
+namespace {
+
+bool is_far_behind(Keyspace& keyspace) {
+  constexpr uint64_t kMaxUnreadLogBytes = uint64_t{1} << 20;
+  const ReplicationLog* const log = keyspace.replication_log();
+  return keyspace.engine().is_behind() ||
+         (log != nullptr && log->unread_bytes() > kMaxUnreadLogBytes);
+}
+
+template <class Condition>
+void pause_while(const Condition& condition) {
+  constexpr std::chrono::milliseconds kLookInterval{1};
+  constexpr int kMaxLooks = 100;
+  for (int looks = 0; looks < kMaxLooks && condition(); ++looks)
+    std::this_thread::sleep_for(kLookInterval);
+}
+
+}  // namespace
 
 void pace_background_write(Keyspace& keyspace) {
-  constexpr uint64_t kMaxUnreadLogBytes = uint64_t{1} << 20;
-  constexpr std::chrono::milliseconds kLookInterval{2};
-  constexpr int kMaxLooks = 50;
-  const ReplicationLog* const log = keyspace.replication_log();
-  const auto is_behind = [&] {
-    return keyspace.engine().is_behind() ||
-           (log != nullptr && log->unread_bytes() > kMaxUnreadLogBytes);
-  };
-  for (int looks = 0; looks < kMaxLooks && is_behind(); ++looks)
-    std::this_thread::sleep_for(kLookInterval);
+  pause_while([&] { return is_far_behind(keyspace); });
 }
 
 void pace_spool_step(Keyspace& keyspace) {
   // The keyspace's lock is not fair. This gives a thread that has waited for it the time to wake up.
   constexpr std::chrono::microseconds kWakeTime{100};
   std::this_thread::sleep_for(kWakeTime);
-  pace_background_write(keyspace);
+  const SpoolApplier applier(keyspace);
+  pause_while([&] { return is_far_behind(keyspace) || applier.is_ahead_of_replicas(); });
 }
 
 }  // namespace syntropy

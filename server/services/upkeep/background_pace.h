@@ -12,7 +12,7 @@ namespace syntropy {
 void pace_background_write(Keyspace& keyspace);
 
 /// The same before a step of the SpoolApplier, which holds the lock for nearly all of its work. It
-/// first lets clients have the lock.
+/// first lets clients have the lock. It also waits while the last steps are on their way to a replica.
 void pace_spool_step(Keyspace& keyspace);
 
 }  // namespace syntropy

@@ -80,6 +80,11 @@ bool SpoolApplier::has_work() const {
   return (table_.may_have_garbage() || table_.pending_count() != 0) && may_write();
 }
 
+bool SpoolApplier::is_ahead_of_replicas() const {
+  const ReplicationLog* const log = keyspace_.replication_log();
+  return log != nullptr && log->most_applied().value_or(UINT64_MAX) < table_.earlier_step();
+}
+
 void SpoolApplier::begin_tick(Tick& tick, ReadTier tier) const {
   tick.set_routing_generation(kSpoolGeneration);
   tick.begin_command(0, tier);  // what has expired is left to the drain
@@ -98,6 +103,7 @@ Result<bool> SpoolApplier::step() {
   if (!done.ok() && !may_write()) return false;
   table_.set_failure(done);
   if (!done.ok()) return done;
+  if (const ReplicationLog* const log = keyspace_.replication_log()) table_.note_step(log->offset());
   return true;
 }
 

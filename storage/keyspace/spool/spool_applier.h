@@ -34,6 +34,9 @@ class SpoolApplier {
 
   /// False: step() would do nothing now.
   bool has_work() const;
+  /// Whether even the quickest replica has many steps yet to apply. A client's write that waits for a
+  /// copy would wait for all of them, so the next step should wait instead.
+  bool is_ahead_of_replicas() const;
   /// At most one commit. True: call it again. Errors are those of reading and of Tick::commit().
   Result<bool> step();
   /// Steps until no spool is pending, or this node may not write.

@@ -153,6 +153,18 @@ void SpoolTable::note_applied(SpoolId id, uint32_t chunk) {
   spool->next_chunk = chunk + 1;
 }
 
+void SpoolTable::note_step(uint64_t log_offset) {
+  const std::lock_guard lock(mutex_);
+  if (!steps_.empty() && steps_.back() > log_offset) steps_.clear();  // the log was cut
+  steps_.push_back(log_offset);
+  if (steps_.size() > kMaxStepsAhead + 1) steps_.pop_front();
+}
+
+uint64_t SpoolTable::earlier_step() const {
+  const std::lock_guard lock(mutex_);
+  return steps_.size() > kMaxStepsAhead ? steps_.front() : 0;
+}
+
 bool SpoolTable::has_spool(SpoolId id) const {
   return open_.contains(id) || std::ranges::find(pending_, id, &Pending::id) != pending_.end();
 }

@@ -86,6 +86,12 @@ class SpoolTable {
   /// Each pending spool in turn.
   std::optional<Pending> next_pending();
   void note_applied(SpoolId id, uint32_t chunk);
+  /// So many steps may be on their way to a replica.
+  static constexpr size_t kMaxStepsAhead = 8;
+  /// A step has ended at that offset of the replication log.
+  void note_step(uint64_t log_offset);
+  /// That of the step before the last kMaxStepsAhead; 0 if there was none.
+  uint64_t earlier_step() const;
   /// Whether the id is that of an open or a pending spool.
   bool is_in_use(SpoolId id) const;
   bool may_have_garbage() const { return may_have_garbage_.load(); }
@@ -143,6 +149,7 @@ class SpoolTable {
   std::deque<Pending> pending_;
   std::map<SpoolId, std::shared_ptr<const CopySource>> sources_;
   std::deque<Finished> finished_;  // that no proof has passed yet, by the time of their end
+  std::deque<uint64_t> steps_;     // the last offsets of note_step()
   SpoolId last_id_ = 0;
   Status failure_;
 };

@@ -69,6 +69,27 @@ TEST_F(LongWriteTest, ReplicaLocksTheKeyUntilItsPrimaryHasFinished) {
   EXPECT_TRUE(scan(replica().engine(), kSpoolRecordsBegin, kSpoolRecordsEnd).empty());
 }
 
+TEST_F(LongWriteTest, PrimaryKnowsWhenItsStepsPileUpBeforeTheReplica) {
+  spool();
+  await_replica();
+  SpoolApplier applier(primary().keyspace());
+  for (size_t steps = 0; steps <= SpoolTable::kMaxStepsAhead; ++steps) {
+    EXPECT_FALSE(applier.is_ahead_of_replicas()) << steps;
+    ASSERT_TRUE(*applier.step());
+  }
+  EXPECT_TRUE(applier.is_ahead_of_replicas());
+  EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, kLongMs));
+}
+
+TEST_F(LongWriteTest, SpoolWaitsForNoReplicaThatIsGone) {
+  spool();
+  finish(primary());
+  const SpoolApplier applier(primary().keyspace());
+  ASSERT_TRUE(applier.is_ahead_of_replicas());
+  replica().kill();
+  EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, 1000));
+}
+
 // A replica that owes rows is not elected.
 TEST_F(LongWriteTest, ReplicaThatRestartsOwesNothing) {
   spool();
