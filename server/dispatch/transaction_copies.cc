@@ -56,6 +56,7 @@ bool qualifies(Queue queue, size_t place, bool has_expiring_fields) {
 std::vector<size_t> TransactionCopies::find(const Client& client, Tick& tick) {
   const Queue queue = client.transaction.contents().queue;
   std::vector<size_t> places;
+  if (tick.is_linked()) return places;  // another site must get a transaction whole
   // Each look at a large copy walks the queue, so their number is bounded.
   for (size_t place = 0, looks = 0; place < queue.size() && looks < kMaxCopies; ++place) {
     if (!is_copy(queue[place])) continue;

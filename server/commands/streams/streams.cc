@@ -56,9 +56,9 @@ class TrimOptions {
 
   /// Adds the entry, and trims the stream.
   void add_and_trim(Stream& stream, EntryId id, std::span<const std::string_view> fields) {
-    const bool trims_first = call_.tick.spool() != nullptr;  // that doesn't show what it is given
+    const bool trims_first = call_.tick.spool() != nullptr;  // a spool isn't read back
     if (trims_first && trim_->max_length != UINT64_MAX) --trim_->max_length;
-    uint64_t removed = trims_first ? apply(stream) : 0;
+    uint64_t removed = trims_first ? apply(stream, fields) : 0;
     stream.add(id, fields);
     notify(call_, kStreamEvent, "xadd");
     if (!trims_first) removed = apply(stream, fields);
@@ -67,11 +67,11 @@ class TrimOptions {
 
   /// Whether there is a trim that may as well come before the entry of that id is added.
   bool may_trim_first(EntryId id) const {
-    return trim_ && !trim_->is_approximate && trim_->max_length != 0 && trim_->min_id <= id &&
+    return trim_ && trim_->max_length != 0 && trim_->min_id <= id &&
            references_.value_or(StreamReferences::kKeep) == StreamReferences::kKeep;
   }
 
-  /// `added` are the fields of the entry that XADD has just added.
+  /// `added` are the fields of the entry that XADD adds.
   uint64_t apply(Stream& stream, std::span<const std::string_view> added = {}) {
     constexpr uint64_t kDefaultLimit = 100 * StreamNodes::kMaxEntries;
     if (!trim_) return 0;

@@ -110,7 +110,7 @@ class Stream final : public StreamReader {
   std::optional<uint64_t> remove_consumer(const StreamConsumer& consumer);
 
   /// Hands out entries that the group hasn't got, late ones first, and returns how many. `count`, not 0, as in walk().
-  /// If there are any, a consumer that exists counts as seen.
+  /// If there are any, a consumer that exists counts as seen, unless the tick spools.
   uint64_t deliver(const StreamConsumer& consumer, uint64_t count, bool needs_ack,
                    const EntryVisitor& visit);
   /// The same with those that are pending at the consumer.

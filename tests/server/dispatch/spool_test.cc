@@ -589,6 +589,19 @@ TEST_F(SpoolTest, DeliveryOfManyEntriesAndTheTrimOfAnXaddAreSpooled) {
   EXPECT_EQ(node_.ask({"XLEN", "x"}), integer(15));
 }
 
+TEST(Spool, ApproximateTrimOfAnXaddRemovesWhatOneCommitWould) {
+  SpoolingNode spooling;
+  SpoolingNode plain(false);
+  for (const char* const kept : {"350", "151", "2"}) {
+    for (SpoolingNode* const node : {&spooling, &plain}) {
+      for (int i = 0; i < 450; ++i) node->ask({"XADD", "x", "*", "f", "v"});
+      node->ask({"XADD", "x", "MAXLEN", "~", kept, "*", "f", "v"});
+    }
+    EXPECT_EQ(spooling.pending(), 1U);
+    EXPECT_EQ(contents(spooling, "x"), contents(plain, "x")) << kept;
+  }
+}
+
 TEST_F(SpoolTest, WhileItIsFilledItsKeysAreReadButNotWritten) {
   const auto outcome = copy_around([&] {
     EXPECT_NE(node_.spool_records(), 0U);
