@@ -172,6 +172,23 @@ class LongWrites(CompareCase):
         self.assertEqual(replies[1:3], [(":", b"%d" % self.MEMBERS), (":", b"7")])
         self.assertIn(b"storage_pending_spools:1\r", replies[3][1])
 
+    def test_a_transaction_through_a_member_swaps_two_values_and_survives_the_primary(self):
+        members = self.new_set().start()
+        primary, member = members.primary(), members.replicas()[0]
+        load_scored(member, "{t}new", 0, self.MEMBERS)
+        load_scored(member, "{t}live", self.MEMBERS // 2, self.MEMBERS // 10)
+        replies = self.connect(member.server).pipeline([
+            ["MULTI"], ["RENAME", "{t}live", "{t}old"], ["RENAME", "{t}new", "{t}live"],
+            ["EXPIRE", "{t}live", 1000], ["EXEC"]])
+        self.assertEqual(replies[-1], ("*", [("+", b"OK"), ("+", b"OK"), (":", b"1")]))
+        self.assertTrue(pending_spools(primary))
+        primary.kill()
+        client = self.connect(member.server)
+        wait_until(lambda: client.call("EXISTS", "{t}new")[0] == ":", SETTLE_TIMEOUT_S, "it serves")
+        self.expect_renamed(client)
+        self.assertEqual(int(client.text("ZCARD", "{t}old")), self.MEMBERS // 10)
+        self.assertGreater(int(client.text("TTL", "{t}live")), 0)
+
     def test_a_clean_stop_finishes_it(self):
         server = self.start_server()
         self.begin_rename(self.connect(server))

@@ -155,10 +155,15 @@ SET_A, SET_B = "SADD a [ m:{f}", "SADD b [ m:{f}"
 STREAM = "XADD a * f {v}"
 CASES: dict[str, Callable[[Scene], Action]] = {
     "rename": simple((ZSET_A, ZSET_B), "RENAME a b", "ZCARD b"),
+    "multi-rename": simple((ZSET_A, ZSET_B), "MULTI; RENAME a b; EXPIRE b 9999; EXEC", "ZCARD b"),
     "copy": simple((ZSET_A,), "COPY a b", "ZCARD b"),
     "zunionstore": simple((ZSET_A, ZSET_B), "ZUNIONSTORE c 2 a b", "ZCARD c"),
+    "sort-store": simple((SET_A,), "SORT a ALPHA STORE b", "LLEN b"),
     "ltrim": simple(("RPUSH a [ {v}",), "LTRIM a -10 -1", "LLEN a", lambda _: 10),
     "xtrim": simple((STREAM,), "XTRIM a MAXLEN 10", "XLEN a", lambda _: 10),
+    "xadd-trim": simple((STREAM,), "XADD a MAXLEN HALF * f v", "XLEN a", lambda count: count // 2),
+    "xreadgroup": simple((STREAM,), "XGROUP CREATE a g 0; XREADGROUP GROUP g c STREAMS a >",
+                         "XLEN a"),
     "zremrangebyscore": simple((ZSET_A,), "ZREMRANGEBYSCORE a 10 +inf", "ZCARD a", lambda _: 10),
     "spop": simple((SET_A,), "SPOP a HALF", "SCARD a", lambda count: count - count // 2),
     "restore": restore,
