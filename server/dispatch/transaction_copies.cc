@@ -31,7 +31,8 @@ bool keeps_to_its_keys(const QueuedCommand& command) {
 bool names(const QueuedCommand& command, std::string_view key) {
   const std::vector<std::string_view> args(command.args.begin(), command.args.end());
   bool is_named = false;
-  for_each_key(*command.spec, args, [&](std::string_view one) { is_named = is_named || one == key; });
+  for_each_key(*command.spec, args,
+               [&](std::string_view one) { is_named = is_named || one == key; });
   return is_named;
 }
 

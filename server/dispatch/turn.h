@@ -68,7 +68,7 @@ struct Turn {
   /// Replies that wait for copies have read the log up to here (Session::awaited_acks()).
   uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()
-  UnitScope* unit = nullptr;  // of the request that runs; null: it is no unit
+  UnitScope* unit = nullptr;            // of the request that runs; null: it is no unit
   TransactionCopies* copies = nullptr;  // of the transaction that runs on this worker; may be null
 
   /// The same for the whole turn. Null until the node has one.

@@ -119,7 +119,8 @@ uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& 
 
 std::vector<NamedValue> CollectionReader::all() const {
   std::vector<NamedValue> elements;
-  for_each([&](std::string_view name, const RowView& row) { elements.push_back(copy_of(name, row)); });
+  for_each(
+      [&](std::string_view name, const RowView& row) { elements.push_back(copy_of(name, row)); });
   return elements;
 }
 
@@ -140,7 +141,8 @@ std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random)
     std::vector<ElementView> living = living_in_row();
     keep_random(count, random, &living);
     chosen.reserve(living.size());
-    for (const ElementView& element : living) chosen.push_back(copy_of(element.name, element.row()));
+    for (const ElementView& element : living)
+      chosen.push_back(copy_of(element.name, element.row()));
     return chosen;
   }
   if (count < size() / kSparseSample) {

@@ -51,7 +51,8 @@ uint64_t part_count(Tick& tick, const StoredValue& value) {
 
 bool has_expiring_parts(Tick& tick, const StoredValue& value) {
   return has_parts(value.row) &&
-         Parts(tick.store(), {value.physical_db, value.key, value.row.kind}).summary().expiring != 0;
+         Parts(tick.store(), {value.physical_db, value.key, value.row.kind}).summary().expiring !=
+             0;
 }
 
 uint64_t part_bytes(Tick& tick, const StoredValue& value, uint64_t samples) {

@@ -155,7 +155,8 @@ void xadd_command(Call& call) {
   if (*id <= last_id)
     return call.reply.error(
         "ERR The ID specified in XADD is equal or smaller than the target stream top item");
-  const bool fits_spool = stream.exists() && options.may_trim_first(*id) && !idempotence.is_wanted();
+  const bool fits_spool =
+      stream.exists() && options.may_trim_first(*id) && !idempotence.is_wanted();
   if (!fits_spool && !call.tick.allow_other_write()) return;
   options.add_and_trim(stream, *id, fields);
   if (idempotence.is_wanted()) idempotence.remember(fields, *id);

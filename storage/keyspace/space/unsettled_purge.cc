@@ -62,7 +62,8 @@ UnsettledPurge::Settled UnsettledPurge::tell_policy(const Marks& marks) {
   if (marks.discards != discards_) return Settled::kNoFlush;
   for (const auto& [db, stamp] : marks.flush_stamps) policy_.set_flush_stamp(db, stamp);
   if (watermark_ms_ == marks.watermark_ms) watermark_ms_ = 0;
-  flush_stamps_.erase(flush_stamps_.begin(), flush_stamps_.begin() + std::ssize(marks.flush_stamps));
+  flush_stamps_.erase(flush_stamps_.begin(),
+                      flush_stamps_.begin() + std::ssize(marks.flush_stamps));
   return marks.flush_stamps.empty() ? Settled::kNoFlush : Settled::kFlush;
 }
 

@@ -103,7 +103,8 @@ Result<bool> SpoolApplier::step() {
   if (!done.ok() && !may_write()) return false;
   table_.set_failure(done);
   if (!done.ok()) return done;
-  if (const ReplicationLog* const log = keyspace_.replication_log()) table_.note_step(log->offset());
+  if (const ReplicationLog* const log = keyspace_.replication_log())
+    table_.note_step(log->offset());
   return true;
 }
 

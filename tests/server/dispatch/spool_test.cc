@@ -168,7 +168,10 @@ Words random_queued(std::mt19937& random, char type, uint64_t& last_id) {
                                     {"DEL", key},
                                     {"PEXPIRE", key, std::to_string(random() % 3 * 200)},
                                     {"PERSIST", key},
-                                    {type == 'z' ? "ZCARD" : type == 'h' ? "HLEN" : "LLEN", key},
+                                    {type == 'z'   ? "ZCARD"
+                                     : type == 'h' ? "HLEN"
+                                                   : "LLEN",
+                                     key},
                                     random_filler(random, key, last_id),
                                     random_long_write(random, key, last_id)};
   return forms[random() % forms.size()];
@@ -498,7 +501,9 @@ TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
 
 TEST_F(SpoolTest, TransactionSpoolsItsRename) {
   const std::string ok(kOk);
-  EXPECT_EQ(transact({{"DEL", "live"}, {"RENAME", "new", "live"}, {"EXPIRE", "live", "9"},
+  EXPECT_EQ(transact({{"DEL", "live"},
+                      {"RENAME", "new", "live"},
+                      {"EXPIRE", "live", "9"},
                       {"ZADD", "new", "1", "a"}}),
             array({integer(1), ok, integer(1), integer(1)}));
   EXPECT_EQ(node_.pending(), 1U);
