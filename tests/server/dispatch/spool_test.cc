@@ -10,9 +10,11 @@
 #include <vector>
 
 #include "server/commands/server/store_dump.h"
+#include "server/dispatch/transaction_copies.h"
 #include "server/services/clients/key_watch.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/keyspace/spool/spool_writer.h"
+#include "storage/row/library_row.h"
 #include "storage/types/ordered_reader.h"
 #include "storage/types/types.h"
 #include "storage/upkeep/active_expiry.h"
@@ -157,7 +159,7 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t& 
   return forms[random() % forms.size()];
 }
 
-// Mostly on two keys, so that the commands of a transaction concern each other.
+// On three keys, so that the commands of a transaction concern each other.
 Words random_queued(std::mt19937& random, char type, uint64_t& last_id) {
   const std::string key = type + std::to_string(random() % 3);
   const std::string other = type + std::to_string(random() % 3);
@@ -542,6 +544,20 @@ TEST_F(SpoolTest, TransactionThatMayReadItsCopyIsOneCommit) {
     transact({{"COPY", "h", "copy", "REPLACE"}, later});
     EXPECT_EQ(node_.pending(), 0U) << later[0];
   }
+}
+
+TEST_F(SpoolTest, TransactionOfALinkedSiteIsOneCommit) {
+  node_.exchange(other_, "MULTI\r\nRENAME new live\r\n");
+  Tick tick(*node_.keyspace);
+  tick.begin_command(node_.clock.wall_ms(), ReadTier::kDisk);
+  tick.begin_write();
+  EXPECT_EQ(TransactionCopies::find(other_.client(), tick).size(), 1U);
+  const std::string list = encode_site_list(
+      {.self = 2, .sites = {{.id = 2, .name = "own", .standing = SiteStanding::kActive}}});
+  std::string row;
+  encode_row({RowKind::kString, {1, 1}, 0, list}, &row);
+  node_.keyspace->shared().site.note_row(site_list_row_key(), row);
+  EXPECT_EQ(TransactionCopies::find(other_.client(), tick).size(), 0U);
 }
 
 TEST_F(SpoolTest, TransactionWhoseWatchedKeyHasChangedLeavesNoSpool) {
