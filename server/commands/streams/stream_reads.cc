@@ -260,12 +260,18 @@ bool has_stream_answer(Tick& tick, uint16_t db, std::string_view key, std::strin
   return min_idle_ms && stream.has_idle(name, claimable_until(*min_idle_ms, tick.now_ms()));
 }
 
+// A spool changes one stream, and CLAIM reads what it has written. A consumer that takes batches of a
+// usual size would get only half as many through a spool.
+bool suits_spool(const ReadRequest& request) {
+  constexpr uint64_t kMaxUsualCount = 10'000;
+  return request.keys.size() == 1 && !request.min_idle_ms && request.count > kMaxUsualCount;
+}
+
 void xread_command(Call& call) {
   const std::optional<ReadRequest> request = parse_read(call);
   if (!request) return;
-  // A spool changes one stream, and CLAIM reads what it has written.
-  const bool is_unfit = request->consumer && (request->keys.size() > 1 || request->min_idle_ms);
-  if ((is_unfit && !call.tick.allow_other_write()) || read_streams(call, *request)) return;
+  if (request->consumer && !suits_spool(*request) && !call.tick.allow_other_write()) return;
+  if (read_streams(call, *request)) return;
   if (!request->timeout_ms || call.client.in_transaction || call.client.served_key)
     return call.reply.null_array();
   if (!request->consumer) {

@@ -602,6 +602,8 @@ TEST_F(SpoolTest, BlockingPopsOfManyElementsAreSpooled) {
 TEST_F(SpoolTest, DeliveryOfManyEntriesAndTheTrimOfAnXaddAreSpooled) {
   for (int i = 1; i <= 30; ++i) node_.ask({"XADD", "x", std::to_string(i), "f", "v"});
   ASSERT_EQ(node_.ask({"XGROUP", "CREATE", "x", "g", "0"}), kOk);
+  node_.ask({"XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "x", ">"});
+  EXPECT_EQ(node_.pending(), 0U);
   node_.ask({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">"});
   EXPECT_EQ(node_.pending(), 1U);
   EXPECT_EQ(node_.ask({"XACK", "x", "g", "1", "30"}), integer(2));
