@@ -26,6 +26,7 @@ syntropy_test(
     dispatch/sequential_model.cc
     dispatch/series_test.cc
     dispatch/session_test.cc
+    dispatch/spool_model_test.cc
     dispatch/spool_test.cc
     test_node.cc
     dispatch/transaction_test.cc
