@@ -28,6 +28,10 @@ def main():
     def note(error, of=""):
         errors.append([int(time.time() * 1000), f"{of}{type(error).__name__} {error}"])
 
+    def note_unless_own(error):
+        if OWN_FAULT not in str(error):
+            note(error)
+
     def check(key):
         value = cluster.get(key)
         if value != written[key]:
@@ -48,13 +52,12 @@ def main():
             if f"{name}:{number // 2}" in written:
                 check(f"{name}:{number // 2}")
         except (redis.RedisError, RedisClusterException) as error:
-            if OWN_FAULT not in str(error):
-                note(error)
+            note_unless_own(error)
             if isinstance(error, RedisClusterException):  # 4.3 doesn't come out of that by itself
                 try:
                     cluster = connect()
                 except (redis.RedisError, RedisClusterException) as still:  # it asks the dead node
-                    note(still)
+                    note_unless_own(still)
         number += 1
         time.sleep(ROUND_S)
     cluster = connect()
