@@ -71,6 +71,10 @@ Status Election::start_manual(FailoverMode mode, TimeMs now) {
   if (mode == FailoverMode::kDefault && view_.failed(primary)) {
     return Status::unavailable("the primary has failed: it can't stop writing first");
   }
+  // A new attempt would drop the votes of this one. With slow disks, none would ever be quick enough.
+  const bool is_repeated =
+      mode == FailoverMode::kDefault ? handshake_.asks_primary() : handshake_.is_forced();
+  if (mode != FailoverMode::kTakeover && is_repeated) return {};
   candidate_.end_manual(now);
   handshake_.finish();
   if (mode == FailoverMode::kTakeover) {

@@ -64,7 +64,8 @@ class Election {
 
   /// CLUSTER FAILOVER, at the replica. kInvalidArgument: not a replica; kNotFound: the primary owns
   /// no slots in this view; kUnavailable: it is FAIL, and the mode is kDefault. One that is under
-  /// way is replaced. TAKEOVER has won when this returns: see take_ready().
+  /// way goes on if it has this mode, and is replaced otherwise. TAKEOVER has won when this
+  /// returns: see take_ready().
   Status start_manual(FailoverMode mode, TimeMs now);
   void cancel_manual(TimeMs now);
   /// The epoch for which this replica asks the members of its shard. 0: it doesn't ask them.

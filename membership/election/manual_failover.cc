@@ -18,6 +18,7 @@ void ManualHandshake::start(const NodeId& primary, bool ask_primary, TimeMs now)
   give_up_at_ = now + options_.manual_timeout_ms - options_.manual_timeout_ms / 10;
   next_at_ = now;
   told_ = false;
+  asks_primary_ = ask_primary;
   may_ask_ = !ask_primary;
   tick(now);
 }

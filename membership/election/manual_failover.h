@@ -31,6 +31,9 @@ class ManualHandshake {
   /// Replaces one that is under way. `ask_primary`: false for FORCE.
   void start(const NodeId& primary, bool ask_primary, TimeMs now);
   bool in_progress() const { return attempt_ != 0; }
+  // Which kind is in progress.
+  bool asks_primary() const { return in_progress() && asks_primary_; }
+  bool is_forced() const { return in_progress() && !asks_primary_; }
   /// Votes may be asked for.
   bool may_ask() const { return in_progress() && may_ask_; }
   /// Won, or replaced: forget it, tell nobody.
@@ -64,6 +67,7 @@ class ManualHandshake {
   TimeMs give_up_at_ = 0;
   TimeMs next_at_ = 0;  // to send MfStart again or to look at the offset again
   bool told_ = false;   // the primary's offset is known
+  bool asks_primary_ = false;
   bool may_ask_ = false;
   LineageId lineage_;
   uint64_t offset_ = 0;

@@ -62,6 +62,15 @@ void DiskTrouble::fail_disk() {
   node.disk().maybe_fail_tables(error);
 }
 
+// Until the next time, or the end of its process.
+void DiskTrouble::slow_disk() {
+  SimNode& node = world_.any_node();
+  if (!node.up()) return;
+  const TimeMs delay = world_.random().one_in(3) ? 0 : world_.random().below(1500);
+  world_.trace("a sync of " + node.name() + " takes " + std::to_string(delay) + " ms more");
+  node.work().set_sync_delay(delay);
+}
+
 void DiskTrouble::old_disk() {
   SimNode& node = world_.any_node();
   OlderDisk copy = std::move(copies_[node.index()]);

@@ -1,4 +1,4 @@
-// DiskTrouble: disks of a simulation fail, lose a file, or are replaced by older or empty ones.
+// DiskTrouble: disks of a simulation fail, are slow, lose a file, or are replaced by older or empty ones.
 //
 // Thread safety: none.
 #pragma once
@@ -19,6 +19,7 @@ class DiskTrouble {
 
   // Kinds of trouble. Each draws the node that it hits.
   void fail_disk();
+  void slow_disk();
   void old_disk();
   void empty_disk();
   void lost_file();

@@ -30,6 +30,8 @@ void Troubles::choose() {
   if (world_.options().seed % 4 == 0) kinds_.push_back(Kind::kLostFile);
   if (world_.options().seed % 4 == 1) kinds_.push_back(Kind::kDieUnheard);
   if (world_.options().seed % 4 == 2) kinds_.push_back(Kind::kSetSlot);
+  if (world_.options().seed % 7 == 3)
+    kinds_.insert(kinds_.end(), {Kind::kSlowDisk, Kind::kFailOver});
   flushes_ = world_.options().seed % 4 == 3;
   if (flushes_) std::erase(kinds_, Kind::kMoveSlots);
   if (world_.options().strict) {
@@ -61,6 +63,7 @@ void Troubles::end() {
       node->clock().jump_to_ms(0);
     }
     if (node->up()) node->resume();
+    if (node->up()) node->work().set_sync_delay(0);
     node->disk().mend();
     processes_.start_again(*node);
   }
@@ -82,6 +85,8 @@ void Troubles::cause(Kind kind) {
       return processes_.die_unheard();
     case Kind::kFailDisk:
       return disks_.fail_disk();
+    case Kind::kSlowDisk:
+      return disks_.slow_disk();
     case Kind::kOldDisk:
       return disks_.old_disk();
     case Kind::kEmptyDisk:

@@ -39,6 +39,7 @@ class Troubles {
     kOldDisk,
     kEmptyDisk,
     kLostFile,
+    kSlowDisk,
     kPartition,
     kIsolate,
     kOneWay,

@@ -44,7 +44,7 @@ void VirtualWork::when_durable(std::function<void(const Status&)> done) {
 void VirtualWork::when_synced(std::function<void(const Status&)> done) {
   waiting_.push_back(std::move(done));
   if (!std::exchange(syncing_, true)) {
-    process_.in(1 + random_.below(6), [this] { sync(); });
+    process_.in(sync_delay_ + 1 + random_.below(6), [this] { sync(); });
   }
 }
 

@@ -26,6 +26,8 @@ class VirtualWork final : public StoreWork {
   void read(std::function<void()> job) override { add(lanes_[1], std::move(job)); }
   void when_durable(std::function<void(const Status&)> done) override;
   void when_synced(std::function<void(const Status&)> done) override;
+  /// Each sync that begins from now on takes so much longer.
+  void set_sync_delay(TimeMs delay) { sync_delay_ = delay; }
   /// What a tick waits for, as Durability::end_tick() says it. 0: no sync.
   Durability::Point sync_point() const { return policy_ == SyncPolicy::kAlways ? 1 : 0; }
 
@@ -49,6 +51,7 @@ class VirtualWork final : public StoreWork {
   std::array<Lane, 2> lanes_;
   std::vector<std::function<void(const Status&)>> waiting_;
   bool syncing_ = false;
+  TimeMs sync_delay_ = 0;
 };
 
 }  // namespace syntropy::testing

@@ -55,6 +55,10 @@ class AckTracker {
   std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
   TimeMs next_deadline() const;
 
+  /// The most that any wait for the commit point needs. kOne: there is no such wait.
+  WriteAcks most_awaited() const {
+    return by_offset_.empty() ? WriteAcks::kOne : by_offset_.rbegin()->first.acks;
+  }
   size_t replicas_at(uint64_t offset) const;
   const CommitPoint& commit_point() const { return point_; }
   size_t waiting() const { return waits_.size(); }

@@ -14,6 +14,7 @@ namespace {
 
 constexpr TimeMs kRoleRetryMs = 500;
 constexpr TimeMs kHandOverSilenceMs = 2000;
+constexpr TimeMs kLastWritesMs = 2000;  // less than half of a manual failover's time
 constexpr TimeMs kLingerMs = 1000;  // of a stream whose replica was refused
 constexpr TimeMs kUnservedLogMs = 60'000;
 
@@ -164,15 +165,25 @@ void ReplicationDriver::begin_following() {
 }
 
 void ReplicationDriver::pause_writes(std::function<void(const LogPoint&)> stopped) {
-  work_.change([this, serial = role_serial_, stopped = std::move(stopped)] {
-    const Result<LogPoint> point = applier_.pause_writes();
-    transport_.post([this, serial, point, stopped] {
-      if (point.ok() && serial == role_serial_) stopped(*point);
+  const auto tell = [this, role = role_serial_, pause = ++pause_serial_,
+                     stopped = std::move(stopped)](const LogPoint& point) {
+    if (role == role_serial_ && pause == pause_serial_) stopped(point);
+  };
+  work_.change([this, tell] {
+    const Result<LogPoint> paused = applier_.pause_writes();
+    if (!paused.ok()) return;
+    transport_.post([this, tell, point = *paused] {
+      const WriteAcks acks = acks_.tracker.most_awaited();
+      if (acks == WriteAcks::kOne) return tell(point);
+      await({acks, leadership_.term, point.offset}, transport_.now() + kLastWritesMs,
+            [this, tell, point](bool) { transport_.post([tell, point] { tell(point); }); });
+      events_.pumped();
     });
   });
 }
 
 void ReplicationDriver::resume_writes(std::function<void()> resumed) {
+  ++pause_serial_;
   work_.change([this, resumed = std::move(resumed)] {
     applier_.resume_writes();
     transport_.post(resumed);

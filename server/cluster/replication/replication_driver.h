@@ -114,7 +114,8 @@ class ReplicationDriver final : private CommitListener {
   bool settled() const { return settled_; }
 
   /// A manual failover: no write after the point that `stopped` is told. Ends with resume_writes()
-  /// or a change of roles.
+  /// or a change of roles; `stopped` is not called after that. The next term would fail the writes
+  /// that wait for their copies, so `stopped` waits for them, for two seconds at most.
   void pause_writes(std::function<void(const LogPoint&)> stopped);
   /// `resumed`: they are taken again.
   void resume_writes(std::function<void()> resumed);
@@ -305,6 +306,7 @@ class ReplicationDriver final : private CommitListener {
   Term lineage_term_ = 0;
   uint64_t serial_ = 0;  // of roles and sessions
   uint64_t role_serial_ = 0;
+  uint64_t pause_serial_ = 0;
   TimeMs role_retry_at_ = Transport::kNoAlarm;
 
   std::map<StreamId, Downstream> replicas_;

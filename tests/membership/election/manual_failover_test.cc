@@ -215,6 +215,23 @@ TEST(ManualFailover, ForceAsksForVotesWithoutThePrimary) {
   EXPECT_TRUE(replica.election.manual_in_progress());
 }
 
+TEST(ManualFailover, ARepeatedRequestKeepsTheAttemptAndItsVotes) {
+  Node replica(11);
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 0).ok());
+  replica.take();
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kDefault, 10).ok());
+  EXPECT_TRUE(replica.take().send.empty());
+
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kForce, 20).ok());
+  const ElectionReady asked = replica.take();
+  ASSERT_EQ(requests(asked), 3u) << "another mode is a new attempt";
+  const uint64_t epoch = std::get<VoteRequest>(asked.send[0].second).epoch;
+  replica.step(2, Vote{epoch}, 30);
+  ASSERT_TRUE(replica.election.start_manual(FailoverMode::kForce, 40).ok());
+  EXPECT_TRUE(replica.take().send.empty());
+  EXPECT_TRUE(has(replica.step(3, Vote{epoch}, 50), ElectionEvent::kWon));
+}
+
 TEST(ManualFailover, ForceDoesNotMindOldDataNorNoFailover) {
   Node replica(11);
   ElectionOptions never;

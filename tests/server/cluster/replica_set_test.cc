@@ -273,6 +273,40 @@ TEST_F(SeededNodes, APrimaryHandsOverToTheReplicaWithTheBestPriority) {
   EXPECT_TRUE(run_until([&] { return admits(node(2)); }, 200));
 }
 
+class SlowHandOver : public SeededNodes {
+ protected:
+  void SetUp() override {
+    settings_.places[1].priority = 2;
+    form_set();
+  }
+  // Node 0 hands over while a write waits for its copies. Returns how that wait has ended.
+  Status hand_over_with_write(WriteAcks acks, TimeMs limit_ms) {
+    EXPECT_TRUE(put(node(0), key_).ok());
+    ClusterNode& primary = node(0).cluster();
+    const auto copied = std::make_shared<Status>(Status::incomplete("it still waits"));
+    primary.await({acks, primary.gate().routing()->quorum.term, node(0).log().offset()}, 10'000,
+                  [copied](const Status& result) { *copied = result; });
+    EXPECT_TRUE(primary.hand_over({}).ok());
+    EXPECT_TRUE(run_until([&] { return owns_slots(1); }, limit_ms));
+    return *copied;
+  }
+};
+
+TEST_F(SlowHandOver, FailsNoWriteThatWaitsForAMajority) {
+  for (const size_t replica : {1U, 2U}) node(replica).work().set_sync_delay(500);
+  EXPECT_TRUE(hand_over_with_write(WriteAcks::kMajority, 800).ok());
+}
+
+TEST_F(SlowHandOver, FailsNoWriteThatWaitsForAll) {
+  node(2).work().set_sync_delay(500);
+  EXPECT_TRUE(hand_over_with_write(WriteAcks::kAll, 800).ok());
+}
+
+TEST_F(SlowHandOver, OutlastsTheRepeatOfItsRequest) {
+  node(2).kill();
+  EXPECT_FALSE(hand_over_with_write(WriteAcks::kAll, 2300).ok()) << "it waits for two seconds";
+}
+
 TEST_F(SeededNodes, APrimaryWhoseDiskKeepsFailingHandsOver) {
   form_set();
   for (int i = 0; i < 100; ++i) {
