@@ -5,6 +5,7 @@ syntropy_test(
           merge/collection_nodes_test.cc
           row/collection_test.cc
           row/counter_test.cc
+          engine/deferred_deletion_test.cc
           engine/descriptor_pool_test.cc
           engine/durability_test.cc
           engine/engine_test.cc

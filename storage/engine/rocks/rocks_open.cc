@@ -8,6 +8,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/engine/logged/logged_engine.h"
+#include "storage/engine/rocks/deferred_deletion.h"
 #include "storage/engine/rocks/page_cache_reads.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "storage/engine/rocks/rocks_engine_impl.h"
@@ -219,6 +220,15 @@ size_t most_descriptors(const RocksOptions& options) {
   return ample ? 0 : std::max(kLeast, half);
 }
 
+// The layers that the tables and the log share.
+std::shared_ptr<rocksdb::FileSystem> store_layers(
+    const RocksOptions& options, const std::shared_ptr<rocksdb::FileSystem>& file_system) {
+  const size_t descriptors = most_descriptors(options);
+  const size_t deleted_files = descriptors == 0 ? 64 : 4;
+  return std::make_shared<DeferredDeletion>(
+      std::make_shared<PageCacheReads>(file_system, descriptors), deleted_files);
+}
+
 LogDamagePolicy damage_policy(const RocksOptions& options, Mark mark) {
   if (mark == Mark::kTaken) return LogDamagePolicy::kKeepAll;
   return options.wal_recovery == WalRecovery::kSalvage ? LogDamagePolicy::kKeepPrefix
@@ -235,11 +245,10 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   Result<rocksdb::Options> rocks = rocks_setup(options, parts.block_cache->cache());
   if (!rocks.ok()) return rocks.status();
 
+  const std::shared_ptr<rocksdb::FileSystem> disk = store_layers(options, file_system);
   parts.files = std::make_shared<RecoverableFileSystem>(
       std::make_shared<ReadsAroundDamage>(
-          std::make_shared<StoreFiles>(parts.block_cache->tables()->watch(
-              std::make_shared<PageCacheReads>(file_system, most_descriptors(options)))),
-          parts.damage),
+          std::make_shared<StoreFiles>(parts.block_cache->tables()->watch(disk)), parts.damage),
       options.dir);
   parts.env = rocksdb::NewCompositeEnv(parts.files);
   rocks->env = parts.env.get();
@@ -266,7 +275,7 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   status = raise_format(*tables);
   if (!status.ok()) return status;
   Result<std::unique_ptr<LoggedEngine>> engine =
-      LoggedEngine::open(tables, segment_files_in(options.dir, file_system),
+      LoggedEngine::open(tables, segment_files_in(options.dir, disk),
                          {.buffer_bytes = options.write_buffer_bytes,
                           .on_damage = damage_policy(options, mark),
                           .purge = purge,

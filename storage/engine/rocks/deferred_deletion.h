@@ -1,0 +1,48 @@
+// DeferredDeletion: a layer under RocksDB and the log, with which nobody waits while a deleted file's
+// space is freed.
+//
+// Freeing a large file takes tenths of a second where the file system tells the disk of it (the mount
+// option `discard`). Meanwhile a write-back or a flush would stand still, and soon all writers. So the
+// name goes at once, while a descriptor keeps the file. A thread closes that descriptor.
+//
+// For files of storage/ and tests only: RocksDB stays out of other headers.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include <rocksdb/file_system.h>
+
+#include <condition_variable>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+namespace syntropy {
+
+class DeferredDeletion final : public rocksdb::FileSystemWrapper {
+ public:
+  /// While `max_files` wait to be freed, or no descriptor is left, a deletion frees its file itself.
+  DeferredDeletion(const std::shared_ptr<rocksdb::FileSystem>& base, size_t max_files);
+  /// Waits until all files are freed.
+  ~DeferredDeletion() override;
+
+  const char* Name() const override { return "SyntropyDeferredDeletion"; }
+  rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* dbg) override;
+
+ private:
+  bool hand_over(int descriptor);
+  void close_descriptors();
+
+  const size_t max_files_;
+  std::mutex mutex_;  // guards the next block
+  std::condition_variable changed_;
+  std::deque<int> descriptors_;  // of deleted files
+  bool is_stopping_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace syntropy
