@@ -33,4 +33,4 @@ syntropy_test(
     forgotten_node_test.cc
     replaced_primary_test.cc
     moved_node_test.cc
-  LINK simulation)
+  LINK simulation syntropy_services)

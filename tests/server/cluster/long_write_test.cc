@@ -2,9 +2,11 @@
 // only the test applies spools.
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <set>
 #include <string>
 
+#include "server/services/upkeep/background_pace.h"
 #include "storage/keyspace/spool/spool_applier.h"
 #include "storage/types/element_writer.h"
 #include "tests/server/cluster/cluster_scene.h"
@@ -78,6 +80,10 @@ TEST_F(LongWriteTest, PrimaryKnowsWhenItsStepsPileUpBeforeTheReplica) {
     ASSERT_TRUE(*applier.step());
   }
   EXPECT_TRUE(applier.is_ahead_of_replicas());
+  // Virtual time stands still, so the pace gives up.
+  const auto began = std::chrono::steady_clock::now();
+  pace_spool_step(primary().keyspace());
+  EXPECT_GE(std::chrono::steady_clock::now() - began, std::chrono::milliseconds(100));
   EXPECT_TRUE(run_until([&] { return !applier.is_ahead_of_replicas(); }, kLongMs));
 }
 
