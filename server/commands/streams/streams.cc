@@ -57,7 +57,10 @@ class TrimOptions {
   /// Adds the entry, and trims the stream.
   void add_and_trim(Stream& stream, EntryId id, std::span<const std::string_view> fields) {
     const bool trims_first = call_.tick.spool() != nullptr;  // a spool isn't read back
-    if (trims_first && trim_->max_length != UINT64_MAX) --trim_->max_length;
+    if (trims_first) {
+      trim_->expects_entry = true;
+      if (trim_->max_length != UINT64_MAX) --trim_->max_length;
+    }
     uint64_t removed = trims_first ? apply(stream, fields) : 0;
     stream.add(id, fields);
     notify(call_, kStreamEvent, "xadd");

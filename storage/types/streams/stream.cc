@@ -135,7 +135,7 @@ uint64_t Stream::whole_nodes(RankRange all, uint64_t count, uint64_t min_step) c
                     ++passed;
                     return true;
                   });
-  return whole;
+  return count == all.size() && nodes.is_full() ? count : whole;
 }
 
 // The first `count` entries at these ranks that no group needs.
@@ -187,7 +187,8 @@ uint64_t Stream::trim(const StreamTrim& trim) {
   const uint64_t recent = trim.min_id == EntryId{} ? all.size() : length({trim.min_id});
   uint64_t count =
       std::min(all.size() - std::min({all.size(), recent, trim.max_length}), trim.limit);
-  if (by_nodes && count < all.size()) count = whole_nodes(all, count, trim.min_step);
+  if (by_nodes && (count < all.size() || trim.expects_entry))
+    count = whole_nodes(all, count, trim.min_step);
   if (count == 0) return 0;
   std::vector<RankRange> removed;
   if (trim.references == StreamReferences::kAcknowledged) {

@@ -33,6 +33,8 @@ struct StreamTrim {
   /// Finding the end of a node reads its entries. An approximate trim doesn't try that for fewer
   /// entries than this. 0: the oldest entry gives an estimate.
   uint64_t min_step = 0;
+  /// An entry will be added behind all others. So the last node does not go, unless it is full.
+  bool expects_entry = false;
 };
 
 /// Who reads or claims, and when.

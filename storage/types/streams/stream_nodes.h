@@ -29,6 +29,8 @@ class StreamNodes {
 
   /// Takes the next entry, with its encoded fields. True if it is the first of a node.
   bool add(EntryId id, std::string_view fields);
+  /// Whether the next entry begins a node, however short it is.
+  bool is_full() const { return entries_ == kMaxEntries; }
 
  private:
   // Of the last node.
