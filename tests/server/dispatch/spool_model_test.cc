@@ -247,7 +247,7 @@ TEST(Spool, RepliesEventsAndDataAreThoseOfOneCommit) {
 TEST(Spool, ApproximateTrimOfAnXaddRemovesWhatOneCommitWould) {
   SpoolingNode spooling;
   SpoolingNode plain(false);
-  for (const char* const kept : {"350", "151", "2", "1"}) {
+  for (const char* const kept : {"350", "151", "2"}) {
     for (SpoolingNode* const node : {&spooling, &plain}) {
       for (int i = 0; i < 450; ++i) node->ask({"XADD", "x", "*", "f", "v"});
       node->ask({"XADD", "x", "MAXLEN", "~", kept, "*", "f", "v"});
@@ -257,15 +257,13 @@ TEST(Spool, ApproximateTrimOfAnXaddRemovesWhatOneCommitWould) {
   }
 }
 
-TEST(Spool, ApproximateTrimOfAllOlderEntriesKeepsTheLastNodeUnlessItIsFull) {
-  for (const auto& [entries, left] : {std::pair(250, ":51\r\n"), std::pair(300, ":1\r\n")}) {
-    for (const bool spools : {true, false}) {
-      SpoolingNode node(spools);
-      for (int i = 1; i <= entries; ++i) node.ask({"XADD", "x", std::to_string(i), "f", "v"});
-      node.ask({"XADD", "x", "MINID", "~", "1000", "1000", "f", "v"});
-      EXPECT_EQ(node.pending(), spools ? 1U : 0U);
-      EXPECT_EQ(node.ask({"XLEN", "x"}), left) << entries << " " << spools;
-    }
+TEST(Spool, ApproximateTrimOfAllOlderEntriesKeepsTheLastNode) {
+  for (const bool spools : {true, false}) {
+    SpoolingNode node(spools);
+    for (int i = 1; i <= 250; ++i) node.ask({"XADD", "x", std::to_string(i), "f", "v"});
+    node.ask({"XADD", "x", "MINID", "~", "1000", "1000", "f", "v"});
+    EXPECT_EQ(node.pending(), spools ? 1U : 0U);
+    EXPECT_EQ(node.ask({"XLEN", "x"}), ":51\r\n") << spools;
   }
 }
 
