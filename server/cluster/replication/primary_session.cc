@@ -246,7 +246,7 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   if (options_.check_interval_ms != 0 && check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
 }
 
-PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
+PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {
   Ready ready;
   if (state_ != State::kClosed && now >= last_heard_ + options_.timeout_ms) {
     close("the replica timed out");
@@ -265,7 +265,7 @@ PrimarySession::Ready PrimarySession::take_ready(TimeMs now) {
   }
   work_on_comparison(now, &ready);
   send_control(now, &ready);
-  send_streams(now, &ready);
+  send_streams(now, log_end, &ready);
   if (state_ == State::kClosed) {
     ready.answer.reset();
     ready.send.clear();
@@ -316,20 +316,21 @@ void PrimarySession::send_control(TimeMs now, Ready* ready) {
   control_due_ = now + options_.stream.retry_ms;
 }
 
-void PrimarySession::fill_log() {
+void PrimarySession::fill_log(uint64_t log_end) {
   // Until the rows of a check are frozen, nothing beyond that moment may be sent.
   if (checking() && answerer_->rows() == nullptr) return;
-  for (size_t room = log_out_->room(); room > 0; room = log_out_->room()) {
-    Result<std::string> bytes = reader_->read(room);
+  while (log_out_->room() > 0 && reader_->offset() < log_end) {
+    Result<std::string> bytes =
+        reader_->read(std::min<uint64_t>(log_out_->room(), log_end - reader_->offset()));
     if (!bytes.ok()) return close("the backlog no longer has what the replica needs next");
     if (bytes->empty()) return;
     log_out_->push(std::move(*bytes));
   }
 }
 
-void PrimarySession::send_streams(TimeMs now, Ready* ready) {
+void PrimarySession::send_streams(TimeMs now, uint64_t log_end, Ready* ready) {
   if (!log_out_) return;
-  fill_log();
+  fill_log(log_end);
   if (state_ == State::kClosed) return;
   std::vector<StreamPiece> pieces;
   log_out_->collect(now, &pieces);

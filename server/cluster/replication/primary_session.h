@@ -79,8 +79,9 @@ class PrimarySession {
   void request_sync(uint64_t offset);
   void taken_over(const Result<LogPoint>& result);
   void answered(const Result<std::string>& result, TimeMs now);
-  /// To be called after each of these, at next_deadline(), and when the log has grown.
-  Ready take_ready(TimeMs now);
+  /// To be called after each of these, at next_deadline(), and when the log has grown. Sends none
+  /// of the log from `log_end` on.
+  Ready take_ready(TimeMs now, uint64_t log_end = UINT64_MAX);
   TimeMs next_deadline() const;
 
   State state() const { return state_; }
@@ -128,8 +129,8 @@ class PrimarySession {
   void close(std::string reason);
   bool still_writer() const;
   void send_control(TimeMs now, Ready* ready);
-  void fill_log();
-  void send_streams(TimeMs now, Ready* ready);
+  void fill_log(uint64_t log_end);
+  void send_streams(TimeMs now, uint64_t log_end, Ready* ready);
 
   ReplicationLog& log_;
   RowSessions& rows_;

@@ -43,20 +43,19 @@ ReplicationDriver::ReplicationDriver(Keyspace& keyspace, RowTrees& trees, Transp
 
 ReplicationDriver::~ReplicationDriver() { keyspace_.listeners().remove(this); }
 
-void ReplicationDriver::log_moved() {
-  if (has_replicas_.load(std::memory_order_relaxed) || syncs_log_.load(std::memory_order_relaxed)) {
-    wake();
-  }
-}
-
 // From any thread.
-void ReplicationDriver::wake() {
-  if (woken_.exchange(true)) return;
+void ReplicationDriver::log_moved() {
+  const bool is_wanted =
+      has_replicas_.load(std::memory_order_relaxed) || syncs_log_.load(std::memory_order_relaxed);
+  if (!is_wanted || !pace_.note_commit()) return;
   transport_.post([this] {
-    woken_.store(false);
     pump(transport_.now());
     events_.pumped();
   });
+}
+
+void ReplicationDriver::hasten_shipping() {
+  if (pace_.note_wait(transport_.now())) pump(transport_.now());
 }
 
 // --- roles ---------------------------------------------------------------------------------------
@@ -343,6 +342,8 @@ void ReplicationDriver::tick(TimeMs now) {
 void ReplicationDriver::pump(TimeMs now) {
   if (pumping_ || !settled_) return;
   pumping_ = true;
+  const bool may_rest = !replicas_.empty() && lineage_term_ == 0;
+  const uint64_t log_end = pace_.release(now, may_rest, [this] { return log().offset(); });
   std::vector<StreamId> streams;
   for (const auto& [stream, replica] : replicas_) streams.push_back(stream);
   for (const StreamId stream : streams) {
@@ -350,7 +351,7 @@ void ReplicationDriver::pump(TimeMs now) {
     if (replica.waiting && !hands_over(now)) {
       replica.session->step(*std::exchange(replica.waiting, std::nullopt), now);
     }
-    pump(replica, now);
+    pump(replica, log_end, now);
   }
   pump_upstream(now);
   sync_own_log(now);
@@ -360,7 +361,7 @@ void ReplicationDriver::pump(TimeMs now) {
   show();
 }
 
-void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
+void ReplicationDriver::pump(Downstream& replica, uint64_t log_end, TimeMs now) {
   if (replica.session->state() == PrimarySession::State::kTakingOver) handed_over_ = log().offset();
   const TimeMs stuck = replica.pipe.deadline(UINT64_MAX, options_.primary.timeout_ms);
   if (now >= replica.close_at || now >= stuck) {
@@ -368,7 +369,7 @@ void ReplicationDriver::pump(Downstream& replica, TimeMs now) {
     return replica.pipe.close();
   }
   while (replica.pipe.flush(now, &output_bytes_) && replica.close_at == Transport::kNoAlarm) {
-    PrimarySession::Ready ready = replica.session->take_ready(now);
+    PrimarySession::Ready ready = replica.session->take_ready(now, log_end);
     for (const PrimaryMessage& message : ready.send) replica.pipe.push(message);
     if (!ready.send.empty()) events_.shipping();
     if (ready.take_over) take_over(replica, std::move(*ready.take_over), ready.sender);
@@ -595,6 +596,7 @@ TimeMs ReplicationDriver::next_deadline() const {
   TimeMs deadline = std::min({role_retry_at_, sync_retry_at_, acks_.tracker.next_deadline(),
                               syncs_.tracker.next_deadline()});
   if (!settled_) return deadline;
+  deadline = std::min(deadline, pace_.next_deadline());
   if (leads_) deadline = std::min({deadline, purger_.next_deadline(), witnesses_.next_deadline()});
   for (const auto& [stream, replica] : replicas_) {
     const TimeMs session = replica.close_at != Transport::kNoAlarm
@@ -686,6 +688,7 @@ void ReplicationDriver::await(const Copies& copies, TimeMs deadline,
   acks_.callbacks.emplace(acks_.tracker.wait(copies.offset, copies.acks, deadline),
                           [done = std::move(done)](bool met, uint64_t) { done(met); });
   tell_outcomes();
+  hasten_shipping();
 }
 
 void ReplicationDriver::wait(uint64_t offset, size_t needed, TimeMs deadline,
@@ -693,12 +696,14 @@ void ReplicationDriver::wait(uint64_t offset, size_t needed, TimeMs deadline,
   if (!leading()) return done(false, 0);
   acks_.callbacks.emplace(acks_.tracker.wait(offset, needed, deadline), std::move(done));
   tell_outcomes();
+  hasten_shipping();
 }
 
 void ReplicationDriver::wait_for_syncs(uint64_t offset, size_t needed, TimeMs deadline,
                                        std::function<void(bool, uint64_t)> done) {
   if (!leading()) return done(false, 0);
   sync_to_ = std::max(sync_to_, offset);
+  hasten_shipping();
   for (auto& [stream, replica] : replicas_) replica.session->request_sync(offset);
   syncs_.callbacks.emplace(syncs_.tracker.wait(offset, needed, deadline), std::move(done));
   tell_outcomes();

@@ -39,6 +39,7 @@
 #include "server/cluster/replication/purger.h"
 #include "server/cluster/replication/replica_session.h"
 #include "server/cluster/replication/replication_status.h"
+#include "server/cluster/replication/shipping_pace.h"
 #include "server/cluster/replication/store_work.h"
 #include "server/cluster/replication/stream_pipe.h"
 #include "server/cluster/replication/tree_sessions.h"
@@ -253,7 +254,7 @@ class ReplicationDriver final : private CommitListener {
 
   ReplicationLog& log() const { return *keyspace_.replication_log(); }
   void log_moved() override;
-  void wake();
+  void hasten_shipping();
   void leave_role();
   void change_role();
   void role_changed(uint64_t serial, const Status& result, uint64_t offset);
@@ -261,7 +262,7 @@ class ReplicationDriver final : private CommitListener {
   void close_of(const NodeId& node);
 
   void pump(TimeMs now);
-  void pump(Downstream& replica, TimeMs now);
+  void pump(Downstream& replica, uint64_t log_end, TimeMs now);
   void pump_upstream(TimeMs now);
   void take_over(const Downstream& replica, std::string records, const RowSender& sender);
   void answer(const Downstream& replica, ComparisonAnswerer::Work work, bool changes);
@@ -293,7 +294,7 @@ class ReplicationDriver final : private CommitListener {
   LogApplier applier_;
   TreeSessions rows_;
   Purger purger_;
-  std::atomic<bool> woken_{false};  // a pump is on its way
+  ShippingPace pace_;
   std::atomic<bool> has_replicas_{false};
   std::atomic<bool> syncs_log_{false};  // lineage_term_ isn't 0
 

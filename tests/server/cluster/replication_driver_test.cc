@@ -95,6 +95,43 @@ TEST_F(ReplicationDriverTest, WaitIsMetByAsManyReplicasAsItNeeds) {
   EXPECT_FALSE(primary_.held_by(3, 200));
 }
 
+TEST_F(ReplicationDriverTest, LogThatIsHeldBackLeavesWithoutAFurtherWrite) {
+  lead();
+  join(replica_);
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_TRUE(primary_.store().put("a", std::to_string(i)).ok());
+    run(0);
+    ASSERT_TRUE(primary_.store().put("b", std::to_string(i)).ok());
+    run(10);
+    ASSERT_EQ(replica_.store().log().offset(), primary_.store().log().offset());
+  }
+}
+
+TEST(ShippingPace, GathersTheWritesOfAMillisecondUnlessSomebodyWaits) {
+  ShippingPace pace;
+  uint64_t end = 10;
+  const auto release = [&](TimeMs now) { return pace.release(now, true, [&] { return end; }); };
+  ASSERT_TRUE(pace.note_commit());
+  EXPECT_EQ(release(100), 10U);
+  end = 20;
+  EXPECT_FALSE(pace.note_commit());
+  EXPECT_EQ(release(100), 10U);
+  ASSERT_EQ(pace.next_deadline(), 101U);
+  EXPECT_EQ(release(101), 20U);
+  EXPECT_EQ(release(102), 20U);
+  EXPECT_EQ(pace.next_deadline(), UINT64_MAX) << "nothing was written";
+
+  end = 30;
+  ASSERT_TRUE(pace.note_commit());
+  EXPECT_EQ(release(102), 30U);
+  end = 40;
+  ASSERT_TRUE(pace.note_wait(102));
+  EXPECT_EQ(release(102), 40U);
+  end = 50;
+  ASSERT_TRUE(pace.note_commit());
+  EXPECT_EQ(release(102), 50U);
+}
+
 TEST_F(ReplicationDriverTest, WhoWaitsIsToldNoWhenTheRoleEnds) {
   lead();
   join(replica_);
