@@ -205,6 +205,7 @@ Status Server::open_store() {
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
+  warmer_ = std::make_unique<CacheWarmer>(*engine_, keyspace_->shared().cache);
   if (keyspace_->replication_log() != nullptr && !config->cluster.has_peers()) {
     // It was part of a cluster once, and is on its own now.
     purge_.set_mode(PurgePolicy::Mode::kNever);
@@ -581,6 +582,7 @@ void Server::on_timer() {
   settled_ms_ = now_ms;
   engine_->tend(now_ms);
   memory_->tend();
+  warm_cache();
   mender_->tend();
   feed_->tend();
   compare_users();
@@ -644,6 +646,16 @@ void Server::apply_spools() {
     durability_->note_write();
     applying_spools_.store(false);
     if (more.ok()) apply_spools();
+  });
+}
+
+// As apply_spools(), one step in each job.
+void Server::warm_cache() {
+  if (stopping_ || warming_.exchange(true)) return;
+  workers_->post([this](ThreadStats&) {
+    const bool more = warmer_->step();
+    warming_.store(false);
+    if (more) warm_cache();
   });
 }
 

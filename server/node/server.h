@@ -41,6 +41,7 @@
 #include "server/services/upkeep/snapshots.h"
 #include "storage/engine/durability.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/upkeep/cache_warmer.h"
 #include "storage/upkeep/part_sweeper.h"
 #include "server/node/site_service.h"
 
@@ -106,6 +107,7 @@ class Server {
   void expire();
   void settle_purge();
   void sweep_parts();
+  void warm_cache();
   void apply_spools();
   void tend_evictor();
   void evict_clients();
@@ -117,6 +119,7 @@ class Server {
   std::unique_ptr<Engine> engine_;
   std::unique_ptr<Keyspace> keyspace_;
   std::unique_ptr<PartSweeper> sweeper_;
+  std::unique_ptr<CacheWarmer> warmer_;
   std::unique_ptr<MemoryKeeper> memory_;
   std::unique_ptr<RowTrees> trees_;  // null: none are kept
   std::unique_ptr<Durability> durability_;
@@ -149,6 +152,7 @@ class Server {
   std::atomic<uint64_t> stall_until_us_{0};
   std::atomic<bool> expiring_{false};  // a worker is draining the expiry index
   std::atomic<bool> sweeping_{false};
+  std::atomic<bool> warming_{false};
   std::atomic<bool> applying_spools_{false};
   std::atomic<bool> evicting_{false};
   std::atomic<bool> compacting_{false};

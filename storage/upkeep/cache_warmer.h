@@ -1,0 +1,46 @@
+// CacheWarmer: reads all rows into the row cache, once clients have shown that they need many of them.
+//
+// After a start, the first use of each key searches the table files, also if it is a write. Reading
+// the rows in their order costs a tenth of that. A *pass* over all rows begins when these hold:
+//
+//   1. The cache has missed as often as the store has blocks. So the misses have read about as much
+//      as the pass will, and a node whose clients use few keys keeps its memory.
+//   2. The cache has room for all rows, by the size of the table files.
+//   3. There was no pass yet, or as many rows were evicted since.
+//
+// A pass ends early at an error, and before it would push rows out.
+//
+// Thread safety: one thread at a time, which may wait for the disk. It takes no lock of the keyspace.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "storage/engine/engine.h"
+#include "storage/keyspace/cache/row_cache.h"
+
+namespace syntropy {
+
+class CacheWarmer {
+ public:
+  /// Fewer misses are not worth a pass, however small the store is.
+  static constexpr uint64_t kMinMisses = 4096;
+
+  /// Both must outlive this.
+  CacheWarmer(Engine& engine, RowCache& cache) : engine_(engine), cache_(cache) {}
+
+  /// Reads some rows if a pass is due or under way. True: the pass goes on.
+  bool step();
+
+ private:
+  bool is_due(const RowCacheStats& stats) const;
+  bool read_some();
+
+  Engine& engine_;
+  RowCache& cache_;
+  std::optional<std::string> next_key_;  // unset: no pass is under way
+  std::optional<RowCacheStats> after_last_pass_;
+};
+
+}  // namespace syntropy
