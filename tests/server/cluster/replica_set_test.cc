@@ -293,7 +293,7 @@ class SlowHandOver : public SeededNodes {
 };
 
 TEST_F(SlowHandOver, FailsNoWriteThatWaitsForAMajority) {
-  for (const size_t replica : {1U, 2U}) node(replica).work().set_sync_delay(500);
+  node(0).work().set_sync_delay(500);
   EXPECT_TRUE(hand_over_with_write(WriteAcks::kMajority, 800).ok());
 }
 

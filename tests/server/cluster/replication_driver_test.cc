@@ -98,13 +98,14 @@ TEST_F(ReplicationDriverTest, WaitIsMetByAsManyReplicasAsItNeeds) {
 TEST_F(ReplicationDriverTest, LogThatIsHeldBackLeavesWithoutAFurtherWrite) {
   lead();
   join(replica_);
-  for (int i = 0; i < 20; ++i) {
-    ASSERT_TRUE(primary_.store().put("a", std::to_string(i)).ok());
+  run(10);
+  network_.cut(replica_.host(), primary_.host());  // an acknowledgement would wake the primary
+  for (const char* const key : {"a", "b"}) {
+    ASSERT_TRUE(primary_.store().put(key, "v").ok());
     run(0);
-    ASSERT_TRUE(primary_.store().put("b", std::to_string(i)).ok());
-    run(10);
-    ASSERT_EQ(replica_.store().log().offset(), primary_.store().log().offset());
   }
+  run(10);
+  EXPECT_TRUE(replica_.has_row("a") && replica_.has_row("b"));
 }
 
 TEST(ShippingPace, GathersTheWritesOfAMillisecondUnlessSomebodyWaits) {
