@@ -205,7 +205,7 @@ Status Server::open_store() {
   if (!keyspace.ok()) return keyspace.status();
   keyspace_ = std::move(*keyspace);
   sweeper_ = std::make_unique<PartSweeper>(*keyspace_);
-  warmer_ = std::make_unique<CacheWarmer>(*engine_, keyspace_->shared().cache);
+  warmer_ = std::make_unique<CacheWarmer>(*keyspace_);
   if (keyspace_->replication_log() != nullptr && !config->cluster.has_peers()) {
     // It was part of a cluster once, and is on its own now.
     purge_.set_mode(PurgePolicy::Mode::kNever);

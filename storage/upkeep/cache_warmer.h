@@ -19,6 +19,7 @@
 
 #include "storage/engine/engine.h"
 #include "storage/keyspace/cache/row_cache.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace syntropy {
 
@@ -27,7 +28,9 @@ class CacheWarmer {
   /// Fewer misses are not worth a pass, however small the store is.
   static constexpr uint64_t kMinMisses = 4096;
 
-  /// Both must outlive this.
+  // What they are given must outlive this.
+  explicit CacheWarmer(Keyspace& keyspace)
+      : CacheWarmer(keyspace.engine(), keyspace.shared().cache) {}
   CacheWarmer(Engine& engine, RowCache& cache) : engine_(engine), cache_(cache) {}
 
   /// Reads some rows if a pass is due or under way. True: the pass goes on.
