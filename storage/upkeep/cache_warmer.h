@@ -1,7 +1,7 @@
 // CacheWarmer: reads all rows into the row cache, once clients have shown that they need many of them.
 //
 // After a start, the first use of each key searches the table files, also if it is a write. Reading
-// the rows in their order costs a tenth of that. A *pass* over all rows begins when these hold:
+// the rows in their order costs much less. A *pass* over all rows begins when these hold:
 //
 //   1. The cache has missed as often as the store has blocks. So the misses have read about as much
 //      as the pass will, and a node whose clients use few keys keeps its memory.
@@ -28,7 +28,7 @@ class CacheWarmer {
   /// Fewer misses are not worth a pass, however small the store is.
   static constexpr uint64_t kMinMisses = 4096;
 
-  // What they are given must outlive this.
+  // The arguments must outlive this.
   explicit CacheWarmer(Keyspace& keyspace)
       : CacheWarmer(keyspace.engine(), keyspace.shared().cache) {}
   CacheWarmer(Engine& engine, RowCache& cache) : engine_(engine), cache_(cache) {}

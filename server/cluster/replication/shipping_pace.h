@@ -26,7 +26,7 @@ class ShippingPace {
 
   /// The log has grown. True: the caller must see to a call of release().
   bool note_commit() { return !is_due_.exchange(true); }
-  /// Somebody waits for copies. True: release() has held back some log, and should be called now.
+  /// Somebody waits for copies. True: release() may have held back log, and should be called now.
   bool note_wait(TimeMs now) {
     eager_until_ = now + kEagerMs;
     return is_resting_;

@@ -1,5 +1,5 @@
-// DeferredDeletion: a layer under RocksDB and the log, with which nobody waits while a deleted file's
-// space is freed.
+// DeferredDeletion: a layer under RocksDB and the log, which frees a deleted file's space in the
+// background. RocksDB's SstFileManager can do that too, but knows nothing of the log's segments.
 //
 // Freeing a large file takes tenths of a second where the file system tells the disk of it (the mount
 // option `discard`). Meanwhile a write-back or a flush would stand still, and soon all writers. So the
