@@ -19,6 +19,7 @@ from disk_space_test import stored_bytes
 from harness.case import main, wait_until
 from harness.cli import CLI, FAR, CompareCase, cli, fill, key, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.refusing_relay import RefusingRelay
 from harness.waiting import plain
 
 PATIENT_MS = 30000  # no node is taken for dead on a busy machine
@@ -189,6 +190,41 @@ class SingleNode(BackupCase):
         self.assert_same(self.source, self.target)
         for wrong in ("", "9-8", "16384"):
             self.assertIn("--slots", self.restore(self.target, "--slots", wrong, code=2))
+
+    def test_a_passing_refusal_is_repeated_with_what_builds_on_it(self):
+        write_all_types(self.client)
+        self.create(self.source)
+        refusals = itertools.cycle([b"CLUSTERDOWN The cluster is down", b"TRYAGAIN later",
+                                    b"LOADING data", b"CLUSTERDOWN Hash slot not served"])
+        seen = set()
+
+        def refuse_once(command):
+            if command[0] in (b"RESTORE", b"HSET", b"RPUSH", b"SET") and command not in seen:
+                seen.add(command)
+                return next(refusals)
+            return None
+
+        with RefusingRelay(self.target, refuse_once) as relay:
+            self.restore(relay)
+        self.assertLessEqual({b"RESTORE", b"HSET", b"RPUSH"}, {command[0] for command in seen})
+        self.assert_same(self.source, self.target)
+        expiries = ["HPEXPIRETIME", "hash600", "FIELDS", 600, *(i / 7 for i in range(600))]
+        self.assertEqual(self.copy.call(*expiries), self.client.call(*expiries))
+
+    def test_a_write_that_may_have_run_is_not_repeated(self):
+        write_all_types(self.client)
+        self.create(self.source)
+        pushes = []
+
+        def break_at_push(command):
+            if command[0] != b"RPUSH":
+                return None
+            pushes.append(command)
+            return b"CLUSTERDOWN the connection to a node broke"
+
+        with RefusingRelay(self.target, break_at_push) as relay:
+            self.assertIn("list600", self.restore(relay, code=1))
+        self.assertEqual(len(pushes), 1)
 
     def test_damage_to_any_file_is_found_before_anything_is_written(self):
         fill(self.client, 100)

@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
+#include <set>
 #include <sstream>
+#include <thread>
 
 #include "server/protocol/resp/quoting.h"
 #include "storage/types/types.h"
@@ -14,6 +17,29 @@ namespace {
 constexpr size_t kCommandBytes = size_t{1} << 20;
 constexpr size_t kKeyCostBytes = 128;  // added for each key, which bounds their number
 constexpr size_t kMostToldFailures = 10;
+constexpr auto kRefusalPatience = std::chrono::seconds(60);
+constexpr auto kFirstPause = std::chrono::milliseconds(10);
+constexpr auto kMaxPause = std::chrono::milliseconds(1000);
+
+// Whether the command has not run, for a reason that passes by itself. After other errors that
+// begin with CLUSTERDOWN, the command may have run.
+bool is_passing_refusal(const RespReply& reply) {
+  return reply.is_error("CLUSTERDOWN The cluster is down") ||
+         reply.is_error("CLUSTERDOWN Hash slot not served") || reply.is_error("TRYAGAIN ") ||
+         reply.is_error("LOADING ");
+}
+
+// The commands to send again: each refused one, and the later ones of its key, which build on it.
+std::vector<size_t> refused_commands(const std::vector<RespCommand>& commands,
+                                     const std::vector<RespReply>& replies) {
+  std::vector<size_t> refused;
+  std::set<std::string_view> keys;
+  for (size_t i = 0; i < commands.size(); ++i) {
+    if (is_passing_refusal(replies[i])) keys.insert(commands[i][1]);
+    if (keys.contains(commands[i][1])) refused.push_back(i);
+  }
+  return refused;
+}
 
 std::vector<RespCommand> commands_to_add(const std::string& key, const ValueContent& step) {
   // Only Syntropy has such a type, and it takes pieces.
@@ -127,9 +153,33 @@ bool RestoreTarget::was_taken(const std::string& key, const RespReply& reply) {
   return !reply.is_error();
 }
 
-Result<RespReply> RestoreTarget::ask(uint16_t db, const RespCommand& command) {
+// Of the commands of one key, all but the first must do no harm if they run twice.
+Result<std::vector<RespReply>> RestoreTarget::ask_all(uint16_t db,
+                                                      const std::vector<RespCommand>& commands) {
   const Result<RespRouter*> nodes = router(db);
-  Result<std::vector<RespReply>> replies = nodes.ok() ? (*nodes)->ask({command}) : nodes.status();
+  Result<std::vector<RespReply>> replies = nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
+  const auto deadline = std::chrono::steady_clock::now() + kRefusalPatience;
+  for (auto pause = kFirstPause; replies.ok(); pause = std::min(2 * pause, kMaxPause)) {
+    const std::vector<size_t> refused = refused_commands(commands, *replies);
+    if (refused.empty()) break;
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return Status::unavailable(fmt::format("{} has refused writes for {} s: {}", address_.text(),
+                                             kRefusalPatience.count(),
+                                             (*replies)[refused.front()].text));
+    }
+    std::this_thread::sleep_for(pause);
+    std::vector<RespCommand> repeated;
+    repeated.reserve(refused.size());
+    for (const size_t i : refused) repeated.push_back(commands[i]);
+    Result<std::vector<RespReply>> again = (*nodes)->ask(repeated);
+    if (!again.ok()) return again;
+    for (size_t i = 0; i < refused.size(); ++i) (*replies)[refused[i]] = std::move((*again)[i]);
+  }
+  return replies;
+}
+
+Result<RespReply> RestoreTarget::ask(uint16_t db, const RespCommand& command) {
+  Result<std::vector<RespReply>> replies = ask_all(db, {command});
   if (!replies.ok()) return replies.status();
   if (replies->front().is_error())
     return Status::unavailable(address_.text() + ": " + replies->front().text);
@@ -157,9 +207,7 @@ Result<bool> RestoreTarget::begin_steps(uint16_t db, const std::string& key,
 
 // False: the node has refused it.
 Result<bool> RestoreTarget::send_step(uint16_t db, const std::vector<RespCommand>& commands) {
-  const Result<RespRouter*> nodes = router(db);
-  const Result<std::vector<RespReply>> replies =
-      nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
+  const Result<std::vector<RespReply>> replies = ask_all(db, commands);
   if (!replies.ok()) return replies.status();
   return std::all_of(replies->begin(), replies->end(),
                      [&](const RespReply& reply) { return was_taken(commands[0][1], reply); });
@@ -196,9 +244,7 @@ Status RestoreTarget::write(uint16_t db, const std::string& key, Tick& tick,
 Status RestoreTarget::flush() {
   batched_bytes_ = 0;
   for (const auto& [db, commands] : std::exchange(batches_, {})) {
-    const Result<RespRouter*> nodes = router(db);
-    const Result<std::vector<RespReply>> replies =
-        nodes.ok() ? (*nodes)->ask(commands) : nodes.status();
+    const Result<std::vector<RespReply>> replies = ask_all(db, commands);
     if (!replies.ok()) return replies.status();
     for (size_t i = 0; i < commands.size(); ++i)
       counts_.written += was_taken(commands[i][1], (*replies)[i]);

@@ -4,7 +4,9 @@
 // in steps, so its size has no limit. Until its last step, a marker key says that it is unfinished. So a
 // later restore doesn't take what an interrupted one has left for a key that exists.
 //
-// Errors are those of RespRouter. A key that a node refuses is counted, and is no error.
+// Errors are those of RespRouter. A key that a node refuses is counted, and is no error. While the
+// cluster is down, a slot moves or a node loads, the commands of keys are repeated: kUnavailable after
+// a minute.
 //
 // Thread safety: one thread.
 #pragma once
@@ -53,6 +55,7 @@ class RestoreTarget {
 
  private:
   Result<RespRouter*> router(uint16_t db);
+  Result<std::vector<RespReply>> ask_all(uint16_t db, const std::vector<RespCommand>& commands);
   Result<RespReply> ask(uint16_t db, const RespCommand& command);
   Result<bool> begin_steps(uint16_t db, const std::string& key, const ValueContent& first);
   Result<bool> send_step(uint16_t db, const std::vector<RespCommand>& commands);
