@@ -11,6 +11,7 @@ syntropy_library(
           logged/log_format.cc
           logged/log_replay.cc
           logged/logged_engine.cc
+          logged/segment_keys.cc
           logged/value_patch.cc
           logged/write_ahead_log.cc
           logged/write_back.cc

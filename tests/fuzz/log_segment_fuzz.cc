@@ -11,6 +11,7 @@
 
 #include "storage/engine/logged/log_replay.h"
 #include "tests/fuzz/check.h"
+#include "tests/support/apply_patch.h"
 #include "tests/support/memory_segments.h"
 
 namespace syntropy {
@@ -51,7 +52,7 @@ void check_patch(std::string_view before, std::string_view after) {
   if (!patch) return;
   ByteReader reader({room.data(), patch->bytes});
   std::string value(before);
-  SYNTROPY_CHECK(apply_patch(&reader, &value) && reader.at_end() && value == after);
+  SYNTROPY_CHECK(testing::apply_patch(&reader, &value) && reader.at_end() && value == after);
 }
 
 }  // namespace

@@ -43,11 +43,15 @@ Result<std::vector<uint64_t>> MemorySegments::list() {
   return numbers;
 }
 
-Result<std::string> MemorySegments::read(uint64_t segment) {
+Result<std::string> MemorySegments::read_part(uint64_t segment, uint64_t offset,
+                                              uint64_t max_bytes) {
   const std::lock_guard lock(mutex_);
   const auto found = segments_.find(segment);
   if (found == segments_.end()) return Status::io_error(path(segment) + " does not exist");
-  return found->second.bytes;
+  const std::string& bytes = found->second.bytes;
+  std::string part = bytes.substr(std::min<uint64_t>(offset, bytes.size()), max_bytes);
+  if (offset + part.size() > unreadable_from_) return Status::io_error(path(segment) + " fails");
+  return part;
 }
 
 Result<std::unique_ptr<SegmentFile>> MemorySegments::create(uint64_t segment) {
@@ -85,8 +89,14 @@ void MemorySegments::fail_next_create(Status status) {
   next_create_ = std::move(status);
 }
 
+void MemorySegments::fail_reads_from(uint64_t offset) {
+  const std::lock_guard lock(mutex_);
+  unreadable_from_ = offset;
+}
+
 void MemorySegments::mend() {
   const std::lock_guard lock(mutex_);
+  unreadable_from_ = UINT64_MAX;
   next_append_ = next_sync_ = next_create_ = Status();
 }
 

@@ -19,7 +19,7 @@ namespace syntropy::testing {
 class MemorySegments final : public SegmentFiles {
  public:
   Result<std::vector<uint64_t>> list() override;
-  Result<std::string> read(uint64_t segment) override;
+  Result<std::string> read_part(uint64_t segment, uint64_t offset, uint64_t max_bytes) override;
   Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) override;
   Status sync(uint64_t segment) override;
   void remove(uint64_t segment) override;
@@ -30,6 +30,8 @@ class MemorySegments final : public SegmentFiles {
   void fail_next_append(Status status);
   void fail_next_sync(Status status);
   void fail_next_create(Status status);
+  /// Every read fails that goes beyond so many bytes of a segment.
+  void fail_reads_from(uint64_t offset);
   /// None of them fails any more.
   void mend();
 
@@ -58,6 +60,7 @@ class MemorySegments final : public SegmentFiles {
   Status next_append_;
   Status next_sync_;
   Status next_create_;
+  uint64_t unreadable_from_ = UINT64_MAX;
   uint64_t appended_bytes_ = 0;
   uint64_t syncs_ = 0;
 };

@@ -206,18 +206,11 @@ std::unique_lock<std::mutex> RowTrees::catch_up() {
 
 void RowTrees::catch_up(Noted noted) {
   if (noted.killed != KilledRows::kNone) clear(noted.killed == KilledRows::kSome);
-  // The memory of a change lies elsewhere than that of the one before.
-  constexpr size_t kAhead = 8;
-  const std::vector<MarkChange>& changes = noted.changes;
-  for (size_t i = 0; i < changes.size(); ++i) {
-    if (i + 2 * kAhead < changes.size()) tree_->prefetch_slot(changes[i + 2 * kAhead].position());
-    if (i + kAhead < changes.size()) tree_->prefetch_leaf(changes[i + kAhead].position());
-    apply(changes[i]);
-  }
+  apply(noted.changes);
   changes_since_save_ += noted.changes.size();
   applied_ = std::max(applied_, noted.commit);
   noted.changes.clear();
-  if (changes.capacity() <= kMostSpare) spare_changes_ = std::move(noted.changes);
+  if (noted.changes.capacity() <= kMostSpare) spare_changes_ = std::move(noted.changes);
 }
 
 void RowTrees::clear(bool stale) {
@@ -233,6 +226,16 @@ void RowTrees::clear(bool stale) {
 void RowTrees::make_stale(uint16_t slot) {
   stale_slots_ += !stale_[slot];
   stale_[slot] = true;
+}
+
+void RowTrees::apply(std::span<const MarkChange> changes) {
+  // The memory of a change lies elsewhere than that of the one before.
+  constexpr size_t kAhead = 8;
+  for (size_t i = 0; i < changes.size(); ++i) {
+    if (i + 2 * kAhead < changes.size()) tree_->prefetch_slot(changes[i + 2 * kAhead].position());
+    if (i + kAhead < changes.size()) tree_->prefetch_leaf(changes[i + kAhead].position());
+    apply(changes[i]);
+  }
 }
 
 void RowTrees::apply(const MarkChange& change) {
@@ -403,7 +406,7 @@ void RowTrees::apply_marks(const SlotMarks& marks, const Reading& since) {
     stale_[slot] = false;
     outgrown_[slot] = false;
   }
-  for (const MarkChange& change : since.changes) apply(change);
+  apply(since.changes);
   rebuilt_slots_ += marks.slots.size();
   rows_read_ += marks.rows;
 }

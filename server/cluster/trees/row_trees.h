@@ -209,6 +209,7 @@ class RowTrees final : private CommitListener {
   Noted take_noted();
   void clear(bool stale);
   Status check_ready(const SlotRanges& slots) const;
+  void apply(std::span<const MarkChange> changes);
   void apply(const MarkChange& change);
   void note_outgrown(uint16_t slot);
   void note_shrunk_slots();

@@ -93,8 +93,8 @@ bool RowTrees::load_file(uint64_t stored) {
     databases_ |= commit.databases;
     for (const MarkChange& change : commit.changes) {
       if (const auto position = change.unhashed_position()) unhashed.push_back(*position);
-      apply(change);
     }
+    apply(commit.changes);
     changes_since_save_ += commit.changes.size();
   });
   if (!replayed.ok()) {

@@ -1,81 +1,44 @@
 #include "storage/engine/logged/log_replay.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
+#include <cassert>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "storage/engine/logged/segment_keys.h"
+
 namespace syntropy {
 namespace {
 
-// The keys that a segment has named so far, with their values.
-class SegmentKeys {
+// The part of a segment that a replay has in memory. A whole segment may have a gigabyte.
+class SegmentWindow {
  public:
-  /// `changes` must outlive this. False if they are ill-formed.
-  bool apply(std::string_view changes) {
-    ByteReader reader(changes);
-    while (!reader.at_end()) {
-      uint64_t head = 0;
-      if (!reader.read_varint64(&head)) return false;
-      const auto kind = static_cast<ChangeKind>(head & ((1U << kChangeKindBits) - 1));
-      if (!apply(kind, head >> kChangeKindBits, &reader)) return false;
-    }
-    return true;
-  }
+  SegmentWindow(SegmentFiles& files, uint64_t segment) : files_(files), segment_(segment) {}
 
-  void move_to(DirtyTable& table, uint64_t sequence) {
-    constexpr size_t kAhead = 8;
-    for (size_t i = 0; i < keys_.size(); ++i) {
-      if (i + kAhead < keys_.size()) table.prefetch_slot(keys_[i + kAhead].hash);
-      const Key key = std::move(keys_[i]);
-      RowRef row = key.is_erased ? RowRef() : RowBlock::make(key.hash, key.name, key.value());
-      table.set(table.find_or_add(key.hash, key.name), std::move(row), sequence, {});
+  /// The segment from `offset` on: at least `bytes`, unless it ends before, or status() is an error.
+  /// Offsets don't go back. The result is valid until the next call.
+  std::string_view from(uint64_t offset, uint64_t bytes) {
+    assert(offset >= begin_ && offset - begin_ <= held_.size());
+    if (!holds_end_ && held_.size() - (offset - begin_) < bytes) {
+      bytes = std::max(bytes, kReplayWindowBytes);
+      Result<std::string> read = files_.read_part(segment_, offset, bytes);
+      status_ = read.status();
+      held_ = read.ok() ? *std::move(read) : std::string();
+      begin_ = offset;
+      holds_end_ = held_.size() < bytes;
     }
+    return std::string_view(held_).substr(offset - begin_);
   }
+  const Status& status() const { return status_; }
 
  private:
-  struct Key {
-    std::string_view name;
-    uint64_t hash = 0;
-    bool is_erased = false;
-    std::string_view logged = {};               // the value as it lies in the segment...
-    std::unique_ptr<std::string> patched = {};  // ...unless it has been patched since
-
-    std::string_view value() const { return patched ? std::string_view(*patched) : logged; }
-  };
-
-  bool apply(ChangeKind kind, uint64_t operand, ByteReader* reader) {
-    if (kind == ChangeKind::kPutNew || kind == ChangeKind::kEraseNew) {
-      std::string_view name;
-      if (!reader->read_bytes(operand, &name)) return false;
-      operand = keys_.size();
-      keys_.push_back({.name = name, .hash = XXH3_64bits(name.data(), name.size())});
-    }
-    if (operand >= keys_.size()) return false;
-    Key& key = keys_[operand];
-    switch (kind) {
-      case ChangeKind::kPutNew:
-      case ChangeKind::kPut: {
-        uint32_t bytes = 0;
-        key.is_erased = false;
-        key.patched.reset();
-        return reader->read_varint32(&bytes) && reader->read_bytes(bytes, &key.logged);
-      }
-      case ChangeKind::kEraseNew:
-      case ChangeKind::kErase:
-        key.is_erased = true;
-        key.patched.reset();
-        return true;
-      case ChangeKind::kPatch:
-        if (!key.patched) key.patched = std::make_unique<std::string>(key.logged);
-        return !key.is_erased && apply_patch(reader, key.patched.get());
-    }
-    return false;
-  }
-
-  std::vector<Key> keys_;  // by their numbers
+  SegmentFiles& files_;
+  const uint64_t segment_;
+  std::string held_;
+  uint64_t begin_ = 0;  // of held_, in the segment
+  bool holds_end_ = false;
+  Status status_;
 };
 
 class Replay {
@@ -105,17 +68,19 @@ class Replay {
 
  private:
   Status read_segment(uint64_t segment) {
-    const Result<std::string> bytes = files_.read(segment);
-    if (!bytes.ok()) return bytes.status();
+    SegmentWindow window(files_, segment);
     SegmentKeys keys;
     size_t offset = 0;
-    while (offset < bytes->size()) {
-      const std::string_view rest = std::string_view(*bytes).substr(offset);
+    while (true) {
+      std::string_view rest = window.from(offset, CommitHeader::kBytes);
+      if (rest.empty()) break;
       const std::optional<CommitHeader> header = read_commit_header(rest, {segment, offset});
       if (header && !continues(*header, offset)) {
         note_hole(offset == 0 && last_applied_ != 0 ? last_applied_ : segment);
         break;
       }
+      if (header) rest = window.from(offset, CommitHeader::kBytes + header->body_bytes);
+      if (!window.status().ok()) break;
       const auto body = header ? read_commit_body(rest, *header) : std::nullopt;
       if (!header || !body) {
         note_hole(segment);
@@ -128,9 +93,9 @@ class Replay {
       note_applied(segment, *header);
       offset += CommitHeader::kBytes + body->size();
     }
-    read_promises(*bytes, {segment, offset});
+    read_promises(window, {segment, offset});
     keys.move_to(*replayed_.table, replayed_.sequence);
-    return {};
+    return window.status();
   }
 
   bool continues(const CommitHeader& header, size_t offset) const {
@@ -152,11 +117,13 @@ class Replay {
   }
 
   // Looks for intact headers among the bytes that were not applied.
-  void read_promises(std::string_view bytes, LogPlace place) {
-    while ((place.offset = bytes.find(CommitHeader::kFirstByte, place.offset)) != bytes.npos) {
-      const auto header = read_commit_header(bytes.substr(place.offset), place);
+  void read_promises(SegmentWindow& window, LogPlace place) {
+    while (true) {
+      const std::string_view rest = window.from(place.offset, CommitHeader::kBytes);
+      if (rest.size() < CommitHeader::kBytes) return;
+      const auto header = read_commit_header(rest, place);
       if (header) promised_ = std::max(promised_, header->durable);
-      ++place.offset;
+      place.offset += std::min(rest.find(CommitHeader::kFirstByte, 1), rest.size());
     }
   }
 

@@ -24,6 +24,9 @@
 
 namespace syntropy {
 
+/// A replay reads so many bytes of a segment at a time, or one longer commit.
+inline constexpr uint64_t kReplayWindowBytes = uint64_t{1} << 20;
+
 enum class ReplayScope {
   kPrefix,       // as above
   kAllSegments,  // the beginning of every segment, whatever is lost before it: for a salvage

@@ -31,8 +31,9 @@ class SegmentFiles {
 
   /// The numbers of the segments that exist, ascending.
   virtual Result<std::vector<uint64_t>> list() = 0;
-  /// All bytes of the segment.
-  virtual Result<std::string> read(uint64_t segment) = 0;
+  /// The segment's bytes from `offset` on: `max_bytes` of them, unless it ends before.
+  virtual Result<std::string> read_part(uint64_t segment, uint64_t offset, uint64_t max_bytes) = 0;
+  Result<std::string> read(uint64_t segment) { return read_part(segment, 0, UINT64_MAX); }
   /// Makes an empty segment, also where one exists. Its name is durable when this returns.
   virtual Result<std::unique_ptr<SegmentFile>> create(uint64_t segment) = 0;
   /// Makes a segment durable that an earlier process has written.

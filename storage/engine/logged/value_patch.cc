@@ -219,7 +219,7 @@ size_t max_patch_bytes(Splices splices) {
   return bytes;
 }
 
-bool apply_patch(ByteReader* patch, std::string* value) {
+bool read_patch(ByteReader* patch, std::vector<Splice>* splices) {
   size_t at = 0;
   for (uint64_t head = 0; (head & kSpliceIsLast) == 0;) {
     uint64_t kept = 0;
@@ -229,11 +229,15 @@ bool apply_patch(ByteReader* patch, std::string* value) {
     if ((head & kSpliceResizes) != 0) patch->read_varint64(&dropped);
     std::string_view added;
     if (!patch->read_bytes(head >> kSpliceFlagBits, &added)) return false;
-    if (kept > value->size() - at || dropped > value->size() - at - kept) return false;
-    value->replace(at + kept, dropped, added);
-    at += kept + added.size();
+    if (kept > SIZE_MAX - at || dropped > SIZE_MAX - at - kept) return false;
+    splices->push_back({at + kept, dropped, added});
+    at += kept + dropped;
   }
   return true;
+}
+
+bool fits_value(Splices splices, size_t value_bytes) {
+  return splices.back().offset + splices.back().dropped <= value_bytes;
 }
 
 }  // namespace syntropy

@@ -15,8 +15,8 @@
 
 #include <cstddef>
 #include <optional>
-#include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/base/coding.h"
 #include "storage/base/splice.h"
@@ -43,8 +43,10 @@ std::optional<WrittenPatch> write_patch(std::string_view before, std::string_vie
 WrittenPatch write_patch(std::string_view before, Splices splices, char* room);
 size_t max_patch_bytes(Splices splices);
 
-/// Takes one patch off the reader, and applies it. False if the patch is ill-formed or doesn't fit the
-/// value, which may then be changed in part.
-bool apply_patch(ByteReader* patch, std::string* value);
+/// Takes one patch off the reader, and appends its splices, which point into the reader's bytes. False
+/// if the patch is ill-formed.
+bool read_patch(ByteReader* patch, std::vector<Splice>* splices);
+/// Whether the splices of one patch lie within a value of so many bytes.
+bool fits_value(Splices splices, size_t value_bytes);
 
 }  // namespace syntropy

@@ -50,15 +50,16 @@ class SegmentsInDirectory final : public SegmentFiles {
     return segments;
   }
 
-  Result<std::string> read(uint64_t segment) override {
+  Result<std::string> read_part(uint64_t segment, uint64_t offset, uint64_t max_bytes) override {
     uint64_t size = 0;
     std::unique_ptr<rocksdb::FSSequentialFile> file;
     rocksdb::IOStatus status = disk_->GetFileSize(path(segment), {}, &size, nullptr);
     if (status.ok()) status = disk_->NewSequentialFile(path(segment), {}, &file, nullptr);
+    if (status.ok()) status = file->Skip(offset);
     if (!status.ok()) return from_rocks(status);
-    std::string bytes(size, '\0');
+    std::string bytes(std::min(size - std::min(size, offset), max_bytes), '\0');
     rocksdb::Slice got;
-    status = file->Read(size, {}, &got, bytes.data(), nullptr);
+    status = file->Read(bytes.size(), {}, &got, bytes.data(), nullptr);
     if (!status.ok()) return from_rocks(status);
     bytes.resize(got.size());
     return bytes;

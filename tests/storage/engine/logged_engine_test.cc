@@ -221,6 +221,36 @@ TEST_F(LoggedEngineTest, EveryDamagedByteOfSyncedCommitsIsNamed) {
   EXPECT_EQ(contents_of(engine()).size(), 5U);
 }
 
+TEST_F(LoggedEngineTest, SegmentOfManyWindowsIsReplayedAndItsDamageFound) {
+  reopen(64 * kReplayWindowBytes);
+  const uint64_t segment = newest_segment();
+  Contents written;
+  SeededRandom random(1);
+  // Commits end anywhere in a window, and one is longer than two. Their bytes begin like headers.
+  for (int i = 0; i < 60; ++i) {
+    const size_t bytes = i == 30 ? 2 * kReplayWindowBytes : random.below(kReplayWindowBytes / 8);
+    const std::string key = std::to_string(i);
+    written[key] = std::string(bytes, CommitHeader::kFirstByte);
+    ASSERT_TRUE(testing::put(engine(), key, written[key]).ok());
+  }
+  ASSERT_TRUE(engine().sync().ok());
+  written["last"] = "says that the others were synced";
+  ASSERT_TRUE(testing::put(engine(), "last", written["last"]).ok());
+  disk_.kill();
+  ASSERT_GT(disk_.log().bytes(segment).size(), 4 * kReplayWindowBytes);
+
+  disk_.log().bytes(segment)[CommitHeader::kBytes] ^= 1;
+  EXPECT_THAT(refusal(), HasSubstr(disk_.log().path(segment) + " is damaged"));
+  disk_.log().bytes(segment)[CommitHeader::kBytes] ^= 1;
+  disk_.log().fail_reads_from(3 * kReplayWindowBytes);
+  const auto replayed =
+      replay_log(disk_.log(), {segment, segment, 0, 0}, ReplayScope::kAllSegments);
+  EXPECT_TRUE(replayed.status().is(StatusCode::kIoError)) << "a failed read is no torn tail";
+  disk_.log().mend();
+  ASSERT_TRUE(disk_.open().ok());
+  EXPECT_TRUE(contents_of(engine()) == written);
+}
+
 TEST_F(LoggedEngineTest, SegmentBehindALostTailIsDropped) {
   reopen(8192);
   const uint64_t segment = newest_segment();

@@ -10,6 +10,7 @@
 #include "storage/base/random.h"
 #include "storage/base/row_block.h"
 #include "storage/engine/logged/value_patch.h"
+#include "tests/support/apply_patch.h"
 #include "tests/support/soak.h"
 
 namespace syntropy {
@@ -65,7 +66,7 @@ TEST(Splice, PatchGivesTheNewValue) {
     std::vector<char> room(max_patch_bytes(one.splices));
     ByteReader patch({room.data(), write_patch(one.before, one.splices, room.data()).bytes});
     std::string value = one.before;
-    EXPECT_TRUE(apply_patch(&patch, &value) && patch.at_end());
+    EXPECT_TRUE(testing::apply_patch(&patch, &value) && patch.at_end());
     EXPECT_EQ(value, one.after);
   });
 }

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "storage/base/random.h"
+#include "tests/support/apply_patch.h"
 #include "tests/support/soak.h"
 
 namespace syntropy {
@@ -24,7 +25,7 @@ std::optional<std::string> checked_patch(const std::string& before, const std::s
   const std::string patch(room.data(), written->bytes);
   ByteReader reader(patch);
   std::string value = before;
-  EXPECT_TRUE(apply_patch(&reader, &value));
+  EXPECT_TRUE(testing::apply_patch(&reader, &value));
   EXPECT_TRUE(reader.at_end());
   EXPECT_EQ(value, after);
   return patch;
@@ -74,7 +75,7 @@ TEST(ValuePatch, PatchThatDoesNotFitTheValueIsRefused) {
   for (const std::string patch : {"\x05\x05X", "\x03\x09XY", "\x01\x03\x04", "\x01\x04X", "\x01"}) {
     ByteReader reader(patch);
     std::string value = "abcd";
-    EXPECT_FALSE(apply_patch(&reader, &value)) << ::testing::PrintToString(patch);
+    EXPECT_FALSE(testing::apply_patch(&reader, &value)) << ::testing::PrintToString(patch);
   }
 }
 
