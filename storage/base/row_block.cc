@@ -64,13 +64,14 @@ RowRef RowBlock::make_partial(Splices splices) const {
     new (copies + i) Splice{splice.offset, splice.dropped, {added.end(), splice.added.size()}};
     added.write_bytes(splice.added);
   }
-  new (block->at(partial_offset(key_bytes_))) Partial{this, {copies, splices.size()}, footprint};
+  new (block->at(partial_offset(key_bytes_))) Partial{this, {copies, splices.size()}, footprint, 0};
   return RowRef::adopt(block);
 }
 
 RowRef RowBlock::make_whole() const {
   RowRef row = partial().base->make_spliced(splices());
   row->set(kChecked, was_checked());
+  row->set_memo(memo());
   return row;
 }
 
@@ -93,15 +94,27 @@ RowDigest RowBlock::digest() const {
   return trailer()->digest;
 }
 
-std::optional<uint64_t> RowBlock::memo() const {
-  if (!has(kHasMemo)) return std::nullopt;
-  return std::atomic_ref(trailer()->memo).load(std::memory_order_relaxed);
+std::atomic_ref<uint64_t> RowBlock::memo_place() const {
+  return std::atomic_ref(is_partial() ? partial().memo : trailer()->memo);
 }
 
-void RowBlock::set_memo(uint64_t number) const {
-  if (value_bytes_ < kLongValue) return;
-  std::atomic_ref(trailer()->memo).store(number, std::memory_order_relaxed);
+std::optional<uint64_t> RowBlock::memo() const {
+  if (!has(kHasMemo)) return std::nullopt;
+  return memo_place().load(std::memory_order_relaxed);
+}
+
+void RowBlock::set_memo(std::optional<uint64_t> number) const {
+  if (!number || value_bytes_ < kLongValue) return;
+  memo_place().store(*number, std::memory_order_relaxed);
   set(kHasMemo, true);
+}
+
+uint64_t RowBlock::tag() const { return has(kHasTag) ? trailer()->tag : 0; }
+
+void RowBlock::set_tag(uint64_t tag) const {
+  assert(value_bytes_ >= kMinPartialBytes);
+  trailer()->tag = tag;
+  set(kHasTag, true);
 }
 
 void RowBlock::set_log_place(uint64_t sequence, uint32_t number) const {
@@ -116,22 +129,27 @@ void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> dige
   value_bytes_ = static_cast<uint32_t>(value_bytes);
   set(kHasDigest, digest.has_value());
   set(kHasMemo, false);
+  // A short value may cover the trailer.
+  if (value_bytes < kMinPartialBytes) set(kHasTag, false);
   if (digest) trailer()->digest = *digest;
 }
 
 void RowBlock::take_value_of(const RowBlock& other) const {
   assert(fits(other));
   set(kChecked, other.was_checked());
+  const std::optional<uint64_t> new_memo = other.memo();
   if (other.is_partial()) {
     assert(other.partial().base == this);
     splice_in_place(draft(), value_bytes_, other.splices());
-    return set_value_bytes(other.value_bytes_, std::nullopt);
+    set_value_bytes(other.value_bytes_, std::nullopt);
+    return set_memo(new_memo);
   }
   const size_t old_bytes = value_bytes_;
   const std::optional<RowDigest> old_digest = kept_digest();
   const std::optional<RowDigest> new_digest = other.kept_digest();
   swap_bytes(draft(), other.draft(), std::max(value_bytes_, other.value_bytes_));
   set_value_bytes(other.value_bytes_, new_digest);
+  set_memo(new_memo);
   other.set_value_bytes(old_bytes, old_digest);
 }
 

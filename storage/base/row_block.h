@@ -64,6 +64,8 @@ class RowBlock {
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
     for (size_t at = 64; at < end; at += 64) __builtin_prefetch(bytes() + at);
   }
+  /// The same for what a long row keeps beside its value: the digest, the memo and the tag.
+  void prefetch_trailer() const { __builtin_prefetch(at(footprint() - sizeof(Trailer))); }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
     return is_partial() ? partial().footprint : footprint_of(key_bytes_, value_bytes_);
@@ -85,9 +87,19 @@ class RowBlock {
   bool was_checked() const { return has(kChecked); }
   void note_checked() const { set(kChecked, true); }
   /// A number that readers compute from the value, such as a HyperLogLog's estimate. nullopt: nobody
-  /// has stored it since the value changed. A short value keeps none.
+  /// has stored it since the value changed. A short value keeps none. The memo of a partial block is
+  /// of the whole value, and goes with it into the block that takes that value.
   std::optional<uint64_t> memo() const;
-  void set_memo(uint64_t number) const;
+  /// nullopt changes nothing.
+  void set_memo(std::optional<uint64_t> number) const;
+
+  // --- for the trees -------------------------------------------------------------------------------
+
+  /// A number that stays with the block over changes in place. 0: none, as in a short or partial block.
+  /// For who holds the keyspace's lock exclusively.
+  uint64_t tag() const;
+  /// The block is not partial, and has at least kMinPartialBytes.
+  void set_tag(uint64_t tag) const;
 
   // --- for the row cache ---------------------------------------------------------------------------
 
@@ -127,17 +139,19 @@ class RowBlock {
   friend class RowRef;
 
   // A flag that two threads set at once may be lost. Then its work is done again.
-  enum Flag : uint8_t { kPartial = 1, kChecked = 2, kHasDigest = 4, kHasMemo = 8 };
+  enum Flag : uint8_t { kPartial = 1, kChecked = 2, kHasDigest = 4, kHasMemo = 8, kHasTag = 16 };
   // At the end of the memory of a block with a long value. The flags say which fields are set.
   struct Trailer {
     RowDigest digest;
     uint64_t memo;
+    uint64_t tag;
   };
   // Behind the leading bytes of a partial block. Its splices and their added bytes follow.
   struct Partial {
     const RowBlock* base;
     Splices splices;
     size_t footprint;
+    mutable uint64_t memo;
   };
   // From here on XXH3 takes several times as long to begin.
   static constexpr size_t kLongValue = 241;
@@ -168,6 +182,7 @@ class RowBlock {
     return *reinterpret_cast<const Partial*>(at(partial_offset(key_bytes_)));
   }
   Trailer* trailer() const;
+  std::atomic_ref<uint64_t> memo_place() const;
   std::optional<RowDigest> kept_digest() const;
   void set_value_bytes(size_t value_bytes, std::optional<RowDigest> digest) const;
   bool has(Flag flag) const { return (flags_.load(std::memory_order_acquire) & flag) != 0; }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/kept_skip_pointers.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
 
@@ -37,12 +38,17 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   terms_.settled = store_.purge_floor(at_);
   terms_.unheard = store_.shared().unheard_up_to();
   const std::optional<RowView> present = continued_row();
+  SkipPointers pointers;
   if (present) {
     if (const Status checked = check_payload(*at_.row.get(), *present); !checked.ok()) {
       store_.rows().fail_at(owner_.key, checked);
       return 0;
     }
     if (is_spread(*present)) return change_parts(*present, changes);
+    if (present->payload.size() >= SkipPointers::kMinBytes) {
+      const CollectionView view = *parse_collection(*present);
+      pointers = kept_skip_pointers(at_.row.get(), view.elements, view.count);
+    }
     const HlcStamp flushed = store_.databases().flush_stamp(at_.db);
     if (flushed != 0) terms_.cleared = all_up_to(flushed);
   } else {
@@ -58,7 +64,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
     } else if (!fits_row(bytes, edited.count)) {
       return false;
     } else if (present) {
-      store_.splice_row(at_, splices);
+      store_.splice_row(at_, splices, pointers.after(splices).number());
     } else {
       RowRef block = RowBlock::make_draft(at_.hash, at_.row_key, bytes);
       write_spliced({}, splices, {block->draft(), bytes});
@@ -67,7 +73,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
     return true;
   };
   const EditedCollection edited =
-      edit_collection(owner_.kind, present, changes, terms_, std::cref(take));
+      edit_collection(owner_.kind, present, changes, terms_, std::cref(take), pointers);
   if (!edited.row.empty()) spread(*decode_row(edited.row));
   return edited.changed;
 }

@@ -218,15 +218,15 @@ void TickStore::write_row(RowPlace& at, const RowView& row) {
   write_block(at, std::move(block));
 }
 
-void TickStore::splice_row(RowPlace& at, Splices splices) {
+void TickStore::splice_row(RowPlace& at, Splices splices, std::optional<uint64_t> memo) {
   const RowBlock& row = *at.row.get();
   // The replication log needs the whole row anyway.
-  if (at.written || shared_.has_copies() || row.value_bytes() < RowBlock::kMinPartialBytes) {
-    return write_block(at, row.make_spliced(splices));
-  }
-  RowRef partial = row.make_partial(splices);
-  write_block(at,
-              may_stay_partial(at, *partial.get()) ? std::move(partial) : partial->make_whole());
+  const bool is_whole =
+      at.written || shared_.has_copies() || row.value_bytes() < RowBlock::kMinPartialBytes;
+  RowRef block = is_whole ? row.make_spliced(splices) : row.make_partial(splices);
+  if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
+  block->set_memo(memo);
+  write_block(at, std::move(block));
 }
 
 // Whether the commit finds all that it needs in the leading bytes.

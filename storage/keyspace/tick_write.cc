@@ -21,11 +21,12 @@ void Tick::write_key(RowPlace& at, const RowView& row) {
   store_to_write().write_row(at, row);
 }
 
-// `kept` is the end of the place's row.
+// `kept` is the end of the place's row. Of a collection that is all elements, so its skip pointers stay.
 void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept) {
   ++key_changes_;
   const Splice splice{0, at.row->value_bytes() - kept.size(), beginning};
-  store_to_write().splice_row(at, {&splice, 1});
+  const bool keeps_memo = is_collection(decode_row(at.row->value())->kind);
+  store_to_write().splice_row(at, {&splice, 1}, keeps_memo ? at.row->memo() : std::nullopt);
 }
 
 void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,

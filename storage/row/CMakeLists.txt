@@ -11,6 +11,7 @@ syntropy_library(
           part.cc
           part_records.cc
           row.cc
+          skip_pointers.cc
           stream_elements.cc
           joinable.cc
           kinds.cc

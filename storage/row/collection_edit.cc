@@ -267,7 +267,7 @@ class Edit {
     tally_.count = view.count;
   }
 
-  void run(std::span<ElementChange> changes) {
+  void run(std::span<ElementChange> changes, SkipPointers pointers) {
     constexpr size_t kElementBytes = 40;  // around its name and value
     size_t new_bytes = 0;
     for (const ElementChange& change : changes)
@@ -276,7 +276,10 @@ class Edit {
 
     const std::vector<uint32_t> sorted = order_by_name(changes);
     const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
-    ElementReader reader(old_elements_);
+    const size_t start =
+        changes.empty() ? 0 : pointers.start_for(old_elements_, change_at(0)->name);
+    keep(old_elements_.substr(0, start));
+    ElementReader reader(old_elements_.substr(start));
     // Otherwise only the elements up to the changed one are read.
     if (terms_.has_copies || changes.size() > 1) reader.prefetch();
     for (size_t i = 0; i < changes.size();) {
@@ -390,10 +393,11 @@ class Edit {
 [[gnu::flatten]] EditedCollection edit_collection(RowKind kind,
                                                   const std::optional<RowView>& present,
                                                   std::span<ElementChange> changes,
-                                                  const EditTerms& terms, const RowTaker& take) {
+                                                  const EditTerms& terms, const RowTaker& take,
+                                                  SkipPointers pointers) {
   Result<CollectionView> view = present ? parse_collection(*present) : CollectionView();
   Edit edit(*view, terms);
-  edit.run(changes);
+  edit.run(changes, pointers);
   return edit.finish(kind, present, take);
 }
 

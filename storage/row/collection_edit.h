@@ -14,6 +14,7 @@
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
 #include "storage/row/row.h"
+#include "storage/row/skip_pointers.h"
 
 namespace syntropy {
 
@@ -58,14 +59,15 @@ struct EditedCollection {
 };
 
 /// Gets an edited row of so many bytes, as splices of the row before: of an empty one if there was
-/// none. They are valid during the call. False: the row goes into EditedCollection::row.
+/// none. The first one replaces the head, and the others drop and add whole elements. They are valid
+/// during the call. False: the row goes into EditedCollection::row.
 using RowTaker = std::function<bool(size_t bytes, const EditedCollection& edited, Splices splices)>;
 
 /// Applies the changes in their order. `present`: a checked row of that kind; nullopt: there is none,
-/// or what is there says nothing of the new one.
+/// or what is there says nothing of the new one. `pointers`: those of `present`, or none.
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
                                  std::span<ElementChange> changes, const EditTerms& terms,
-                                 const RowTaker& take = {});
+                                 const RowTaker& take = {}, SkipPointers pointers = {});
 
 /// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
 /// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "storage/keyspace/kept_skip_pointers.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
@@ -43,6 +44,7 @@ CollectionReader::CollectionReader(Tick& tick, const StoredValue& value) : tick_
 void CollectionReader::read(const StoredValue& value) {
   owner_ = {value.physical_db, value.key, value.row.kind};
   view_ = *parse_collection(value.row);
+  block_ = block_of(*tick_, value);
   exists_ = true;
 }
 
@@ -68,7 +70,8 @@ std::optional<RowView> CollectionReader::find(std::string_view name) const {
     if (is_alive(row)) found = row;
   };
   if (looks_++ < kLooksWithoutIndex) {
-    ElementReader reader(view_.elements);
+    const SkipPointers pointers = kept_skip_pointers(block_, view_.elements, view_.count);
+    ElementReader reader(view_.elements.substr(pointers.start_for(view_.elements, name)));
     if (const std::optional<std::string_view> row = reader.find(name)) take({name, *row});
     return found;
   }

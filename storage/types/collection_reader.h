@@ -85,6 +85,7 @@ class CollectionReader {
   bool is_other_type_ = false;
   bool exists_ = false;
   CollectionView view_;
+  const RowBlock* block_ = nullptr;                         // that view_ points into, if known
   mutable std::shared_ptr<const SpreadCollection> spread_;  // made when it is first needed
   mutable uint32_t looks_ = 0;
   mutable std::vector<ElementView> index_;  // all in the row, after some looks

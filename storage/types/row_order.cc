@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
+#include "storage/keyspace/kept_skip_pointers.h"
 #include "storage/row/score.h"
 
 namespace syntropy {
@@ -80,8 +81,9 @@ class EndMembers {
 }  // namespace
 
 std::optional<std::string_view> RowOrder::find(std::string_view name) const {
-  ElementReader reader(elements_);
-  reader.prefetch();
+  const SkipPointers pointers = kept_skip_pointers(block_, elements_, count_);
+  ElementReader reader(elements_.substr(pointers.start_for(elements_, name)));
+  if (!pointers.number()) reader.prefetch();
   const std::optional<std::string_view> row = reader.find(name);
   if (!row || ElementView{name, *row}.is_tombstone()) return std::nullopt;
   return ordered_payload(*row);

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/row_block.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
@@ -23,9 +24,13 @@ class RowOrder {
 
   /// Without elements.
   RowOrder() = default;
-  /// `view` is of a checked row, which must outlive this.
-  RowOrder(RowKind kind, const CollectionView& view)
-      : has_scores_(has_scores(kind)), size_(view.living), elements_(view.elements) {}
+  /// `view` is of a checked row, which must outlive this. `block` holds that row, or is null.
+  RowOrder(RowKind kind, const CollectionView& view, const RowBlock* block = nullptr)
+      : has_scores_(has_scores(kind)),
+        size_(view.living),
+        count_(view.count),
+        elements_(view.elements),
+        block_(block) {}
 
   uint64_t size() const { return size_; }
   /// The value of a living element.
@@ -51,7 +56,9 @@ class RowOrder {
 
   bool has_scores_ = false;
   uint32_t size_ = 0;
+  uint32_t count_ = 0;  // with the tombstones
   std::string_view elements_;
+  const RowBlock* block_ = nullptr;
   mutable std::vector<Entry> entries_;  // made when first needed
   mutable bool is_sorted_ = false;      // entries_ is made
 };

@@ -32,6 +32,13 @@ inline std::optional<StoredValue> find_value(Tick& tick, uint16_t db, std::strin
   return stored_value(tick, db, key, *row);
 }
 
+/// The block that holds the value's first row. Null unless that is the row that the tick has read last.
+inline const RowBlock* block_of(Tick& tick, const StoredValue& value) {
+  const RowBlock* const block = tick.store().rows().located().row.get();
+  const auto end_of = [](std::string_view bytes) { return bytes.data() + bytes.size(); };
+  return block != nullptr && end_of(block->value()) == end_of(value.row.payload) ? block : nullptr;
+}
+
 /// Writes the checked state of a joinable kind (storage/row/joinable.h). The key keeps its expiry, and
 /// its version if it can, so the state merges with what other nodes have written meanwhile. If the key
 /// holds that kind, the new state must be the join of itself and the old one.

@@ -27,7 +27,9 @@ std::optional<MarkChange> UnhashedRows::stage(const RowChange& change, bool may_
   const auto [before, after] = change;
   if (!is_long_row(before)) return MarkChange{mark_changed(before), mark_changed(after)};
   may_defer = may_defer && is_long_row(after);
+  if (may_defer && before->tag() == epoch_) return std::nullopt;
   if (const auto listed = find(before->hash(), before->key()); listed != rows_.end()) {
+    before->set_tag(epoch_);
     if (may_defer) return std::nullopt;
     leaving_.push_back(listed);
     return MarkChange{listed->second.mark, mark_changed(after)};
@@ -60,6 +62,7 @@ void UnhashedRows::abort() {
 
 void UnhashedRows::clear() {
   abort();
+  ++epoch_;
   rows_.clear();
   bytes_ = 0;
   size_.store(0, std::memory_order_release);
@@ -90,6 +93,7 @@ UnhashedRows::Rows::iterator UnhashedRows::find(uint64_t hash, std::string_view 
 
 void UnhashedRows::erase(Rows::iterator row) {
   bytes_ -= row->second.bytes;
+  ++epoch_;
   rows_.erase(row);
   size_.store(rows_.size(), std::memory_order_release);
 }

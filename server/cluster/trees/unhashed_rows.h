@@ -4,7 +4,9 @@
 // commit has written, the tree keeps the old mark, and the row is listed here with that mark. Further
 // changes then cost the trees nothing. RowTrees hashes the listed rows before anybody reads the tree.
 //
-// Invariant: a listed row is covered, and has at least RowBlock::kMinPartialBytes.
+// Invariants
+//   1. A listed row is covered, and has at least RowBlock::kMinPartialBytes.
+//   2. If a block's tag is the present epoch, its row is listed. That saves a search of the list.
 //
 // Thread safety: size() from any thread. All else under the keyspace's lock. The functions for a
 // commit need it exclusively; the others need it shared, and one thread at a time.
@@ -60,6 +62,7 @@ class UnhashedRows {
   void erase(Rows::iterator row);
 
   Rows rows_;
+  uint64_t epoch_ = 1;  // ends whenever a row leaves the list
   size_t bytes_ = 0;
   std::atomic<size_t> size_{0};
   // Of the commit that is under way.

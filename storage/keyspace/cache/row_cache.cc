@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/container/static_vector.hpp>
 #include <cassert>
 
 #include "storage/engine/recent_evictions.h"
@@ -42,6 +43,9 @@ class Way {
     for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
   }
 
+  /// Whether prefetch() may not reach the block's end.
+  bool is_long() const { return (word_ & kLinePairs) == kLinePairs; }
+
   bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
   void set_used(bool used) { set(kUsed, used); }
 
@@ -63,6 +67,7 @@ constexpr size_t kFirstSets = 4;
 constexpr size_t kRowsPerSet =
     7;  // on average, before a shard grows: one in a thousand finds no room
 constexpr uint32_t kMostAdmissions = 1 << 16;
+constexpr size_t kMaxPrefetchedTrailers = 256;
 constexpr size_t kUncachedShare = 8;  // of the capacity: so much may UncachedKeys take
 
 struct alignas(64) Set {
@@ -120,6 +125,15 @@ struct alignas(64) RowCache::Shard {
       }
     }
     return nullptr;
+  }
+
+  // Takes the lock. Visits the first way that may hold the row, if any.
+  template <class Visit>
+  void with_likely_way(uint64_t hash, const Visit& visit) {
+    const std::lock_guard lock(mutex);
+    for (const Way& way : set_of(hash).ways) {
+      if (way.may_hold(hash)) return visit(way);
+    }
   }
 
   // Looks into no block, whose memory may be far away.
@@ -288,15 +302,16 @@ void RowCache::begin_empty() {
 
 void RowCache::prefetch(std::span<const uint64_t> hashes) {
   for (const uint64_t hash : hashes) shard_of(hash).prefetch_set(hash);
+  boost::container::static_vector<uint64_t, kMaxPrefetchedTrailers> long_rows;
   for (const uint64_t hash : hashes) {
-    Shard& shard = shard_of(hash);
-    std::lock_guard lock(shard.mutex);
-    for (const Way& way : shard.set_of(hash).ways) {
-      if (!way.may_hold(hash)) continue;
+    shard_of(hash).with_likely_way(hash, [&](const Way& way) {
       way.prefetch();
-      break;
-    }
+      if (way.is_long() && long_rows.size() < long_rows.capacity()) long_rows.push_back(hash);
+    });
   }
+  // Only a block's beginning says where it ends.
+  for (const uint64_t hash : long_rows)
+    shard_of(hash).with_likely_way(hash, [](const Way& way) { way.block()->prefetch_trailer(); });
 }
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {

@@ -107,5 +107,21 @@ TEST(Splice, BlockThatTakesAValueKeepsNothingOfItsOldOne) {
   EXPECT_GT(taken, 1000);
 }
 
+TEST(Splice, MemoGoesWithTheValueAndTagStaysWithTheBlock) {
+  const Splice splice{10, 1, "new"};
+  for (const bool is_partial : {false, true}) {
+    const RowRef base = RowBlock::make(1, "key", std::string(3000, 'v'));
+    base->set_memo(5);
+    base->set_tag(9);
+    RowRef other = base->make_partial({&splice, 1});
+    other->set_memo(6);
+    if (!is_partial) other = other->make_whole();
+    EXPECT_EQ(other->tag(), 0U);
+    base->take_value_of(*other.get());
+    EXPECT_EQ(base->memo(), 6U);
+    EXPECT_EQ(base->tag(), 9U);
+  }
+}
+
 }  // namespace
 }  // namespace syntropy

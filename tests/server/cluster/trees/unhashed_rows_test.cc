@@ -46,6 +46,15 @@ TEST_F(UnhashedRowsTest, AreHashedBeforeTheTreeIsRead) {
   EXPECT_EQ(node_.root(), after);
 }
 
+TEST_F(UnhashedRowsTest, RowThatWasHashedIsListedAgainByItsNextChange) {
+  put_long(1);
+  for (int round = 0; round < 3; ++round) {
+    for (int i = 0; i < 3; ++i) ASSERT_TRUE(renew(1));
+    EXPECT_EQ(unhashed(), 1U);
+    EXPECT_EQ(node_.expect_right(), 1U);
+  }
+}
+
 TEST_F(UnhashedRowsTest, TreesAreReadyAfterACrash) {
   for (uint64_t number = 0; number < 200; ++number) put_long(number);
   ASSERT_TRUE(node_.trees().make_ready().ok());
