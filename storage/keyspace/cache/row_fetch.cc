@@ -66,6 +66,7 @@ Status fetch_neighbours(Engine& engine, std::span<const std::string> row_keys, R
   const std::unique_ptr<EngineIterator> stored =
       engine.iterate(row_keys.front(), row_keys.back() + '\0', nullptr);
   stored->seek(misses.front().row_key);
+  pass_stop_point(StopPoint::kRowRead);
   for (const CacheMiss& miss : misses) {
     while (stored->valid() && stored->key() < miss.row_key) stored->next();
     if (stored->valid() && stored->key() == miss.row_key) miss.fill(cache, stored->value());

@@ -267,5 +267,15 @@ TEST(Spool, ApproximateTrimOfAllOlderEntriesKeepsTheLastNode) {
   }
 }
 
+TEST(Spool, ApproximateTrimOfAllOlderEntriesRemovesAFullLastNode) {
+  for (const bool spools : {true, false}) {
+    SpoolingNode node(spools);
+    for (int i = 1; i <= 300; ++i) node.ask({"XADD", "x", std::to_string(i), "f", "v"});
+    node.ask({"XADD", "x", "MINID", "~", "1000", "1000", "f", "v"});
+    EXPECT_EQ(node.pending(), spools ? 1U : 0U);
+    EXPECT_EQ(node.ask({"XLEN", "x"}), ":1\r\n") << spools;
+  }
+}
+
 }  // namespace
 }  // namespace syntropy

@@ -3,8 +3,10 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 #include <vector>
 
 #include "tests/support/temp_dir.h"
@@ -37,6 +39,18 @@ class WatchedDisk final : public rocksdb::FileSystemWrapper {
 
   std::vector<size_t> kept;
 };
+
+TEST(DeferredDeletion, FreesAFileWithoutAFurtherCall) {
+  const testing::TempDir dir;
+  DeferredDeletion files(rocksdb::FileSystem::Default(), 3);
+  std::ofstream(dir / "file") << "bytes";
+  ASSERT_TRUE(files.DeleteFile(dir / "file", {}, nullptr).ok());
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (kept_files(dir / "") != 0) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    std::this_thread::yield();
+  }
+}
 
 TEST(DeferredDeletion, KeepsABoundedNumberOfFilesAndFreesAll) {
   constexpr size_t kMaxFiles = 3;

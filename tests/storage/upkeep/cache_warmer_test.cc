@@ -9,6 +9,7 @@
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/row/local_keys.h"
 #include "tests/support/memory_engine.h"
+#include "tests/support/thread_stop.h"
 
 namespace syntropy {
 namespace {
@@ -92,6 +93,19 @@ TEST_F(CacheWarmerTest, EndsBeforeItPushesRowsOut) {
   const RowCacheStats stats = cache_.stats();
   EXPECT_LT(stats.rows + stats.evictions, kRows);
   EXPECT_LT(stats.evictions, kRows / 100);
+}
+
+TEST_F(CacheWarmerTest, CachesNoRowThatIsReplacedWithinAStep) {
+  read(kRows - CacheWarmer::kMinMisses, CacheWarmer::kMinMisses);
+  testing::ThreadStop stop(StopPoint::kRowRead);
+  stop.start([&] { warmer_.step(); });
+  write(key(0));
+  // Otherwise the new row would keep the old one out.
+  cache_.set_capacity(0);
+  cache_.set_capacity(kCapacity);
+  stop.finish();
+  EXPECT_GT(cache_.stats().rows, 100U) << "the step has cached the rows that follow";
+  EXPECT_FALSE(cache_.peek(hash(key(0)), key(0)));
 }
 
 TEST_F(CacheWarmerTest, KeepsWhatIsWrittenDuringThePass) {
