@@ -37,6 +37,7 @@ void Dispatcher::run(Session& session, std::string_view fresh, Turn& turn) {
   Client& client = session.client();
   Pipeline& pipeline = session.pipeline();
   const size_t max_output = session.output().size() + kMaxTurnOutputBytes;
+  turn.bytes_before = turn.tick.pending_bytes();
   pipeline.begin(fresh);
   while (session.wait() == Wait::kNone && !client.close_after_reply && !turn.spent() &&
          session.output().size() <= max_output && !session.forwarder().is_complete()) {

@@ -51,6 +51,9 @@ struct Turn {
   /// long rows fill a tick, it goes on until it has so many commands, or so many bytes.
   static constexpr uint32_t kMinCommands = 64;
   static constexpr size_t kMaxPendingBytesOfFew = size_t{1} << 20;
+  /// A client whose turn has begun may add so many bytes, though they overfill the tick. Otherwise the
+  /// rest of a short pipeline would wait for a second turn of all other clients.
+  static constexpr size_t kMinShareBytes = size_t{64} << 10;
 
   Tick& tick;
   ThreadStats& stats;
@@ -60,6 +63,7 @@ struct Turn {
   // The share of the client at hand. It is looked at between commands.
   uint32_t commands_left = 0;
   Clock::time_point until = Clock::time_point::max();
+  size_t bytes_before = 0;  // that were pending when its turn began
   uint32_t executed = 0;  // commands of all clients so far
   bool shut_out = false;  // a long script has the keyspace (ScriptGate): touch no rows
 
@@ -92,7 +96,10 @@ struct Turn {
            (executed < kMinCommands ? kMaxPendingBytesOfFew : kMaxPendingBytes);
   }
   /// The client at hand has had its share.
-  bool spent() const { return commands_left == 0 || last >= until || full(); }
+  bool spent() const {
+    return commands_left == 0 || last >= until ||
+           (full() && tick.pending_bytes() > bytes_before + kMinShareBytes);
+  }
 };
 
 }  // namespace syntropy

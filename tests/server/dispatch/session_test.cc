@@ -45,6 +45,27 @@ TEST_F(SessionTest, SpentTurnLeavesTheRestForTheNext) {
   EXPECT_TRUE(session_.pipeline().needs_input());
 }
 
+TEST_F(SessionTest, ShortPipelineEndsInTheTickThatItFillsAndALongOneDoesNot) {
+  const auto sets = [](const std::string& prefix, size_t count) {
+    std::string bytes;
+    for (size_t i = 0; i < count; ++i)
+      bytes += request({"SET", prefix + std::to_string(i), std::string(900, 'v')});
+    return bytes;
+  };
+  // Each of these rows takes a KiB of memory.
+  const size_t nearly_full = Turn::kMaxPendingBytesOfFew / 1024 - 8;
+  for (const size_t count : {16U, 200U}) {
+    Session& late = node_.connect();
+    node_.begin_tick();
+    node_.run(session_, sets("a", nearly_full));
+    node_.run(late, sets("b", count));
+    ASSERT_TRUE(node_.end_tick().ok());
+    ASSERT_FALSE(session_.has_more());
+    EXPECT_EQ(late.output().size() / std::string(kOk).size(),
+              std::min(count, Turn::kMinShareBytes / 1024 + 1));
+  }
+}
+
 TEST_F(SessionTest, WhatIsKeptForLaterIsExecutedThenWithNothingNew) {
   session_.pipeline().append("SET a 1\r\nGE");
   EXPECT_FALSE(session_.pipeline().needs_input());
