@@ -4,7 +4,7 @@
 // The write-back. The *fill* says how much of its limit the active segment has used: 0 at first, and 1
 // when no write may be added. While a write-back is under way, a write waits for a time that grows
 // with its own share of the room that is left. So under any load the room shrinks exponentially, by
-// about e^4 in the time of one write-back. The segment's last part is a reserve for a write-back that
+// about e^2 in the time of one write-back. The segment's last part is a reserve for a write-back that
 // takes longer than the one before. Writers fill it at a low, fixed rate.
 //
 // The tables' compactions. Their *backlog* is 0 while they keep up. From then on writers get a limited
@@ -30,7 +30,7 @@ class WritePacer {
   /// Below this fill no write waits for the write-back.
   static constexpr double kPacedFill = 0.5;
   /// The reserve begins at this fill.
-  static constexpr double kReserveFill = 0.85;
+  static constexpr double kReserveFill = 0.9;
   static constexpr Duration kMaxDelay = std::chrono::milliseconds(25);
 
   /// `buffer_bytes`: the memory of a segment whose fill is 1.
@@ -49,11 +49,11 @@ class WritePacer {
   Duration delay(const Write& write) {
     constexpr Duration kMinDelay = std::chrono::microseconds(500);
     constexpr double kFirstBytesPerUs = 256;
-    constexpr double kReserveBytesPerUs = 5;
+    constexpr double kReserveBytesPerUs = 6;
     if (write.growth <= 0) return {};
     if (write.is_writing_back && write.fill >= kPacedFill) {
       const double room = std::max(kReserveFill - write.fill, write.growth);
-      owed_ += std::min(write_back_time_ / 4 * (write.growth / room),
+      owed_ += std::min(write_back_time_ / 2 * (write.growth / room),
                         Duration(write.growth * buffer_bytes_ / kReserveBytesPerUs));
     }
     if (write.backlog > 0) {

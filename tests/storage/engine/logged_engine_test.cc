@@ -440,6 +440,20 @@ TEST(WritePacer, AWriteBackThatTakesHalfAsLongAgainStopsNoWriter) {
       << "a small write";
 }
 
+// Fifty clients with pipelines of 16 KiB make eight such writes in a round.
+TEST(WritePacer, AWriteBackThatTakesAsLongAsTheLastOneKeepsRoundsShort) {
+  constexpr double kGrowth = 1.0 / 256;
+  const auto write_back_time = std::chrono::milliseconds(400);
+  WritePacer pacer(32 << 20);
+  pacer.set_write_back_time(write_back_time);
+  WritePacer::Duration waited{};
+  for (int writes = 1; waited < write_back_time; ++writes) {
+    const WritePacer::Duration delay = pacer.delay({writes * kGrowth, kGrowth, true});
+    ASSERT_LT(8 * delay, std::chrono::milliseconds(125));
+    waited += delay;
+  }
+}
+
 TEST(WritePacer, EachUnitOfBacklogHalvesTheRate) {
   WritePacer pacer(100 << 20);
   const auto delay = [&](double backlog) { return pacer.delay({0.1, 0.01, false, backlog}); };
