@@ -29,6 +29,8 @@ class MemorySegments::File final : public SegmentFile {
     }
     return status;
   }
+  // Any part of what is not synced may survive the loss of power anyway.
+  void prepare_sync() override {}
 
  private:
   MemorySegments& disk_;

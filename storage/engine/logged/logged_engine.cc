@@ -568,7 +568,7 @@ Status LoggedEngine::step_write_back() {
   if (!write_back_) {
     const Frozen& oldest = frozen_.front();
     write_back_began_ = std::chrono::steady_clock::now();
-    if (const Status synced = log_->sync(); !synced.ok()) return synced;
+    if (const Status synced = log_->sync_older_segments(); !synced.ok()) return synced;
     assert(oldest.sequence <= log_->durable());
     write_back_.emplace(*tables_, oldest.purge, oldest.table, checkpoint_,
                         LogCheckpoint{.first_segment = oldest.next_segment,
@@ -576,6 +576,8 @@ Status LoggedEngine::step_write_back() {
                                       .sequence = oldest.sequence,
                                       .begun_sequence = oldest.sequence});
   }
+  // The next write-back begins with a sync of the active segment.
+  if (write_back_->syncs_next() && fill_ >= WritePacer::kPacedFill) log_->prepare_sync();
   const Status stepped = write_back_->step(std::min(kMaxStepBytes, options_.buffer_bytes / 16));
   if (stepped.ok() && write_back_->is_done()) finish_write_back();
   return stepped;

@@ -23,6 +23,8 @@ class SegmentFile {
   virtual Status append(std::string_view bytes) = 0;
   /// Ok: what was appended before the call survives the loss of power.
   virtual Status sync() = 0;
+  /// Lets the disk begin with what was appended, so that a later sync() is short. Promises nothing.
+  virtual void prepare_sync() = 0;
 };
 
 class SegmentFiles {

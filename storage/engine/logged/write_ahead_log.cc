@@ -1,5 +1,6 @@
 #include "storage/engine/logged/write_ahead_log.h"
 
+#include <algorithm>
 #include <cassert>
 #include <utility>
 
@@ -41,21 +42,44 @@ Status WriteAheadLog::sync() {
   const std::lock_guard one_at_a_time(sync_mutex_);
   // Every commit up to `covered` lies in one of the files, because those are noted afterwards.
   const uint64_t covered = sequence();
-  std::vector<std::shared_ptr<SegmentFile>> files;
+  Files files;
   {
     const std::lock_guard lock(mutex_);
     if (!failure_.ok()) return failure_;
     if (durable() >= wanted && unsynced_.size() == 1) return {};
     files = unsynced_;
   }
+  return sync_files(files, covered, /*has_newest=*/true);
+}
+
+Status WriteAheadLog::sync_older_segments() {
+  const std::lock_guard one_at_a_time(sync_mutex_);
+  std::unique_lock lock(mutex_);
+  if (!failure_.ok()) return failure_;
+  const Files files(unsynced_.begin(), unsynced_.end() - 1);
+  const uint64_t covered = std::max(before_newest_, durable());
+  lock.unlock();
+  return sync_files(files, covered, /*has_newest=*/false);
+}
+
+// Under sync_mutex_. `files` are the first of unsynced_, and hold the commits up to `covered`. One that
+// was the newest stays on the list, because it may have grown.
+Status WriteAheadLog::sync_files(const Files& files, uint64_t covered, bool has_newest) {
   for (const std::shared_ptr<SegmentFile>& file : files) {
     if (const Status synced = file->sync(); !synced.ok()) return fail(synced);
   }
   assert(covered >= durable());
   durable_.store(covered, std::memory_order_release);
   const std::lock_guard lock(mutex_);
-  unsynced_.erase(unsynced_.begin(), unsynced_.begin() + std::ssize(files) - 1);
+  unsynced_.erase(unsynced_.begin(), unsynced_.begin() + std::ssize(files) - (has_newest ? 1 : 0));
   return {};
+}
+
+void WriteAheadLog::prepare_sync() {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<SegmentFile> newest = unsynced_.back();
+  lock.unlock();
+  newest->prepare_sync();
 }
 
 void WriteAheadLog::switch_segment(std::unique_ptr<SegmentFile> file) {
@@ -64,6 +88,7 @@ void WriteAheadLog::switch_segment(std::unique_ptr<SegmentFile> file) {
   segment_.fetch_add(1);
   const std::lock_guard lock(mutex_);
   unsynced_.push_back(newest_);
+  before_newest_ = sequence();
 }
 
 WriteAheadLog::Appended WriteAheadLog::restart(std::unique_ptr<SegmentFile> file,

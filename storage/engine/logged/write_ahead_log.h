@@ -8,8 +8,7 @@
 //   1. durable() <= sequence(), and neither falls.
 //   2. A segment's name is durable before anything is appended to it.
 //
-// Thread safety: sync(), health(), sequence(), durable() and segment() from any thread. The caller
-// serializes append(), switch_segment() and restart().
+// Thread safety: the caller serializes append(), switch_segment() and restart(). All else from any thread.
 #pragma once
 
 #include <atomic>
@@ -46,6 +45,10 @@ class WriteAheadLog {
   Appended append(CommitBuilder& commit);
   /// Makes every commit durable that was appended before the call. Concurrent calls share a sync.
   Status sync();
+  /// The same for the commits of all segments but the newest.
+  Status sync_older_segments();
+  /// SegmentFile::prepare_sync() of the newest segment.
+  void prepare_sync();
 
   /// Goes on in `file`: the empty segment with the next number.
   void switch_segment(std::unique_ptr<SegmentFile> file);
@@ -54,7 +57,10 @@ class WriteAheadLog {
   Appended restart(std::unique_ptr<SegmentFile> file, CommitBuilder& commit);
 
  private:
+  using Files = std::vector<std::shared_ptr<SegmentFile>>;
+
   Status fail(Status failure);
+  Status sync_files(const Files& files, uint64_t covered, bool has_newest);
 
   std::atomic<uint64_t> sequence_;
   std::atomic<uint64_t> durable_;
@@ -65,7 +71,8 @@ class WriteAheadLog {
 
   std::mutex sync_mutex_;                               // one sync at a time; taken before mutex_
   mutable std::mutex mutex_;                            // guards all below
-  std::vector<std::shared_ptr<SegmentFile>> unsynced_;  // oldest first; the last is newest_
+  Files unsynced_;                                      // oldest first; the last is newest_
+  uint64_t before_newest_ = 0;                          // the last commit of the others
   Status failure_;
 };
 

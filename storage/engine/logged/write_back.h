@@ -29,6 +29,8 @@ class WriteBack {
 
   /// Writes about `bytes`, or syncs. After an error of the tables, the same step may be tried again.
   Status step(size_t bytes);
+  /// Whether the next step waits for the tables' sync.
+  bool syncs_next() const { return stage_ == Stage::kSyncing; }
   bool is_done() const { return stage_ == Stage::kDone; }
   const LogCheckpoint& checkpoint() const { return to_; }
 

@@ -27,6 +27,8 @@ class SegmentOnDisk final : public SegmentFile {
     return from_rocks(file_->Append(bytes, {}, nullptr));
   }
   Status sync() override { return from_rocks(file_->Sync({}, nullptr)); }
+  // An error of the disk stays with the file, for sync() to report.
+  void prepare_sync() override { file_->RangeSync(0, 0, {}, nullptr).PermitUncheckedError(); }
 
  private:
   const std::unique_ptr<rocksdb::FSWritableFile> file_;
