@@ -64,8 +64,8 @@ struct Turn {
   uint32_t commands_left = 0;
   Clock::time_point until = Clock::time_point::max();
   size_t bytes_before = 0;  // that were pending when its turn began
-  uint32_t executed = 0;  // commands of all clients so far
-  bool shut_out = false;  // a long script has the keyspace (ScriptGate): touch no rows
+  uint32_t executed = 0;    // commands of all clients so far
+  bool shut_out = false;    // a long script has the keyspace (ScriptGate): touch no rows
 
   std::vector<Dependent> dependents = {};  // of each session in the order of its output
   std::vector<Served> served = {};

@@ -69,10 +69,10 @@ class WriteAheadLog {
   std::shared_ptr<SegmentFile> newest_;
   uint64_t newest_bytes_ = 0;
 
-  std::mutex sync_mutex_;                               // one sync at a time; taken before mutex_
-  mutable std::mutex mutex_;                            // guards all below
-  Files unsynced_;                                      // oldest first; the last is newest_
-  uint64_t before_newest_ = 0;                          // the last commit of the others
+  std::mutex sync_mutex_;       // one sync at a time; taken before mutex_
+  mutable std::mutex mutex_;    // guards all below
+  Files unsynced_;              // oldest first; the last is newest_
+  uint64_t before_newest_ = 0;  // the last commit of the others
   Status failure_;
 };
 
