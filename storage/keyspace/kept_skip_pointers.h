@@ -8,7 +8,8 @@
 
 namespace syntropy {
 
-/// `elements`: the `count` ones of the checked row in `block`. None if the block is null, or the row doesn't suit.
+/// `elements`: the `count` ones of the checked row in `block`. None if the block is null, or the row
+/// doesn't suit.
 inline SkipPointers kept_skip_pointers(const RowBlock* block, std::string_view elements,
                                        uint32_t count) {
   if (block == nullptr || !SkipPointers::suits(elements, count)) return {};

@@ -309,9 +309,12 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
       if (way.is_long() && long_rows.size() < long_rows.capacity()) long_rows.push_back(hash);
     });
   }
-  // Only a block's beginning says where it ends.
-  for (const uint64_t hash : long_rows)
-    shard_of(hash).with_likely_way(hash, [](const Way& way) { way.block()->prefetch_trailer(); });
+  // Only a block's beginning says where it ends. Without a reference, a commit might be changing that.
+  for (const uint64_t hash : long_rows) {
+    shard_of(hash).with_likely_way(hash, [](const Way& way) {
+      if (const RowRef row = way.block()->share_if_shown()) row->prefetch_trailer();
+    });
+  }
 }
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
