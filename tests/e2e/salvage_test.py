@@ -11,6 +11,7 @@ import unittest
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
+from harness.resp import Connection
 
 KEYS = 8000
 BATCH = 500
@@ -18,6 +19,13 @@ BATCH = 500
 
 def tables(server):
     return sorted(glob.glob(os.path.join(server.directory, "*.sst")), key=os.path.getsize)
+
+
+def await_compactions(server):
+    """Before a kill. At the end of a compaction, files are left that the store no longer needs."""
+    with Connection(server.port) as connection:
+        wait_until(lambda: "rocksdb_running_compactions:0" in connection.text("INFO", "storage"),
+                   SETTLE_TIMEOUT_S, "no compaction runs")
 
 
 def damage_largest_table(server, part=2):
@@ -96,6 +104,7 @@ class NodeAlone(SalvageCase):
             server.restart() if part % 2 else server.kill()
             if server.process is None:
                 server.start()
+        await_compactions(server)
         server.kill()
         self.assertGreater(len(tables(server)), 1)
         report = self.lose_and_salvage(server)
@@ -114,6 +123,7 @@ class NodeAlone(SalvageCase):
         self.fill(self.connect(server).call, map(key, range(KEYS)), "value" + "x" * 100)
         self.fill(self.connect(server).call, (f"k{number}" for number in range(KEYS)), "value")
         server.restart()
+        await_compactions(server)
         server.kill()
         copy = self.new_server()
         shutil.copytree(server.directory, copy.directory, dirs_exist_ok=True)
@@ -161,6 +171,7 @@ class NodeOfACluster(SalvageCase):
         self.expected = KEYS - KEYS // 8
         self.wait_copied(self.expected)
         self.restart_replica()
+        await_compactions(self.replica.server)
         self.replica.kill()
 
     def restart_replica(self):
@@ -218,6 +229,7 @@ class RunningNodeOfACluster(SalvageCase):
         wait_until(lambda: self.cluster.nodes[1].keys() == KEYS, SETTLE_TIMEOUT_S, "the replica has all keys")
         self.node.kill()
         self.node.start()  # what was in its log is in a table file then
+        await_compactions(self.node.server)
         self.node.kill()
         self.damaged = damage_largest_table(self.node.server)
 
@@ -251,6 +263,7 @@ class RunningNodeOfACluster(SalvageCase):
         self.begin(0)
         self.other.kill()
         self.other.start()
+        await_compactions(self.other.server)
         self.other.kill()
         damaged = damage_largest_table(self.other.server, part=4)
         self.other.start()
@@ -351,6 +364,7 @@ class PrimaryOfACluster(SalvageCase):
     def salvage_primary(self):
         self.primary.kill()
         self.primary.start()  # what was in its log is in a table file then
+        await_compactions(self.primary.server)
         self.primary.kill()
         self.lose_and_salvage(self.primary.server)
 
