@@ -271,6 +271,8 @@ TEST(Spool, ApproximateTrimOfAllOlderEntriesRemovesAFullLastNode) {
   for (const bool spools : {true, false}) {
     SpoolingNode node(spools);
     for (int i = 1; i <= 300; ++i) node.ask({"XADD", "x", std::to_string(i), "f", "v"});
+    // A trim that keeps little would write that anew, without a spool.
+    for (int i = 0; i < 100; ++i) node.ask({"XGROUP", "CREATE", "x", std::to_string(i), "$"});
     node.ask({"XADD", "x", "MINID", "~", "1000", "1000", "f", "v"});
     EXPECT_EQ(node.pending(), spools ? 1U : 0U);
     EXPECT_EQ(node.ask({"XLEN", "x"}), ":1\r\n") << spools;
