@@ -20,7 +20,7 @@ namespace syntropy {
 
 class SkipPointers {
  public:
-  // Of the elements. Fewer are walked as quickly. A pointer can't name an offset beyond the most.
+  // Of the elements. A short row gets no pointers, and none can name an offset beyond the most.
   static constexpr size_t kMinBytes = 2048;
   static constexpr size_t kMaxBytes = (size_t{1} << 14) - 1;
   static constexpr uint32_t kMinElements = 16;
