@@ -109,6 +109,21 @@ class Lumps(unittest.TestCase):
         self.assertEqual(tidy.lumps(texts), [["a.cc", "c.cc", "d.cc"], ["b.cc"]])
         self.assertEqual(len(tidy.lumps(texts, size=1)), 4)
 
+    def test_a_constant_of_a_file_is_apart_from_one_of_a_header(self):
+        texts = {"a.cc": '#include "a.h"\n', "a.h": "inline constexpr int kStep = 1;\n",
+                 "b.cc": "namespace {\nconstexpr int kStep = 2;\n}\n"}
+        with tempfile.TemporaryDirectory() as top:
+            for path, text in texts.items():
+                with open(os.path.join(top, path), "w", encoding="utf-8") as file:
+                    file.write(text)
+            definitions = {path: tidy.definitions_seen(path, top) for path in texts}
+        self.assertEqual(tidy.lumps(texts, definitions=definitions), [["a.cc", "a.h"], ["b.cc"]])
+
+    def test_all_cores_get_as_many_lumps(self):
+        self.assertEqual(tidy.lump_size(4 * tidy.LUMP, cores=2), tidy.LUMP)
+        self.assertEqual(tidy.lump_size(5 * 6 * 40, cores=2), 200)
+        self.assertEqual(tidy.lump_size(3, cores=2), tidy.MIN_LUMP)
+
 
 if __name__ == "__main__":
     unittest.main()

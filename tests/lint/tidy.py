@@ -9,6 +9,7 @@ ours that they include, or the settings change.
 import concurrent.futures
 import hashlib
 import json
+import math
 import os
 import posixpath
 import re
@@ -18,13 +19,15 @@ import tempfile
 
 from source import blank
 
-LUMP = 170
+LUMP = 230  # files, at most
+MIN_LUMP = 50
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.
 DEFINED = re.compile(
     r"^(?!namespace|using namespace)\w[^(=\[{;\n]*?(?<!::)\b(\w+)\s*(?:[(=\[{;]|$)", re.MULTILINE)
 TYPE = re.compile(r"^(?:struct|class|enum(?: class)?) (\w+)[^;{]*\{", re.MULTILINE)
+CONSTANT = re.compile(r"^(?:inline )?const(?:expr)? [^(=\[{;\n]*\b(k[A-Z]\w*)", re.MULTILINE)
 # The whole analyzer takes up to half a minute for a file, and this a second.
 ANALYZER = ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")
 
@@ -70,23 +73,29 @@ def fingerprint(path, top, settings):
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def types_seen(path, top):
-    """name -> the header that defines the type, for the headers of ours that the file needs."""
+def definitions_seen(path, top):
+    """name -> the file that defines it, for the types and constants of ours that the file sees."""
     needed = {}
     own_includes(path, top, needed)
-    return {name: header for header, text in needed.items() if header.endswith(".h")
-            for name in TYPE.findall(text)}
+    return {name: file for file, text in needed.items()
+            for name in TYPE.findall(text) + CONSTANT.findall(text)}
 
 
-def lumps(texts, size=LUMP, types=None):
+def lump_size(files, cores):
+    """How many files a lump gets, so that all cores have as many lumps."""
+    rounds = math.ceil(files / (LUMP * cores))
+    return max(MIN_LUMP, math.ceil(files / (rounds * cores))) if files else MIN_LUMP
+
+
+def lumps(texts, size=LUMP, definitions=None):
     """Groups of the paths of `texts` that can be compiled as one: no two define the same name, or
-    see different types of one name. `types`: path -> types_seen()."""
+    see different things of one name. `definitions`: path -> definitions_seen()."""
     groups = []
     for path, text in sorted(texts.items()):
         names = set() if path.endswith(".h") else set(DEFINED.findall(blank(text)))
-        seen = (types or {}).get(path, {})
+        seen = (definitions or {}).get(path, {})
         for paths, taken, known in groups:
-            agrees = all(known.get(name, header) == header for name, header in seen.items())
+            agrees = all(known.get(name, file) == file for name, file in seen.items())
             if len(paths) < size and not names & taken and agrees:
                 paths.append(path)
                 taken |= names
@@ -124,6 +133,9 @@ class Tidy:
             return {}
         if len(paths) == 1:
             return {paths[0]: said}
+        if "error:" in said:
+            error = next(line for line in said.splitlines() if "error:" in line)
+            print(f"a lump of {len(paths)} files is halved, which is slow: {error}", flush=True)
         found = {}
         half = len(paths) // 2
         blamed = [[path] for path in paths if re.search(f"/{re.escape(path)}:.* warning:", said)]
@@ -165,10 +177,12 @@ def check(tool, paths, top, build):
             with open(os.path.join(top, path), encoding="utf-8") as file:
                 texts[path] = file.read()
     tidy = Tidy(tool, top, options)
-    types = {path: types_seen(path, top) for path in texts}
+    cores = os.cpu_count()
+    definitions = {path: definitions_seen(path, top) for path in texts}
+    groups = lumps(texts, lump_size(len(texts), cores), definitions)
     found = {}
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for said in pool.map(tidy.complaints, lumps(texts, types=types)):
+    with concurrent.futures.ThreadPoolExecutor(cores) as pool:
+        for said in pool.map(tidy.complaints, groups):
             found.update(said)
     remember(memory, [mark for path, mark in marks.items() if path not in found], clean)
     return "\n".join(found[path] for path in sorted(found))
