@@ -34,6 +34,7 @@ inline constexpr unsigned kPositionBits = 36;
 inline constexpr unsigned kContentBits = 64 - kPositionBits;
 inline constexpr uint64_t kPositions = uint64_t{1} << kPositionBits;
 static_assert(kSlotCount == 1u << kSlotBits);
+static_assert(kContentBits == RowDigest::kHighBits);
 
 struct RowMark {
   uint64_t element = 0;

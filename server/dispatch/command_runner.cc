@@ -5,6 +5,7 @@
 
 #include "server/commands/common/key_events.h"
 #include "server/commands/scripting/script_run.h"
+#include "server/dispatch/pipeline.h"
 #include "server/dispatch/transaction_copies.h"
 #include "server/dispatch/unit_scope.h"
 #include "server/execution/access_checks.h"
@@ -34,7 +35,7 @@ bool load_rows(const Client& client, Tick& tick) {
     (void)tick.get(key.db, key.key);
   }
   client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
-    for_each_key(spec, args, [&](std::string_view key) { (void)tick.get(client.db, key); });
+    look_up_keys(spec, args, client.db, tick);
   });
   return tick.misses().empty() && !tick.is_locked_out();
 }

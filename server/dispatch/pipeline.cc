@@ -161,10 +161,18 @@ size_t Pipeline::spare_bytes() const {
   return input_.capacity() - kept().size() + args_.capacity() * sizeof(std::string_view);
 }
 
+void look_up_keys(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,
+                  Tick& tick) {
+  const bool is_blind = spec.is_blind != nullptr && spec.is_blind(args);
+  for_each_key(spec, args, [&](std::string_view key) {
+    is_blind ? tick.prepare_put(db, key) : (void)tick.get(db, key);
+  });
+}
+
 void look_up_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick) {
   const CommandSpec* const spec = find_command(args[0]);
   if (spec == nullptr || !arity_allows(*spec, args.size())) return;
-  for_each_key(*spec, args, [&](std::string_view key) { (void)tick.get(db, key); });
+  look_up_keys(*spec, args, db, tick);
   tick.end_shared();
 }
 

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/execution/command.h"
 #include "server/protocol/resp/parser.h"
 #include "storage/keyspace/tick.h"
 
@@ -99,5 +100,8 @@ class Pipeline {
 
 /// Looks up the rows of a request's keys, so that the tick notes those that aren't in memory.
 void look_up_rows(uint16_t db, std::span<const std::string_view> args, Tick& tick);
+/// The same for a request of the right arity. The tick keeps a lock that it takes.
+void look_up_keys(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,
+                  Tick& tick);
 
 }  // namespace syntropy

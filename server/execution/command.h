@@ -140,6 +140,9 @@ struct CommandSpec {
   /// more. It then runs on the I/O thread, unless that holds the keyspace's lock.
   bool (*is_light)(std::span<const std::string_view> args, const Client& client,
                    const ServerContext& server) = nullptr;
+  /// Whether a request replaces its keys by Tick::put() without reading them. Null: none does. A wrong
+  /// answer costs only time.
+  bool (*is_blind)(std::span<const std::string_view> args) = nullptr;
   /// For a write with one key: executes several requests together (server/execution/series.h).
   /// `call` has the arguments of the first.
   void (*series_handler)(Call& call, Series& series) = nullptr;

@@ -198,6 +198,7 @@ Status Server::open_store() {
   options.databases = static_cast<uint32_t>(config->general.databases);
   options.row_cache_bytes = config->storage.memory().row_cache;
   options.max_clock_drift_ms = config->storage.max_clock_drift_ms;
+  options.hash_seed = system_seed();
   options.new_writer_id = new_writer_id();
   options.replicated = config->cluster.has_peers();
   options.log.backlog_bytes = config->replication.backlog_size;

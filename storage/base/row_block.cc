@@ -68,6 +68,22 @@ RowRef RowBlock::make_partial(Splices splices) const {
   return RowRef::adopt(block);
 }
 
+RowRef RowBlock::make_ghost(uint64_t hash, std::string_view key, std::string_view header,
+                            const Original& original) {
+  RowRef row = make_draft(hash, key, header.size() + sizeof(Original));
+  ByteWriter(row->draft()).write_bytes(header);
+  std::memcpy(row->draft() + header.size(), &original, sizeof(Original));
+  row->set(kGhost, true);
+  return row;
+}
+
+RowBlock::Original RowBlock::original() const {
+  assert(is_ghost());
+  Original original;
+  std::memcpy(&original, draft() + value_bytes_ - sizeof(Original), sizeof(Original));
+  return original;
+}
+
 RowRef RowBlock::make_whole() const {
   RowRef row = partial().base->make_spliced(splices());
   row->set(kChecked, was_checked());
@@ -86,6 +102,7 @@ std::optional<RowDigest> RowBlock::kept_digest() const {
 
 RowDigest RowBlock::digest() const {
   if (is_partial()) return digest_row(hash_, make_whole()->value());
+  if (is_ghost()) return original().digest;
   if (value_bytes_ < kLongValue) return digest_row(hash_, value());
   if (!has(kHasDigest)) {
     trailer()->digest = digest_row(hash_, value());

@@ -8,6 +8,10 @@
 // A *partial* block stands for a long value that differs from another block's by a few splices. It
 // holds only these and the value's first bytes, and lives within one tick.
 //
+// A *ghost* stands for a stored string that a tick replaces without reading it
+// (storage/keyspace/cache/ghost_rows.h). Its value is a string with that row's expiry and a payload that
+// means nothing. It lives within one tick too.
+//
 // Thread safety: a committed block may be read, and its references copied, from any thread. Functions
 // that need more say so.
 #pragma once
@@ -44,6 +48,15 @@ class RowBlock {
   /// The same as a partial block, which copies the added bytes. This block must outlive it.
   RowRef make_partial(Splices splices) const;
 
+  /// What a ghost knows of its row's value.
+  struct Original {
+    RowDigest digest;
+    size_t value_bytes = 0;  // at least half of the true number
+  };
+  /// `header`: an encoded string without a payload.
+  static RowRef make_ghost(uint64_t hash, std::string_view key, std::string_view header,
+                           const Original& original);
+
   uint64_t hash() const { return hash_; }
   std::string_view key() const { return {bytes(), key_bytes_}; }
   size_t value_bytes() const { return value_bytes_; }
@@ -77,11 +90,15 @@ class RowBlock {
   const RowBlock* spliced_block() const { return partial().base; }
   RowRef make_whole() const;
 
+  bool is_ghost() const { return has(kGhost); }
+  /// Of a ghost.
+  Original original() const;
+
   // --- what is derived from the value --------------------------------------------------------------
 
   /// A long row keeps it once it was asked for: to go through all of the row again, when it is
   /// replaced, would take as long as to write the new one. For one thread at a time: who holds the
-  /// keyspace's lock exclusively.
+  /// keyspace's lock exclusively. A ghost gives its original's.
   RowDigest digest() const;
   /// Whether somebody has found that the payload is well-formed.
   bool was_checked() const { return has(kChecked); }
@@ -139,7 +156,14 @@ class RowBlock {
   friend class RowRef;
 
   // A flag that two threads set at once may be lost. Then its work is done again.
-  enum Flag : uint8_t { kPartial = 1, kChecked = 2, kHasDigest = 4, kHasMemo = 8, kHasTag = 16 };
+  enum Flag : uint8_t {
+    kPartial = 1,
+    kChecked = 2,
+    kHasDigest = 4,
+    kHasMemo = 8,
+    kHasTag = 16,
+    kGhost = 32,
+  };
   // At the end of the memory of a block with a long value. The flags say which fields are set.
   struct Trailer {
     RowDigest digest;

@@ -11,6 +11,9 @@
 namespace syntropy {
 
 struct RowDigest {
+  /// Only so many of the upper bits of `high` count.
+  static constexpr int kHighBits = 28;
+
   uint64_t low = 0;
   uint64_t high = 0;
 };

@@ -53,7 +53,7 @@ Keyspace::Keyspace(Engine& engine, Clock& clock, PurgePolicy& purge, const Keysp
     : shared_{engine,
               clock,
               purge,
-              RowCache(options.row_cache_bytes),
+              RowCache(options.row_cache_bytes, options.hash_seed),
               VersionClock(clock, stored, options.max_clock_drift_ms),
               CommittedDatabases(options.databases)} {
   shared_.uses = std::make_shared<KeyUses>();

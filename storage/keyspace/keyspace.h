@@ -67,6 +67,7 @@ namespace syntropy {
 struct KeyspaceOptions {
   uint32_t databases = 16;                     // 1..65536
   size_t row_cache_bytes = size_t{128} << 20;  // 0: none
+  uint64_t hash_seed = 0;  // random and secret, if clients choose the keys (cache/ghost_rows.h)
   uint64_t max_clock_drift_ms = 60'000;        // storage/base/hlc.h
   /// For a directory that has none yet, and see `replicated`. Random; not 0.
   WriterId new_writer_id = 0;
@@ -189,6 +190,8 @@ class Keyspace {
 
   KeyspaceStats stats() const;
   void set_row_cache_bytes(size_t bytes) { shared_.cache.set_capacity(bytes); }
+  /// Rows are lost from the engine for good, so no write may count on what the cache remembers of them.
+  void drop_ghosts() { shared_.cache.drop_ghosts(); }
   Engine& engine() { return shared_.engine; }
   Clock& clock() const { return shared_.clock; }
   FormatGate& formats() { return shared_.formats; }

@@ -249,6 +249,8 @@ class Tick {
   /// `expires_at_ms` 0: never. A time already past deletes the key (as Redis does), as erase().
   void put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,
            uint64_t expires_at_ms);
+  /// Has the effects of get(), except that it misses no row that put() can do without. Needs no lock.
+  void prepare_put(uint16_t db, std::string_view key);
   /// Deletes the key. False when it wasn't there. That too leaves a tombstone as long as another node
   /// may hold the key (Keyspace::unheard_up_to()).
   bool erase(uint16_t db, std::string_view key);

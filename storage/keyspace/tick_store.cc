@@ -7,6 +7,7 @@
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/size_ledger.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
 #include "storage/row/life.h"
@@ -41,6 +42,24 @@ const std::string& TickStore::first_row_key(uint16_t physical_db, std::string_vi
 RowPlace& TickStore::locate(uint16_t db, std::string_view key) {
   const uint16_t physical_db = databases_.physical(db);
   return rows_.locate(physical_db, first_row_key(physical_db, key));
+}
+
+// The sizes that eviction keeps are exact, and a ghost's size is not.
+bool TickStore::uses_ghosts() const {
+  return !shared_.sizes || shared_.sizes->state() == SizeLedger::State::kOff;
+}
+
+RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key) {
+  const uint16_t physical_db = databases_.physical(db);
+  const GhostTerms terms{databases_.flush_stamp(physical_db), shared_.versions.last()};
+  return rows_.locate(physical_db, first_row_key(physical_db, key),
+                      uses_ghosts() ? &terms : nullptr);
+}
+
+bool TickStore::has_ghost(uint16_t db, std::string_view key) {
+  const std::string& row_key = first_row_key(databases_.physical(db), key);
+  return uses_ghosts() &&
+         shared_.cache.has_ghost(XXH3_64bits(row_key.data(), row_key.size()), row_key);
 }
 
 Result<RowPlace*> TickStore::locate_given(std::string_view row_key) {

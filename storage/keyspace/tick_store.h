@@ -38,6 +38,11 @@ class TickStore {
 
   /// The first row of a key in a client's database. Valid as TickRows::locate() says.
   RowPlace& locate(uint16_t db, std::string_view key);
+  /// The same for a caller that replaces the row, whatever it is. The place's row may be a ghost, so
+  /// the caller must write the place or forget it.
+  RowPlace& locate_replaced(uint16_t db, std::string_view key);
+  /// Whether locate_replaced() is likely to give a ghost.
+  bool has_ghost(uint16_t db, std::string_view key);
   /// Encoded; valid until the next call of this or of locate().
   const std::string& first_row_key(uint16_t physical_db, std::string_view key);
   /// The row at a key that another node names. kCorruption: it is no row key. kInvalidArgument: of a
@@ -99,6 +104,7 @@ class TickStore {
 
  private:
   bool may_count(const RowView& row, uint16_t physical_db, std::string_view row_key) const;
+  bool uses_ghosts() const;
   void turn_to_summary(std::string_view head_row_key, RowKind kind);
   PartSummary decode_summary(const RowRef& record);
   void note_filled(std::string_view row_key, std::string_view row);

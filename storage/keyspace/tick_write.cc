@@ -29,14 +29,20 @@ void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::stri
   store_to_write().splice_row(at, {&splice, 1}, keeps_memo ? at.row->memo() : std::nullopt);
 }
 
+void Tick::prepare_put(uint16_t db, std::string_view key) {
+  if (!store_.has_ghost(db, key)) return (void)get(db, key);
+  if (lock_ != Lock::kNone) check_lock(key);
+}
+
 void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view payload,
                uint64_t expires_at_ms) {
   if (expires_at_ms != 0 && expires_at_ms <= expiry_.now_ms()) {
     erase(db, key);
     return;
   }
-  RowPlace& at = store_.locate(db, key);
-  if (!at.known || !check_lock(key)) return;  // the command will be run again, or fail
+  if (!check_lock(key)) return;
+  RowPlace& at = store_.locate_replaced(db, key);
+  if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
       shared_.formats.allows(FormatLevel::kAllTypes)) {

@@ -56,7 +56,8 @@ syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK 
 syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/splice_test.cc
                                           engine/value_patch_test.cc
               LINK memory_engine)
-syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc upkeep/part_sweeper_test.cc
+syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/ghost_rows_test.cc
+                                   upkeep/part_sweeper_test.cc
                                    keyspace/dead_space_test.cc upkeep/cache_warmer_test.cc
               LINK memory_engine syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc types/costs_test.cc LINK memory_engine syntropy_types)

@@ -193,6 +193,7 @@ Status TreeVerifier::adopt_leaf(const TreeLeaf& leaf, std::span<const ReconcileR
   if (!done.ok()) return done;
   // If this node has become the writer meanwhile, a replica may have what is missing.
   if (log->writer()) return Status::unavailable("this node is no longer a replica");
+  keyspace.drop_ghosts();
   if (trees_.correct_leaf(*frozen, first, difference)) adopted_[first] = end;
   return {};
 }

@@ -25,14 +25,17 @@ RowMark mark_changed(const RowBlock* row) {
 
 std::optional<MarkChange> UnhashedRows::stage(const RowChange& change, bool may_defer) {
   const auto [before, after] = change;
+  if (before != nullptr && before->is_ghost()) {
+    const auto listed = find(before->hash(), before->key());
+    if (listed != rows_.end()) return stage_leaving(listed, after);
+  }
   if (!is_long_row(before)) return MarkChange{mark_changed(before), mark_changed(after)};
   may_defer = may_defer && is_long_row(after);
   if (may_defer && before->tag() == epoch_) return std::nullopt;
   if (const auto listed = find(before->hash(), before->key()); listed != rows_.end()) {
     before->set_tag(epoch_);
     if (may_defer) return std::nullopt;
-    leaving_.push_back(listed);
-    return MarkChange{listed->second.mark, mark_changed(after)};
+    return stage_leaving(listed, after);
   }
   const RowMark mark = mark_changed(before);
   // A row that was just read from a table is unlikely to change again soon.
@@ -43,6 +46,11 @@ std::optional<MarkChange> UnhashedRows::stage(const RowChange& change, bool may_
   entering_.emplace_back(before->hash(),
                          Row{std::string(before->key()), mark, after->value_bytes()});
   return MarkChange::of_unhashed(position_of(mark.element));
+}
+
+MarkChange UnhashedRows::stage_leaving(Rows::iterator listed, const RowBlock* after) {
+  leaving_.push_back(listed);
+  return {listed->second.mark, mark_changed(after)};
 }
 
 void UnhashedRows::commit() {

@@ -59,6 +59,7 @@ class UnhashedRows {
   using Rows = std::unordered_multimap<uint64_t, Row>;  // by RowBlock::hash()
 
   Rows::iterator find(uint64_t hash, std::string_view key);
+  MarkChange stage_leaving(Rows::iterator listed, const RowBlock* after);
   void erase(Rows::iterator row);
 
   Rows rows_;

@@ -94,6 +94,8 @@ void info_storage(const Call& call, InfoSection& out) {
   out.field("row_cache_hits", keyspace.row_cache.hits);
   out.field("row_cache_misses", keyspace.row_cache.misses);
   out.field("row_cache_evictions", keyspace.row_cache.evictions);
+  out.field("row_cache_ghosts", keyspace.row_cache.ghosts);
+  out.field("row_cache_ghost_hits", keyspace.row_cache.ghost_hits);
   out.field("writer_id", fmt::format("{:016x}", keyspace.writer_id));
   out.field("clock_refused_stamps", keyspace.clock_refusals);
   out.field("clock_worst_drift_ms", keyspace.clock_worst_drift_ms);

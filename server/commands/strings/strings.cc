@@ -2,6 +2,9 @@
 #include <fmt/format.h>
 #include <xxhash.h>
 
+#include <algorithm>
+#include <array>
+
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
 #include "server/commands/common/repeat_limit.h"
@@ -99,6 +102,16 @@ void put_pairs(Call& call) {
   for (size_t i = 1; i < call.argc(); i += 2) {
     put_string(call, call.args[i], call.args[i + 1], 0);
   }
+}
+
+bool is_always_blind(std::span<const std::string_view> /*args*/) { return true; }
+
+// Without options, or with only a time.
+bool is_blind_set(std::span<const std::string_view> args) {
+  if (args.size() != 5) return args.size() == 3;
+  return std::ranges::any_of(std::array{"ex", "px", "exat", "pxat"}, [&](std::string_view name) {
+    return equals_ignoring_case(args[3], name);
+  });
 }
 
 void get_command(Call& call) {
@@ -346,7 +359,8 @@ constexpr CommandSpec kStringsSpecs[] = {
      .complexity = "O(N) where N is the number of keys.",
      .syntax = "key value [key value ...]",
      .tips = "request_policy:multi_shard response_policy:all_succeeded",
-     .join = ReplyJoin::kAllOk},
+     .join = ReplyJoin::kAllOk,
+     .is_blind = is_always_blind},
     {.name = "msetex",
      .arity = -4,
      .flags = kWrite | kDenyOom | kMovableKeys,
@@ -374,7 +388,8 @@ constexpr CommandSpec kStringsSpecs[] = {
      .since = "2.6.0",
      .summary = "Sets a key that expires after some milliseconds.",
      .complexity = "O(1)",
-     .syntax = "key milliseconds value"},
+     .syntax = "key milliseconds value",
+     .is_blind = is_always_blind},
     {.name = "set",
      .arity = -3,
      .flags = kWrite | kDenyOom,
@@ -386,7 +401,8 @@ constexpr CommandSpec kStringsSpecs[] = {
      .syntax = "key value [NX|XX|IFEQ comparison-value|IFNE comparison-value|IFDEQ digest|"
                "IFDNE digest] [GET] [EX seconds|PX milliseconds|"
                "EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]",
-     .key_notes = "The key is read only when GET or a comparison is given"},
+     .key_notes = "The key is read only when GET or a comparison is given",
+     .is_blind = is_blind_set},
     {.name = "setex",
      .arity = 4,
      .flags = kWrite | kDenyOom,
@@ -395,7 +411,8 @@ constexpr CommandSpec kStringsSpecs[] = {
      .since = "2.0.0",
      .summary = "Sets a key that expires after some seconds.",
      .complexity = "O(1)",
-     .syntax = "key seconds value"},
+     .syntax = "key seconds value",
+     .is_blind = is_always_blind},
     {.name = "setnx",
      .arity = 3,
      .flags = kWrite | kDenyOom | kFast,

@@ -70,6 +70,8 @@ constexpr uint32_t kMostAdmissions = 1 << 16;
 constexpr size_t kMaxPrefetchedTrailers = 256;
 constexpr size_t kUncachedShare = 8;  // of the capacity: so much may UncachedKeys take
 
+size_t max_ghost_bytes(size_t capacity) { return capacity / 3 * 2; }
+
 struct alignas(64) Set {
   std::array<Way, kWays> ways;
 };
@@ -87,6 +89,7 @@ struct alignas(64) RowCache::Shard {
   mutable std::mutex mutex;
   std::vector<Set> sets = std::vector<Set>(kFirstSets);
   UncachedKeys uncached;
+  GhostRows ghosts;  // `uncached` has their hashes
   size_t hand = 0;  // a way of the shard
   size_t capacity = 0;
   size_t bytes = 0;
@@ -96,6 +99,7 @@ struct alignas(64) RowCache::Shard {
   uint64_t hits = 0;
   uint64_t misses = 0;
   uint64_t evictions = 0;
+  uint64_t ghost_hits = 0;
   RecentEvictions evicted;
   // `sets` for those who look ahead without the lock. What they ask for may be gone, which does no harm.
   std::atomic<const Set*> first_set{sets.data()};
@@ -145,24 +149,39 @@ struct alignas(64) RowCache::Shard {
   }
 
   bool has_room_for_fresh(const RowRef& row) const {
-    return bytes + row->footprint() + kReadersBytes / kShards <= capacity;
+    return bytes + ghosts.bytes() + row->footprint() + kReadersBytes / kShards <= capacity;
   }
 
-  bool is_overfull() const { return rows != 0 && bytes + uncached.bytes() > capacity; }
+  size_t all_bytes() const { return bytes + uncached.bytes() + ghosts.bytes(); }
+  bool is_overfull() const { return rows != 0 && all_bytes() > capacity; }
 
   bool fits(const RowRef& row) const { return row->footprint() <= capacity / 8; }
 
   void insert(const RowRef& row) {
     if (fits(row) && rows >= sets.size() * kRowsPerSet) grow();
     Way* way = fits(row) ? room_in(set_of(row->hash())) : nullptr;
-    if (way == nullptr) return leave_out(row);
+    if (way == nullptr) return pass_over(row);
     *way = Way(row->hash(), row);
     bytes += row->footprint();
     ++rows;
     evict();
   }
 
-  void leave_out(const RowRef& row) { uncached.add(row->hash(), capacity / kUncachedShare); }
+  void leave_out(const RowRef& row) {
+    uncached.add(row->hash(), capacity / kUncachedShare);
+    // The first ghost takes much memory. A cache with room leaves out only few rows.
+    if (ghosts.size() != 0 || !has_room_for_fresh(row)) ghosts.add(*row.get());
+  }
+
+  // For a row that was not held. Its ghost may need the memory of one that is.
+  void pass_over(const RowRef& row) {
+    leave_out(row);
+    evict();
+  }
+
+  void erase_ghost(uint64_t hash, std::string_view key) {
+    if (ghosts.size() != 0 && uncached.may_contain(hash)) ghosts.erase(hash, key);
+  }
 
   RowRef remove(Way& way) {
     RowRef row = way.take();
@@ -246,7 +265,9 @@ struct alignas(64) RowCache::Shard {
   }
 };
 
-RowCache::RowCache(size_t capacity_bytes) : shards_(std::make_unique<Shard[]>(kShards)) {
+RowCache::RowCache(size_t capacity_bytes, uint64_t seed)
+    : shards_(std::make_unique<Shard[]>(kShards)) {
+  for (size_t i = 0; i < kShards; ++i) shards_[i].ghosts = GhostRows(seed);
   set_capacity(capacity_bytes);
 }
 
@@ -254,7 +275,8 @@ RowCache::~RowCache() = default;
 
 RowCache::Shard& RowCache::shard_of(uint64_t hash) const { return shards_[hash % kShards]; }
 
-RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
+RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key,
+                                  const GhostTerms* ghost_terms) {
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);
   Way* way = shard.find(hash, key);
@@ -262,6 +284,12 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
   if (way == nullptr && stripe.committing == 0 && !shard.uncached.may_contain(hash)) {
     ++shard.hits;
     return {RowRef(), true, stripe.generation};
+  }
+  if (way == nullptr && ghost_terms != nullptr) {
+    if (RowRef ghost = shard.ghosts.find(hash, key, *ghost_terms)) {
+      ++shard.ghost_hits;
+      return {std::move(ghost), false, stripe.generation};
+    }
   }
   if (way == nullptr) {
     ++shard.misses;
@@ -277,6 +305,19 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key) {
   ++shard.hits;
   way->set_used(true);
   return {std::move(row), false, stripe.generation};
+}
+
+bool RowCache::has_ghost(uint64_t hash, std::string_view key) const {
+  const Shard& shard = shard_of(hash);
+  const std::lock_guard lock(shard.mutex);
+  return shard.ghosts.contains(hash, key);
+}
+
+void RowCache::drop_ghosts() {
+  for (size_t i = 0; i < kShards; ++i) {
+    const std::lock_guard lock(shards_[i].mutex);
+    shards_[i].ghosts.clear();
+  }
 }
 
 RowRef RowCache::peek(uint64_t hash, std::string_view key) {
@@ -296,6 +337,7 @@ void RowCache::begin_empty() {
       }
     }
     shard.uncached.clear();
+    shard.ghosts.clear();
     for (Stripe& stripe : shard.stripes) ++stripe.generation;
   }
 }
@@ -327,10 +369,13 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
   Shard& shard = shard_of(row->hash());
   std::lock_guard lock(shard.mutex);
   shard.admissions = std::min(shard.admissions + kAdmissionsPerMiss, kMostAdmissions);
+  shard.ghosts.note_read();
   const Stripe& stripe = shard.stripe_of(row->hash());
   if (stripe.generation != generation || stripe.committing != 0) return;
   // Another reader may have been faster, with the same row.
-  if (shard.find(row->hash(), row->key()) == nullptr) shard.insert(row);
+  if (shard.find(row->hash(), row->key()) != nullptr) return;
+  shard.erase_ghost(row->hash(), row->key());
+  shard.insert(row);
 }
 
 void RowCache::begin_commit(uint64_t hash, std::string_view key, const RowRef& base) {
@@ -340,6 +385,7 @@ void RowCache::begin_commit(uint64_t hash, std::string_view key, const RowRef& b
   ++shard.stripe_of(hash).generation;
   ++shard.stripe_of(hash).committing;
   if (Way* way = shard.find(hash, key, base)) way->block()->set_cached(Cached::kHiddenByKey);
+  shard.erase_ghost(hash, key);
 }
 
 void RowCache::end_commit(const RowRef& row, const RowRef& base) {
@@ -347,14 +393,15 @@ void RowCache::end_commit(const RowRef& row, const RowRef& base) {
   RowRef replaced;  // freed after the lock
   std::lock_guard lock(shard.mutex);
   Way* const way = shard.end_hiding(row->hash(), row->key(), base);
+  shard.ghosts.note_write(*row.get());
   if (way != nullptr && shard.fits(row)) {
     replaced = shard.replace(*way, row);
     return;
   }
   if (way != nullptr) {
     replaced = shard.remove(*way);
-  } else if (!base && !shard.has_room_for_fresh(row)) {
-    if (shard.admissions == 0) return shard.leave_out(row);
+  } else if ((!base || base->is_ghost()) && !shard.has_room_for_fresh(row)) {
+    if (shard.admissions == 0) return shard.pass_over(row);
     --shard.admissions;
   }
   shard.insert(row);
@@ -383,6 +430,7 @@ void RowCache::set_capacity(size_t capacity_bytes) {
     std::lock_guard lock(shards_[i].mutex);
     shards_[i].capacity = capacity_bytes / kShards;
     shards_[i].evicted.set_window(capacity_bytes / kShards / kNearShare);
+    shards_[i].ghosts.set_max_bytes(max_ghost_bytes(capacity_bytes / kShards));
     shards_[i].evict();
   }
 }
@@ -398,11 +446,13 @@ RowCacheStats RowCache::stats() const {
     const Shard& shard = shards_[i];
     std::lock_guard lock(shard.mutex);
     sum.capacity += shard.capacity;
-    sum.bytes += shard.bytes + shard.uncached.bytes() + shard.sets.size() * sizeof(Set);
+    sum.bytes += shard.all_bytes() + shard.sets.size() * sizeof(Set);
     sum.rows += shard.rows;
     sum.hits += shard.hits;
     sum.misses += shard.misses;
     sum.evictions += shard.evictions;
+    sum.ghosts += shard.ghosts.size();
+    sum.ghost_hits += shard.ghost_hits;
     sum.near_misses += shard.evicted.near_misses();
   }
   return sum;

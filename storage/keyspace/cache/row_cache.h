@@ -29,6 +29,10 @@
 // keys of those that it has dropped or not admitted (uncached_keys.h). So a key that is new needs no
 // look into the engine. That ends when these keys would take more than 1/8 of the capacity.
 //
+// Ghosts. Of a string that it drops or doesn't admit, the cache may keep what a write needs to replace
+// it (ghost_rows.h). A key has no ghost while its row is held or a commit writes it. Ghosts take up to
+// 2/3 of the capacity.
+//
 // Shape: 64 shards of sets of 16 ways. A way is one word: the block's address, 16 bits of the hash to
 // tell most others by, and three flags; so that a lookup nearly always touches one line of the set and
 // then the block. A shard doubles its sets as they fill.
@@ -50,6 +54,7 @@
 #include <vector>
 
 #include "storage/base/row_block.h"
+#include "storage/keyspace/cache/ghost_rows.h"
 
 namespace syntropy {
 
@@ -60,6 +65,8 @@ struct RowCacheStats {
   uint64_t hits = 0;
   uint64_t misses = 0;
   uint64_t evictions = 0;
+  uint64_t ghosts = 0;
+  uint64_t ghost_hits = 0;  // these are neither hits nor misses
   uint64_t near_misses =
       0;  // of rows evicted a short while ago: see storage/engine/recent_evictions.h
 };
@@ -70,8 +77,8 @@ class RowCache {
   /// Misses count as near until this share of the capacity has been evicted since.
   static constexpr size_t kNearShare = 16;
 
-  /// `capacity_bytes` 0: holds nothing, every lookup misses.
-  explicit RowCache(size_t capacity_bytes);
+  /// `capacity_bytes` 0: holds nothing, every lookup misses. `seed`: as in GhostRows.
+  explicit RowCache(size_t capacity_bytes, uint64_t seed = 0);
   ~RowCache();
   RowCache(const RowCache&) = delete;
   RowCache& operator=(const RowCache&) = delete;
@@ -81,7 +88,11 @@ class RowCache {
     bool absent = false;      // the engine has no such row either
     uint32_t generation = 0;  // hand it to fill() after a miss
   };
-  Lookup lookup(uint64_t hash, std::string_view key);
+  /// With `ghost_terms`, the row may be a ghost. Then no commit must be under way.
+  Lookup lookup(uint64_t hash, std::string_view key, const GhostTerms* ghost_terms = nullptr);
+  bool has_ghost(uint64_t hash, std::string_view key) const;
+  /// For when rows may be gone from the engine without a commit.
+  void drop_ghosts();
 
   /// Asks the processor for the memory in which the rows lie, so that lookups soon after don't wait
   /// for one line after the other.
@@ -101,7 +112,8 @@ class RowCache {
   /// Hides the row of the key from readers until one of the four functions below, which must follow.
   /// `base`, here and below: the row to be replaced, or none. It may be another copy than the one held.
   void begin_commit(uint64_t hash, std::string_view key, const RowRef& base);
-  /// Shows `row` in place of the hidden one. Without a `base` it is fresh, see "Admission".
+  /// Shows `row` in place of the hidden one. Without a `base`, or with a ghost, it is fresh; see
+  /// "Admission".
   void end_commit(const RowRef& row, const RowRef& base);
   /// The engine has changed the hidden block in place: shows it again.
   void end_change(const RowRef& row);

@@ -21,7 +21,8 @@
 
 namespace syntropy {
 
-/// A covered row before and after; null: there was, or is, none. Not both. `after` may be partial.
+/// A covered row before and after; null: there was, or is, none. Not both. `after` may be partial, and
+/// `before` a ghost.
 struct RowChange {
   const RowBlock* before = nullptr;
   const RowBlock* after = nullptr;

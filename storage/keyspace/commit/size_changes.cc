@@ -36,7 +36,7 @@ class SizeMeter {
       if (due.leaves_count) look_at_drained(due);
     }
     for (const auto& [name, value] : values_) measure_value(value);
-    changes_.unknown = !before_.rows().ok() || (was_ok && !after_.rows().error().ok());
+    changes_.unknown |= !before_.rows().ok() || (was_ok && !after_.rows().error().ok());
     return std::move(changes_);
   }
 
@@ -70,6 +70,8 @@ class SizeMeter {
     if (has_subkey(row_key))
       return note_value(owner_of(*decode_row_key(row_key))).parts.push_back(&entry);
     const bool counted = entry.base_counted && !after_.databases().flushed_here(entry.db);
+    // The sizes were first wanted during this tick.
+    if (counted && entry.base->is_ghost()) changes_.unknown = true;
     SizeChanges::Key change;
     if (counted) add_first_row(row_key, entry.base->value(), -1, &change);
     if (counted + entry.keys_delta > 0) add_first_row(row_key, entry.current->value(), 1, &change);

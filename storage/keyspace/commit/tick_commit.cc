@@ -34,7 +34,8 @@ bool stays_deleted(const Overlay::Entry& entry) {
 // How much shorter the row has become, if it was deleted or has lost most of its bytes.
 uint64_t deleted_bytes_of(const Overlay::Entry& entry) {
   if (!entry.base) return 0;
-  const size_t before = entry.base->value().size();
+  const RowBlock& base = *entry.base.get();
+  const size_t before = base.is_ghost() ? base.original().value_bytes : base.value_bytes();
   if (entry.removed()) return entry.base->key().size() + before;
   const size_t after = entry.current->value_bytes();
   if (after >= before) return 0;

@@ -72,6 +72,44 @@ TEST_F(ColdReadTest, APipelineOfColdRowsIsFetchedAtOnce) {
   EXPECT_EQ(node_.exchange(session_, "2\r\n"), bulk("v"));
 }
 
+// The row cache has ghosts of the keys k0 to k9.
+class BlindWriteTest : public ColdReadTest {
+ protected:
+  BlindWriteTest() {
+    node_.engine.set_cold(false);
+    for (int i = 0; i < 10; ++i) node_.exchange(session_, "SET k" + std::to_string(i) + " old\r\n");
+    node_.engine.set_cold(true);
+  }
+
+  /// How many rows the first fetch for the requests brings.
+  size_t first_misses(std::string_view requests) {
+    node_.begin_tick();
+    node_.run(session_, requests);
+    EXPECT_TRUE(node_.end_tick().ok());
+    return session_.wait() == Session::Wait::kFetch ? session_.misses().size() : 0;
+  }
+};
+
+TEST_F(BlindWriteTest, ReplacingAStringFetchesNothing) {
+  EXPECT_EQ(first_misses("SET k0 v\r\nSET k1 v ex 9\r\nSETEX k2 9 v\r\nPSETEX k3 9000 v\r\n"
+                         "MSET k4 v k5 v\r\nMULTI\r\nSET k6 v\r\nSET k7 v PX 9000\r\nEXEC\r\n"),
+            0u);
+  EXPECT_EQ(node_.keyspace->stats().row_cache.ghost_hits, 8u);
+  EXPECT_EQ(node_.keyspace->key_count(0), 13u);
+  EXPECT_EQ(node_.keyspace->expiring_count(0), 4u);
+}
+
+TEST_F(BlindWriteTest, PipelineFetchesOnlyTheRowsThatItsCommandsNeed) {
+  EXPECT_EQ(first_misses("SET a v\r\nSET k0 v\r\nSETEX k1 9 v\r\nSET b v\r\n"
+                         "SET k2 v NX\r\nSET k3 v IFEQ old\r\nGET k4\r\n"),
+            5u);
+}
+
+TEST_F(BlindWriteTest, ReadBehindAWriteThatWasRolledBackSeesTheStoredValue) {
+  EXPECT_EQ(first_misses("MSET k0 v a v\r\n"), 1u);
+  EXPECT_EQ(node_.exchange(other_, "GET k0\r\n"), bulk("old"));
+}
+
 TEST_F(ColdReadTest, AllRowsOfACommandAreFetchedAtOnce) {
   node_.begin_tick();
   node_.run(session_, "MGET a b text\r\n");

@@ -1,6 +1,7 @@
 syntropy_test(
   trees_tests
-  SOURCES frozen_tree_rows_test.cc
+  SOURCES blind_writes_test.cc
+          frozen_tree_rows_test.cc
           reconcile_conversation_test.cc
           row_trees_test.cc
           saved_trees_test.cc
@@ -9,4 +10,4 @@ syntropy_test(
           tree_journal_test.cc
           tree_node.cc
           unhashed_rows_test.cc
-  LINK memory_engine syntropy_trees)
+  LINK memory_engine syntropy_trees syntropy_types)

@@ -1,0 +1,96 @@
+// GhostRows: what the row cache remembers of strings that it doesn't hold.
+//
+// A write needs the row that it replaces: for the counts, the expiry index and the trees. Of a string
+// it needs only the expiry and the digest. A *ghost* has these in 24 bytes, so a SET over a ghost is a
+// blind write: it reads nothing from the disk.
+//
+// A ghost has no key. The row's hash chooses a group of about 32 ghosts, and 53 bits of a second hash
+// with a secret seed choose the ghost. So one search in 2^48 finds another key's ghost. That would
+// make a count and a leaf of the tree wrong, and no value.
+//
+// A ghost has no version either. The oldest and the newest stamp of all ghosts stand in for it.
+//
+// Ghosts take the memory of rows, so they must pay for it. Each write of a string earns as much credit
+// as ghosts fit into its row. Each row that is read from the disk costs one. Without credit no ghost
+// is added, and each such read drops one.
+//
+// Invariant: the owner erases a key's ghost before the row changes.
+//
+// Thread safety: one thread at a time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/hlc.h"
+#include "storage/base/row_block.h"
+
+namespace syntropy {
+
+/// What a writer needs to know of the stamps of a row that it doesn't read.
+struct GhostTerms {
+  HlcStamp flushed = 0;  // the row must be newer, or it may be dead
+  HlcStamp clock = 0;    // the row must not be newer, or the write might lose against it
+};
+
+class GhostRows {
+ public:
+  /// `seed`: of the second hash. At first there is no room.
+  explicit GhostRows(uint64_t seed = 0) : seed_(seed) {}
+
+  size_t size() const { return size_; }
+  size_t bytes() const { return bytes_; }
+  /// Drops ghosts until they take no more.
+  void set_max_bytes(size_t bytes);
+  void clear();
+
+  /// A commit has written the row.
+  void note_write(const RowBlock& row);
+  /// A row was read from the engine.
+  void note_read();
+
+  /// `row` is the key's current one, and the key has no ghost. Nothing happens unless the row is a
+  /// whole string, and there is credit. Without room, the new ghost takes the place of another.
+  void add(const RowBlock& row);
+  /// `hash`, here and below, is RowBlock::hash() of the row key.
+  void erase(uint64_t hash, std::string_view row_key);
+  bool contains(uint64_t hash, std::string_view row_key) const;
+  /// A block that is_ghost(); empty: there is none. If the key has a ghost and not all ghosts meet the
+  /// terms, all are dropped.
+  RowRef find(uint64_t hash, std::string_view row_key, const GhostTerms& terms);
+
+ private:
+  struct Ghost {
+    uint64_t digest_low;
+    uint64_t digest_high : RowDigest::kHighBits;
+    uint64_t expiry_low : 36;  // of the time in Unix ms; 0 in both parts: never
+    uint64_t expiry_high : 6;
+    uint64_t size_log2 : 5;  // of the encoded row, rounded down
+    uint64_t fingerprint : 53;
+  };
+  static_assert(sizeof(Ghost) == 24);
+  using Group = std::vector<Ghost>;
+
+  uint64_t fingerprint_of(std::string_view row_key) const;
+  // The lowest bits of a hash choose the cache's shard.
+  size_t group_of(uint64_t hash) const { return (hash >> 8) % groups_.size(); }
+  const Ghost* search(uint64_t hash, std::string_view row_key) const;
+  bool make_room(Group& group);
+  void remove(Group& group, size_t index);
+  Group& next_group() { return groups_[hand_++ % groups_.size()]; }
+
+  uint64_t seed_;
+  std::vector<Group> groups_;  // their number stays until there is no ghost
+  size_t size_ = 0;
+  size_t bytes_ = 0;
+  size_t max_bytes_ = 0;
+  size_t hand_ = 0;  // chooses the ghosts that are dropped
+  size_t credit_ = 0;
+  HlcStamp oldest_ = 0;  // of the rows that were added since there was no ghost
+  HlcStamp newest_ = 0;
+  HlcStamp flushed_ = 0;  // rows up to this stamp are not added
+};
+
+}  // namespace syntropy
