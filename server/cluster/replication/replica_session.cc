@@ -386,6 +386,17 @@ void ReplicaSession::fill_hand_over(TimeMs now) {
   }
 }
 
+// An append is received, applied and then durable. Only the last step is news that a client waits
+// for, so one message tells of all three. The primary's window must not run out meanwhile.
+bool ReplicaSession::may_delay(const ReplicaAck& ack) const {
+  const bool is_appending = op_ == StoreOp::Kind::kAppend || ack.acknowledged < ack.applied;
+  ReplicaAck known = ack;
+  known.log_received = sent_ack_->log_received;
+  known.applied = sent_ack_->applied;
+  return ack.following && is_appending && same(known, *sent_ack_) &&
+         ack.log_received - sent_ack_->log_received < options_.stream.piece_bytes / 2;
+}
+
 void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
   if (!begin_) return;
   ReplicaAck ack;
@@ -398,7 +409,7 @@ void ReplicaSession::send_ack(TimeMs now, Ready* ready) {
     ack.acknowledged = std::min(acknowledged_, ack.applied);
     if (promise_.term != 0) ack.synced = std::min(synced_, ack.applied);
   }
-  if (sent_ack_ && same(*sent_ack_, ack) && now < ack_at_) return;
+  if (sent_ack_ && now < ack_at_ && (same(*sent_ack_, ack) || may_delay(ack))) return;
   ready->send.push_back(ack);
   sent_ack_ = ack;
   ack_at_ = now + options_.heartbeat_ms;

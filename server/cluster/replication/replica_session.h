@@ -152,6 +152,7 @@ class ReplicaSession {
   std::optional<StoreOp> next_op();
   std::optional<StoreOp> next_log_op();
   std::optional<StoreOp> next_comparison_op();
+  bool may_delay(const ReplicaAck& ack) const;
   void send_ack(TimeMs now, Ready* ready);
   bool in_session() const { return state_ >= State::kAsking; }
 

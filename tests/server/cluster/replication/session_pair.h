@@ -105,6 +105,7 @@ class SessionTest : public ::testing::Test {
     }
     for (const ReplicaMessage& message : ready.send) {
       if (const auto* ack = std::get_if<ReplicaAck>(&message)) last_ack_ = *ack;
+      acks_ += std::holds_alternative<ReplicaAck>(message);
       handed_over_ += std::holds_alternative<HandOverData>(message);
       if (const auto* ask = std::get_if<Ask>(&message))
         handed_over_ += ask->round == kHandOverRound;
@@ -172,6 +173,7 @@ class SessionTest : public ::testing::Test {
   ReplicationSessionOptions options_;
   SeededRandom random_{1};
   TimeMs now_ = 1000;
+  int acks_ = 0;
   Store primary_{100};
   Store replica_{200};
   Store* older_ = nullptr;  // in the primary's place

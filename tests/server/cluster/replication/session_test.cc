@@ -23,6 +23,32 @@ TEST_F(Session, NewReplicaCopiesAndThenFollows) {
   expect_equal();
 }
 
+TEST_F(Session, ShortAppendIsAcknowledgedByOneMessage) {
+  options_.stream = {};
+  new_replica();
+  pass(100);
+  acks_ = 0;
+  ASSERT_TRUE(primary_.put("key", "value").ok());
+  settle();
+  expect_equal();
+  EXPECT_EQ(acks_, 1);
+}
+
+TEST_F(Session, AppendThatIsNotDurableYetIsToldOfWithTheNextHeartbeat) {
+  options_.stream = {};
+  new_replica();
+  pass(100);
+  ASSERT_TRUE(primary_.put("key", "value").ok());
+  turn_primary();
+  const ReplicaSession::Ready received = replica_session_->take_ready(now_);
+  ASSERT_TRUE(received.op);
+  replica_session_->stored(apply_store_op(*replica_.applier, *received.op), now_);
+  EXPECT_TRUE(replica_session_->take_ready(now_).send.empty());
+  pass(options_.heartbeat_ms);
+  EXPECT_EQ(primary_session_->applied(), primary_.log().offset());
+  EXPECT_LT(primary_session_->acknowledged(), primary_.log().offset());
+}
+
 TEST_F(Session, LogGoesOnWhileTheCopyIsUnderWay) {
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(primary_.put("k" + std::to_string(i), "v").ok());
   int written = 0;
