@@ -21,9 +21,9 @@ void TickRows::begin_command(ReadTier tier) {
 }
 
 RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known,
-                      const GhostTerms* ghost_terms) {
+                      const BlindWrite* write) {
   if (snapshot_ != nullptr) return load_frozen(hash, row_key, known);
-  RowCache::Lookup cached = cache_.lookup(hash, row_key, ghost_terms);
+  RowCache::Lookup cached = cache_.lookup(hash, row_key, write);
   *known = true;
   if (cached.row || cached.absent) return std::move(cached.row);
   const Status read = engine_.get(row_key, tier, &scratch_);
@@ -48,12 +48,12 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
 }
 
 RowPlace& TickRows::locate(uint16_t physical_db, std::string_view row_key,
-                           const GhostTerms* ghost_terms) {
+                           const BlindWrite* write) {
   if (located_.known && equal_short(located_.row_key, row_key)) return located_;
   located_.row_key = row_key;
   located_.hash = XXH3_64bits(row_key.data(), row_key.size());
   located_.db = physical_db;
-  look_up(located_, ghost_terms);
+  look_up(located_, write);
   return located_;
 }
 
@@ -72,7 +72,7 @@ RowPlace TickRows::empty_place(uint16_t physical_db, std::string row_key) {
   return at;
 }
 
-void TickRows::look_up(RowPlace& at, const GhostTerms* ghost_terms) {
+void TickRows::look_up(RowPlace& at, const BlindWrite* write) {
   const Overlay::Entry* const entry = overlay_.find(at.hash, at.row_key);
   at.written = entry != nullptr;
   at.removed_up_to = at.written ? entry->removed_up_to : 0;
@@ -80,7 +80,7 @@ void TickRows::look_up(RowPlace& at, const GhostTerms* ghost_terms) {
     at.row = entry->removed() ? RowRef() : entry->current;
     at.known = true;
   } else {
-    at.row = load(at.hash, at.row_key, tier_, &at.known, ghost_terms);
+    at.row = load(at.hash, at.row_key, tier_, &at.known, write);
   }
 }
 

@@ -46,10 +46,10 @@ class TickRows {
   void follow_log() { follows_log_ = true; }
 
   /// Finds a row. A command reads a key and then writes it, so the last place is remembered. The
-  /// reference is valid until the next call. With `ghost_terms` the row may be a ghost, and the caller
+  /// reference is valid until the next call. With `write` the row may be a ghost, and the caller
   /// must write the place or forget it.
   RowPlace& locate(uint16_t physical_db, std::string_view row_key,
-                   const GhostTerms* ghost_terms = nullptr);
+                   const BlindWrite* write = nullptr);
   RowPlace& located() { return located_; }
   void forget_located() {
     located_.known = false;
@@ -61,10 +61,10 @@ class TickRows {
   RowPlace find(uint16_t physical_db, std::string row_key);
   /// A place without a row. Reads nothing: unless the row is known not to exist, look_up() must follow.
   static RowPlace empty_place(uint16_t physical_db, std::string row_key);
-  void look_up(RowPlace& at, const GhostTerms* ghost_terms = nullptr);
+  void look_up(RowPlace& at, const BlindWrite* write = nullptr);
   /// The committed row, whatever the tick has written. `known` as in RowPlace.
   RowRef load(uint64_t hash, std::string_view row_key, ReadTier tier, bool* known,
-              const GhostTerms* ghost_terms = nullptr);
+              const BlindWrite* write = nullptr);
 
   /// Writes `value` at the place; if `removed_up_to` isn't 0, removes the row instead. `fresh` says
   /// what is replaced, and counts only if the tick hasn't written there before.

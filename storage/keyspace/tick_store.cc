@@ -49,11 +49,12 @@ bool TickStore::uses_ghosts() const {
   return !shared_.sizes || shared_.sizes->state() == SizeLedger::State::kOff;
 }
 
-RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key) {
+RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key, size_t value_bytes) {
   const uint16_t physical_db = databases_.physical(db);
-  const GhostTerms terms{databases_.flush_stamp(physical_db), shared_.versions.last()};
+  const BlindWrite write{databases_.flush_stamp(physical_db), shared_.versions.last(),
+                         key.size() + value_bytes};
   return rows_.locate(physical_db, first_row_key(physical_db, key),
-                      uses_ghosts() ? &terms : nullptr);
+                      uses_ghosts() ? &write : nullptr);
 }
 
 bool TickStore::has_ghost(uint16_t db, std::string_view key) {

@@ -21,12 +21,12 @@ void Tick::write_key(RowPlace& at, const RowView& row) {
   store_to_write().write_row(at, row);
 }
 
-// `kept` is the end of the place's row. Of a collection that is all elements, so its skip pointers stay.
-void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept) {
+// `kept` is the end of the place's row. `memo`: as in TickStore::splice_row().
+void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept,
+                             std::optional<uint64_t> memo) {
   ++key_changes_;
   const Splice splice{0, at.row->value_bytes() - kept.size(), beginning};
-  const bool keeps_memo = is_collection(decode_row(at.row->value())->kind);
-  store_to_write().splice_row(at, {&splice, 1}, keeps_memo ? at.row->memo() : std::nullopt);
+  store_to_write().splice_row(at, {&splice, 1}, memo);
 }
 
 void Tick::prepare_put(uint16_t db, std::string_view key) {
@@ -41,7 +41,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     return;
   }
   if (!check_lock(key)) return;
-  RowPlace& at = store_.locate_replaced(db, key);
+  RowPlace& at = store_.locate_replaced(db, key, payload.size());
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&
@@ -110,7 +110,8 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   RowPlace& at = rows_.located();
   if (is_collection(row->kind)) {
     const ExpiringHead changed = expire_head(*row, version, expires_at_ms, shared_.has_copies());
-    replace_beginning(at, changed.head, changed.elements);
+    // All elements stay, and so do their skip pointers.
+    replace_beginning(at, changed.head, changed.elements, at.row->memo());
     return true;
   }
   if (row->kind == RowKind::kString && !shared_.has_expiry_versions()) row->version = version;
@@ -126,7 +127,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   const std::string_view kept = std::exchange(row->payload, {});
   buffer_.clear();
   encode_row(*row, &buffer_);
-  replace_beginning(at, buffer_, kept);
+  replace_beginning(at, buffer_, kept, std::nullopt);
   return true;
 }
 

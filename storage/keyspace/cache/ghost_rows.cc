@@ -46,10 +46,8 @@ void GhostRows::clear() {
   bytes_ = 0;
 }
 
-void GhostRows::note_write(const RowBlock& row) {
-  const Result<RowView> view = decode_row(row.value());
-  if (!view.ok() || view->kind != RowKind::kString || !may_have_ghost(row.key())) return;
-  credit_ = std::min(credit_ + row.footprint() / sizeof(Ghost), kMaxGhostCredit);
+void GhostRows::note_write(const BlindWrite& write) {
+  credit_ = std::min(credit_ + (sizeof(RowBlock) + write.bytes) / sizeof(Ghost), kMaxGhostCredit);
 }
 
 void GhostRows::note_read() {
@@ -130,11 +128,11 @@ bool GhostRows::contains(uint64_t hash, std::string_view row_key) const {
   return search(hash, row_key) != nullptr;
 }
 
-RowRef GhostRows::find(uint64_t hash, std::string_view row_key, const GhostTerms& terms) {
+RowRef GhostRows::find(uint64_t hash, std::string_view row_key, const BlindWrite& write) {
   const Ghost* const ghost = search(hash, row_key);
   if (ghost == nullptr) return {};
-  if (oldest_ <= terms.flushed || newest_ > terms.clock) {
-    flushed_ = std::max(flushed_, terms.flushed);
+  if (oldest_ <= write.flushed || newest_ > write.clock) {
+    flushed_ = std::max(flushed_, write.flushed);
     clear();
     return {};
   }

@@ -10,9 +10,9 @@
 //
 // A ghost has no version either. The oldest and the newest stamp of all ghosts stand in for it.
 //
-// Ghosts take the memory of rows, so they must pay for it. Each write of a string earns as much credit
-// as ghosts fit into its row. Each row that is read from the disk costs one. Without credit no ghost
-// is added, and each such read drops one.
+// Ghosts take the memory of rows, so they must pay for it. Each write that could use a ghost earns as
+// much credit as ghosts fit into its row. Each row that is read from the engine costs one. Without
+// credit no ghost is added, and each such read drops one.
 //
 // Invariant: the owner erases a key's ghost before the row changes.
 //
@@ -29,10 +29,11 @@
 
 namespace syntropy {
 
-/// What a writer needs to know of the stamps of a row that it doesn't read.
-struct GhostTerms {
-  HlcStamp flushed = 0;  // the row must be newer, or it may be dead
-  HlcStamp clock = 0;    // the row must not be newer, or the write might lose against it
+/// A write that can do with a ghost of the old row.
+struct BlindWrite {
+  HlcStamp flushed = 0;  // the old row must be newer, or it may be dead
+  HlcStamp clock = 0;    // the old row must not be newer, or the write might lose against it
+  size_t bytes = 0;      // of the new key and value
 };
 
 class GhostRows {
@@ -46,8 +47,8 @@ class GhostRows {
   void set_max_bytes(size_t bytes);
   void clear();
 
-  /// A commit has written the row.
-  void note_write(const RowBlock& row);
+  /// The write looks its row up, whether that is held or not.
+  void note_write(const BlindWrite& write);
   /// A row was read from the engine.
   void note_read();
 
@@ -57,9 +58,9 @@ class GhostRows {
   /// `hash`, here and below, is RowBlock::hash() of the row key.
   void erase(uint64_t hash, std::string_view row_key);
   bool contains(uint64_t hash, std::string_view row_key) const;
-  /// A block that is_ghost(); empty: there is none. If the key has a ghost and not all ghosts meet the
-  /// terms, all are dropped.
-  RowRef find(uint64_t hash, std::string_view row_key, const GhostTerms& terms);
+  /// A block that is_ghost(); empty: there is none. If the key has a ghost, and any ghost's stamp may
+  /// be outside the write's bounds, all are dropped.
+  RowRef find(uint64_t hash, std::string_view row_key, const BlindWrite& write);
 
  private:
   struct Ghost {

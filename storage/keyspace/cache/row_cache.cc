@@ -275,18 +275,18 @@ RowCache::~RowCache() = default;
 
 RowCache::Shard& RowCache::shard_of(uint64_t hash) const { return shards_[hash % kShards]; }
 
-RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key,
-                                  const GhostTerms* ghost_terms) {
+RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const BlindWrite* write) {
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);
+  if (write != nullptr) shard.ghosts.note_write(*write);
   Way* way = shard.find(hash, key);
   const Stripe& stripe = shard.stripe_of(hash);
   if (way == nullptr && stripe.committing == 0 && !shard.uncached.may_contain(hash)) {
     ++shard.hits;
     return {RowRef(), true, stripe.generation};
   }
-  if (way == nullptr && ghost_terms != nullptr) {
-    if (RowRef ghost = shard.ghosts.find(hash, key, *ghost_terms)) {
+  if (way == nullptr && write != nullptr) {
+    if (RowRef ghost = shard.ghosts.find(hash, key, *write)) {
       ++shard.ghost_hits;
       return {std::move(ghost), false, stripe.generation};
     }
@@ -393,7 +393,6 @@ void RowCache::end_commit(const RowRef& row, const RowRef& base) {
   RowRef replaced;  // freed after the lock
   std::lock_guard lock(shard.mutex);
   Way* const way = shard.end_hiding(row->hash(), row->key(), base);
-  shard.ghosts.note_write(*row.get());
   if (way != nullptr && shard.fits(row)) {
     replaced = shard.replace(*way, row);
     return;

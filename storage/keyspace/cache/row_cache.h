@@ -88,8 +88,8 @@ class RowCache {
     bool absent = false;      // the engine has no such row either
     uint32_t generation = 0;  // hand it to fill() after a miss
   };
-  /// With `ghost_terms`, the row may be a ghost. Then no commit must be under way.
-  Lookup lookup(uint64_t hash, std::string_view key, const GhostTerms* ghost_terms = nullptr);
+  /// With `write`, the row may be a ghost. Then no commit must be under way.
+  Lookup lookup(uint64_t hash, std::string_view key, const BlindWrite* write = nullptr);
   bool has_ghost(uint64_t hash, std::string_view key) const;
   /// For when rows may be gone from the engine without a commit.
   void drop_ghosts();

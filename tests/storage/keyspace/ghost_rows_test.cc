@@ -16,7 +16,7 @@ namespace {
 class GhostRowsTest : public ::testing::Test {
  protected:
   static constexpr HlcStamp kStamp = 1000;
-  static constexpr GhostTerms kTerms{0, 2 * kStamp};
+  static constexpr BlindWrite kWrite{0, 2 * kStamp, 1000};
 
   GhostRowsTest() { ghosts_.set_max_bytes(size_t{1} << 20); }
 
@@ -33,11 +33,11 @@ class GhostRowsTest : public ::testing::Test {
 
   void write(const RowRef& row) {
     ghosts_.erase(row->hash(), row->key());
-    ghosts_.note_write(*string_of(0).get());
+    ghosts_.note_write(kWrite);
     ghosts_.add(*row.get());
   }
-  RowRef find(const RowRef& row, const GhostTerms& terms = kTerms) {
-    return ghosts_.find(row->hash(), row->key(), terms);
+  RowRef find(const RowRef& row, const BlindWrite& bounds = kWrite) {
+    return ghosts_.find(row->hash(), row->key(), bounds);
   }
 
   GhostRows ghosts_{7};
@@ -72,7 +72,7 @@ TEST_F(GhostRowsTest, OnlyAStringInOneRowHasAGhost) {
 TEST_F(GhostRowsTest, RowThatMayBeFlushedHasNoGhost) {
   write(string_of(1, kStamp));
   write(string_of(2, kStamp + 2));
-  const GhostTerms flushed{kStamp + 1, kTerms.clock};
+  const BlindWrite flushed{kStamp + 1, kWrite.clock};
   EXPECT_FALSE(find(string_of(1), flushed));
   write(string_of(1, kStamp));
   write(string_of(2, kStamp + 2));
@@ -81,7 +81,7 @@ TEST_F(GhostRowsTest, RowThatMayBeFlushedHasNoGhost) {
 
 TEST_F(GhostRowsTest, RowAheadOfTheClockHasNoGhost) {
   write(string_of(1));
-  write(block_of(2, {RowKind::kString, {kStamp, 1}, 5, "v", {kTerms.clock + 1, 2}}));
+  write(block_of(2, {RowKind::kString, {kStamp, 1}, 5, "v", {kWrite.clock + 1, 2}}));
   EXPECT_FALSE(find(string_of(2)));
 }
 
@@ -126,6 +126,7 @@ TEST_F(GhostRowsTest, GhostTakesLessThanThirtyBytesOfAFullCache) {
   const size_t empty_bytes = cache.stats().bytes;
   for (uint64_t i = 0; i < 120'000; ++i) {
     const RowRef row = string_of(i);
+    (void)cache.lookup(row->hash(), row->key(), &kWrite);
     cache.begin_commit(row->hash(), row->key(), RowRef());
     cache.end_commit(row, RowRef());
   }

@@ -119,6 +119,15 @@ TEST(BlindWrites, AreNotMadeWhileSizesAreKept) {
   EXPECT_EQ(ghost_hits(node), 0U);
 }
 
+TEST(BlindWrites, WritesThatReadFirstLeaveTheCacheToRows) {
+  TreeNode node(/*replicated=*/false);
+  node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
+  EXPECT_TRUE(node.run([](Tick& tick) {
+    if (!tick.get(0, "key")) tick.put(0, "key", RowKind::kString, "value", 0);
+  }));
+  EXPECT_EQ(node.keyspace().stats().row_cache.ghosts, 0U);
+}
+
 TEST(BlindWrites, RowThatAReplicaHasGivenUpLeavesNoGhost) {
   TreeNode node(/*replicated=*/true);
   node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
