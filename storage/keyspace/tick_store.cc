@@ -49,10 +49,9 @@ bool TickStore::uses_ghosts() const {
   return !shared_.sizes || shared_.sizes->state() == SizeLedger::State::kOff;
 }
 
-RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key, size_t value_bytes) {
+RowPlace& TickStore::locate_replaced(uint16_t db, std::string_view key) {
   const uint16_t physical_db = databases_.physical(db);
-  const BlindWrite write{databases_.flush_stamp(physical_db), shared_.versions.last(),
-                         key.size() + value_bytes};
+  const BlindWrite write{databases_.flush_stamp(physical_db), shared_.versions.last()};
   return rows_.locate(physical_db, first_row_key(physical_db, key),
                       uses_ghosts() ? &write : nullptr);
 }

@@ -40,7 +40,7 @@ class TickStore {
   RowPlace& locate(uint16_t db, std::string_view key);
   /// The same for a caller that replaces the row, whatever it is. The place's row may be a ghost, so
   /// the caller must write the place or forget it.
-  RowPlace& locate_replaced(uint16_t db, std::string_view key, size_t value_bytes);
+  RowPlace& locate_replaced(uint16_t db, std::string_view key);
   /// Whether locate_replaced() is likely to give a ghost.
   bool has_ghost(uint16_t db, std::string_view key);
   /// Encoded; valid until the next call of this or of locate().

@@ -41,7 +41,7 @@ void Tick::put(uint16_t db, std::string_view key, RowKind kind, std::string_view
     return;
   }
   if (!check_lock(key)) return;
-  RowPlace& at = store_.locate_replaced(db, key, payload.size());
+  RowPlace& at = store_.locate_replaced(db, key);
   if (!at.known) return;  // the command will be run again, or fail
   note_overwrite(at);
   if (kind == RowKind::kString && payload.size() > shared_.part_limits.string_bytes &&

@@ -10,6 +10,10 @@
 //
 // A pass ends early at an error, and before it would push rows out.
 //
+// If the cache has no room for all rows, a pass may make ghosts instead (ghost_rows.h). It begins when
+// the reads that ghosts would have saved have cost about as much as it will, and at least half of the
+// ghosts' room is free. It ends early when that room is taken.
+//
 // Thread safety: one thread at a time, which may wait for the disk. It takes no lock of the keyspace.
 #pragma once
 
@@ -37,12 +41,15 @@ class CacheWarmer {
   bool step();
 
  private:
-  bool is_due(const RowCacheStats& stats) const;
-  bool read_some();
+  /// nullopt: no pass is due.
+  std::optional<RowCache::Keep> due_pass(const RowCacheStats& stats) const;
+  /// False: the pass is over.
+  bool read_batch();
 
   Engine& engine_;
   RowCache& cache_;
   std::optional<std::string> next_key_;  // unset: no pass is under way
+  RowCache::Keep keep_ = RowCache::Keep::kRow;  // of the pass that is under way
   std::optional<RowCacheStats> after_last_pass_;
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <cassert>
+#include <optional>
 #include <string>
 
 #include "storage/row/local_keys.h"
@@ -23,6 +24,15 @@ constexpr int kUnusedDigestBits = 64 - RowDigest::kHighBits;
 
 bool may_have_ghost(std::string_view row_key) {
   return is_row_key(row_key) && row_key.size() > 2 * sizeof(uint16_t) && !has_subkey(row_key);
+}
+
+// nullopt: the row can have no ghost.
+std::optional<RowView> string_in(std::string_view row_key, std::string_view value) {
+  if (!may_have_ghost(row_key)) return std::nullopt;
+  const Result<RowView> row = decode_row(value);
+  if (!row.ok() || row->kind != RowKind::kString || row->expires_at_ms >= kGhostExpiryEnd)
+    return std::nullopt;
+  return *row;
 }
 
 }  // namespace
@@ -46,43 +56,43 @@ void GhostRows::clear() {
   bytes_ = 0;
 }
 
-void GhostRows::note_write(const BlindWrite& write) {
-  credit_ = std::min(credit_ + (sizeof(RowBlock) + write.bytes) / sizeof(Ghost), kMaxGhostCredit);
+void GhostRows::earn(size_t row_bytes) {
+  credit_ = std::min(credit_ + (sizeof(RowBlock) + row_bytes) / sizeof(Ghost), kMaxGhostCredit);
 }
 
-void GhostRows::note_read() {
-  if (credit_ != 0) {
+void GhostRows::note_read(const RowBlock& row) {
+  uint64_t& missed = missed_[row.hash() >> 58];
+  if (missed == row.hash() && string_in(row.key(), row.value())) {
+    missed = 0;
+    ++avoidable_reads_;
+    earn(row.key().size() + row.value_bytes());
+  } else if (credit_ != 0) {
     --credit_;
   } else if (size_ != 0) {
     if (Group& group = next_group(); !group.empty()) remove(group, group.size() - 1);
   }
 }
 
-void GhostRows::add(const RowBlock& row) {
-  if (credit_ == 0 || max_bytes_ < sizeof(Group) + kMinGroupBytes || !may_have_ghost(row.key()))
-    return;
-  const Result<RowView> view = decode_row(row.value());
-  if (!view.ok() || view->kind != RowKind::kString || view->version.stamp <= flushed_ ||
-      view->expires_at_ms >= kGhostExpiryEnd) {
-    return;
-  }
+void GhostRows::add(uint64_t hash, std::string_view row_key, std::string_view value) {
+  if (credit_ == 0 || max_bytes_ < sizeof(Group) + kMinGroupBytes) return;
+  const std::optional<RowView> view = string_in(row_key, value);
+  if (!view || view->version.stamp <= flushed_) return;
   if (size_ == 0) {
     groups_.resize(std::max<size_t>(1, max_bytes_ / kGhostGroupBytes));
     bytes_ = groups_.size() * sizeof(Group);
     oldest_ = newest_ = view->version.stamp;
   }
-  Group& group = groups_[group_of(row.hash())];
+  Group& group = groups_[group_of(hash)];
   if (!make_room(group)) return;
   oldest_ = std::min(oldest_, view->version.stamp);
   newest_ = std::max(newest_, *newest_stamp_of(*view));
-  // Not RowBlock::digest(), which only a writer may call.
-  const RowDigest digest = digest_row(row.hash(), row.value());
+  const RowDigest digest = digest_row(hash, value);
   group.push_back({.digest_low = digest.low,
                    .digest_high = digest.high >> kUnusedDigestBits,
                    .expiry_low = view->expires_at_ms % (uint64_t{1} << kExpiryLowBits),
                    .expiry_high = view->expires_at_ms >> kExpiryLowBits,
-                   .size_log2 = std::bit_width(row.value_bytes()) - 1,
-                   .fingerprint = fingerprint_of(row.key())});
+                   .size_log2 = std::bit_width(value.size()) - 1,
+                   .fingerprint = fingerprint_of(row_key)});
   ++size_;
   assert(bytes_ <= max_bytes_);
 }
@@ -140,7 +150,9 @@ RowRef GhostRows::find(uint64_t hash, std::string_view row_key, const BlindWrite
   std::string header;
   encode_row({RowKind::kString, {newest_, 0}, expires_at_ms, {}}, &header);
   const RowDigest digest{ghost->digest_low, uint64_t{ghost->digest_high} << kUnusedDigestBits};
-  return RowBlock::make_ghost(hash, row_key, header, {digest, size_t{1} << ghost->size_log2});
+  const size_t value_bytes = size_t{1} << ghost->size_log2;
+  earn(row_key.size() + value_bytes);
+  return RowBlock::make_ghost(hash, row_key, header, {digest, value_bytes});
 }
 
 uint64_t GhostRows::fingerprint_of(std::string_view row_key) const {

@@ -10,15 +10,16 @@
 //
 // A ghost has no version either. The oldest and the newest stamp of all ghosts stand in for it.
 //
-// Ghosts take the memory of rows, so they must pay for it. Each write that could use a ghost earns as
-// much credit as ghosts fit into its row. Each row that is read from the engine costs one. Without
-// credit no ghost is added, and each such read drops one.
+// Ghosts take the memory of rows, so they must pay for it. A read that a ghost has saved, or would have
+// saved, earns as much credit as ghosts fit into the row. Each other read from the engine costs one.
+// Without credit no ghost is added, and each such read drops one. So a load of new keys makes no ghosts.
 //
 // Invariant: the owner erases a key's ghost before the row changes.
 //
 // Thread safety: one thread at a time.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -33,9 +34,9 @@ namespace syntropy {
 struct BlindWrite {
   HlcStamp flushed = 0;  // the old row must be newer, or it may be dead
   HlcStamp clock = 0;    // the old row must not be newer, or the write might lose against it
-  size_t bytes = 0;      // of the new key and value
 };
 
+/// Each `hash` is RowBlock::hash() of the row key.
 class GhostRows {
  public:
   /// `seed`: of the second hash. At first there is no room.
@@ -47,15 +48,16 @@ class GhostRows {
   void set_max_bytes(size_t bytes);
   void clear();
 
-  /// The write looks its row up, whether that is held or not.
-  void note_write(const BlindWrite& write);
-  /// A row was read from the engine.
-  void note_read();
+  /// A write that could have used a ghost has found neither that nor the row.
+  void note_miss(uint64_t hash) { missed_[hash >> 58] = hash; }
+  /// The row was read from the engine.
+  void note_read(const RowBlock& row);
+  /// How many of those reads a ghost would have saved. It may leave out a tenth.
+  uint64_t avoidable_reads() const { return avoidable_reads_; }
 
-  /// `row` is the key's current one, and the key has no ghost. Nothing happens unless the row is a
+  /// `value` is the key's current row, and the key has no ghost. Nothing happens unless the row is a
   /// whole string, and there is credit. Without room, the new ghost takes the place of another.
-  void add(const RowBlock& row);
-  /// `hash`, here and below, is RowBlock::hash() of the row key.
+  void add(uint64_t hash, std::string_view row_key, std::string_view value);
   void erase(uint64_t hash, std::string_view row_key);
   bool contains(uint64_t hash, std::string_view row_key) const;
   /// A block that is_ghost(); empty: there is none. If the key has a ghost, and any ghost's stamp may
@@ -78,6 +80,7 @@ class GhostRows {
   // The lowest bits of a hash choose the cache's shard.
   size_t group_of(uint64_t hash) const { return (hash >> 8) % groups_.size(); }
   const Ghost* search(uint64_t hash, std::string_view row_key) const;
+  void earn(size_t row_bytes);
   bool make_room(Group& group);
   void remove(Group& group, size_t index);
   Group& next_group() { return groups_[hand_++ % groups_.size()]; }
@@ -89,6 +92,8 @@ class GhostRows {
   size_t max_bytes_ = 0;
   size_t hand_ = 0;  // chooses the ghosts that are dropped
   size_t credit_ = 0;
+  std::array<uint64_t, 64> missed_{};  // recent hashes of note_miss(), by their upper bits
+  uint64_t avoidable_reads_ = 0;
   HlcStamp oldest_ = 0;  // of the rows that were added since there was no ghost
   HlcStamp newest_ = 0;
   HlcStamp flushed_ = 0;  // rows up to this stamp are not added

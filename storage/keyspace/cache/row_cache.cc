@@ -1,5 +1,7 @@
 #include "storage/keyspace/cache/row_cache.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <array>
 #include <boost/container/static_vector.hpp>
@@ -80,8 +82,13 @@ struct alignas(64) Set {
 struct Stripe {
   uint32_t generation = 0;
   uint32_t committing = 0;  // rows between begin_commit and its end
+  uint32_t evictions = 0;
+
+  uint32_t generation_of_passes() const { return generation + evictions; }
 };
 constexpr size_t kStripes = 64;
+
+size_t stripe_number(uint64_t hash) { return (hash >> 6) % kStripes; }
 
 }  // namespace
 
@@ -119,7 +126,7 @@ struct alignas(64) RowCache::Shard {
     __builtin_prefetch(&first_set.load(std::memory_order_relaxed)[index].ways[way]);
   }
 
-  Stripe& stripe_of(uint64_t hash) { return stripes[(hash >> 6) % kStripes]; }
+  Stripe& stripe_of(uint64_t hash) { return stripes[stripe_number(hash)]; }
 
   Way* find(uint64_t hash, std::string_view key, const RowRef& copy = RowRef()) {
     if (Way* const way = copy ? find_block(hash, copy) : nullptr) return way;
@@ -170,7 +177,8 @@ struct alignas(64) RowCache::Shard {
   void leave_out(const RowRef& row) {
     uncached.add(row->hash(), capacity / kUncachedShare);
     // The first ghost takes much memory. A cache with room leaves out only few rows.
-    if (ghosts.size() != 0 || !has_room_for_fresh(row)) ghosts.add(*row.get());
+    if (ghosts.size() != 0 || !has_room_for_fresh(row))
+      ghosts.add(row->hash(), row->key(), row->value());
   }
 
   // For a row that was not held. Its ghost may need the memory of one that is.
@@ -233,6 +241,7 @@ struct alignas(64) RowCache::Shard {
     leave_out(row);
     evicted.note_eviction(row->hash(), row->footprint());
     ++evictions;
+    ++stripe_of(row->hash()).evictions;
     return true;
   }
 
@@ -278,7 +287,6 @@ RowCache::Shard& RowCache::shard_of(uint64_t hash) const { return shards_[hash %
 RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const BlindWrite* write) {
   Shard& shard = shard_of(hash);
   std::lock_guard lock(shard.mutex);
-  if (write != nullptr) shard.ghosts.note_write(*write);
   Way* way = shard.find(hash, key);
   const Stripe& stripe = shard.stripe_of(hash);
   if (way == nullptr && stripe.committing == 0 && !shard.uncached.may_contain(hash)) {
@@ -290,6 +298,7 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
       ++shard.ghost_hits;
       return {std::move(ghost), false, stripe.generation};
     }
+    shard.ghosts.note_miss(hash);
   }
   if (way == nullptr) {
     ++shard.misses;
@@ -307,10 +316,12 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
   return {std::move(row), false, stripe.generation};
 }
 
-bool RowCache::has_ghost(uint64_t hash, std::string_view key) const {
-  const Shard& shard = shard_of(hash);
+bool RowCache::has_ghost(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
   const std::lock_guard lock(shard.mutex);
-  return shard.ghosts.contains(hash, key);
+  if (shard.ghosts.contains(hash, key)) return true;
+  if (shard.find(hash, key) == nullptr) shard.ghosts.note_miss(hash);
+  return false;
 }
 
 void RowCache::drop_ghosts() {
@@ -369,13 +380,39 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
   Shard& shard = shard_of(row->hash());
   std::lock_guard lock(shard.mutex);
   shard.admissions = std::min(shard.admissions + kAdmissionsPerMiss, kMostAdmissions);
-  shard.ghosts.note_read();
+  shard.ghosts.note_read(*row.get());
   const Stripe& stripe = shard.stripe_of(row->hash());
   if (stripe.generation != generation || stripe.committing != 0) return;
   // Another reader may have been faster, with the same row.
   if (shard.find(row->hash(), row->key()) != nullptr) return;
   shard.erase_ghost(row->hash(), row->key());
   shard.insert(row);
+}
+
+RowCache::Generations RowCache::generations() const {
+  Generations all;
+  all.reserve(kShards * kStripes);
+  for (size_t i = 0; i < kShards; ++i) {
+    const std::lock_guard lock(shards_[i].mutex);
+    for (const Stripe& stripe : shards_[i].stripes) all.push_back(stripe.generation_of_passes());
+  }
+  return all;
+}
+
+void RowCache::offer(std::string_view key, std::string_view value, const Generations& before,
+                     Keep keep) {
+  const uint64_t hash = XXH3_64bits(key.data(), key.size());
+  const RowRef row = keep == Keep::kRow ? RowBlock::make(hash, key, value) : RowRef();
+  Shard& shard = shard_of(hash);
+  const std::lock_guard lock(shard.mutex);
+  const Stripe& stripe = shard.stripe_of(hash);
+  const uint32_t generation = before[hash % kShards * kStripes + stripe_number(hash)];
+  if (stripe.committing != 0 || stripe.generation_of_passes() != generation) return;
+  if (shard.find(hash, key) != nullptr) return;
+  shard.erase_ghost(hash, key);
+  if (row) return shard.insert(row);
+  shard.ghosts.add(hash, key, value);
+  shard.evict();
 }
 
 void RowCache::begin_commit(uint64_t hash, std::string_view key, const RowRef& base) {
@@ -451,6 +488,9 @@ RowCacheStats RowCache::stats() const {
     sum.misses += shard.misses;
     sum.evictions += shard.evictions;
     sum.ghosts += shard.ghosts.size();
+    sum.ghost_bytes += shard.ghosts.bytes();
+    sum.max_ghost_bytes += max_ghost_bytes(shard.capacity);
+    sum.avoidable_reads += shard.ghosts.avoidable_reads();
     sum.ghost_hits += shard.ghost_hits;
     sum.near_misses += shard.evicted.near_misses();
   }

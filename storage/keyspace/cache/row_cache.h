@@ -11,6 +11,9 @@
 //   2. A reader that missed may fill in what the engine gave only if no commit has touched the
 //      key's stripe, 1/64 of a shard, since the miss (its generation is unchanged) and none is
 //      under way there.
+//   3. A pass over many rows notes the generations of all stripes before it reads. Rule 2 holds for
+//      each row that it offers, and nothing may have been evicted from the stripe either: the row may
+//      have been held, and changed in place, which moves no generation on.
 //
 // A block says itself whether it is held (RowBlock::Cached), so a commit that has the held block hides
 // it, and shows it again after a change in place, without a search or a lock:
@@ -66,7 +69,10 @@ struct RowCacheStats {
   uint64_t misses = 0;
   uint64_t evictions = 0;
   uint64_t ghosts = 0;
-  uint64_t ghost_hits = 0;  // these are neither hits nor misses
+  uint64_t ghost_bytes = 0;  // a part of `bytes`
+  uint64_t max_ghost_bytes = 0;
+  uint64_t avoidable_reads = 0;  // that ghosts would have saved
+  uint64_t ghost_hits = 0;       // these are neither hits nor misses
   uint64_t near_misses =
       0;  // of rows evicted a short while ago: see storage/engine/recent_evictions.h
 };
@@ -90,7 +96,8 @@ class RowCache {
   };
   /// With `write`, the row may be a ghost. Then no commit must be under way.
   Lookup lookup(uint64_t hash, std::string_view key, const BlindWrite* write = nullptr);
-  bool has_ghost(uint64_t hash, std::string_view key) const;
+  /// For a write that will soon look the key up.
+  bool has_ghost(uint64_t hash, std::string_view key);
   /// For when rows may be gone from the engine without a commit.
   void drop_ghosts();
 
@@ -108,6 +115,13 @@ class RowCache {
 
   /// Takes in what the engine gave for a miss; drops it when a commit came between.
   void fill(const RowRef& row, uint32_t generation);
+
+  /// See rule 3. Only the cache knows what the numbers mean.
+  using Generations = std::vector<uint32_t>;
+  Generations generations() const;
+  enum class Keep : uint8_t { kRow, kGhost };
+  /// Takes in a row that was read from the engine after `before`, unless the cache has as much of it.
+  void offer(std::string_view key, std::string_view value, const Generations& before, Keep keep);
 
   /// Hides the row of the key from readers until one of the four functions below, which must follow.
   /// `base`, here and below: the row to be replaced, or none. It may be another copy than the one held.

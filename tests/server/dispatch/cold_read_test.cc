@@ -77,7 +77,9 @@ class BlindWriteTest : public ColdReadTest {
  protected:
   BlindWriteTest() {
     node_.engine.set_cold(false);
-    for (int i = 0; i < 10; ++i) node_.exchange(session_, "SET k" + std::to_string(i) + " old\r\n");
+    // The second write of a key has to read its row, which is too long for the cache.
+    for (int i = 0; i < 20; ++i)
+      node_.exchange(session_, "SET k" + std::to_string(i / 2) + " " + old_ + "\r\n");
     node_.engine.set_cold(true);
   }
 
@@ -88,6 +90,8 @@ class BlindWriteTest : public ColdReadTest {
     EXPECT_TRUE(node_.end_tick().ok());
     return session_.wait() == Session::Wait::kFetch ? session_.misses().size() : 0;
   }
+
+  const std::string old_ = std::string(3000, 'o');
 };
 
 TEST_F(BlindWriteTest, ReplacingAStringFetchesNothing) {
@@ -107,7 +111,8 @@ TEST_F(BlindWriteTest, PipelineFetchesOnlyTheRowsThatItsCommandsNeed) {
 
 TEST_F(BlindWriteTest, ReadBehindAWriteThatWasRolledBackSeesTheStoredValue) {
   EXPECT_EQ(first_misses("MSET k0 v a v\r\n"), 1u);
-  EXPECT_EQ(node_.exchange(other_, "GET k0\r\n"), bulk("old"));
+  node_.engine.set_cold(false);
+  EXPECT_EQ(node_.exchange(other_, "GET k0\r\n"), bulk(old_));
 }
 
 TEST_F(ColdReadTest, AllRowsOfACommandAreFetchedAtOnce) {

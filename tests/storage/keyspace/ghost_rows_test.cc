@@ -16,7 +16,7 @@ namespace {
 class GhostRowsTest : public ::testing::Test {
  protected:
   static constexpr HlcStamp kStamp = 1000;
-  static constexpr BlindWrite kWrite{0, 2 * kStamp, 1000};
+  static constexpr BlindWrite kWrite{0, 2 * kStamp};
 
   GhostRowsTest() { ghosts_.set_max_bytes(size_t{1} << 20); }
 
@@ -31,10 +31,13 @@ class GhostRowsTest : public ::testing::Test {
     return block_of(number, {RowKind::kString, {stamp, 1}, expires_at_ms, std::string(1000, 'v')});
   }
 
+  // As if a write had to read a row first, and the cache then dropped `row`.
   void write(const RowRef& row) {
+    const RowRef read = string_of(0);
+    ghosts_.note_miss(read->hash());
+    ghosts_.note_read(*read.get());
     ghosts_.erase(row->hash(), row->key());
-    ghosts_.note_write(kWrite);
-    ghosts_.add(*row.get());
+    ghosts_.add(row->hash(), row->key(), row->value());
   }
   RowRef find(const RowRef& row, const BlindWrite& bounds = kWrite) {
     return ghosts_.find(row->hash(), row->key(), bounds);
@@ -86,12 +89,13 @@ TEST_F(GhostRowsTest, RowAheadOfTheClockHasNoGhost) {
 }
 
 TEST_F(GhostRowsTest, ReadsWithoutWritesGetTheMemoryBack) {
+  const RowRef other = string_of(100);
   for (uint64_t i = 0; i < 100; ++i) write(string_of(i));
-  for (uint64_t i = 0; i < 1000; ++i) ghosts_.note_read();
+  for (uint64_t i = 0; i < 1000; ++i) ghosts_.note_read(*other.get());
   EXPECT_EQ(ghosts_.size(), 100U) << "the writes have paid for these reads";
-  for (uint64_t i = 0; i < 100'000; ++i) ghosts_.note_read();
+  for (uint64_t i = 0; i < 100'000; ++i) ghosts_.note_read(*other.get());
   EXPECT_EQ(ghosts_.bytes(), 0U);
-  ghosts_.add(*string_of(1).get());
+  ghosts_.add(other->hash(), other->key(), other->value());
   EXPECT_EQ(ghosts_.size(), 0U);
 }
 
@@ -126,11 +130,10 @@ TEST_F(GhostRowsTest, GhostTakesLessThanThirtyBytesOfAFullCache) {
   const size_t empty_bytes = cache.stats().bytes;
   for (uint64_t i = 0; i < 120'000; ++i) {
     const RowRef row = string_of(i);
-    (void)cache.lookup(row->hash(), row->key(), &kWrite);
-    cache.begin_commit(row->hash(), row->key(), RowRef());
-    cache.end_commit(row, RowRef());
+    cache.fill(row, cache.lookup(row->hash(), row->key(), &kWrite).generation);
   }
-  EXPECT_LE(cache.stats().bytes - empty_bytes, kCapacity / 3 * 2);
+  EXPECT_LE(cache.stats().bytes - empty_bytes, kCapacity);
+  EXPECT_LE(cache.stats().ghost_bytes, kCapacity / 3 * 2);
   EXPECT_GT(cache.stats().ghosts, kCapacity / 3 * 2 / 30);
 }
 

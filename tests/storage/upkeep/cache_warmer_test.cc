@@ -8,6 +8,7 @@
 
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/row/local_keys.h"
+#include "storage/row/row.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/thread_stop.h"
 
@@ -44,6 +45,10 @@ class CacheWarmerTest : public ::testing::Test {
     ASSERT_TRUE(engine_.write(*batch).ok());
     cache_.end_commit(row, base);
   }
+  void evict_all() {
+    cache_.set_capacity(0);
+    cache_.set_capacity(kCapacity);
+  }
   bool makes_pass() {
     const bool begins = warmer_.step();
     while (warmer_.step()) {
@@ -72,8 +77,7 @@ TEST_F(CacheWarmerTest, BeginsAgainAfterEvictionsButNotForAbsentKeys) {
   ASSERT_TRUE(makes_pass());
   read(kRows, 2 * CacheWarmer::kMinMisses);
   EXPECT_FALSE(makes_pass());
-  cache_.set_capacity(0);
-  cache_.set_capacity(kCapacity);
+  evict_all();
   EXPECT_TRUE(makes_pass());
   EXPECT_GT(cache_.stats().rows, kRows * 99 / 100);
 }
@@ -97,15 +101,87 @@ TEST_F(CacheWarmerTest, EndsBeforeItPushesRowsOut) {
 
 TEST_F(CacheWarmerTest, CachesNoRowThatIsReplacedWithinAStep) {
   read(kRows - CacheWarmer::kMinMisses, CacheWarmer::kMinMisses);
+  evict_all();
   testing::ThreadStop stop(StopPoint::kRowRead);
   stop.start([&] { warmer_.step(); });
+  cache_.set_capacity(0);  // otherwise the new row would keep the old one out
   write(key(0));
-  // Otherwise the new row would keep the old one out.
-  cache_.set_capacity(0);
   cache_.set_capacity(kCapacity);
   stop.finish();
   EXPECT_GT(cache_.stats().rows, 100U) << "the step has cached the rows that follow";
   EXPECT_FALSE(cache_.peek(hash(key(0)), key(0)));
+}
+
+TEST_F(CacheWarmerTest, CachesNoRowThatIsChangedInPlaceAndEvictedWithinAStep) {
+  read(kRows - CacheWarmer::kMinMisses, CacheWarmer::kMinMisses);
+  evict_all();
+  read(0, 1);
+  const RowRef held = cache_.peek(hash(key(0)), key(0));
+  testing::ThreadStop stop(StopPoint::kRowRead);
+  stop.start([&] { warmer_.step(); });
+  cache_.begin_commit(held->hash(), held->key(), held);
+  cache_.end_change(held);
+  evict_all();
+  stop.finish();
+  EXPECT_GT(cache_.stats().rows, 100U) << "the step has cached the rows that follow";
+  EXPECT_FALSE(cache_.peek(hash(key(0)), key(0)));
+}
+
+// The store has strings that the cache has no room for.
+class CacheWarmerGhostTest : public CacheWarmerTest {
+ protected:
+  CacheWarmerGhostTest() {
+    cache_.set_capacity(size_t{2} << 20);
+    const auto batch = engine_.new_batch();
+    encode_row({RowKind::kString, {1, 1}, 0, std::string(200, 'v')}, &value_);
+    for (size_t i = 0; i < kRows; ++i) batch->put(string_key(i), value_);
+    EXPECT_TRUE(engine_.write(*batch).ok() && engine_.sync().ok());
+  }
+
+  static std::string string_key(size_t i) {
+    std::string row_key;
+    encode_row_key(0, std::to_string(i), {}, &row_key);
+    return row_key;
+  }
+  /// Looks so many strings up, as a client's commands do. Returns how many had to be read.
+  size_t look_up(size_t count, const BlindWrite* write) {
+    size_t reads = 0;
+    for (size_t i = 0; i < count; ++i) {
+      const std::string row_key = string_key(i);
+      const RowCache::Lookup found = cache_.lookup(hash(row_key), row_key, write);
+      if (found.row) continue;
+      cache_.fill(RowBlock::make(hash(row_key), row_key, value_), found.generation);
+      ++reads;
+    }
+    return reads;
+  }
+
+  const BlindWrite write_{0, 1};
+  std::string value_;
+};
+
+TEST_F(CacheWarmerGhostTest, ManyOverwritesBeginOnePassAfterWhichFewRead) {
+  look_up(CacheWarmer::kMinMisses - 1, &write_);
+  EXPECT_FALSE(makes_pass());
+  look_up(2 * CacheWarmer::kMinMisses, &write_);
+  EXPECT_TRUE(makes_pass());
+  EXPECT_LT(look_up(kRows, &write_), kRows / 50) << "only where the pass has evicted a row";
+  EXPECT_FALSE(makes_pass());
+}
+
+TEST_F(CacheWarmerGhostTest, ReadsBeginNoPass) {
+  look_up(kRows, nullptr);
+  EXPECT_FALSE(makes_pass());
+  EXPECT_EQ(cache_.stats().ghosts, 0U);
+}
+
+TEST_F(CacheWarmerGhostTest, NoPassFollowsOneThatHasFilledTheRoom) {
+  cache_.set_capacity(size_t{256} << 10);
+  look_up(CacheWarmer::kMinMisses, &write_);
+  cache_.drop_ghosts();
+  ASSERT_TRUE(makes_pass());
+  EXPECT_GT(look_up(kRows, &write_), CacheWarmer::kMinMisses);
+  EXPECT_FALSE(makes_pass());
 }
 
 TEST_F(CacheWarmerTest, KeepsWhatIsWrittenDuringThePass) {

@@ -21,6 +21,13 @@ constexpr size_t kGhostCacheBytes = size_t{256} << 10;
 
 uint64_t ghost_hits(TreeNode& node) { return node.keyspace().stats().row_cache.ghost_hits; }
 
+// The second write has to read its row, which is too long for the cache.
+void make_ghost(TreeNode& node, const std::string& key) {
+  node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
+  for (int i = 0; i < 2; ++i) node.put(key, std::string(3000, 'v'));
+  ASSERT_EQ(node.keyspace().stats().row_cache.ghosts, 1U);
+}
+
 // One command of a tick. Of `draws` it takes the same on both nodes.
 void change_any_key(Tick& tick, SeededRandom& draws) {
   const auto db = static_cast<uint16_t>(draws.below(2));
@@ -99,39 +106,41 @@ TEST(BlindWrites, LeaveWhatThePlainPathLeavesOnAPrimary) {
 
 TEST(BlindWrites, RowThatTheTreeHasNotHashedLeavesWithItsListedMark) {
   TreeNode node{TreeNode::Logged{}};
+  make_ghost(node, "key");
+  node.keyspace().set_row_cache_bytes(size_t{128} << 20);
   node.put("key", std::string(3000, 'v'));
   ASSERT_TRUE(node.run([](Tick& tick) { tick.set_expiry(0, "key", tick.now_ms() + 500); }));
   ASSERT_EQ(node.trees().stats().unhashed_rows, 1U);
   node.keyspace().set_row_cache_bytes(size_t{64} << 10);
+  const uint64_t hits = ghost_hits(node);
   node.put("key", "new");
-  EXPECT_EQ(ghost_hits(node), 1U);
+  EXPECT_EQ(ghost_hits(node), hits + 1);
   EXPECT_EQ(node.trees().stats().unhashed_rows, 0U);
   EXPECT_EQ(node.expect_right(), 1U);
 }
 
 TEST(BlindWrites, AreNotMadeWhileSizesAreKept) {
   TreeNode node(/*replicated=*/false);
-  node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
-  node.put("key", "old");
-  ASSERT_EQ(node.keyspace().stats().row_cache.ghosts, 1U);
+  make_ghost(node, "key");
   node.keyspace().sizes().set_wanted(true);
   node.put("key", "new");
   EXPECT_EQ(ghost_hits(node), 0U);
 }
 
-TEST(BlindWrites, WritesThatReadFirstLeaveTheCacheToRows) {
+TEST(BlindWrites, NewKeysAndWritesThatReadFirstLeaveTheCacheToRows) {
   TreeNode node(/*replicated=*/false);
   node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
-  EXPECT_TRUE(node.run([](Tick& tick) {
-    if (!tick.get(0, "key")) tick.put(0, "key", RowKind::kString, "value", 0);
+  const std::string value(3000, 'v');
+  node.put("key", value);
+  EXPECT_TRUE(node.run([&](Tick& tick) {
+    if (tick.get(0, "key")) tick.put(0, "key", RowKind::kString, value, 0);
   }));
   EXPECT_EQ(node.keyspace().stats().row_cache.ghosts, 0U);
 }
 
 TEST(BlindWrites, RowThatAReplicaHasGivenUpLeavesNoGhost) {
   TreeNode node(/*replicated=*/true);
-  node.keyspace().set_row_cache_bytes(kGhostCacheBytes);
-  node.put("key", "old");
+  make_ghost(node, "key");
   std::string row_key;
   encode_row_key(0, "key", {}, &row_key);
   ASSERT_TRUE(erase(node.engine(), row_key).ok());
