@@ -48,7 +48,7 @@ class CacheWarmer {
 
   Engine& engine_;
   RowCache& cache_;
-  std::optional<std::string> next_key_;  // unset: no pass is under way
+  std::optional<std::string> next_key_;         // unset: no pass is under way
   RowCache::Keep keep_ = RowCache::Keep::kRow;  // of the pass that is under way
   std::optional<RowCacheStats> after_last_pass_;
 };
