@@ -232,6 +232,7 @@ TEST_F(Session, AcknowledgementOfAnEarlierSessionSaysNothing) {
   ASSERT_TRUE(ready.op);
   ASSERT_TRUE(apply_store_op(*replica_.applier, *ready.op).status.ok());
   replica_session_->stored({}, now_);
+  now_ += options_.heartbeat_ms;  // until then the replica keeps such news to itself
   turn_replica();
   EXPECT_EQ(last_ack_.applied, primary_.log().offset());
   EXPECT_EQ(last_ack_.acknowledged, before);
