@@ -45,7 +45,7 @@ bool has_room(const RowCacheStats& stats, Keep keep) {
 
 std::optional<Keep> CacheWarmer::due_pass(const RowCacheStats& stats) const {
   constexpr uint64_t kBlockBytes = 4096;
-  constexpr uint64_t kPassedBytesPerDiskRead = 16384;  // take about as much processor time
+  constexpr uint64_t kPassedBytesPerDiskRead = 16384;
   constexpr uint64_t kCachedPerStoredByte = 4;  // rows are not compressed there, and have headers
   const RowCacheStats last = after_last_pass_.value_or(RowCacheStats{});
   uint64_t cold_rows = stats.misses - last.misses;

@@ -11,7 +11,7 @@
 // A pass ends early at an error, and before it would push rows out.
 //
 // If the cache has no room for all rows, a pass may make ghosts instead (ghost_rows.h). It begins when
-// the reads that ghosts would have saved have cost about as much as it will, and at least half of the
+// ghosts would have saved one read for each 16 KiB of the table files, and at least half of the
 // ghosts' room is free. It ends early when that room is taken.
 //
 // Thread safety: one thread at a time, which may wait for the disk. It takes no lock of the keyspace.

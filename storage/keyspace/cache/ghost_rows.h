@@ -5,8 +5,9 @@
 // blind write: it reads nothing from the disk.
 //
 // A ghost has no key. The row's hash chooses a group of about 32 ghosts, and 53 bits of a second hash
-// with a secret seed choose the ghost. So one search in 2^48 finds another key's ghost. That would
-// make a count and a leaf of the tree wrong, and no value.
+// with a secret seed choose the ghost. So one search in 2^48 finds another key's ghost; in the
+// longest possible group, about one in 2^45. The write is stored then too. But what is derived from
+// the old row would be wrong: a count, a leaf of the tree, its expiry record or its part records.
 //
 // A ghost has no version either. The oldest and the newest stamp of all ghosts stand in for it.
 //
@@ -52,7 +53,7 @@ class GhostRows {
   void note_miss(uint64_t hash) { missed_[hash >> 58] = hash; }
   /// The row was read from the engine.
   void note_read(const RowBlock& row);
-  /// How many of those reads a ghost would have saved. It may leave out a tenth.
+  /// How many of those reads a ghost would have saved. Misses that share a place count once.
   uint64_t avoidable_reads() const { return avoidable_reads_; }
 
   /// `value` is the key's current row, and the key has no ghost. Nothing happens unless the row is a

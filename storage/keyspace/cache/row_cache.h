@@ -120,7 +120,7 @@ class RowCache {
   using Generations = std::vector<uint32_t>;
   Generations generations() const;
   enum class Keep : uint8_t { kRow, kGhost };
-  /// Takes in a row that was read from the engine after `before`, unless the cache has as much of it.
+  /// Takes in a row that was read from the engine after `before`, unless the cache holds the row.
   void offer(std::string_view key, std::string_view value, const Generations& before, Keep keep);
 
   /// Hides the row of the key from readers until one of the four functions below, which must follow.
