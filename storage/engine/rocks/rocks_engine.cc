@@ -426,10 +426,12 @@ uint64_t RocksEngine::files_at_level(int level) const {
 }
 
 // Writers are paced long before RocksDB would hold up the write-back, which stops them for seconds.
+// But the files that gather during a long compaction are no backlog: the next one takes them all, and
+// the more it takes, the less often the level below is rewritten.
 double RocksEngine::compaction_backlog() const {
   constexpr double kFilesPerUnit = 4;
   if (compaction_ != Compaction::kUsual) return 0;
-  const double expected_files = 1.5 * usual_.level0_file_num_compaction_trigger;
+  const double expected_files = 2.5 * usual_.level0_file_num_compaction_trigger;
   return std::max(0.0, static_cast<double>(files_at_level(0)) - expected_files) / kFilesPerUnit;
 }
 

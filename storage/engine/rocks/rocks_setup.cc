@@ -114,8 +114,8 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
   rocks.level_compaction_dynamic_level_bytes = true;
   rocks.level0_file_num_compaction_trigger = kFirstLevelFiles;
   // The last resort: RocksEngine::compaction_backlog() slows writers down long before.
-  rocks.level0_slowdown_writes_trigger = 5 * kFirstLevelFiles;
-  rocks.level0_stop_writes_trigger = 6 * kFirstLevelFiles;
+  rocks.level0_slowdown_writes_trigger = 6 * kFirstLevelFiles;
+  rocks.level0_stop_writes_trigger = 7 * kFirstLevelFiles;
   rocks.target_file_size_base = options.target_file_bytes;
   rocks.max_bytes_for_level_base =
       std::max(uint64_t{kFirstLevelFiles} * options.write_buffer_bytes, 4 * options.target_file_bytes);
