@@ -49,6 +49,19 @@ TEST_F(Session, AppendThatIsNotDurableYetIsToldOfWithTheNextHeartbeat) {
   EXPECT_LT(primary_session_->acknowledged(), primary_.log().offset());
 }
 
+// Otherwise a primary with a full window would wait for the replica's disk.
+TEST_F(Session, LongAppendIsToldOfBeforeItIsApplied) {
+  pass(100);
+  ASSERT_TRUE(primary_.put("key", std::string(options_.stream.piece_bytes, 'v')).ok());
+  turn_primary();
+  const ReplicaSession::Ready received = replica_session_->take_ready(now_);
+  ASSERT_TRUE(received.op);
+  ASSERT_EQ(received.send.size(), 1U);
+  const ReplicaAck& ack = std::get<ReplicaAck>(received.send.front());
+  EXPECT_EQ(ack.log_received, primary_.log().offset());
+  EXPECT_LT(ack.applied, ack.log_received);
+}
+
 TEST_F(Session, LogGoesOnWhileTheCopyIsUnderWay) {
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(primary_.put("k" + std::to_string(i), "v").ok());
   int written = 0;

@@ -6,10 +6,12 @@
 
 #include "server/cluster/trees/tree_verifier.h"
 #include "storage/base/random.h"
+#include "storage/keyspace/commit/size_changes.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/types/hash.h"
+#include "storage/upkeep/size_census.h"
 #include "tests/server/cluster/trees/tree_node.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/soak.h"
@@ -125,6 +127,22 @@ TEST(BlindWrites, AreNotMadeWhileSizesAreKept) {
   node.keyspace().sizes().set_wanted(true);
   node.put("key", "new");
   EXPECT_EQ(ghost_hits(node), 0U);
+}
+
+TEST(BlindWrites, LeaveExactSizesIfTheseAreFirstWantedWithinTheTick) {
+  TreeNode node(/*replicated=*/false);
+  make_ghost(node, "key");
+  SizeLedger& sizes = node.keyspace().sizes();
+  ASSERT_TRUE(node.run([&](Tick& tick) {
+    tick.put(0, "key", RowKind::kString, "new", 0);
+    sizes.set_wanted(true);
+  }));
+  ASSERT_EQ(ghost_hits(node), 1U);
+  SizeCensus census(node.keyspace());
+  while (*census.advance(100)) {
+  }
+  const auto [row_key, row] = stored_data(node).front();
+  EXPECT_EQ(sizes.bytes(), static_cast<uint64_t>(size_of_row(row_key, row)));
 }
 
 TEST(BlindWrites, NewKeysAndWritesThatReadFirstLeaveTheCacheToRows) {
