@@ -22,7 +22,7 @@ void DirtyIterator::seek(std::string_view key) {
   cursor_.seek(std::max<std::string_view>(key, lower_));
   end_ = upper_;
   stored_->seek(key);
-  take_next_dirty();
+  take_first_dirty();
   settle();
 }
 
@@ -30,7 +30,7 @@ void DirtyIterator::seek_before(std::string_view key, std::string_view end) {
   cursor_.seek(std::max<std::string_view>(key, lower_));
   end_ = upper_.empty() ? end : std::min<std::string_view>(end, upper_);
   stored_->seek_before(key, end_);
-  take_next_dirty();
+  take_first_dirty();
   settle();
 }
 
@@ -51,20 +51,36 @@ std::string_view DirtyIterator::value() const {
   return source_ == Source::kDirty ? dirty_row_->value() : stored_->value();
 }
 
-void DirtyIterator::take_next_dirty() {
+void DirtyIterator::take_first_dirty() {
+  ahead_.clear();
+  taken_ = 0;
   dirty_ = nullptr;
-  for (; cursor_.valid(); cursor_.next()) {
-    const DirtyEntry& entry = cursor_.entry();
-    if (dirty_ != nullptr) {
-      if (entry.key() != dirty_->key()) return;
-      continue;  // an older table has the same key
-    }
-    if (!end_.empty() && entry.key() >= end_) return;
-    if (std::optional<RowRef> row = view_->value_of(entry, cursor_.layer())) {
-      dirty_ = &entry;
-      dirty_row_ = *std::move(row);
-    }
+  take_next_dirty();
+}
+
+void DirtyIterator::take_next_dirty() {
+  const DirtyEntry* const last = std::exchange(dirty_, nullptr);
+  while (dirty_ == nullptr && (taken_ < ahead_.size() || read_ahead())) {
+    DirtyRead& read = ahead_[taken_++];
+    // An older table may have the last key too.
+    if (!read.value || (last != nullptr && read.entry->key() == last->key())) continue;
+    dirty_ = read.entry;
+    dirty_row_ = *std::move(read.value);
   }
+}
+
+// Reads twice as many entries as the last time, so a short walk reads few in vain. False: none is left.
+bool DirtyIterator::read_ahead() {
+  constexpr size_t kMaxReadAhead = 32;
+  const size_t wanted = std::clamp<size_t>(2 * ahead_.size(), 1, kMaxReadAhead);
+  ahead_.clear();
+  taken_ = 0;
+  for (; ahead_.size() < wanted && cursor_.valid(); cursor_.next()) {
+    if (!end_.empty() && cursor_.entry().key() >= end_) break;
+    ahead_.push_back({&cursor_.entry(), cursor_.layer()});
+  }
+  view_->read(ahead_);
+  return !ahead_.empty();
 }
 
 // Chooses the lower key of both sides. An error of the tables ends the walk, or keys would be missing.

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/dirty_set.h"
@@ -30,7 +31,9 @@ class DirtyIterator final : public EngineIterator {
  private:
   enum class Source { kNone, kDirty, kStored };
 
+  void take_first_dirty();
   void take_next_dirty();
+  bool read_ahead();
   void settle();
 
   const std::shared_ptr<const DirtySet::View> view_;
@@ -38,7 +41,9 @@ class DirtyIterator final : public EngineIterator {
   const std::string lower_;
   const std::string upper_;
   std::string end_;                    // of the last seek; empty: no bound
-  DirtyCursor cursor_;                 // behind dirty_
+  DirtyCursor cursor_;                 // behind ahead_
+  std::vector<DirtyRead> ahead_;       // what the last read_ahead() has read
+  size_t taken_ = 0;                   // of these; the others are behind dirty_
   const DirtyEntry* dirty_ = nullptr;  // the next dirty key of the view; null: there is none
   RowRef dirty_row_;                   // its value; empty if it is erased
   Source source_ = Source::kNone;      // of the current key

@@ -41,11 +41,14 @@ std::optional<RowRef> DirtySet::View::find(std::string_view key) const {
   return value_in_tables(tables_, hash, key, sequence_);
 }
 
-std::optional<RowRef> DirtySet::View::value_of(const DirtyEntry& entry, size_t layer) const {
+void DirtySet::View::read(std::span<DirtyRead> reads) const {
   std::unique_lock lock(set_.mutex_, std::defer_lock);
-  if (layer == 0) lock.lock();  // the other tables are frozen
-  const DirtyVersion* const version = entry.at(sequence_);
-  return version != nullptr ? std::optional(version->row) : std::nullopt;
+  if (std::ranges::count(reads, size_t{0}, &DirtyRead::layer) != 0)
+    lock.lock();  // others are frozen
+  for (const DirtyRead& read : reads) __builtin_prefetch(read.entry->newest.row.get());
+  for (DirtyRead& read : reads) {
+    if (const DirtyVersion* const version = read.entry->at(sequence_)) read.value = version->row;
+  }
 }
 
 std::optional<RowRef> DirtySet::find(std::string_view key) const {

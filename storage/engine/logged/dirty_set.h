@@ -42,6 +42,12 @@ struct DirtyChange {
   RowRef partial = {};  // set by DirtySet::stage() if it has made `block` of a partial block
 };
 
+struct DirtyRead {
+  const DirtyEntry* entry = nullptr;  // of the view's tables()[layer]
+  size_t layer = 0;
+  std::optional<RowRef> value = {};  // set by DirtySet::View::read(), as DirtySet::find() gives it
+};
+
 class DirtySet {
  public:
   using Tables = std::vector<std::shared_ptr<DirtyTable>>;  // the newest first
@@ -58,8 +64,8 @@ class DirtySet {
     const Tables& tables() const { return tables_; }
     /// As DirtySet::find().
     std::optional<RowRef> find(std::string_view key) const;
-    /// The same of an entry of tables()[layer].
-    std::optional<RowRef> value_of(const DirtyEntry& entry, size_t layer) const;
+    /// The same for several entries, whose waits for memory overlap. Commits wait meanwhile.
+    void read(std::span<DirtyRead> reads) const;
 
    private:
     DirtySet& set_;

@@ -88,6 +88,25 @@ class LoggedModel {
     testing::Pairs scanned = testing::scan(engine(), from, to);
     std::erase_if(scanned, [](const auto& pair) { return pair.first == checkpoint_record_key(); });
     EXPECT_EQ(scanned, testing::Pairs(now.lower_bound(from), now.lower_bound(to)));
+    seek_around(now);
+  }
+
+  // An iterator reads ahead, and a seek leaves that behind.
+  void seek_around(const Contents& now) {
+    const std::unique_ptr<EngineIterator> at = engine().iterate({}, "b", nullptr);
+    const auto end = now.lower_bound("b");
+    for (int seeks = 0; seeks < 3; ++seeks) {
+      const std::string from = std::min<std::string>(any_key(), "b");
+      at->seek(from);
+      auto wanted = now.lower_bound(from);
+      for (uint64_t left = random_.below(9); left != 0 && wanted != end; --left, ++wanted) {
+        ASSERT_TRUE(at->valid());
+        ASSERT_EQ(at->key(), wanted->first);
+        EXPECT_EQ(at->value(), wanted->second);
+        at->next();
+      }
+      EXPECT_EQ(at->valid(), wanted != end);
+    }
   }
 
   void take_or_check_snapshot() {
