@@ -23,6 +23,7 @@ syntropy_library(
           large/part_expiry.cc
           large/parts.cc
           large/string_pieces.cc
+          cache/cache_sets.cc
           cache/ghost_rows.cc
           cache/key_uses.cc
           cache/row_cache.cc

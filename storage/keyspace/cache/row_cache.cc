@@ -8,75 +8,22 @@
 #include <cassert>
 
 #include "storage/engine/recent_evictions.h"
+#include "storage/keyspace/cache/cache_sets.h"
 #include "storage/keyspace/cache/uncached_keys.h"
 
 namespace syntropy {
 namespace {
 
 using Cached = RowBlock::Cached;
+using Set = CacheSets::Set;
+using Way = CacheWay;
 
-constexpr size_t kLine = 64;  // of the processor's caches
-
-// One row held, with a reference to its block; or none.
-class Way {
- public:
-  Way() = default;
-  Way(uint64_t hash, RowRef row) : word_(hash & kTag) {
-    const size_t end = reinterpret_cast<uintptr_t>(row.get()) % kLine + row->footprint();
-    word_ |= std::min<size_t>((end - 1) / (2 * kLine), kLinePairs >> 1) << 1;
-    row->set_cached(Cached::kShown);
-    word_ |= reinterpret_cast<uintptr_t>(row.detach());
-  }
-
-  bool empty() const { return word_ == 0; }
-  bool may_hold(uint64_t hash) const { return word_ != 0 && ((word_ ^ hash) & kTag) == 0; }
-  RowBlock* block() const { return reinterpret_cast<RowBlock*>(word_ & kAddress); }
-  bool holds(const RowRef& row) const { return block() == row.get(); }
-  RowRef take() {
-    RowRef row = RowRef::adopt(block());
-    if (row) row->set_cached(Cached::kNo);
-    word_ = 0;
-    return row;
-  }
-
-  void prefetch() const {
-    const char* const bytes = reinterpret_cast<const char*>(block());
-    const size_t lines = (word_ & kLinePairs) + 2;
-    for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
-  }
-
-  /// Whether prefetch() may not reach the block's end.
-  bool is_long() const { return (word_ & kLinePairs) == kLinePairs; }
-
-  bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
-  void set_used(bool used) { set(kUsed, used); }
-
- private:
-  // Addresses have 48 bits, and blocks are aligned to 8 bytes.
-  static constexpr uint64_t kTag = uint64_t{0xffff} << 48;
-  static constexpr uint64_t kUsed = 1;
-  static constexpr uint64_t kLinePairs = 6;  // how many the block has beyond its first, up to three
-  static constexpr uint64_t kAddress = ~(kTag | kUsed | kLinePairs);
-  static_assert(alignof(RowBlock) >= 8);
-
-  void set(uint64_t flag, bool on) { word_ = on ? word_ | flag : word_ & ~flag; }
-
-  uint64_t word_ = 0;
-};
-
-constexpr size_t kWays = 16;  // of which the second half, in a line of its own, is seldom used
-constexpr size_t kFirstSets = 4;
-constexpr size_t kRowsPerSet =
-    7;  // on average, before a shard grows: one in a thousand finds no room
+constexpr size_t kWays = CacheSets::kWays;
 constexpr uint32_t kMostAdmissions = 1 << 16;
 constexpr size_t kMaxPrefetchedTrailers = 256;
 constexpr size_t kUncachedShare = 8;  // of the capacity: so much may UncachedKeys take
 
 size_t max_ghost_bytes(size_t capacity) { return capacity / 3 * 2; }
-
-struct alignas(64) Set {
-  std::array<Way, kWays> ways;
-};
 
 // Commits of the keys that fall on one stripe of a shard.
 struct Stripe {
@@ -94,7 +41,7 @@ size_t stripe_number(uint64_t hash) { return (hash >> 6) % kStripes; }
 
 struct alignas(64) RowCache::Shard {
   mutable std::mutex mutex;
-  std::vector<Set> sets = std::vector<Set>(kFirstSets);
+  CacheSets sets;
   UncachedKeys uncached;
   GhostRows ghosts;  // `uncached` has their hashes
   size_t hand = 0;  // a way of the shard
@@ -108,29 +55,12 @@ struct alignas(64) RowCache::Shard {
   uint64_t evictions = 0;
   uint64_t ghost_hits = 0;
   RecentEvictions evicted;
-  // `sets` for those who look ahead without the lock. What they ask for may be gone, which does no harm.
-  std::atomic<const Set*> first_set{sets.data()};
-  std::atomic<size_t> last_set{kFirstSets - 1};
-
-  ~Shard() {
-    for (Set& set : sets) {
-      for (Way& way : set.ways) (void)way.take();
-    }
-  }
-
-  // The low bits choose the shard, the high ones are the tag.
-  size_t index_of(uint64_t hash) const { return (hash >> 8) & (sets.size() - 1); }
-  Set& set_of(uint64_t hash) { return sets[index_of(hash)]; }
-  void prefetch_set(uint64_t hash, size_t way = 0) const {
-    const size_t index = (hash >> 8) & last_set.load(std::memory_order_relaxed);
-    __builtin_prefetch(&first_set.load(std::memory_order_relaxed)[index].ways[way]);
-  }
 
   Stripe& stripe_of(uint64_t hash) { return stripes[stripe_number(hash)]; }
 
   Way* find(uint64_t hash, std::string_view key, const RowRef& copy = RowRef()) {
     if (Way* const way = copy ? find_block(hash, copy) : nullptr) return way;
-    for (Way& way : set_of(hash).ways) {
+    for (Way& way : sets.set_of(hash).ways) {
       if (way.may_hold(hash) && way.block()->hash() == hash && way.block()->key() == key) {
         return &way;
       }
@@ -142,14 +72,14 @@ struct alignas(64) RowCache::Shard {
   template <class Visit>
   void with_likely_way(uint64_t hash, const Visit& visit) {
     const std::lock_guard lock(mutex);
-    for (const Way& way : set_of(hash).ways) {
+    for (const Way& way : sets.set_of(hash).ways) {
       if (way.may_hold(hash)) return visit(way);
     }
   }
 
   // Looks into no block, whose memory may be far away.
   Way* find_block(uint64_t hash, const RowRef& row) {
-    for (Way& way : set_of(hash).ways) {
+    for (Way& way : sets.set_of(hash).ways) {
       if (way.holds(row)) return &way;
     }
     return nullptr;
@@ -165,8 +95,8 @@ struct alignas(64) RowCache::Shard {
   bool fits(const RowRef& row) const { return row->footprint() <= capacity / 8; }
 
   void insert(const RowRef& row) {
-    if (fits(row) && rows >= sets.size() * kRowsPerSet) grow();
-    Way* way = fits(row) ? room_in(set_of(row->hash())) : nullptr;
+    if (fits(row)) sets.grow_for(rows);
+    Way* way = fits(row) ? room_in(sets.set_of(row->hash())) : nullptr;
     if (way == nullptr) return pass_over(row);
     *way = Way(row->hash(), row);
     bytes += row->footprint();
@@ -252,26 +182,6 @@ struct alignas(64) RowCache::Shard {
     if (way == nullptr || way->block()->cached() != Cached::kHidden) --stripe_of(hash).committing;
     return way;
   }
-
-  void grow() {
-    std::vector<Set> old(sets.size() * 2);
-    old.swap(sets);
-    first_set.store(sets.data(), std::memory_order_relaxed);
-    last_set.store(sets.size() - 1, std::memory_order_relaxed);
-    for (size_t i = 0; i < old.size(); ++i) {
-      for (const Way& ahead : old[(i + 2) & (old.size() - 1)].ways)
-        __builtin_prefetch(ahead.block());
-      for (Way& way : old[i].ways) {
-        if (way.empty()) continue;
-        // The ways of one set go to two: there is room.
-        for (Way& place : set_of(way.block()->hash()).ways) {
-          if (!place.empty()) continue;
-          place = way;
-          break;
-        }
-      }
-    }
-  }
 };
 
 RowCache::RowCache(size_t capacity_bytes, uint64_t seed)
@@ -342,8 +252,8 @@ void RowCache::begin_empty() {
   for (size_t i = 0; i < kShards; ++i) {
     Shard& shard = shards_[i];
     std::lock_guard lock(shard.mutex);
-    for (Set& set : shard.sets) {
-      for (Way& way : set.ways) {
+    for (size_t set = 0; set < shard.sets.size(); ++set) {
+      for (Way& way : shard.sets[set].ways) {
         if (!way.empty()) (void)shard.remove(way);
       }
     }
@@ -354,7 +264,7 @@ void RowCache::begin_empty() {
 }
 
 void RowCache::prefetch(std::span<const uint64_t> hashes) {
-  for (const uint64_t hash : hashes) shard_of(hash).prefetch_set(hash);
+  for (const uint64_t hash : hashes) shard_of(hash).sets.prefetch(hash);
   boost::container::static_vector<uint64_t, kMaxPrefetchedTrailers> long_rows;
   for (const uint64_t hash : hashes) {
     shard_of(hash).with_likely_way(hash, [&](const Way& way) {
@@ -372,8 +282,8 @@ void RowCache::prefetch(std::span<const uint64_t> hashes) {
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
   const Shard& shard = shard_of(hash);
-  shard.prefetch_set(hash);
-  if (is_new) shard.prefetch_set(hash, kWays - 1);  // all ways are searched in vain
+  shard.sets.prefetch(hash);
+  if (is_new) shard.sets.prefetch(hash, kWays - 1);  // all ways are searched in vain
 }
 
 void RowCache::fill(const RowRef& row, uint32_t generation) {
