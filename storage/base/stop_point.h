@@ -14,7 +14,8 @@ namespace syntropy {
 enum class StopPoint : uint8_t {
   kRowRead,       // a row has been read from the engine, and is not in the row cache yet
   kBatchWritten,  // the engine has a commit's batch; the row cache and the counts don't show it yet
-  kTickCommitted,  // other threads see a tick's writes, and Durability has not counted them yet
+  kTickCommitted,   // other threads see a tick's writes, and Durability has not counted them yet
+  kSlotRowsSummed,  // the trees have read many rows of a slot, and will read more
 };
 
 /// Null, unless a test wants to hold a thread.

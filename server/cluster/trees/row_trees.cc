@@ -4,16 +4,17 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <filesystem>
-#include <cassert>
 
+#include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/tree_file.h"
 #include "storage/base/coding.h"
+#include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/row/library_row.h"
 #include "storage/row/local_keys.h"
-#include "server/cluster/trees/covered_rows.h"
 
 namespace syntropy {
 namespace {
@@ -374,13 +375,52 @@ std::optional<SlotRange> RowTrees::next_to_read() {
   return SlotRange{static_cast<uint16_t>(first), static_cast<uint16_t>(last)};
 }
 
+// Nobody knows how many rows a stale slot has. If it has more than the guess, it is read once more.
+std::vector<RowTrees::NewSlot> RowTrees::begin_new_slots(const SlotRange& range) {
+  constexpr uint64_t kGuessedRows = 100'000;
+  const auto lock = catch_up();
+  std::vector<NewSlot> slots;
+  for (unsigned slot = range.first; slot <= range.last; ++slot) {
+    const uint64_t rows = rows_of_leaves(tree_->leaves(static_cast<uint16_t>(slot)));
+    slots.push_back({SlotSums(depth_for(stale_[slot] ? std::max(rows, kGuessedRows) : rows))});
+  }
+  return slots;
+}
+
+void RowTrees::add_changes(const Reading& since, std::span<NewSlot> slots) {
+  for (const MarkChange& change : since.changes) {
+    NewSlot& slot = slots[change.slot() - since.range.first];
+    if (change.is_of_keys()) slot.keys += change.keys_delta();
+    if (change.before.element != 0) slot.sums.remove(change.before);
+    if (change.after.element != 0) slot.sums.add(change.after);
+  }
+}
+
+// The slot of a large value takes many seconds to read. If changes piled up meanwhile, a writer would
+// have to move them all to a larger vector, and then to apply them.
+void RowTrees::keep_up(std::span<NewSlot> slots) {
+  catch_up();
+  std::unique_lock lock(noted_mutex_);
+  const Reading since{reading_->range, false, std::exchange(reading_->changes, {})};
+  lock.unlock();
+  add_changes(since, slots);
+  pass_stop_point(StopPoint::kSlotRowsSummed);
+}
+
 Status RowTrees::read_slots(const SlotRange& range) {
+  constexpr uint64_t kRowsPerCatchUp = 8192;
   const std::lock_guard one(read_mutex_);
+  std::vector<NewSlot> slots = begin_new_slots(range);
   const FrozenRows rows = freeze_rows([&] {
     const std::lock_guard lock(noted_mutex_);
     reading_ = Reading{range, false, {}};
   });
-  const Result<SlotMarks> marks = read_slot_marks(rows, range);
+  uint64_t read = 0;
+  const Result<SlotFacts> facts =
+      read_slot_marks(rows, range, [&](const RowMark& mark, std::string_view) {
+        slots[slot_of_position(position_of(mark.element)) - range.first].sums.add(mark);
+        if (++read % kRowsPerCatchUp == 0) keep_up(slots);
+      });
   const std::lock_guard lock(tree_mutex_);
   Noted noted;
   Reading since;
@@ -389,26 +429,31 @@ Status RowTrees::read_slots(const SlotRange& range) {
     const std::lock_guard noted_lock(noted_mutex_);
     noted = std::exchange(noted_, {});
     since = *std::exchange(reading_, std::nullopt);
-    if (marks.ok()) databases_ |= marks->databases;
+    if (facts.ok()) databases_ |= facts->databases;
   }
   catch_up(std::move(noted));
-  if (!marks.ok()) return marks.status();
-  if (!since.spoiled) apply_marks(*marks, since);
+  if (!facts.ok() || since.spoiled) return facts.status();
+  add_changes(since, slots);
+  for (size_t i = 0; i < slots.size(); ++i) {
+    slots[i].keys += facts->keys[i];
+    replace_slot(static_cast<uint16_t>(range.first + i), slots[i]);
+  }
+  rebuilt_slots_ += slots.size();
+  rows_read_ += facts->rows;
   return {};
 }
 
-void RowTrees::apply_marks(const SlotMarks& marks, const Reading& since) {
-  for (unsigned slot = since.range.first; slot <= since.range.last; ++slot) {
-    tree_->rebuild(static_cast<uint16_t>(slot), marks.slots[slot - since.range.first]);
-    keys_[slot] = marks.keys[slot - since.range.first];
-    stale_slots_ -= stale_[slot];
-    outgrown_slots_ -= outgrown_[slot];
-    stale_[slot] = false;
-    outgrown_[slot] = false;
-  }
-  apply(since.changes);
-  rebuilt_slots_ += marks.slots.size();
-  rows_read_ += marks.rows;
+// With the tree's lock.
+void RowTrees::replace_slot(uint16_t slot, NewSlot& with) {
+  with.sums.shrink_to_fit();
+  [[maybe_unused]] const bool is_restored = tree_->restore(slot, with.sums.leaves());
+  assert(is_restored);
+  keys_[slot] = with.keys;
+  stale_slots_ -= stale_[slot];
+  outgrown_slots_ -= outgrown_[slot];
+  stale_[slot] = false;
+  outgrown_[slot] = false;
+  if (tree_->is_outgrown(slot)) note_outgrown(slot);
 }
 
 Status RowTrees::make_ready() {

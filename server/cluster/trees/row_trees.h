@@ -44,11 +44,12 @@
 
 #include "merkle/tree.h"
 #include "server/cluster/trees/slot_marks.h"
+#include "server/cluster/trees/slot_sums.h"
 #include "server/cluster/trees/tree_journal.h"
 #include "server/cluster/trees/tree_verifier.h"
+#include "server/cluster/trees/unhashed_rows.h"
 #include "storage/keyspace/commit/commit_listener.h"
 #include "storage/keyspace/keyspace.h"
-#include "server/cluster/trees/unhashed_rows.h"
 
 namespace syntropy {
 
@@ -168,11 +169,17 @@ class RowTrees final : private CommitListener {
     std::vector<MarkChange> changes;
     uint64_t commit = 0;  // the last one; 0: none
   };
-  // A range of slots whose rows are being read; changes since it began.
+  // A range of slots whose rows are being read, and their changes that the reader has yet to take.
   struct Reading {
     SlotRange range;
     bool spoiled = false;  // rows died meanwhile that weren't named
     std::vector<MarkChange> changes;
+  };
+
+  // What is to replace the leaves and the count of a slot that is being read.
+  struct NewSlot {
+    SlotSums sums;
+    int64_t keys = 0;
   };
 
   // While it lives, no row is unhashed. Its maker must not hold the keyspace's lock.
@@ -214,7 +221,10 @@ class RowTrees final : private CommitListener {
   void note_outgrown(uint16_t slot);
   void note_shrunk_slots();
   std::optional<SlotRange> next_to_read();
-  void apply_marks(const SlotMarks& marks, const Reading& since);
+  std::vector<NewSlot> begin_new_slots(const SlotRange& range);
+  static void add_changes(const Reading& since, std::span<NewSlot> slots);
+  void keep_up(std::span<NewSlot> slots);
+  void replace_slot(uint16_t slot, NewSlot& with);
   bool save_due();
   void run();
   std::chrono::milliseconds upkeep();

@@ -4,12 +4,11 @@
 
 namespace syntropy {
 
-Result<SlotMarks> read_slot_marks(
+Result<SlotFacts> read_slot_marks(
     const FrozenRows& rows, const SlotRange& range,
     const std::function<void(const RowMark& mark, std::string_view row_key)>& visit) {
-  SlotMarks marks;
-  marks.slots.resize(size_t{range.last} - range.first + 1);
-  marks.keys.resize(marks.slots.size());
+  SlotFacts facts;
+  facts.keys.resize(size_t{range.last} - range.first + 1);
   std::string lower;
   std::string upper;
   encode_row_position(range.first, 0, 0, &lower);
@@ -19,21 +18,18 @@ Result<SlotMarks> read_slot_marks(
     const Result<RowKeyView> key = decode_row_key(at->key());
     const Result<RowView> row = decode_row(at->value());
     if (!key.ok() || !row.ok()) {
-      marks.ill_formed.emplace_back(at->key());
+      facts.ill_formed.emplace_back(at->key());
       continue;
     }
     if (!rows.coverage.covers(*key, *row, at->key())) continue;
-    const RowMark mark = mark_row(key->slot, key->hash, at->key(), at->value());
-    if (visit) visit(mark, at->key());
+    visit(mark_row(key->slot, key->hash, at->key(), at->value()), at->key());
     // Not key->db: parts lie in an area of their own.
-    marks.databases |= database_bit(load_be<uint16_t>(at->key().data() + sizeof(uint16_t)));
-    const size_t index = size_t{key->slot} - range.first;
-    marks.slots[index].push_back(mark);
-    marks.keys[index] += rows.coverage.counts(*row, at->key());
-    ++marks.rows;
+    facts.databases |= database_bit(load_be<uint16_t>(at->key().data() + sizeof(uint16_t)));
+    facts.keys[size_t{key->slot} - range.first] += rows.coverage.counts(*row, at->key());
+    ++facts.rows;
   }
   if (!at->status().ok()) return at->status();
-  return marks;
+  return facts;
 }
 
 }  // namespace syntropy

@@ -18,17 +18,17 @@ namespace syntropy {
 /// A database's bit in a set of databases. Several databases share a bit.
 constexpr uint64_t database_bit(uint16_t db) { return uint64_t{1} << (db % 64); }
 
-struct SlotMarks {
-  std::vector<std::vector<RowMark>> slots;  // from the first slot of the range on
-  std::vector<int64_t> keys;                // how many each of these slots has
+/// What the rows of some slots have beside their marks.
+struct SlotFacts {
+  std::vector<int64_t> keys;  // how many each slot has, from the first of the range on
   uint64_t rows = 0;
   uint64_t databases = 0;               // of the rows, by database_bit()
   std::vector<std::string> ill_formed;  // the keys of rows that can't be decoded
 };
 
-/// Also shows each mark to `visit`, if that is given. Errors are the engine's.
-Result<SlotMarks> read_slot_marks(
+/// Shows each mark to `visit`, and keeps none. Errors are the engine's.
+Result<SlotFacts> read_slot_marks(
     const FrozenRows& rows, const SlotRange& range,
-    const std::function<void(const RowMark& mark, std::string_view row_key)>& visit = {});
+    const std::function<void(const RowMark& mark, std::string_view row_key)>& visit);
 
 }  // namespace syntropy

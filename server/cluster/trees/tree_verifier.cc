@@ -9,6 +9,7 @@
 #include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/slot_marks.h"
+#include "server/cluster/trees/slot_sums.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/log_record.h"
@@ -24,13 +25,10 @@ struct Findings {
   std::vector<uint64_t> elements;  // that the tree has and the rows don't, or the reverse
 };
 
-// Notes the leaves of a slot that differ from its rows. False: there are some.
-bool compare_slot(uint16_t slot, std::span<const Summary> leaves, const std::vector<RowMark>& rows,
+// Notes the leaves of a slot that differ from the sums of its rows. False: there are some.
+bool compare_slot(uint16_t slot, std::span<const Summary> leaves, std::span<const Summary> sums,
                   Findings* found) {
   const unsigned level = kSlotLevel + static_cast<unsigned>(std::countr_zero(leaves.size()));
-  std::vector<Summary> sums(leaves.size());
-  for (const RowMark& row : rows)
-    sums[node_of(level, position_of(row.element)) & (leaves.size() - 1)].add(row);
   bool agrees = true;
   for (size_t i = 0; i < leaves.size(); ++i) {
     if (sums[i] == leaves[i]) continue;
@@ -74,8 +72,15 @@ Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
   const ReadAroundDamage around;
   const Result<RowTrees::FrozenLeaves> frozen = trees.freeze_leaves(range);
   if (!frozen.ok()) return frozen.status();
-  Result<SlotMarks> marks = read_slot_marks(frozen->rows, range);
-  if (!marks.ok()) return marks.status();
+  std::vector<SlotSums> sums;
+  sums.reserve(frozen->slots.size());
+  for (const std::vector<Summary>& leaves : frozen->slots)
+    sums.emplace_back(static_cast<unsigned>(std::countr_zero(leaves.size())));
+  Result<SlotFacts> facts =
+      read_slot_marks(frozen->rows, range, [&](const RowMark& mark, std::string_view) {
+        sums[slot_of_position(position_of(mark.element)) - range.first].add(mark);
+      });
+  if (!facts.ok()) return facts.status();
   std::set<uint16_t> miscounted;
   if (trees.keyspace().may_have_parts()) {
     const Status read = check_parts(
@@ -84,13 +89,13 @@ Result<Findings> compare_slots(RowTrees& trees, const SlotRange& range) {
     if (!read.ok()) return read;
   }
   Findings found;
-  found.verdict.rows = marks->rows;
-  found.verdict.rotten = std::move(marks->ill_formed);
-  for (size_t i = 0; i < marks->slots.size(); ++i) {
+  found.verdict.rows = facts->rows;
+  found.verdict.rotten = std::move(facts->ill_formed);
+  for (size_t i = 0; i < sums.size(); ++i) {
     const auto slot = static_cast<uint16_t>(range.first + i);
-    if (!compare_slot(slot, frozen->slots[i], marks->slots[i], &found)) {
+    if (!compare_slot(slot, frozen->slots[i], sums[i].leaves(), &found)) {
       found.verdict.wrong_slots.push_back(slot);
-    } else if (marks->keys[i] != frozen->keys[i] || miscounted.contains(slot)) {
+    } else if (facts->keys[i] != frozen->keys[i] || miscounted.contains(slot)) {
       // If that fails, the next verification finds the slot again.
       if (miscounted.contains(slot)) (void)settle_lost_parts(trees.keyspace(), slot);
       found.verdict.wrong_slots.push_back(slot);

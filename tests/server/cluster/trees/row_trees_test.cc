@@ -18,6 +18,7 @@
 #include "storage/upkeep/discard.h"
 #include "tests/server/cluster/trees/tree_node.h"
 #include "tests/support/engine_helpers.h"
+#include "tests/support/thread_stop.h"
 
 namespace syntropy::testing {
 namespace {
@@ -415,6 +416,46 @@ TEST(RowTrees, KnowWhatWasWrittenWhileTheirRowsWereRead) {
   });
   EXPECT_TRUE(node.trees().make_ready().ok());
   EXPECT_EQ(node.expect_right(), kKeys * 3 / 2);
+}
+
+// Leaves the node with so many rows in one slot, and with stale trees.
+void make_stale_slot(TreeNode& node, int rows) {
+  node.run_without_trees([&](Tick& tick) {
+    for (int i = 0; i < rows; ++i) tick.put(0, "{t}" + std::to_string(i), RowKind::kString, "v", 0);
+  });
+  ASSERT_EQ(node.trees().stats().stale_slots, kSlotCount);
+}
+
+TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
+  TreeNode node(/*replicated=*/false);
+  constexpr int kKeys = 20'000;
+  make_stale_slot(node, kKeys);
+  const auto change_keys_from = [&](int first) {
+    EXPECT_TRUE(node.run([&](Tick& tick) {
+      for (int i = first; i < 2 * kKeys; i += 40) {
+        tick.put(0, "{t}" + std::to_string(i), RowKind::kString, "another value", 0);
+        tick.erase(0, "{t}" + std::to_string(i + 1));
+      }
+    }));
+  };
+  node.engine().before_next_walk([&] { change_keys_from(0); });
+  ThreadStop stop(StopPoint::kSlotRowsSummed);
+  const uint16_t slot = slot_of("{t}");
+  stop.start([&] { EXPECT_TRUE(node.trees().read_slots({slot, slot}).ok()); });
+  EXPECT_EQ(node.trees().stats().noted, 0U);
+  change_keys_from(2);
+  change_keys_from(4);
+  stop.finish();
+  EXPECT_EQ(node.expect_right(), static_cast<uint64_t>(kKeys));
+}
+
+TEST(RowTrees, ReadAStaleSlotAgainIfItHasVeryManyRows) {
+  TreeNode node(/*replicated=*/false);
+  constexpr int kKeys = 140'000;
+  make_stale_slot(node, kKeys);
+  EXPECT_TRUE(node.trees().make_ready().ok());
+  EXPECT_EQ(node.trees().access(SlotRanges::all())->tree().depth(slot_of("{t}")), depth_for(kKeys));
+  EXPECT_EQ(node.trees().stats().rows, static_cast<uint64_t>(kKeys));
 }
 
 // Rows are read in the background while others are written.
