@@ -33,6 +33,7 @@ class CacheWay {
 
   bool empty() const { return word_ == 0; }
   bool may_hold(uint64_t hash) const { return word_ != 0 && ((word_ ^ hash) & kTag) == 0; }
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): the address shares its word with the tag and the flags
   RowBlock* block() const { return reinterpret_cast<RowBlock*>(word_ & kAddress); }
   bool holds(const RowRef& row) const { return block() == row.get(); }
   RowRef take() {
