@@ -18,8 +18,8 @@
 //
 // Growth. A slot's leaves hold some kMostLeafRows / 4 to kMostLeafRows rows on average. When it has
 // outgrown its depth its leaves stay right and become coarse; wants_rebuild() says so, and whoever
-// can read the slot's rows gives them to rebuild(). Each time a slot has grown fourfold its rows
-// are read once. The same mends a slot whose sums were lost.
+// can read the slot's rows gives them to rebuild(), or their sums to restore(). Each time a slot has
+// grown fourfold its rows are read once. The same mends a slot whose sums were lost.
 //
 // Memory: 48 bytes a node: 1 MiB for the levels down to the slots, about 4 bytes a row below.
 //

@@ -1,5 +1,5 @@
 // SlotSums: the leaves of one slot (merkle/tree.h), summed up from its rows apart from any tree. It keeps
-// no row, so it takes about as much memory as the tree does for that slot.
+// no row, so its memory follows only the depth: 48 bytes for each leaf.
 //
 // Sums commute. So a change of a row may come before the row itself.
 //

@@ -1,8 +1,8 @@
 // CacheSets: the hash table of one shard of the row cache (row_cache.h). A row's hash chooses a set, and
 // the row is in any of that set's ways.
 //
-// The table doubles a few sets at a time, by linear hashing (Litwin, 1980). So no commit waits for more
-// than those few, however many rows are cached. Sets never move: each doubling adds a *segment*.
+// The table doubles a few sets at a time, by linear hashing (Litwin, 1980). So adding a row splits
+// only those few, however many rows are cached. Sets never move: each doubling adds a *segment*.
 //
 // Invariant: each held row is in set_of() its hash.
 //
