@@ -8,5 +8,6 @@ syntropy_library(
           responder.cc
           row_mark.cc
           sketch.cc
+          slot_sums.cc
           tree.cc
   LINK syntropy_storage_base syntropy::xxhash)

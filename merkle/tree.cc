@@ -4,6 +4,8 @@
 #include <cassert>
 #include <utility>
 
+#include "merkle/slot_sums.h"
+
 namespace syntropy {
 namespace {
 
@@ -174,20 +176,12 @@ bool Tree::wants_rebuild(uint16_t slot) const {
 }
 
 void Tree::rebuild(uint16_t slot, std::span<const RowMark> rows) {
-  Summary sum;
-  const unsigned depth = depth_for(rows.size());
-  Summary* const nodes = new_nodes(slot, depth);
+  SlotSums sums(depth_for(rows.size()));
   for (const RowMark& row : rows) {
-    const uint64_t position = position_of(row.element);
-    assert(slot_of_position(position) == slot);
-    Summary one;
-    one.add(row);
-    sum += one;
-    if (depth == 0) continue;
-    const uint64_t leaf = node_of(kSlotLevel + depth, position) & (nodes_of_level(depth) - 1);
-    nodes[level_offset(depth) + leaf] += one;
+    assert(slot_of_position(position_of(row.element)) == slot);
+    sums.add(row);
   }
-  replace(slot, sum);
+  sums.put_into(*this, slot);
 }
 
 // Puts `sum` in the place of the slot's.

@@ -15,7 +15,6 @@ syntropy_library(
           unhashed_rows.cc
           value_exchange.cc
           slot_marks.cc
-          slot_sums.cc
   LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
 syntropy_lump(syntropy_trees 6)

@@ -445,9 +445,7 @@ Status RowTrees::read_slots(const SlotRange& range) {
 
 // With the tree's lock.
 void RowTrees::replace_slot(uint16_t slot, NewSlot& with) {
-  with.sums.shrink_to_fit();
-  [[maybe_unused]] const bool is_restored = tree_->restore(slot, with.sums.leaves());
-  assert(is_restored);
+  with.sums.put_into(*tree_, slot);
   keys_[slot] = with.keys;
   stale_slots_ -= stale_[slot];
   outgrown_slots_ -= outgrown_[slot];

@@ -42,9 +42,9 @@
 #include <utility>
 #include <vector>
 
+#include "merkle/slot_sums.h"
 #include "merkle/tree.h"
 #include "server/cluster/trees/slot_marks.h"
-#include "server/cluster/trees/slot_sums.h"
 #include "server/cluster/trees/tree_journal.h"
 #include "server/cluster/trees/tree_verifier.h"
 #include "server/cluster/trees/unhashed_rows.h"

@@ -6,10 +6,10 @@
 #include <set>
 #include <utility>
 
+#include "merkle/slot_sums.h"
 #include "server/cluster/trees/covered_rows.h"
 #include "server/cluster/trees/row_trees.h"
 #include "server/cluster/trees/slot_marks.h"
-#include "server/cluster/trees/slot_sums.h"
 #include "storage/keyspace/large/part_check.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/log/log_record.h"

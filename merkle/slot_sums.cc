@@ -1,6 +1,7 @@
-#include "server/cluster/trees/slot_sums.h"
+#include "merkle/slot_sums.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace syntropy {
@@ -17,6 +18,12 @@ void SlotSums::shrink_to_fit() {
   for (size_t i = 0; i < leaves_.size(); ++i) joined[i >> (depth_ - depth)] += leaves_[i];
   leaves_ = std::move(joined);
   depth_ = depth;
+}
+
+void SlotSums::put_into(Tree& tree, uint16_t slot) {
+  shrink_to_fit();
+  [[maybe_unused]] const bool is_restored = tree.restore(slot, leaves());
+  assert(is_restored);
 }
 
 std::span<const Summary> SlotSums::leaves() {

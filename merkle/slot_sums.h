@@ -23,13 +23,14 @@ class SlotSums {
   void add(const RowMark& row) { leaf_of(row).add(row); }
   void remove(const RowMark& row) { leaf_of(row).remove(row); }
 
-  /// Joins leaves until the depth is no more than the rows ask for.
-  void shrink_to_fit();
+  /// Replaces all that `tree` knows of the slot, with no more depth than the rows ask for.
+  void put_into(Tree& tree, uint16_t slot);
   /// As Tree::leaves(). Valid until the next change.
   std::span<const Summary> leaves();
 
  private:
   Summary& leaf_of(const RowMark& row);
+  void shrink_to_fit();
 
   unsigned depth_;
   std::vector<Summary> leaves_;  // empty: all are zero
