@@ -6,6 +6,7 @@
 #include <fstream>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
@@ -14,7 +15,7 @@
 namespace syntropy {
 namespace {
 
-// Holds each compaction at its first row, from close() to open().
+// Holds each compaction at its first row, from close() to open(). A flush by the test passes.
 class CompactionGate final : public PurgeFilter {
  public:
   void close() { is_closed_ = true; }
@@ -23,11 +24,12 @@ class CompactionGate final : public PurgeFilter {
     is_closed_.notify_all();
   }
   bool may_drop(std::string_view, std::string_view) const override {
-    is_closed_.wait(true);
+    if (std::this_thread::get_id() != test_thread_) is_closed_.wait(true);
     return false;
   }
 
  private:
+  const std::thread::id test_thread_ = std::this_thread::get_id();
   std::atomic<bool> is_closed_{false};
 };
 
@@ -55,6 +57,14 @@ class RocksCompaction : public ::testing::Test {
       batch->put("row" + std::to_string(i), std::string(kRowBytes, 'v'));
     ASSERT_TRUE(engine_->write(*batch).ok());
     ASSERT_TRUE(engine_->flush().ok());
+  }
+
+  // Files that overlap can't be moved down without reading them.
+  void write_overlapping_files(int count) {
+    for (int i = 0; i < count; ++i) {
+      for (const char* key : {"a", "z"}) ASSERT_TRUE(testing::put(*engine_, key, "v").ok());
+      ASSERT_TRUE(engine_->flush().ok());
+    }
   }
 
   /// Of this process. 0 if the kernel doesn't count them.
@@ -99,6 +109,22 @@ TEST_F(RocksCompaction, ReadsManyBlocksAtOnce) {
   EXPECT_LT(read_calls() - before, blocks / 4);
 }
 
+TEST_F(RocksCompaction, WritersArePacedOnlyWhileMoreThanTwentyFilesWait) {
+  write_overlapping_files(1);
+  ASSERT_TRUE(engine_->compact("", "").ok());  // with the file that a new store begins with
+  gate_.close();
+  write_overlapping_files(20);
+  engine_->tend(0);
+  EXPECT_FALSE(engine_->is_behind());
+  write_overlapping_files(1);
+  engine_->tend(0);
+  EXPECT_TRUE(engine_->is_behind());
+  gate_.open();
+  ASSERT_TRUE(engine_->compact("", "").ok());
+  engine_->tend(0);
+  EXPECT_FALSE(engine_->is_behind());
+}
+
 TEST_F(RocksCompaction, WritesAreNotHeldUpWhileItCatchesUpAfterDamage) {
   write_one_file();
   ASSERT_TRUE(engine_->compact("", "").ok());
@@ -108,11 +134,7 @@ TEST_F(RocksCompaction, WritesAreNotHeldUpWhileItCatchesUpAfterDamage) {
   engine_->tend(0);  // pauses compactions
   ASSERT_EQ(engine_->damaged_files().size(), 1u);
   ASSERT_TRUE(engine_->replace_damaged(engine_->damaged_files()[0]).ok());
-  for (int i = 0; i < 50; ++i) {
-    // Files that overlap can't be moved down without reading them.
-    for (const char* key : {"a", "z"}) ASSERT_TRUE(testing::put(*engine_, key, "v").ok());
-    ASSERT_TRUE(engine_->flush().ok());
-  }
+  write_overlapping_files(50);
   gate_.close();
   engine_->tend(0);  // lets them begin
   engine_->tend(0);
