@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "merkle/slot_sums.h"
 #include "server/cluster/trees/frozen_tree_rows.h"
 #include "storage/row/library_row.h"
 
@@ -18,8 +19,10 @@ size_t bytes_of(const SiteRow& row) { return row.key.size() + row.value.size(); 
 
 }  // namespace
 
-ComparedRows::ComparedRows(Engine& engine, RowTrees::Frozen frozen, RowFilter filter)
+ComparedRows::ComparedRows(Engine& engine, RowTrees::Frozen frozen, RowFilter filter,
+                           bool is_prepared)
     : frozen_(std::move(frozen)),
+      is_prepared_(is_prepared),
       filter_(std::move(filter)),
       rows_(engine, frozen_.rows.snapshot.get(), frozen_.rows.coverage, frozen_.databases) {}
 
@@ -28,30 +31,30 @@ Result<std::unique_ptr<ComparedRows>> ComparedRows::freeze(
   Keyspace& keyspace = trees.keyspace();
   Result<RowTrees::Frozen> frozen = trees.freeze(filter.slots, at_that_moment);
   if (!frozen.ok()) return frozen.status();
-  if (needs_own_tree(filter, frozen->databases)) {
-    frozen->tree.reset();
+  const bool builds_tree = needs_own_tree(filter, frozen->databases);
+  if (builds_tree) {
     std::erase(frozen->databases, kLibraryDb);
   } else if (Status hidden = hide_libraries(keyspace.engine(), &*frozen); !hidden.ok()) {
     return hidden;
   }
   return std::unique_ptr<ComparedRows>(
-      new ComparedRows(keyspace.engine(), std::move(*frozen), filter));
+      new ComparedRows(keyspace.engine(), std::move(*frozen), filter, !builds_tree));
 }
 
+// No mark is kept, because a slot may have millions. The store's tree says how many it has at most.
 Status ComparedRows::prepare() {
-  if (frozen_.tree) return {};
+  if (is_prepared_) return {};
   auto tree = std::make_unique<Tree>();
-  std::vector<RowMark> marks;  // of one slot
-  const auto slot_of_mark = [](const RowMark& mark) {
-    return slot_of_position(position_of(mark.element));
-  };
-  const auto add_slot = [&] {
-    if (!marks.empty()) tree->rebuild(slot_of_mark(marks.front()), marks);
-    marks.clear();
-  };
+  uint16_t slot = 0;
+  std::optional<SlotSums> sums;  // of that slot
   const auto add = [&](const RowMark& mark, std::string_view, std::string_view) {
-    if (!marks.empty() && slot_of_mark(marks.front()) != slot_of_mark(mark)) add_slot();
-    marks.push_back(mark);
+    const uint16_t slot_of_mark = slot_of_position(position_of(mark.element));
+    if (!sums || slot_of_mark != slot) {
+      if (sums) sums->put_into(*tree, slot);
+      slot = slot_of_mark;
+      sums.emplace(depth_for(rows_of_leaves(frozen_.tree->leaves(slot))));
+    }
+    sums->add(mark);
     return true;
   };
   for (const SlotRange& range : filter_.slots.ranges()) {
@@ -59,9 +62,10 @@ Status ComparedRows::prepare() {
                         first_position(kSlotLevel, range.last + uint64_t{1}), add);
     if (!read.ok()) return read;
   }
-  add_slot();
+  if (sums) sums->put_into(*tree, slot);
   tree->sum_up();
   frozen_.tree = std::move(tree);
+  is_prepared_ = true;
   return {};
 }
 

@@ -40,9 +40,10 @@ class ComparedRows final : public ReconcileStore {
   Status merge(std::span<const ReconcileRow> rows) override;
 
  private:
-  ComparedRows(Engine& engine, RowTrees::Frozen frozen, RowFilter filter);
+  ComparedRows(Engine& engine, RowTrees::Frozen frozen, RowFilter filter, bool is_prepared);
 
-  RowTrees::Frozen frozen_;  // without a tree until prepare(), if it has to be built
+  RowTrees::Frozen frozen_;
+  bool is_prepared_;  // otherwise the tree has rows that the filter leaves out
   const RowFilter filter_;
   const CoveredRows rows_;
   std::vector<SiteRow>* pulled_ = nullptr;

@@ -1,6 +1,7 @@
 syntropy_test(
   trees_tests
   SOURCES blind_writes_test.cc
+          compared_rows_test.cc
           frozen_tree_rows_test.cc
           reconcile_conversation_test.cc
           row_trees_test.cc
@@ -10,4 +11,4 @@ syntropy_test(
           tree_journal_test.cc
           tree_node.cc
           unhashed_rows_test.cc
-  LINK memory_engine syntropy_trees syntropy_types)
+  LINK memory_engine syntropy_sites syntropy_trees syntropy_types)
