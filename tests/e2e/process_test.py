@@ -92,6 +92,13 @@ class ProcessTest(E2ETest):
         removed = self.run_server(server, "--check-config", "--rename-command", "FLUSAL", "")
         self.assertIn("there is no such command", removed.stderr)
 
+    def test_a_second_server_is_told_that_the_directory_is_in_use(self):
+        server = self.start_server()
+        second = self.run_server(server, "--port", "0", "--dir", server.directory)
+        self.assertEqual(second.returncode, 1)
+        self.assertIn(f"{server.directory} is in use by another process", second.stderr)
+        self.assertEqual(self.connect(server).call("SET", "still", "works"), ("+", b"OK"))
+
     def test_a_start_without_enough_descriptors_names_the_limit(self):
         if SANITIZER == "undefined":
             self.skipTest("this sanitizer needs a descriptor to check the type of an object")

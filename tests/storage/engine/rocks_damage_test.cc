@@ -1,5 +1,6 @@
 // A store whose files were damaged on disk: what must still open does, what must not names the
 // file.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
@@ -471,11 +472,15 @@ TEST_F(RocksDamage, SecondProcessIsToldThatTheDirectoryIsInUse) {
   ASSERT_TRUE(second.status().is(StatusCode::kUnavailable)) << second.status().message();
   EXPECT_THAT(std::string(second.status().message()), AllOf(HasSubstr(dir), HasSubstr("in use")));
 
+  // The refused attempt has not released the lock. A forked process may start no thread, so it
+  // cannot open a store: it asks the kernel.
+  const std::string lock_file = dir + "/LOCK";
   const pid_t child = ::fork();
   if (child == 0) {
-    RocksOptions options;
-    options.dir = dir;
-    ::_exit(open_rocks_engine(options, nullptr).status().is(StatusCode::kUnavailable) ? 0 : 1);
+    struct flock lock = {};
+    lock.l_type = F_WRLCK;
+    const bool is_told = ::fcntl(::open(lock_file.c_str(), O_RDWR), F_GETLK, &lock) == 0;
+    ::_exit(is_told && lock.l_type == F_WRLCK && lock.l_pid == ::getppid() ? 0 : 1);
   }
   int exit_status = -1;
   ASSERT_EQ(::waitpid(child, &exit_status, 0), child);
