@@ -105,6 +105,51 @@ bool includes(const std::optional<RowView>& own, const RowView& late) {
   return joined == alone;
 }
 
+// Rule 8: finds the time of a deletion that has left no tombstone. It came after the writes that others
+// have made up to the watermark, and before those of this node, whose clock may have been behind.
+class PurgedWrites {
+ public:
+  PurgedWrites(const VersionClock& versions, HlcStamp watermark)
+      : versions_(versions), bound_(watermark) {}
+
+  // Unset: the row holds nothing that is known to be deleted. Parts are purged one by one. A HyperLogLog
+  // doesn't tell whether it has begun here.
+  std::optional<Version> deletion_of(const RowView& row) {
+    if (is_spread(row) || layout_of(row.kind) == Layout::kJoinable) return std::nullopt;
+    if (is_collection(row.kind)) {
+      ElementReader reader(parse_collection(row)->elements);
+      for (ElementView element; reader.next(&element);) note_value(element.row());
+    } else {
+      note_value(row);
+    }
+    std::erase_if(foreign_, [&](HlcStamp stamp) { return stamp > bound_; });
+    if (foreign_.empty()) return std::nullopt;
+    return all_up_to(std::ranges::max(foreign_));
+  }
+
+ private:
+  void note_value(const RowView& row) {
+    if (row.kind == RowKind::kTombstone) return;
+    if (!is_counter(row.kind)) return note_write(row.version);
+    const Result<Counter> counter = parse_counter(row);
+    // One that has begun from nothing has the version of a tombstone or a watermark.
+    if (counter->base != 0) note_write(row.version);
+    for (const CounterEntry& entry : counter->entries) note_write({entry.stamp, entry.writer});
+  }
+
+  void note_write(Version write) {
+    if (write.writer == versions_.writer() && write.stamp > versions_.handed_over()) {
+      bound_ = std::min(bound_, write.stamp - 1);
+    } else {
+      foreign_.push_back(write.stamp);
+    }
+  }
+
+  const VersionClock& versions_;
+  HlcStamp bound_;
+  std::vector<HlcStamp> foreign_;
+};
+
 // Rule 7: `own` as it must be before `late` is merged. Both are collections in one row. Unset: it is so.
 std::optional<std::string> settle_old_elements(const RowView& own, const RowView& late,
                                                HlcStamp watermark) {
@@ -207,6 +252,23 @@ void LateWrites::after_row(std::string_view row_key, std::string_view row_value,
     if (const std::string part = owner.part_key(element.name); !has_lost(part))
       note_loser(part, row);
   }
+}
+
+Status LateWrites::before_purge(std::string_view row_key, HlcStamp watermark) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  if (!has_all_rules_ || !key.ok() || !key->subkey.empty() ||
+      key->db >= store_.shared().databases.count) {
+    return {};
+  }
+  const std::optional<RowView> own = stored(key->db, row_key);
+  if (!own || !store_.live(*own, key->db, row_key)) return store_.rows().outcome();
+  if (*newest_stamp_of(*own) <= watermark && !RowPurger(tick_).is_ours(*own)) return {};
+  const auto deletion = PurgedWrites(store_.shared().versions, watermark).deletion_of(*own);
+  if (!deletion) return {};
+  std::string tombstone;
+  encode_row({RowKind::kTombstone, *deletion, 0, {}}, &tombstone);
+  const Status ready = before_row(row_key, tombstone);
+  return ready.ok() ? RowMerger(tick_).merge_row(row_key, tombstone).status() : ready;
 }
 
 // Whether another rule has set this row aside since before_row() began.

@@ -15,11 +15,13 @@
 //   7. An element that is as old as the purge watermark is treated as a key would be. If it is missing here,
 //      it stays out: a client may have deleted it since, without a tombstone. If an older one is here, it
 //      replaces that one.
+//   8. A deletion that the sender has purged acts as if it still had its tombstone. That matters when
+//      this node has come back with an older disk, and has written to the deleted value.
 //
 // At a linked site, a value that is written anew would erase what other sites add to it meanwhile. There,
 // rule 2 is another one: the increments that have begun after the SET or DEL stay (storage/row/merge.h).
 //
-// Rules 2 to 6 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
+// Rules 2 to 6 and 8 need FormatLevel::kTerms. Errors are those of RowMerger::merge_row() and
 // write_set_aside().
 //
 // Thread safety: as the tick.
@@ -59,6 +61,9 @@ class LateWrites {
   /// Rule 6, after before_row() and RowMerger::merge_unless_purged() of the same row.
   /// `restarted_at` as in RowSender. Errors stay in the tick.
   void after_row(std::string_view row_key, std::string_view row_value, HlcStamp restarted_at);
+  /// Rule 8, for a row that the sender lacks although it has purged further, up to `watermark`. Before
+  /// RowPurger::purge_row() of any row of that key.
+  Status before_purge(std::string_view row_key, HlcStamp watermark);
   /// Reads all first rows of the database, unless the flush is known or nothing here is newer.
   Status before_flush(uint16_t physical_db, HlcStamp stamp);
   /// Writes one entry for all rows that have lost.

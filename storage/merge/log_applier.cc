@@ -183,6 +183,14 @@ Status check_above_flush(Keyspace& keyspace, std::span<const PurgedRow> rows, Hl
   return {};
 }
 
+// Before the purges, which would take single pieces from a long string that stays.
+Status merge_purged_deletions(std::string_view records, LateWrites& late) {
+  return for_each_item(records, [&](const LogItem& item) {
+    return item.kind == LogItem::Kind::kPurge ? late.before_purge(item.row_key, item.stamp)
+                                              : Status();
+  });
+}
+
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
@@ -285,7 +293,9 @@ Result<LogPoint> LogApplier::take_over(std::string_view records, const RowSender
   if (!shielded.ok()) return shielded;
   const Status merged = commit(std::nullopt, [&](Tick& tick) {
     LateWrites late(tick, sender.parted_at);
-    const Status taken = for_each_row(tick, records, [&](const LogItem& item) {
+    Status taken = sender.purged_further ? merge_purged_deletions(records, late) : Status();
+    if (!taken.ok()) return taken;
+    taken = for_each_row(tick, records, [&](const LogItem& item) {
       return take_over_item(tick, item, sender, late);
     });
     return taken.ok() ? late.set_aside_losers() : taken;

@@ -13,8 +13,6 @@
 
 namespace syntropy {
 
-// Whether something in the row was written by this writer: since the last start that was not clean.
-// What it has handed over to another primary since then counts as that one's.
 bool RowPurger::is_ours(const RowView& row) const {
   if (*newest_stamp_of(row) <= shared_.versions.handed_over()) return false;
   if (row.version.writer == shared_.versions.writer()) return true;

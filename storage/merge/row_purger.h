@@ -15,7 +15,7 @@
 //      here, and is no news (RowMerger::merge_unless_purged()). The other way round, a writer that has
 //      come back with an older disk learns from a follower with a greater watermark what was purged
 //      meanwhile, and removes it, alive or not. It keeps what it wrote itself since: with its disk it
-//      may have lost how far its clock was ahead.
+//      may have lost how far its clock was ahead. For a value that has both, see late_writes.h.
 //
 // What a writer purges goes to its log. Errors are those of RowMerger::merge_row().
 //
@@ -54,9 +54,11 @@ class RowPurger {
   /// From here on Keyspace::purged_up_to() is at least `stamp`, which is not UINT64_MAX, and all
   /// that is written here is stamped above it.
   void raise_purge_watermark(HlcStamp stamp);
+  /// Whether this writer has written to the checked row, since the last start that was not clean.
+  /// What it has handed over to another primary since then counts as that one's.
+  bool is_ours(const RowView& row) const;
 
  private:
-  bool is_ours(const RowView& row) const;
   std::optional<RowView> head_of(const PartOwner& owner);
   bool is_live_part(const RowKeyView& key, const RowPlace& at, const RowView& part);
   bool purge_part(const RowKeyView& key, RowPlace& at, const RowView& part, HlcStamp stamp,

@@ -27,6 +27,7 @@ syntropy_test(
           log/unit_table_test.cc
           keyspace/version_clock_test.cc
           merge/late_writes_test.cc
+          merge/purged_deletion_test.cc
           engine/rocks_compaction_test.cc
           engine/rocks_damage_test.cc
           engine/rocks_fault_test.cc

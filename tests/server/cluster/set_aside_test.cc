@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "storage/row/counter.h"
+#include "storage/types/collection_reader.h"
 #include "tests/server/cluster/cluster_scene.h"
 
 namespace syntropy {
@@ -142,6 +144,46 @@ TEST_F(SetAsideTest, NodeThatDiscardsRowsStillTellsWhatItHasPurged) {
   heal(3);
   ASSERT_TRUE(run_until([&] { return !has_row(node(3), "{b}b") && at_rest(); }, kLongMs));
   EXPECT_FALSE(has_row(node(0), "{b}deleted"));
+}
+
+TEST_F(SetAsideTest, WriteOnAnOlderDiskMeetsADeletionThatWasPurged) {
+  const auto count = [&](std::string_view field) {
+    return node(0).write(node(0).generation(), [&](Tick& tick) {
+      ElementChange change{field, ElementChange::What::kCount, {}, 0, 1};
+      tick.change_elements(0, "{b}hash", RowKind::kHash, {&change, 1});
+      ASSERT_TRUE(tick.increment(0, "{b}counter", 1).ok());
+    });
+  };
+  ASSERT_TRUE(count("deleted").ok());
+  run(2000);
+  auto older = node(0).copy_disk();
+  ASSERT_TRUE(erase(node(0), "{b}counter").ok() && erase(node(0), "{b}hash").ok());
+  // The log forgets the tombstones too.
+  for (const uint64_t end = node(0).log().offset() + 4 * settings_.backlog_bytes;
+       node(0).log().offset() < end; run(1)) {
+    ASSERT_TRUE(put(node(0), "{b}other").ok());
+  }
+  ASSERT_TRUE(run_until(
+      [&] { return !has_row(node(3), "{b}counter") && !has_row(node(3), "{b}hash"); }, kLongMs));
+  cut_off(3);
+  node(0).kill();
+  node(0).replace_disk(std::move(older));
+  node(0).start();
+  ASSERT_TRUE(run_until([&] { return node(0).serves(0) && node(0).cluster().settled(); }, kLongMs));
+  ASSERT_TRUE(count("later").ok());
+  heal(3);
+  ASSERT_TRUE(run_until([&] { return has_row(node(3), "{b}hash") && at_rest(); }, kLongMs));
+  for (const size_t index : {0u, 3u}) {
+    Tick tick(node(index).keyspace());
+    tick.begin_command(0, ReadTier::kDisk);
+    CollectionReader hash(tick, 0, "{b}hash", RowKind::kHash);
+    EXPECT_FALSE(hash.find("deleted"));
+    EXPECT_TRUE(hash.find("later"));
+    EXPECT_EQ(*counter_value(*tick.get(0, "{b}counter")), 2);
+  }
+  const std::vector<SetAsideEntry> entries = node(3).set_aside();
+  ASSERT_EQ(entries.size(), 1u);
+  EXPECT_EQ(entries[0].rows.at(0).first, row_key_of("{b}counter"));
 }
 
 TEST_F(SetAsideTest, PrimaryWithoutItsHistorySetsNothingAsideThatItHas) {
