@@ -464,7 +464,7 @@ TEST_F(RocksBorderDamage, IsReadAroundAndReplaced) {
   EXPECT_TRUE(engine.compact("", "").ok());
 }
 
-TEST_F(RocksDamage, SecondProcessIsToldThatTheDirectoryIsInUse) {
+TEST_F(RocksDamage, SecondOpenIsRefusedAndTheDirectoryStaysLocked) {
   const std::string dir = make_store(1, 1);
   const Opened holder = open(dir);
   ASSERT_TRUE(holder.ok());
