@@ -12,6 +12,9 @@ const client = new Redis({
   maxRetriesPerRequest: null,
 });
 client.on("error", () => {});
+// ioredis ends for good if it hears +switch-master while it asks for the primary's address.
+const reconnect = () => client.connect().catch(() => {});
+client.on("end", reconnect);
 
 let last;
 let value = 0;
@@ -34,6 +37,7 @@ const timer = setInterval(() => write().catch((error) => {
 }), 20);
 process.stdin.on("end", () => {
   clearInterval(timer);
+  client.off("end", reconnect);
   client.disconnect();
 });
 process.stdin.resume();
