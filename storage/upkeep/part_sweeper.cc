@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "storage/base/slot.h"
+#include "storage/engine/bulk_work.h"
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
@@ -135,6 +136,7 @@ Result<bool> PartSweeper::step() {
     const Result<bool> chosen = choose_slot(tick);
     if (!chosen.ok() || !*chosen) return chosen;
   }
+  const BulkWork bulk(is_bulk_);
   const Result<Batch> batch =
       pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
   if (!batch.ok()) return batch.status();
@@ -168,6 +170,7 @@ Result<bool> PartSweeper::choose_slot(Tick& tick) {
   slot_ = slot;
   next_ = walks ? parts_begin(slot) : part_records_of_slot(kPartSweepPrefix, slot);
   needs_walk_ = false;
+  is_bulk_ = count_dead_parts(tick.store(), record) >= bulk_parts_;
   return true;
 }
 

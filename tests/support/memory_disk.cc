@@ -9,8 +9,10 @@ namespace syntropy::testing {
 
 MemoryDisk::MemoryDisk(uint64_t seed, const PurgeFilter* purge)
     : random_(seed),
-      options_{
-          .buffer_bytes = uint64_t{4096} << random_.below(4), .background = false, .purge = purge},
+      options_{.buffer_bytes = uint64_t{4096} << random_.below(4),
+               .bulk_bytes = 512,
+               .background = false,
+               .purge = purge},
       tables_(std::make_shared<MemoryEngine>(purge)) {
   const Status opened = open();
   assert(opened.ok());

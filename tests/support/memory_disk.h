@@ -27,6 +27,10 @@ class MemoryDisk {
   MemoryEngine& tables() { return *tables_; }
   MemorySegments& log() { return *log_; }
   LoggedEngineOptions& options() { return options_; }
+  /// The memory of the engine's dirty set.
+  uint64_t dirty_bytes() const {
+    return engine_->stats().memtable_bytes - tables_->stats().memtable_bytes;
+  }
 
   /// Starts the engine on a disk that works; nothing if it is running. After an error it stays read-only.
   Status open();

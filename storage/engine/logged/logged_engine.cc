@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/base/thread_role.h"
+#include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/dirty_iterator.h"
 
 namespace syntropy {
@@ -327,6 +328,7 @@ Status LoggedEngine::write(EngineBatch& given) {
       return Status::unavailable("the store is not open for writes");
     if (Status healthy = health(); !healthy.ok() || batch.empty()) return healthy;
     const size_t entries_before = active_->entries();
+    const auto bytes_before = static_cast<int64_t>(active_->bytes());
     const double fill_before = fill_;
     dirty_.stage(batch.changes());
     encode(batch.changes());
@@ -334,8 +336,9 @@ Status LoggedEngine::write(EngineBatch& given) {
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
     note_appended(appended.bytes);
+    bulk_.note_write(static_cast<int64_t>(active_->bytes()) - bytes_before, BulkWork::active());
     delay = pacer_.delay({fill_, fill_ - fill_before, has_frozen_, backlog_});
-    has_work = (fill_ >= WritePacer::kFreezeFill && !has_frozen_) ||
+    has_work = (is_write_back_due() && !has_frozen_) ||
                entries_before / kSortInterval != active_->entries() / kSortInterval;
   }
   if (has_work) wake();
@@ -532,7 +535,7 @@ Status LoggedEngine::step_if_due() {
     const std::lock_guard lock(wake_mutex_);
     is_quiet = std::exchange(is_quiet_, false);
   }
-  const bool is_due = fill_ >= WritePacer::kFreezeFill || (is_quiet && segment_bytes_ != 0);
+  const bool is_due = is_write_back_due() || (is_quiet && segment_bytes_ != 0);
   return is_due ? degrade(begin_segment()) : Status();
 }
 
@@ -553,8 +556,9 @@ Status LoggedEngine::begin_segment() {
 
 // The log is in its new segment already. `sequence` is the last commit of the one before.
 void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
-  frozen_.push_back(
-      {std::exchange(active_, std::move(next)), sequence, log_->segment(), options_.purge});
+  frozen_.push_back({std::exchange(active_, std::move(next)), sequence, log_->segment(),
+                     options_.purge, bulk_.wants_write_back()});
+  bulk_.note_frozen();
   dirty_.push(active_, log_->sequence());
   replay_work_ = 0;
   segment_bytes_ = 0;
@@ -574,7 +578,8 @@ Status LoggedEngine::step_write_back() {
                         LogCheckpoint{.first_segment = oldest.next_segment,
                                       .last_segment = log_->segment(),
                                       .sequence = oldest.sequence,
-                                      .begun_sequence = oldest.sequence});
+                                      .begun_sequence = oldest.sequence},
+                        oldest.is_for_bulk_work ? options_.bulk_bytes : UINT64_MAX);
   }
   // The next write-back begins with a sync of the active segment.
   if (write_back_->syncs_next() && fill_ >= WritePacer::kPacedFill) log_->prepare_sync();
@@ -591,6 +596,7 @@ void LoggedEngine::finish_write_back() {
     pacer_.set_write_back_time(std::chrono::steady_clock::now() - write_back_began_);
   }
   frozen_.pop_front();
+  if (frozen_.empty()) bulk_.note_written_back();
   dirty_.retire_oldest();
   ++write_backs_;
   if (options_.compaction_backlog) backlog_ = options_.compaction_backlog();

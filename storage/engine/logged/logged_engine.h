@@ -11,6 +11,7 @@
 // Bounds. A segment is full when its dirty keys take `buffer_bytes` of memory, when it has twice as
 // many bytes, or when its replay would take about a second. One segment is written back while the next
 // one fills. Writers are slowed down meanwhile (write_pacer.h), and wait if that one is full too.
+// Bulk work has a segment written back before it is full (bulk_share.h).
 //
 // Failure, as in engine.h. recover() begins a new segment with the outcome of all commits that were
 // not synced, and completes the write-back.
@@ -36,6 +37,7 @@
 #include <thread>
 
 #include "storage/engine/engine.h"
+#include "storage/engine/logged/bulk_share.h"
 #include "storage/engine/logged/dirty_set.h"
 #include "storage/engine/logged/log_replay.h"
 #include "storage/engine/logged/write_ahead_log.h"
@@ -54,6 +56,8 @@ enum class LogDamagePolicy {
 
 struct LoggedEngineOptions {
   uint64_t buffer_bytes = uint64_t{32} << 20;
+  /// The memory that bulk work may add to a segment before that is written back.
+  uint64_t bulk_bytes = uint64_t{8} << 20;
   LogDamagePolicy on_damage = LogDamagePolicy::kRefuse;
   /// False: there is no thread. Each write() then does a step of the write-back, if one is due.
   bool background = true;
@@ -98,7 +102,8 @@ class LoggedEngine final : public Engine {
   std::vector<DamagedFile> damaged_files() const override { return tables_->damaged_files(); }
   Status replace_damaged(const DamagedFile& file, std::atomic<bool>* cancelled = nullptr) override;
   bool is_behind() const override {
-    return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9);
+    return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9) ||
+           bulk_.must_wait();
   }
   void tend(uint64_t now_ms) override;
   CacheUse block_cache_use() const override { return tables_->block_cache_use(); }
@@ -113,6 +118,7 @@ class LoggedEngine final : public Engine {
     uint64_t sequence = 0;
     uint64_t next_segment = 0;
     const PurgeFilter* purge = nullptr;  // null after a replay: the owner has yet to set it up
+    bool is_for_bulk_work = false;
   };
 
   LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<SegmentFiles> files,
@@ -127,6 +133,9 @@ class LoggedEngine final : public Engine {
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
 
+  bool is_write_back_due() const {
+    return fill_ >= WritePacer::kFreezeFill || bulk_.wants_write_back();
+  }
   void after_write(WritePacer::Duration delay);
   void wake();
   void run();
@@ -164,6 +173,7 @@ class LoggedEngine final : public Engine {
   WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
 
+  BulkShare bulk_{options_.bulk_bytes};
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};

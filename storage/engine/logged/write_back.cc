@@ -8,11 +8,12 @@
 namespace syntropy {
 
 WriteBack::WriteBack(Engine& tables, const PurgeFilter* purge, std::shared_ptr<DirtyTable> table,
-                     const LogCheckpoint& from, const LogCheckpoint& to)
+                     const LogCheckpoint& from, const LogCheckpoint& to, uint64_t sync_bytes)
     : tables_(tables),
       purge_(purge),
       table_(std::move(table)),
       to_(to),
+      sync_bytes_(sync_bytes),
       batch_(tables.new_batch()) {
   assert(to.first_segment >= from.first_segment && to.sequence >= from.sequence);
   cursor_.add(table_->runs({}, {}), 0);
@@ -30,9 +31,15 @@ Status WriteBack::step(size_t bytes) {
     if (synced.ok()) stage_ = Stage::kDone;
     return synced;
   }
+  if (unsynced_bytes_ >= sync_bytes_) {
+    const Status synced = tables_.sync();
+    if (synced.ok()) unsynced_bytes_ = 0;
+    return synced;
+  }
   fill_batch(bytes);
   if (!cursor_.valid()) batch_->put(checkpoint_record_key(), encode_checkpoint(to_));
   if (const Status written = tables_.write(*batch_); !written.ok()) return written;
+  unsynced_bytes_ += batch_->bytes();
   batch_->clear();
   if (!cursor_.valid()) stage_ = Stage::kSyncing;
   return tables_.health();

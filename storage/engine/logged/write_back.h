@@ -23,9 +23,10 @@ namespace syntropy {
 class WriteBack {
  public:
   /// `from` is the tables' checkpoint now, and `to` the one behind `table`. `purge` may be null: then
-  /// dead rows are written like others. `tables` and `purge` must outlive this.
+  /// dead rows are written like others. `tables` and `purge` must outlive this. The tables are also
+  /// synced after each `sync_bytes`, which bounds their memory.
   WriteBack(Engine& tables, const PurgeFilter* purge, std::shared_ptr<DirtyTable> table,
-            const LogCheckpoint& from, const LogCheckpoint& to);
+            const LogCheckpoint& from, const LogCheckpoint& to, uint64_t sync_bytes);
 
   /// Writes about `bytes`, or syncs. After an error of the tables, the same step may be tried again.
   Status step(size_t bytes);
@@ -45,6 +46,8 @@ class WriteBack {
   const PurgeFilter* const purge_;
   const std::shared_ptr<DirtyTable> table_;
   const LogCheckpoint to_;
+  const uint64_t sync_bytes_;
+  uint64_t unsynced_bytes_ = 0;
   DirtyCursor cursor_;                        // at the first entry that is not in a batch yet
   const std::unique_ptr<EngineBatch> batch_;  // what the tables have yet to take
   Stage stage_ = Stage::kWriting;

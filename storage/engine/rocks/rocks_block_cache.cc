@@ -31,6 +31,7 @@ class RocksBlockCache::Evicted {
   }
   void note_miss(const rocksdb::Slice& key) {
     tables_->note_miss(key.ToStringView());
+    BlockRing::note_miss(key.ToStringView());
     const std::lock_guard lock(mutex_);
     recent_.note_miss(hash_of(key));
   }
@@ -122,8 +123,9 @@ class RocksBlockCache::Observer final : public rocksdb::SecondaryCache {
 
 #endif
 
-RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes)
-    : evicted_(std::make_shared<Evicted>(tables_)) {
+RocksBlockCache::RocksBlockCache(const RocksOptions& store)
+    : evicted_(std::make_shared<Evicted>(tables_)), ring_(store.block_bytes) {
+  const uint64_t capacity_bytes = store.block_cache_bytes;
   rocksdb::LRUCacheOptions options;
   options.capacity = capacity_bytes;
   const uint64_t shards = std::max<uint64_t>(1, capacity_bytes / kLeastShardBytes);

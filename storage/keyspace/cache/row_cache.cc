@@ -7,6 +7,7 @@
 #include <boost/container/static_vector.hpp>
 #include <cassert>
 
+#include "storage/engine/bulk_work.h"
 #include "storage/engine/recent_evictions.h"
 #include "storage/keyspace/cache/cache_sets.h"
 #include "storage/keyspace/cache/uncached_keys.h"
@@ -210,6 +211,8 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
     }
     shard.ghosts.note_miss(hash);
   }
+  // The misses of clients decide whether the cache is warmed, and how much memory it gets.
+  if (way == nullptr && BulkWork::active()) return {RowRef(), false, stripe.generation};
   if (way == nullptr) {
     ++shard.misses;
     shard.evicted.note_miss(hash);

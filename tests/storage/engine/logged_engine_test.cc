@@ -9,6 +9,7 @@
 #include <map>
 #include <thread>
 
+#include "storage/engine/bulk_work.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/soak.h"
@@ -32,7 +33,8 @@ Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
 // Random batches, with every state that the store has had since it was last durable.
 class LoggedModel {
  public:
-  explicit LoggedModel(uint64_t seed) : random_(seed), disk_(seed, nullptr) {}
+  explicit LoggedModel(uint64_t seed)
+      : random_(seed), disk_(seed, nullptr), has_bulk_work_(seed % 3 == 0) {}
 
   void step() {
     const uint64_t draw = random_.below(200);
@@ -73,6 +75,7 @@ class LoggedModel {
         next[key] = value;
       }
     }
+    const BulkWork bulk(has_bulk_work_ && !random_.one_in(4));
     if (!engine().write(*batch).ok()) return;
     states_.push_back(std::move(next));
     if (engine().health().ok()) acknowledged_ = states_.size() - 1;
@@ -156,6 +159,7 @@ class LoggedModel {
 
   SeededRandom random_;
   MemoryDisk disk_;
+  const bool has_bulk_work_;
   std::vector<Contents> states_{1};  // the first one is durable
   size_t acknowledged_ = 0;          // the state of the last write that survives the process
   std::array<std::pair<std::unique_ptr<EngineSnapshot>, Contents>, 3> snapshots_;

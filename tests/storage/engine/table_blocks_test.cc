@@ -1,9 +1,12 @@
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "storage/base/random.h"
+#include "storage/engine/bulk_work.h"
+#include "storage/engine/rocks/block_ring.h"
 #include "storage/engine/rocks/rocks_engine.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
@@ -66,6 +69,33 @@ TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
   const uint64_t left = cached_after_a_flush();
   EXPECT_GE(left, of_one_prefix * 3 / 4);
   EXPECT_LT(left, of_one_prefix * 3 / 2);
+}
+
+TEST_F(TableBlocksTest, BulkWorkAndSnapshotsDontFillTheCache) {
+  constexpr uint64_t kValueBytes = 4096;
+  constexpr uint64_t kLongRows = 2 * BlockRing::kBytes / kValueBytes;
+  const auto key = [](uint64_t i) { return "a" + std::to_string(i); };
+  const std::unique_ptr<EngineBatch> batch = engine_->new_batch();
+  for (uint64_t i = 0; i < kLongRows; ++i) batch->put(key(i), std::string(kValueBytes, 'v'));
+  ASSERT_TRUE(engine_->write(*batch).ok());
+  const uint64_t at_first = cached_after_a_flush();
+  const auto cached_by = [&](const std::function<bool(const std::string&)>& read) {
+    for (uint64_t i = 0; i < kLongRows; ++i) EXPECT_TRUE(read(key(i)));
+    return engine_->block_cache_use().held_bytes - at_first;
+  };
+  const auto get = [&](const std::string& row) { return testing::get(*engine_, row).has_value(); };
+  const std::unique_ptr<EngineSnapshot> snapshot = engine_->snapshot();
+  std::string value;
+  constexpr uint64_t kLimit = BlockRing::kBytes * 3 / 2;
+  EXPECT_LT(
+      cached_by([&](const auto& row) { return engine_->get_at(*snapshot, row, &value).ok(); }),
+      kLimit);
+  {
+    const BulkWork bulk(true);
+    EXPECT_EQ(testing::scan(*engine_, "a", "b").size(), kLongRows);
+    EXPECT_LT(cached_by(get), kLimit);
+  }
+  EXPECT_GT(cached_by(get), kLimit);
 }
 
 // By these misses the node divides its memory between the block cache and the row cache.
