@@ -242,16 +242,16 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if ((request.all_flags & kNoAuth) != 0 && login_must_wait(client, request)) {
     return Wait::kLogin;
   }
-  if (needs_worker(client, request, turn)) return session.await_worker(request.args);
+  if (needs_worker(client, request, turn)) return session.await_worker();
   std::optional<Answer> answer;
   if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);
   if (!answer) answer = run_single(session, request, turn);
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
   if (answer == Answer::kLockedKey) {
     const bool has_source = CopyReader(server_).can_answer(client, request, turn);
-    return has_source ? session.await_worker(request.args) : Wait::kPause;
+    return has_source ? session.await_worker() : Wait::kPause;
   }
-  if (answer == Answer::kTooLong) return session.await_worker(request.args);
+  if (answer == Answer::kTooLong) return session.await_worker();
   if (client.waiter) {
     client.waiter->end = client.end_wait;
     client.waiter->guest = session.guest();
@@ -293,9 +293,7 @@ bool Dispatcher::run_long(Client& client, const Request& request, std::string* o
 
 std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& turn) {
   Client& client = session.client();
-  const std::vector<std::string_view> args(session.worker_args().begin(),
-                                           session.worker_args().end());
-  Request request = resolve(server_, client, args, turn);
+  Request request = resolve(server_, client, session.worker_request().args(), turn);
   std::string error;
   const Admission admission = admit_again(server_, client, request, turn, &error);
   const std::string_view refusal_mark = session.is_link() ? kRefusalMark : "";

@@ -31,7 +31,7 @@ class Dispatcher {
   /// is spent or the connection must close. `fresh` are bytes just received; what is left is kept.
   void run(Session& session, std::string_view fresh, Turn& turn);
 
-  /// On a worker: executes the session's worker_args(), and blocks until the reply may leave. Returns
+  /// On a worker: executes the session's worker_request(), and blocks until the reply may leave. Returns
   /// the reply. Nullopt: nothing was done, because the request must wait or go to another node. The
   /// I/O thread then repeats it.
   std::optional<std::string> run_on_worker(Session& session, Turn& turn);

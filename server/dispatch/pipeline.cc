@@ -15,6 +15,8 @@ namespace {
 // Buffers that have grown larger give memory back when little is left in them.
 constexpr size_t kKeptBufferBytes = size_t{16} << 10;
 constexpr size_t kKeptArgs = 1024;
+// A longer request is no inline command, so all its arguments lie in the input.
+constexpr size_t kMaxCopiedRequestBytes = size_t{1} << 20;
 // Requests, arguments of one request, and rows that look_ahead() takes on.
 constexpr size_t kMaxAhead = 256;
 // Requests, and arguments of one request, that warm() takes on.
@@ -68,20 +70,31 @@ ParseResult Pipeline::next() {
   return result;
 }
 
+HeldRequest Pipeline::hold() {
+  size_t arg_bytes = 0;
+  for (const std::string_view arg : args_) arg_bytes += arg.size();
+  // end() copies what follows the request, if the buffer is gone.
+  const bool is_long = arg_bytes > std::max(kMaxCopiedRequestBytes, following_.size());
+  if (!is_long || input_.empty()) return HeldRequest(args_);
+  executed_ = 0;
+  return {args_, std::move(input_)};
+}
+
 void Pipeline::end(bool discard) {
   needs_input_ = needs_input_ || rest_.empty();
   if (discard) rest_ = {};
   if (input_.empty()) {
-    input_.assign(rest_);
+    input_.append(rest_);
   } else {
     assert(rest_.size() <= kept().size());
     executed_ = input_.size() - rest_.size();
   }
   rest_ = following_ = {};
   // Moving the rest each time would take quadratic time for a long pipeline that was read ahead.
-  if (executed_ >= input_.size() - executed_) input_.erase(0, std::exchange(executed_, 0));
+  if (executed_ != 0 && executed_ >= input_.size() - executed_)
+    input_.replace(0, std::exchange(executed_, 0), {});
   if (input_.capacity() > kKeptBufferBytes && input_.size() < input_.capacity() / 4) {
-    input_.shrink_to_fit();
+    input_.set_capacity(input_.size());
   }
   if (args_.capacity() > kKeptArgs) std::vector<std::string_view>().swap(args_);
 }
@@ -91,11 +104,11 @@ void Pipeline::append(std::string_view fresh) {
   if (!fresh.empty()) needs_input_ = false;
 }
 
-void Pipeline::repeat(const std::vector<std::string>& args) {
+void Pipeline::repeat(std::span<const std::string_view> args) {
   std::string request;
   ReplyWriter writer(&request, 2);
   writer.array(args.size());
-  for (const std::string& arg : args) writer.bulk(arg);
+  for (const std::string_view arg : args) writer.bulk(arg);
   put_back(request);
   is_repeating_ = true;
 }

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/dispatch/held_request.h"
 #include "server/execution/command.h"
 #include "server/protocol/resp/parser.h"
 #include "storage/keyspace/tick.h"
@@ -40,6 +41,9 @@ class Pipeline {
     rest_ = following_;
     is_repeating_ = false;
   }
+  /// The request at hand, which must be consumed next. A long one takes the pipeline's buffer along,
+  /// so the result must live until end().
+  HeldRequest hold();
   /// Keeps what is not consumed, unless `discard`.
   void end(bool discard);
 
@@ -47,7 +51,7 @@ class Pipeline {
   /// Keeps bytes just received for the next turn.
   void append(std::string_view fresh);
   /// Puts a request that was consumed, but not executed, back in front.
-  void repeat(const std::vector<std::string>& args);
+  void repeat(std::span<const std::string_view> args);
   /// Puts whole requests back in front, as they came.
   void put_back(std::string_view requests);
   /// How many of the received bytes are not consumed. Nullopt: repeat() has changed them.
@@ -82,10 +86,10 @@ class Pipeline {
   RequestParser& parser() { return parser_; }
 
  private:
-  std::string_view kept() const { return std::string_view(input_).substr(executed_); }
+  std::string_view kept() const { return input_.view().substr(executed_); }
 
   RequestParser parser_;
-  std::string input_;
+  ByteBuffer input_;
   size_t executed_ = 0;  // bytes at the front of input_; less than all, or 0
   bool needs_input_ = true;
   bool is_repeating_ = false;  // the request in front is from repeat()

@@ -42,7 +42,7 @@ void Session::park(Wait wait) {
 }
 
 void Session::resume() {
-  if (wait_ == Wait::kWorker) std::vector<std::string>().swap(worker_args_);
+  if (wait_ == Wait::kWorker) worker_request_ = {};
   wait_ = Wait::kNone;
 }
 
@@ -55,11 +55,11 @@ Session::Wait Session::await_rows(Turn& turn) {
   return Wait::kFetch;
 }
 
-Session::Wait Session::await_worker(std::span<const std::string_view> args) {
+Session::Wait Session::await_worker() {
   // A worker's reply can't wait for forwarded ones, so the request comes again behind them.
   if (!forwarder_.empty()) return Wait::kForward;
   if (guest_.term != 0) return Wait::kRelease;  // a worker gives no receipt
-  worker_args_.assign(args.begin(), args.end());
+  worker_request_ = pipeline_.hold();
   return Wait::kWorker;
 }
 
@@ -69,7 +69,7 @@ bool Session::waits_to_take() const {
 
 size_t Session::other_bytes() const {
   size_t bytes = pipeline_.spare_bytes() + (output_.empty() ? output_.capacity() : 0);
-  for (const std::string& arg : worker_args_) bytes += sizeof(std::string) + arg.size();
+  bytes += worker_request_.bytes();
   if (!client_->waiter) return bytes;
   constexpr size_t kQueueBytes = 320;  // for each key, beside three copies of its name
   for (const std::string& arg : client_->waiter->args) bytes += kQueueBytes + 3 * arg.size();

@@ -39,7 +39,7 @@ class Session {
     kRelay,    // the primary of a replica set answers the requests before it
     kRelease,  // the member of a guest releases the request from its term (resumption.h)
     // The request has left the pipeline, and ends elsewhere.
-    kWorker,    // a worker executes worker_args()
+    kWorker,    // a worker executes worker_request()
     kReplicas,  // client().replica_wait says for how many
     kElements,  // client().waiter says for which
   };
@@ -87,9 +87,10 @@ class Session {
   /// a pipeline of cold rows waits once.
   Wait await_rows(Turn& turn);
   /// The wait of that request for a worker.
-  Wait await_worker(std::span<const std::string_view> args);
+  Wait await_worker();
   const std::vector<std::string>& misses() const { return misses_; }
-  const std::vector<std::string>& worker_args() const { return worker_args_; }
+  /// Until resume().
+  HeldRequest& worker_request() { return worker_request_; }
   /// Whether the request that waits is a blocking command.
   bool waits_to_take() const;
   /// Whether a request has left the pipeline, and has no reply yet.
@@ -135,7 +136,7 @@ class Session {
   WriteAcks awaited_acks_ = WriteAcks::kOne;
   Tries tries_;
   std::vector<std::string> misses_;
-  std::vector<std::string> worker_args_;
+  HeldRequest worker_request_;
 };
 
 /// Every request ends here, on whichever thread. Uses up ASKING and CLIENT CACHING, and applies

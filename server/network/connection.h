@@ -30,7 +30,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   Session session;
   std::atomic<IoThread*> home{nullptr};
 
-  bool writing = false;   // the socket is full: there is more to write when it tells so
+  bool writing = false;   // there is more to write when the socket tells so
   bool queued = false;    // on the ready list
   bool readable = false;  // the socket has something, or may have
   bool ended = false;     // and behind that the end of the stream
@@ -45,6 +45,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   uint64_t wait_ends_ms = 0;        // monotonic; of a wait for elements here; 0: never
   std::string pushed;               // for behind the output, while that is held
   size_t sent = 0;                  // bytes of the session's output that the kernel has taken
+  size_t flushed_bytes = 0;         // the size of that output after the last flush
   uint64_t over_soft_since_ms = 0;  // the output is above its soft limit since then; 0: it isn't
 
   /// A client of another member of the replica set, which has no socket here (guest_port.h).

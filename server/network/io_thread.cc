@@ -57,7 +57,12 @@ IoThread::IoThread(size_t index, IoPool& pool, ServerContext& server, Durability
                .close = [this](const ConnectionPtr& c, std::string_view why) { close(c, why); },
                .relay = [this](const ConnectionPtr& c) { relay_.on_flush(c); },
                .commit = [this](Turn& turn,
-                                const auto& all) { return relay_.guests().commit(turn, all); }}),
+                                const auto& all) { return relay_.guests().commit(turn, all); },
+               .dispose =
+                   [&workers](std::string spare) {
+                     const size_t bytes = spare.capacity();
+                     workers.dispose(bytes, std::move(spare));
+                   }}),
       parked_({server, workers, loop_, dispatcher_, sender_, stats_},
               {.ready = [this](const ConnectionPtr& c) { make_ready(c); },
                .unblocked = [this](const ConnectionPtr& c) { relist(c); },

@@ -181,8 +181,10 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
       } else if (*reply) {
         session.output().append(**reply);
       } else {
-        session.pipeline().repeat(session.worker_args());
+        session.pipeline().repeat(session.worker_request().args());
       }
+      const size_t request_bytes = session.worker_request().bytes();
+      parts_.workers.dispose(request_bytes, std::move(session.worker_request()));
       resume(connection);
     });
   });
@@ -453,7 +455,8 @@ void ParkedClients::review(const ConnectionPtr& connection) {
   const Redirect to = redirect_waiter(parts_.server, now.get(), *client.waiter);
   if ((!stepped_down && !to) || !withdraw(*connection)) return;
   if (client.proxied || parts_.server.is_set) {
-    connection->session.pipeline().repeat(client.waiter->args);
+    const std::vector<std::string>& args = client.waiter->args;
+    connection->session.pipeline().repeat(std::vector<std::string_view>(args.begin(), args.end()));
     return unblock(connection, {});
   }
   client.close_after_reply |= stepped_down;

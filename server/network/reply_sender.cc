@@ -24,10 +24,14 @@ constexpr size_t kKeptOutput = 64 * 1024;  // an output buffer that was larger g
 // Who has yet to log in is told only that, and reads it. As much as redis-server lets pile up.
 constexpr OutputLimit kUnauthenticatedLimit{16 * kKiB, 0, 0};
 
-/// Offers the kernel all that is unsent. Returns the bytes that it took.
+// Of one connection, before others have their turn. A quick reader never lets the socket become full.
+constexpr size_t kMaxFlushedBytes = size_t{2} << 20;
+
+/// Offers the kernel the next bytes that are unsent. Returns the bytes that it took.
 Result<size_t> send_some(Connection& connection) {
-  Result<size_t> taken = connection.stream.write_some(
-      {connection.session.output().data() + connection.sent, connection.unsent()});
+  Result<size_t> taken =
+      connection.stream.write_some({connection.session.output().data() + connection.sent,
+                                    std::min(connection.unsent(), kMaxFlushedBytes)});
   if (taken.ok()) {
     connection.sent += *taken;
     connection.session.client().shared.total_out.fetch_add(*taken, std::memory_order_relaxed);
@@ -167,7 +171,11 @@ void ReplySender::release(Held& held, const ReplyGate& gate) {
 
 void ReplySender::flush(const ConnectionPtr& connection) {
   if (connection->held || connection->closed) return;
-  while (connection->unsent() > 0 && !connection->guest) {
+  for (const size_t before = connection->sent; connection->unsent() > 0 && !connection->guest;) {
+    if (connection->sent - before >= kMaxFlushedBytes) {
+      loop_.rearm(connection->socket.get(), connection.get());
+      break;
+    }
     const Result<size_t> taken = send_some(*connection);
     if (!taken.ok()) return events_.close(connection, taken.status().message());
     if (*taken == 0) break;
@@ -175,18 +183,8 @@ void ReplySender::flush(const ConnectionPtr& connection) {
     stats_.add(kWrites);
   }
   if (connection->is_relayed()) events_.relay(connection);
-  std::string& output = connection->session.output();
-  if (connection->unsent() == 0) {
-    output.clear();
-    if (output.capacity() > kKeptOutput) std::string().swap(output);
-    connection->sent = 0;
-  } else {
-    if (connection->sent > output.size() / 2) {
-      output.erase(0, connection->sent);
-      connection->sent = 0;
-    }
-    connection->writing = true;
-  }
+  drop_sent(*connection);
+  if (connection->unsent() != 0) connection->writing = true;
   check_limits(connection, server_.clock.monotonic_us() / 1000);
   const Session::Wait wait = connection->session.wait();
   const bool answered = wait != Session::Wait::kForward && wait != Session::Wait::kElements &&
@@ -194,6 +192,23 @@ void ReplySender::flush(const ConnectionPtr& connection) {
   if (answered && connection->unsent() == 0 && connection->session.client().close_after_reply) {
     events_.close(connection, "done");
   }
+}
+
+// Moving the rest of a long reply takes time. It is needed only while more is added behind it.
+void ReplySender::drop_sent(Connection& connection) {
+  std::string& output = connection.session.output();
+  if (connection.unsent() == 0) {
+    output.clear();
+    connection.sent = 0;
+    if (output.capacity() > kKeptOutput) {
+      std::string spare;
+      spare.swap(output);
+      if (events_.dispose) events_.dispose(std::move(spare));
+    }
+  } else if (output.size() > connection.flushed_bytes && connection.sent > output.size() / 2) {
+    output.erase(0, std::exchange(connection.sent, 0));
+  }
+  connection.flushed_bytes = output.size();
 }
 
 void ReplySender::push(const ConnectionPtr& connection, std::string_view bytes) {

@@ -44,6 +44,8 @@ class ReplySender {
     std::function<void(const ConnectionPtr&)> relay = {};
     /// In a replica set: GuestPort::commit().
     std::function<Commit(Turn&, const std::vector<ConnectionPtr>&)> commit = {};
+    /// Takes a long buffer that is no longer needed.
+    std::function<void(std::string)> dispose = {};
   };
 
   /// `loop` is the I/O thread's. All references must outlive what was held.
@@ -81,6 +83,7 @@ class ReplySender {
   static Held split(Held& tick, WriteAcks acks);
   static void send_held(Held& held);
   void release(Held& held, const ReplyGate& gate);
+  void drop_sent(Connection& connection);
   const OutputLimit& limit_of(const ConnectionPtr& connection) const;
   void close_unread(const ConnectionPtr& connection, size_t unsent);
 

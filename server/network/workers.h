@@ -18,7 +18,8 @@ namespace syntropy {
 class Workers {
  public:
   /// Uses the slots [first_slot, first_slot + threads) of `stats`, which must outlive stop().
-  Workers(ServerStats& stats, size_t first_slot, size_t threads) : stats_(stats), pool_(threads) {
+  Workers(ServerStats& stats, size_t first_slot, size_t threads)
+      : stats_(stats), threads_(threads), pool_(threads) {
     for (size_t i = 0; i < threads; ++i) free_slots_.push_back(first_slot + i);
   }
   ~Workers() { stop(); }
@@ -35,6 +36,14 @@ class Workers {
       --jobs_;
     });
   }
+  /// Destroys `garbage`, which holds `bytes` of memory. Giving 100 MB back to the system takes tens of
+  /// milliseconds, so an idle worker does that. Without one, the caller does.
+  template <class Garbage>
+  void dispose(size_t bytes, Garbage garbage) {
+    constexpr size_t kMaxQuickBytes = size_t{4} << 20;
+    if (bytes > kMaxQuickBytes && jobs_ < threads_)
+      post([held = std::move(garbage)](ThreadStats&) {});
+  }
   /// Those that run, or wait for a thread.
   size_t jobs() const { return jobs_; }
 
@@ -50,6 +59,7 @@ class Workers {
   }
 
   ServerStats& stats_;
+  const size_t threads_;
   std::atomic<size_t> jobs_{0};
   std::mutex mutex_;
   std::vector<size_t> free_slots_;  // as many as threads

@@ -2,6 +2,7 @@
 syntropy_library(
   syntropy_system
   SOURCES
+    byte_buffer.cc
     event_loop.cc
     process_limits.cc
     process_stats.cc

@@ -19,6 +19,13 @@ Descriptor need(int descriptor, const char* what) {
   return Descriptor(descriptor);
 }
 
+epoll_event all_edges(void* tag) {
+  epoll_event event{};
+  event.events = EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLRDHUP | EPOLLET;
+  event.data.ptr = tag;
+  return event;
+}
+
 }  // namespace
 
 EventLoop::EventLoop(SocketHandler on_socket)
@@ -32,10 +39,13 @@ EventLoop::EventLoop(SocketHandler on_socket)
 }
 
 bool EventLoop::add(int socket, void* tag) {
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLRDHUP | EPOLLET;
-  event.data.ptr = tag;
+  epoll_event event = all_edges(tag);
   return ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, socket, &event) == 0;
+}
+
+void EventLoop::rearm(int socket, void* tag) {
+  epoll_event event = all_edges(tag);
+  (void)::epoll_ctl(epoll_.get(), EPOLL_CTL_MOD, socket, &event);  // allocates nothing
 }
 
 void EventLoop::remove(int socket) {

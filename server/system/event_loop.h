@@ -51,6 +51,8 @@ class EventLoop {
   /// Tells of the socket, as of `tag`, until remove() or until it is closed; of what is there
   /// already at once. False when the kernel doesn't take it.
   bool add(int socket, void* tag);
+  /// Tells of the socket's state again in the next run(), without a new edge. `tag` is that of add().
+  void rearm(int socket, void* tag);
   void remove(int socket);
 
   /// Runs `call` once, in run().

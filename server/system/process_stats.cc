@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/system/byte_buffer.h"
+
 // jemalloc's functions, null where the program isn't linked with it.
 extern "C" {
 int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value, size_t new_size)
@@ -91,21 +93,22 @@ CpuSeconds usage_of(int who) {
 MemoryFigures memory_figures() {
   MemoryFigures figures;
   figures.rss = resident_bytes();
+  const uint64_t mapped = ByteBuffer::mapped_bytes();
   if (mallctl == nullptr) {
-    figures.allocated = libc_allocated();
+    figures.allocated = libc_allocated() + mapped;
     return figures;
   }
   refresh_jemalloc();
-  figures.allocated = jemalloc_figure("stats.allocated");
-  figures.active = jemalloc_figure("stats.active");
-  figures.resident = jemalloc_figure("stats.resident");
+  figures.allocated = jemalloc_figure("stats.allocated") + mapped;
+  figures.active = jemalloc_figure("stats.active") + mapped;
+  figures.resident = jemalloc_figure("stats.resident") + mapped;
   return figures;
 }
 
 uint64_t allocated_bytes() {
-  if (mallctl == nullptr) return libc_allocated();
+  if (mallctl == nullptr) return libc_allocated() + ByteBuffer::mapped_bytes();
   refresh_jemalloc();
-  return jemalloc_figure("stats.allocated");
+  return jemalloc_figure("stats.allocated") + ByteBuffer::mapped_bytes();
 }
 
 std::string allocator_name() {

@@ -214,7 +214,8 @@ TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
     Tick tick(*node_.keyspace);
     const auto config = node_.config.current();
     Turn turn{tick, node_.stats.slot(0), *config, node_.clock.wall_ms(), Turn::Clock::now()};
-    other_.await_worker(std::vector<std::string_view>(words.begin(), words.end()));
+    other_.worker_request() =
+        HeldRequest(std::vector<std::string_view>(words.begin(), words.end()));
     EXPECT_EQ(Dispatcher(node_.context).run_on_worker(other_, turn), std::nullopt) << command;
     finish();
     EXPECT_EQ(node_.ask(words), array(fields));

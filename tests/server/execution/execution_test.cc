@@ -26,7 +26,7 @@ std::string on_worker(TestNode& node, const std::vector<std::string>& args) {
   const auto config = node.config.current();
   Turn turn{tick, node.stats.slot(2), *config, node.clock.wall_ms(), Turn::Clock::now()};
   Session& session = node.connect();
-  session.await_worker(std::vector<std::string_view>(args.begin(), args.end()));
+  session.worker_request() = HeldRequest(std::vector<std::string_view>(args.begin(), args.end()));
   const auto reply = Dispatcher(node.context).run_on_worker(session, turn);
   EXPECT_FALSE(tick.holds_lock());
   return reply.value_or("no reply");
