@@ -37,6 +37,7 @@ syntropy_library(
           commit/size_changes.cc
           format_gate.cc
           keyspace.cc
+          keyspace_lock.cc
           libraries.cc
           purge.cc
           shared_state.cc

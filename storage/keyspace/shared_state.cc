@@ -4,25 +4,6 @@
 
 namespace syntropy {
 
-KeyspaceLock::KeyspaceLock() {
-  pthread_rwlockattr_t attributes;
-  pthread_rwlockattr_init(&attributes);
-  pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-  pthread_rwlock_init(&lock_, &attributes);
-  pthread_rwlockattr_destroy(&attributes);
-}
-
-void KeyspaceLock::lock() {
-  pthread_rwlock_wrlock(&lock_);
-  locked_at_ = std::chrono::steady_clock::now();
-}
-
-void KeyspaceLock::unlock() {
-  const std::chrono::nanoseconds held = std::chrono::steady_clock::now() - locked_at_;
-  held_ns_.fetch_add(static_cast<uint64_t>(held.count()), std::memory_order_relaxed);
-  pthread_rwlock_unlock(&lock_);
-}
-
 void CommittedExpiry::set_overrun(const Overrun& to) {
   // There is more to look for, below as well.
   if (to.until_ms > overrun.until_ms) settled_to.clear();

@@ -4,8 +4,6 @@
 // Thread safety: written under `lock`, held exclusively. What is atomic may be read without it.
 #pragma once
 
-#include <pthread.h>
-
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -23,6 +21,7 @@
 #include "storage/keyspace/commit/key_changes.h"
 #include "storage/keyspace/commit/row_changes.h"
 #include "storage/keyspace/format_gate.h"
+#include "storage/keyspace/keyspace_lock.h"
 #include "storage/keyspace/purge.h"
 #include "storage/keyspace/sites/site_state.h"
 #include "storage/keyspace/space/dead_space.h"
@@ -37,27 +36,6 @@ class KeyUses;
 class SizeLedger;
 class SpoolTable;
 class UnitTable;
-
-/// A reader-writer lock that doesn't let a stream of readers keep a writer out.
-class KeyspaceLock {
- public:
-  KeyspaceLock();
-  ~KeyspaceLock() { pthread_rwlock_destroy(&lock_); }
-  KeyspaceLock(const KeyspaceLock&) = delete;
-  KeyspaceLock& operator=(const KeyspaceLock&) = delete;
-  void lock();
-  void unlock();
-  void lock_shared() { pthread_rwlock_rdlock(&lock_); }
-  void unlock_shared() { pthread_rwlock_unlock(&lock_); }
-
-  /// For how long it has been held exclusively, in all. Any thread.
-  uint64_t held_us() const { return held_ns_.load(std::memory_order_relaxed) / 1000; }
-
- private:
-  pthread_rwlock_t lock_;
-  std::chrono::steady_clock::time_point locked_at_;
-  std::atomic<uint64_t> held_ns_{0};
-};
 
 struct CommittedDatabases {
   struct Database {

@@ -36,6 +36,16 @@ void Tick::begin_write() {
   if (lock_ == Lock::kExclusive) return;
   end_shared();
   shared_.lock.lock();
+  note_write_lock();
+}
+
+void Tick::begin_background_write() {
+  assert(lock_ == Lock::kNone && !rows_.is_frozen());
+  shared_.lock.lock_after_waiters();
+  note_write_lock();
+}
+
+void Tick::note_write_lock() {
   lock_ = Lock::kExclusive;
   rows_.forget_located();  // what was read without the lock may be old by now
   expiry_.follow_clock_back();

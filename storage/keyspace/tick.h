@@ -78,6 +78,9 @@ class Tick {
 
   /// Takes the keyspace's lock exclusively, if not held already. Must precede the first write.
   void begin_write();
+  /// The same for a step of background work, which holds no lock yet. Threads that wait for the lock
+  /// go first.
+  void begin_background_write();
   /// Takes the lock shared until end_shared(); nothing when held exclusively.
   void begin_shared();
   void end_shared();
@@ -341,6 +344,7 @@ class Tick {
   void note_use(const RowPlace& at, bool is_live);
   void note_overwrite(const RowPlace& at);
 
+  void note_write_lock();
   void unlock();
 
   std::shared_ptr<const EngineSnapshot> snapshot_;  // of a long read

@@ -105,7 +105,7 @@ Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
 Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit) {
   Tick tick(keyspace);
   tick.begin_command(now_ms, ReadTier::kDisk);
-  tick.begin_write();
+  tick.begin_background_write();
   const uint64_t drained = tick.drain_expired(limit);
   if (!tick.error().ok()) return tick.error();
   Status committed = tick.commit();

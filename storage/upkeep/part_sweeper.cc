@@ -143,7 +143,7 @@ Result<bool> PartSweeper::step() {
   const auto fetch = pass_ == Pass::kByName ? fetch_rows : fetch_neighbours;
   const Status fetched = fetch(shared.engine, batch->row_keys, shared.cache);
   if (!fetched.ok()) return fetched;
-  if (!batch->row_keys.empty()) tick.begin_write();
+  if (!batch->row_keys.empty()) tick.begin_background_write();
   if (shared.has_copies()) return false;
   remove_those_dead(tick.store(), batch->row_keys);
   for (const std::string& record : batch->finished)

@@ -59,7 +59,7 @@ syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/sp
               LINK memory_engine)
 syntropy_test(commit_tests SOURCES keyspace/commit_listener_test.cc keyspace/ghost_rows_test.cc
                                    keyspace/cache_sets_test.cc keyspace/row_fetch_test.cc
-                                   upkeep/part_sweeper_test.cc
+                                   upkeep/part_sweeper_test.cc keyspace/keyspace_lock_test.cc
                                    keyspace/dead_space_test.cc upkeep/cache_warmer_test.cc
               LINK memory_engine syntropy_upkeep)
 syntropy_test(cost_tests SOURCES keyspace/overlay_test.cc types/costs_test.cc LINK memory_engine syntropy_types)

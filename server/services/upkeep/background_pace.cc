@@ -30,9 +30,6 @@ void pace_background_write(Keyspace& keyspace) {
 }
 
 void pace_spool_step(Keyspace& keyspace) {
-  // The keyspace's lock is not fair. This gives a thread that has waited for it the time to wake up.
-  constexpr std::chrono::microseconds kWakeTime{100};
-  std::this_thread::sleep_for(kWakeTime);
   const SpoolApplier applier(keyspace);
   pause_while([&] { return is_far_behind(keyspace) || applier.is_ahead_of_replicas(); });
 }

@@ -11,8 +11,8 @@ namespace syntropy {
 /// behind. Otherwise the engine would delay the commit under the lock, and all clients with it.
 void pace_background_write(Keyspace& keyspace);
 
-/// The same before a step of the SpoolApplier, which holds the lock for nearly all of its work. It
-/// first lets clients have the lock. It also waits while the last steps are on their way to a replica.
+/// The same before a step of the SpoolApplier. It also waits while the last steps are on their way to a
+/// replica.
 void pace_spool_step(Keyspace& keyspace);
 
 }  // namespace syntropy

@@ -88,7 +88,7 @@ bool SpoolApplier::is_ahead_of_replicas() const {
 void SpoolApplier::begin_tick(Tick& tick, ReadTier tier) const {
   tick.set_routing_generation(kSpoolGeneration);
   tick.begin_command(0, tier);  // what has expired is left to the drain
-  tick.begin_write();
+  tick.begin_background_write();
   if (change_) tick.change_log(*change_);
 }
 

@@ -94,7 +94,7 @@ void SpoolWriter::write_full_chunks() {
     Tick tick(keyspace_);
     tick.set_routing_generation(kSpoolGeneration);
     tick.begin_command(0, ReadTier::kDisk);
-    tick.begin_write();
+    tick.begin_background_write();
     put_spool_record(tick.store_to_write(), {kSpoolPrefix, id_, ++chunks_}, held_[i]);
     fail(tick.error().ok() ? tick.commit() : tick.error());
   }
