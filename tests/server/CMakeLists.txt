@@ -17,6 +17,7 @@ syntropy_test(
     network/io_thread_test.cc
     network/listener_test.cc
     dispatch/login_test.cc
+    dispatch/long_request_test.cc
     services/login_throttle_test.cc
     dispatch/pubsub_test.cc
     dispatch/relay_test.cc

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <chrono>
 #include <future>
 #include <string>
@@ -55,6 +56,22 @@ TEST_F(IoThreadTest, NobodyWaitsForAnothersLongPipeline) {
   // It tells how many commands went before.
   ASSERT_TRUE(other.peer->read_line().starts_with('$'));
   EXPECT_LE(std::stoi(other.peer->read_line()), static_cast<int>(TickBudget::kCommands));
+}
+
+// A flush that stops before the socket is full gets no edge from the kernel.
+TEST(EventLoop, RearmedSocketIsWritableAgainWithoutAnEdge) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  const Descriptor ours(ends[0]);
+  const Descriptor theirs(ends[1]);
+  int writable = 0;
+  EventLoop loop([&](void*, EventLoop::SocketEvent event) { writable += event.writable; });
+  ASSERT_TRUE(loop.add(ours.get(), &writable));
+  for (int i = 0; i < 2; ++i) loop.run(/*wait=*/false);
+  EXPECT_EQ(writable, 1);
+  loop.rearm(ours.get(), &writable);
+  for (int i = 0; i < 2; ++i) loop.run(/*wait=*/false);
+  EXPECT_EQ(writable, 2);
 }
 
 // An element that goes straight to a client that waits for it.
