@@ -103,6 +103,9 @@ Status settle_overrun(Keyspace& keyspace, uint64_t now_ms) {
 }  // namespace
 
 Result<uint64_t> expire_due(Keyspace& keyspace, uint64_t now_ms, uint64_t limit) {
+  // An iterator first sorts the local records that were written since the last one. After a long
+  // write these are many, so this one does it while no writer has to wait.
+  (void)keyspace.engine().iterate(expiry_position(0), expiry_position(1), nullptr);
   Tick tick(keyspace);
   tick.begin_command(now_ms, ReadTier::kDisk);
   tick.begin_background_write();

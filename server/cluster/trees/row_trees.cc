@@ -217,6 +217,7 @@ void RowTrees::catch_up(Noted noted) {
 void RowTrees::clear(bool stale) {
   ++clears_;
   tree_ = std::make_unique<Tree>();
+  tree_rows_ = 0;
   keys_.assign(kSlotCount, 0);
   stale_.assign(kSlotCount, stale);
   stale_slots_ = stale ? kSlotCount : 0;
@@ -237,6 +238,7 @@ void RowTrees::apply(std::span<const MarkChange> changes) {
     if (i + kAhead < changes.size()) tree_->prefetch_leaf(changes[i + kAhead].position());
     apply(changes[i]);
   }
+  tree_rows_ = tree_->rows();
 }
 
 void RowTrees::apply(const MarkChange& change) {
@@ -446,6 +448,7 @@ Status RowTrees::read_slots(const SlotRange& range) {
 // With the tree's lock.
 void RowTrees::replace_slot(uint16_t slot, NewSlot& with) {
   with.sums.put_into(*tree_, slot);
+  tree_rows_ = tree_->rows();
   keys_[slot] = with.keys;
   stale_slots_ -= stale_[slot];
   outgrown_slots_ -= outgrown_[slot];
@@ -505,6 +508,7 @@ bool RowTrees::correct_leaf(const FrozenLeaf& frozen, uint64_t position,
   const auto lock = catch_up();
   if (clears_ != frozen.clears) return false;
   tree_->correct(position, difference);
+  tree_rows_ = tree_->rows();
   return true;
 }
 
@@ -602,11 +606,8 @@ void RowTrees::run() {
 
 RowTreesStats RowTrees::stats() const {
   RowTreesStats stats;
-  {
-    const std::lock_guard lock(tree_mutex_);
-    stats.rows = tree_->rows();
-    stats.stale_slots = stale_slots_;
-  }
+  stats.stale_slots = stale_slots_;
+  stats.rows = tree_rows_;  // afterwards, so that it has the rows of all slots that are not stale
   stats.unhashed_rows = unhashed_.size();
   stats.rebuilt_slots = rebuilt_slots_;
   stats.rows_read = rows_read_;

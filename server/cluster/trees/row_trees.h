@@ -130,6 +130,7 @@ class RowTrees final : private CommitListener {
 
   /// Writes the file now, so that the next start has nothing to do.
   Status save();
+  /// Does not wait for the tree's lock, which a save or a comparison may hold for long.
   RowTreesStats stats() const;
 
   /// Counts rows that a session has read.
@@ -240,7 +241,8 @@ class RowTrees final : private CommitListener {
   std::vector<int64_t> keys_;   // by slot; how many
   std::vector<bool> stale_;     // by slot
   std::vector<bool> outgrown_;  // the same
-  uint64_t stale_slots_ = 0;
+  std::atomic<uint64_t> stale_slots_{0};  // stats() reads this and the next one without the lock
+  std::atomic<uint64_t> tree_rows_{0};    // Tree::rows()
   uint64_t outgrown_slots_ = 0;
   std::chrono::steady_clock::time_point shrunk_at_ = std::chrono::steady_clock::now();
   std::vector<MarkChange> spare_changes_;  // empty; its memory is for noted_

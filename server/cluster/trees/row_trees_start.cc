@@ -102,6 +102,7 @@ bool RowTrees::load_file(uint64_t stored) {
     return false;
   }
   correct_leaves(unhashed);
+  tree_rows_ = tree_->rows();
   return true;
 }
 

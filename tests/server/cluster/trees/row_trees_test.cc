@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <future>
 #include <iterator>
 #include <string>
 #include <thread>
@@ -101,6 +102,19 @@ TEST_P(RowTreesOf, AreThereAfterEveryEnd) {
     }
     node_.expect_right();
   }
+}
+
+// INFO asks for them on an I/O thread.
+TEST_P(RowTreesOf, GiveTheirStatisticsWhileTheTreeIsInUse) {
+  for (int i = 0; i < 30; ++i) node_.put("key" + std::to_string(i), "value");
+  std::future<RowTreesStats> stats;
+  {
+    const Result<RowTrees::Access> access = node_.trees().access(SlotRanges::all());
+    ASSERT_TRUE(access.ok());
+    stats = std::async(std::launch::async, [this] { return node_.trees().stats(); });
+    EXPECT_EQ(stats.wait_for(std::chrono::seconds(20)), std::future_status::ready);
+  }
+  EXPECT_EQ(stats.get().rows, 30U);
 }
 
 TEST_P(RowTreesOf, AreReadyAfterACrashWithoutReadingRows) {
