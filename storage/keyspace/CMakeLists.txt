@@ -33,11 +33,11 @@ syntropy_library(
           commit/commit_view.cc
           commit/database_order.cc
           commit/derived_events.cc
+          commit/keyspace_lock.cc
           commit/row_changes.cc
           commit/size_changes.cc
           format_gate.cc
           keyspace.cc
-          keyspace_lock.cc
           libraries.cc
           purge.cc
           shared_state.cc

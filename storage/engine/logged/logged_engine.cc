@@ -21,6 +21,8 @@ constexpr uint64_t kMaxReplayWork = uint64_t{6} << 30;
 // The thread sorts new keys whenever there are so many, so that no reader has to sort more.
 constexpr size_t kSortInterval = size_t{1} << 15;
 constexpr size_t kMaxStepBytes = size_t{256} << 10;
+// Each piece of a write-back is a table file. With more of them, compactions would hold up writers.
+constexpr size_t kMaxWriteBackPieces = 16;
 // A start writes back at once what takes no more memory than this. More would delay it.
 constexpr size_t kMaxBytesWrittenAtStart = size_t{16} << 20;
 
@@ -574,12 +576,14 @@ Status LoggedEngine::step_write_back() {
     write_back_began_ = std::chrono::steady_clock::now();
     if (const Status synced = log_->sync_older_segments(); !synced.ok()) return synced;
     assert(oldest.sequence <= log_->durable());
+    const uint64_t piece_bytes =
+        std::max<uint64_t>(options_.bulk_bytes, oldest.table->bytes() / kMaxWriteBackPieces);
     write_back_.emplace(*tables_, oldest.purge, oldest.table, checkpoint_,
                         LogCheckpoint{.first_segment = oldest.next_segment,
                                       .last_segment = log_->segment(),
                                       .sequence = oldest.sequence,
                                       .begun_sequence = oldest.sequence},
-                        oldest.is_for_bulk_work ? options_.bulk_bytes : UINT64_MAX);
+                        oldest.is_for_bulk_work ? piece_bytes : UINT64_MAX);
   }
   // The next write-back begins with a sync of the active segment.
   if (write_back_->syncs_next() && fill_ >= WritePacer::kPacedFill) log_->prepare_sync();

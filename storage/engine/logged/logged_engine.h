@@ -118,7 +118,7 @@ class LoggedEngine final : public Engine {
     uint64_t sequence = 0;
     uint64_t next_segment = 0;
     const PurgeFilter* purge = nullptr;  // null after a replay: the owner has yet to set it up
-    bool is_for_bulk_work = false;
+    bool is_for_bulk_work = false;       // it is written back in pieces, which take less memory
   };
 
   LoggedEngine(std::shared_ptr<Engine> tables, std::shared_ptr<SegmentFiles> files,

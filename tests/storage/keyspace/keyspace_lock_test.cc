@@ -1,5 +1,5 @@
 // Work in the background keeps nobody from the keyspace's lock.
-#include "storage/keyspace/keyspace_lock.h"
+#include "storage/keyspace/commit/keyspace_lock.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "storage/keyspace/keyspace_lock.h"
+#include "storage/keyspace/commit/keyspace_lock.h"
 
 namespace syntropy {
 
