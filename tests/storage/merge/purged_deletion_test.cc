@@ -8,8 +8,12 @@
 
 #include "storage/merge/set_aside.h"
 #include "storage/row/counter.h"
+#include "storage/row/score.h"
 #include "storage/types/collection_reader.h"
+#include "storage/types/list.h"
+#include "storage/types/streams/stream.h"
 #include "storage/types/string_reader.h"
+#include "storage/types/types.h"
 #include "tests/storage/merge/merging_node.h"
 
 namespace syntropy {
@@ -31,6 +35,19 @@ Body add_to_field(std::string_view field, int64_t delta) {
     ElementChange change{field, ElementChange::What::kCount, {}, 0, delta};
     tick.change_elements(0, "k", RowKind::kHash, {&change, 1});
   };
+}
+Body add_member(RowKind kind, std::string_view member) {
+  return [=](Tick& tick) {
+    const std::string score = has_scores(kind) ? encode_score(1) : "";
+    ElementChange change{member, ElementChange::What::kPut, score};
+    tick.change_elements(0, "k", kind, {&change, 1});
+  };
+}
+Body push_element(std::string_view element) {
+  return [=](Tick& tick) { List(tick, 0, "k").push(ListEnd::kRight, {&element, 1}); };
+}
+Body add_entry(uint64_t ms, std::string_view field) {
+  return [=](Tick& tick) { Stream(tick, 0, "k").add({ms, 0}, {{field, "value"}}); };
 }
 void expire(Tick& tick) { tick.set_expiry(0, "k", tick.now_ms() + 60'000); }
 
@@ -64,13 +81,17 @@ class PurgedDeletionTest : public ::testing::TestWithParam<bool> {
         LogApplier(primary_.keyspace()).take_over(*record.take(), {.purged_further = true}).ok());
   }
 
-  // A string without its zero bytes, or the fields "a" and "b" of a hash.
+  // A string without its zero bytes, the fields "a" and "b" of a hash, or the names in another value.
   std::string state() {
     primary_.check_derived();
     std::string text;
     primary_.run([&](Tick& tick) {
       StringReader string(tick, 0, "k");
-      if (string.is_other_type()) {
+      if (string.is_other_type() && tick.get(0, "k")->kind != RowKind::kHash) {
+        const ValueContent content = export_value(tick, *find_value(tick, 0, "k"));
+        for (const ValueElement& element : content.elements) text += element.name;
+        for (const StreamContent::Entry& entry : content.stream.entries) text += entry.fields[0];
+      } else if (string.is_other_type()) {
         for (const char* name : {"a", "b"}) {
           const auto field = CollectionReader(tick, 0, "k", RowKind::kHash).find(name);
           if (field) text += name + std::to_string(*counter_value(*field));
@@ -106,6 +127,24 @@ TEST_P(PurgedDeletionTest, LongStringKeepsAllItsPieces) {
 
 TEST_P(PurgedDeletionTest, DeletedElementStaysOut) {
   EXPECT_EQ(write_after_deletion(add_to_field("a", 5), add_to_field("b", 1)), "b1");
+}
+
+TEST_P(PurgedDeletionTest, DeletedMemberOfASetStaysOut) {
+  EXPECT_EQ(write_after_deletion(add_member(RowKind::kSet, "a"), add_member(RowKind::kSet, "b")),
+            "b");
+}
+
+TEST_P(PurgedDeletionTest, DeletedMemberOfASortedSetStaysOut) {
+  constexpr RowKind kKind = RowKind::kSortedSet;
+  EXPECT_EQ(write_after_deletion(add_member(kKind, "a"), add_member(kKind, "b")), "b");
+}
+
+TEST_P(PurgedDeletionTest, DeletedElementOfAListStaysOut) {
+  EXPECT_EQ(write_after_deletion(push_element("a"), push_element("b")), "b");
+}
+
+TEST_P(PurgedDeletionTest, DeletedEntryOfAStreamStaysOut) {
+  EXPECT_EQ(write_after_deletion(add_entry(1, "a"), add_entry(2, "b")), "b");
 }
 
 TEST_P(PurgedDeletionTest, CounterInAHashStaysWhole) {
