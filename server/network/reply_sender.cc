@@ -194,9 +194,10 @@ void ReplySender::flush(const ConnectionPtr& connection) {
   }
 }
 
-// Moving the rest of a long reply takes time. It is needed only while more is added behind it.
+// Moving the rest of a long reply takes time. It is needed only if more may be added behind it.
 void ReplySender::drop_sent(Connection& connection) {
   std::string& output = connection.session.output();
+  const bool may_grow = output.size() > connection.flushed_bytes || !connection.is_backed_up();
   if (connection.unsent() == 0) {
     output.clear();
     connection.sent = 0;
@@ -205,7 +206,7 @@ void ReplySender::drop_sent(Connection& connection) {
       spare.swap(output);
       if (events_.dispose) events_.dispose(std::move(spare));
     }
-  } else if (output.size() > connection.flushed_bytes && connection.sent > output.size() / 2) {
+  } else if (may_grow && connection.sent > output.size() / 2) {
     output.erase(0, std::exchange(connection.sent, 0));
   }
   connection.flushed_bytes = output.size();
