@@ -205,6 +205,7 @@ void RocksWatch::attach(RocksEngine* engine) {
 
 RocksEngine::RocksEngine(Parts parts, std::unique_ptr<rocksdb::DB> db)
     : parts_(std::move(parts)), usual_(db->GetOptions()), db_(std::move(db)) {
+  assert(parts_.block_cache != nullptr);
   // What opening has written or replayed is in table files by now.
   parts_.watch->note_flushed(db_->GetLatestSequenceNumber());
   parts_.watch->attach(this);

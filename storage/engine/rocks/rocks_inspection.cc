@@ -32,11 +32,13 @@ class NoLog final : public rocksdb::Logger {
   void Logv(const char*, va_list) override {}
 };
 
-Result<rocksdb::Options> inspection_options(const std::string& dir) {
+// Also makes the block cache of `parts`.
+Result<rocksdb::Options> inspection_options(const std::string& dir, RocksEngine::Parts& parts) {
   RocksOptions ours;
   ours.dir = dir;
   ours.block_cache_bytes = kCacheBytes;
-  Result<rocksdb::Options> options = rocks_setup(ours);
+  parts.block_cache = std::make_unique<RocksBlockCache>(ours);
+  Result<rocksdb::Options> options = rocks_setup(ours, parts.block_cache->cache());
   if (!options.ok()) return options;
   options->env = &store_disk();
   options->max_open_files = kOpenFiles;
@@ -101,7 +103,8 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
                               " says that there was a store");
   }
 
-  Result<rocksdb::Options> options = inspection_options(dir);
+  RocksEngine::Parts parts;
+  Result<rocksdb::Options> options = inspection_options(dir, parts);
   if (!options.ok()) return options.status();
   LogNumberFilter numbers;
   options->wal_filter = &numbers;
@@ -111,7 +114,6 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
   const Status judged = inspection->judge_log(dir, numbers.first_log());
   if (!judged.ok()) return judged;
 
-  RocksEngine::Parts parts;
   options->wal_filter = parts.log_filter.get();
   parts.watch = std::make_shared<RocksWatch>(parts.damage);
   db = open_read_only(*options, dir);
