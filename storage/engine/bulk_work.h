@@ -17,15 +17,15 @@ namespace syntropy {
 class BulkWork {
  public:
   /// While this lives, active() is `is_bulk`.
-  explicit BulkWork(bool is_bulk) : before_(std::exchange(is_active_, is_bulk)) {}
-  ~BulkWork() { is_active_ = before_; }
+  explicit BulkWork(bool is_bulk) : before_(std::exchange(is_active, is_bulk)) {}
+  ~BulkWork() { is_active = before_; }
   BulkWork(const BulkWork&) = delete;
   BulkWork& operator=(const BulkWork&) = delete;
 
-  static bool active() { return is_active_; }
+  static bool active() { return is_active; }
 
  private:
-  static inline thread_local bool is_active_ = false;
+  static inline thread_local bool is_active = false;
 
   const bool before_;
 };

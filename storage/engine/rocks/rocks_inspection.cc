@@ -32,13 +32,14 @@ class NoLog final : public rocksdb::Logger {
   void Logv(const char*, va_list) override {}
 };
 
-// Also makes the block cache of `parts`.
-Result<rocksdb::Options> inspection_options(const std::string& dir, RocksEngine::Parts& parts) {
+std::unique_ptr<RocksBlockCache> new_inspection_cache() {
   RocksOptions ours;
-  ours.dir = dir;
   ours.block_cache_bytes = kCacheBytes;
-  parts.block_cache = std::make_unique<RocksBlockCache>(ours);
-  Result<rocksdb::Options> options = rocks_setup(ours, parts.block_cache->cache());
+  return std::make_unique<RocksBlockCache>(ours);
+}
+
+Result<rocksdb::Options> inspection_options(const RocksBlockCache& cache) {
+  Result<rocksdb::Options> options = rocks_setup({}, cache.cache());
   if (!options.ok()) return options;
   options->env = &store_disk();
   options->max_open_files = kOpenFiles;
@@ -104,7 +105,8 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
   }
 
   RocksEngine::Parts parts;
-  Result<rocksdb::Options> options = inspection_options(dir, parts);
+  parts.block_cache = new_inspection_cache();
+  Result<rocksdb::Options> options = inspection_options(*parts.block_cache);
   if (!options.ok()) return options.status();
   LogNumberFilter numbers;
   options->wal_filter = &numbers;
@@ -164,7 +166,7 @@ Status RocksInspection::judge_log(const std::string& dir, uint64_t first_log) {
 }
 
 Status RocksInspection::verify(const File& table_file) const {
-  Result<rocksdb::Options> options = inspection_options({});
+  Result<rocksdb::Options> options = inspection_options(*new_inspection_cache());
   if (!options.ok()) return options.status();
   rocksdb::ReadOptions reading;
   reading.readahead_size = kReadAheadBytes;
