@@ -105,13 +105,9 @@ void CollectionReader::list_names(const Visitor& visit) const {
 }
 
 void CollectionReader::for_each_name(const std::function<bool(std::string_view)>& visit) const {
-  constexpr uint64_t kNamesPerStep = 256;
+  if (spread() != nullptr) return spread_->for_each_name(visit);
   bool goes_on = true;
-  const Visitor take = [&](std::string_view name, const RowView&) {
-    goes_on = goes_on && visit(name);
-  };
-  uint64_t cursor = scan(0, kNamesPerStep, take);
-  while (cursor != 0 && goes_on) cursor = scan(cursor, kNamesPerStep, take);
+  for_each([&](std::string_view name, const RowView&) { goes_on = goes_on && visit(name); });
 }
 
 uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {

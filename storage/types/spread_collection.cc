@@ -64,26 +64,35 @@ void SpreadCollection::visit_names(std::span<const std::string_view> names,
   }
 }
 
-// Goes on after a miss, so that one fetch brings all that is missing.
-uint64_t SpreadCollection::walk_directory(uint64_t position, uint64_t count,
-                                          const Visitor& visit) const {
+// `next_page` returns nullopt at the end. Goes on after a miss, so that one fetch brings all that is missing.
+template <class NextPage>
+void SpreadCollection::visit_pages(const NextPage& next_page, const Visitor& visit) const {
   // The parts of several pages are asked for together, so that the waits for their memory overlap.
   constexpr size_t kNamesAtOnce = 24;
   std::vector<std::string_view> names;
   std::vector<RowRef> records;  // that the names point into
   std::vector<RowPlace> places;
-  for (uint64_t seen = 0; seen < count && position < PartDirectory::kEnd && rows_.error().ok();) {
-    PartDirectory::Page page = parts_.directory().read_on(&position);
-    seen += std::max<size_t>(page.names.size(), 1);
-    names.insert(names.end(), page.names.begin(), page.names.end());
-    records.push_back(std::move(page.record));
+  while (rows_.error().ok()) {
+    std::optional<PartDirectory::Page> page = next_page();
+    if (!page) break;
+    names.insert(names.end(), page->names.begin(), page->names.end());
+    records.push_back(std::move(page->record));
     if (names.size() < kNamesAtOnce) continue;
     visit_names(names, &places, visit);
     names.clear();
     records.clear();
   }
   visit_names(names, &places, visit);
-  return position;
+}
+
+// The pages' numbers are the order of their records, so each block of a table file is read once. In the
+// order of positions, each page would lie in another block than the one before.
+void SpreadCollection::walk_pages(uint64_t from, uint64_t to, const Visitor& visit) const {
+  const auto next_page = [&]() -> std::optional<PartDirectory::Page> {
+    if (from == to) return std::nullopt;
+    return parts_.directory().read(from++);
+  };
+  visit_pages(next_page, visit);
 }
 
 uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
@@ -91,9 +100,30 @@ uint64_t SpreadCollection::scan(uint64_t cursor, uint64_t count, const Visitor& 
   // Positions are this node's own. A cursor names the seed that they come from, and one of another
   // node begins anew. It fits into the 53 bits that every client can hold.
   const uint64_t tag = parts_.summary().seed % (uint64_t{1} << 20);
-  const uint64_t from = cursor / PartDirectory::kEnd == tag ? cursor % PartDirectory::kEnd : 0;
-  const uint64_t next = walk_directory(from, count, visit);
+  uint64_t next = cursor / PartDirectory::kEnd == tag ? cursor % PartDirectory::kEnd : 0;
+  uint64_t seen = 0;
+  const auto next_page = [&]() -> std::optional<PartDirectory::Page> {
+    if (seen >= count || next == PartDirectory::kEnd) return std::nullopt;
+    PartDirectory::Page page = parts_.directory().read_on(&next);
+    seen += std::max<size_t>(page.names.size(), 1);
+    return page;
+  };
+  visit_pages(next_page, visit);
   return next == PartDirectory::kEnd ? 0 : tag * PartDirectory::kEnd + next;
+}
+
+void SpreadCollection::for_each_name(const std::function<bool(std::string_view)>& visit) const {
+  constexpr uint64_t kPagesPerStep = 16;
+  const PartSummary& summary = parts_.summary();
+  bool goes_on = true;
+  const Visitor take = [&](std::string_view name, const RowView&) {
+    goes_on = goes_on && visit(name);
+  };
+  for (uint64_t from = 0; from < summary.pages && goes_on; from += kPagesPerStep) {
+    const uint64_t to = std::min(from + kPagesPerStep, summary.pages);
+    if (!tick_.allow_long_read((to - from) * summary.listed / summary.pages)) return;
+    walk_pages(from, to, take);
+  }
 }
 
 // Whether reading all parts of the slot in their order is quicker than seeking ours one by one.
@@ -137,8 +167,8 @@ void SpreadCollection::list_names(const Visitor& visit) const {
   if (parts_.summary().expiring != 0 || rows_.is_frozen() || has_scores(owner_.kind))
     return visit_all(visit);
   uint64_t visited = 0;
-  for (uint64_t position = 0; position < PartDirectory::kEnd && rows_.error().ok();) {
-    const PartDirectory::Page page = parts_.directory().read_on(&position);
+  for (uint64_t number = 0; number < parts_.summary().pages && rows_.error().ok(); ++number) {
+    const PartDirectory::Page page = parts_.directory().read(number);
     for (const std::string_view name : page.names) visit(name, RowView{});
     visited += page.names.size();
   }
@@ -160,7 +190,7 @@ void SpreadCollection::visit_all(const Visitor& visit) const {
   } else if (rows_.is_frozen() && kind_entry(owner_.kind).has_values && fills_its_slot()) {
     walk_slot(counting);  // a snapshot is read without the row cache
   } else {
-    walk_directory(0, UINT64_MAX, counting);
+    walk_pages(0, parts_.summary().pages, counting);
   }
   if (visited != size()) fail();
 }

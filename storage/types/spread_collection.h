@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string_view>
 
@@ -27,11 +28,14 @@ class SpreadCollection {
   uint64_t size() const;
   /// Of all names together.
   uint64_t name_bytes() const { return parts_.summary().name_bytes; }
+  /// Of the directory.
+  uint64_t pages() const { return parts_.summary().pages; }
   const PartDirectory& directory() const { return parts_.directory(); }
   std::optional<RowView> find(std::string_view name) const;
   bool contains(std::string_view name) const { return living(parts_.find(name)).has_value(); }
   void for_each(const Visitor& visit) const;
   void list_names(const Visitor& visit) const;
+  void for_each_name(const std::function<bool(std::string_view name)>& visit) const;
   /// for_each() of a set or sorted set, for a caller that does little with each member.
   void list_members(const Visitor& visit) const;
   uint64_t scan(uint64_t cursor, uint64_t count, const Visitor& visit) const;
@@ -45,7 +49,9 @@ class SpreadCollection {
   void visit_part(std::string_view name, const RowPlace& at, const Visitor& visit) const;
   void visit_names(std::span<const std::string_view> names, std::vector<RowPlace>* places,
                    const Visitor& visit) const;
-  uint64_t walk_directory(uint64_t position, uint64_t count, const Visitor& visit) const;
+  template <class NextPage>
+  void visit_pages(const NextPage& next_page, const Visitor& visit) const;
+  void walk_pages(uint64_t from, uint64_t to, const Visitor& visit) const;
   bool fills_its_slot() const;
   void walk_slot(const Visitor& visit) const;
   void walk_order(const Visitor& visit) const;

@@ -51,8 +51,11 @@ void MemberLookup::choose_way() {
     return;
   }
   const uint64_t size = spread->size();
-  if (expected_reads() < size / SpreadCollection::kMembersPerRead) return;
   const uint64_t scores = has_scores(members_.kind()) ? size : 0;
+  // Putting the names of a page into a table, and finding them there, costs about two more reads.
+  const uint64_t reads_for_table =
+      scores != 0 ? size / SpreadCollection::kMembersPerRead : 3 * spread->pages();
+  if (expected_reads() < reads_for_table) return;
   const uint64_t bytes = NameTable::bytes_for(size, spread->name_bytes()) + scores * sizeof(double);
   way_ = bytes <= budget_bytes_ ? Way::kTable : Way::kOnlyReads;
   if (way_ != Way::kTable) return;

@@ -30,6 +30,7 @@ namespace {
 struct Work {
   uint64_t reads = 0;  // lookups, seeks and steps
   uint64_t lookups = 0;
+  uint64_t lookups_backwards = 0;  // of a key below the one before
   uint64_t bytes_written = 0;
 };
 
@@ -63,6 +64,8 @@ class CountingEngine final : public Engine {
   Status get(std::string_view key, ReadTier tier, std::string* value) override {
     ++work.reads;
     ++work.lookups;
+    work.lookups_backwards += key < last_key_;
+    last_key_ = key;
     return memory_.get(key, tier, value);
   }
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
@@ -93,6 +96,7 @@ class CountingEngine final : public Engine {
 
  private:
   MemoryEngine memory_;
+  std::string last_key_;
 };
 
 std::vector<std::string> numbered(int from, int to) {
@@ -404,6 +408,34 @@ TEST_F(CostsTest, SetsWithoutRoomForATableReadEachPageOnce) {
     });
   });
   EXPECT_LT(work.reads, 500U);
+}
+
+// The first pages have been split, so they have few names. That must not look like many reads.
+TEST_F(CostsTest, SetsInTheSameOrderNeedNoTable) {
+  for (const char* key : {"a", "b"}) fill(key, RowKind::kSet, 0, 8000);
+  run([](Tick& tick) {
+    const std::vector<CollectionReader> sets = two_sets(tick, "a", "b");
+    uint64_t budget_bytes = MemberLookup::kBudgetBytes;
+    MemberLookup lookup(sets[1], sets[0].size(), budget_bytes);
+    sets[0].for_each_name([&](std::string_view name) { return lookup.score_of(name).has_value(); });
+    EXPECT_EQ(budget_bytes, MemberLookup::kBudgetBytes);
+  });
+}
+
+// Then a block of a table file is read once, however small the block cache is.
+TEST_F(CostsTest, ASetIsListedInTheOrderOfItsPages) {
+  fill("a", RowKind::kSet, 0, 4000);
+  std::vector<std::string> orders[3];
+  const Work work = run([&](Tick& tick) {
+    const CollectionReader set(tick, 0, "a", RowKind::kSet);
+    set.for_each([&](std::string_view name, const RowView&) { orders[0].emplace_back(name); });
+    set.list_names([&](std::string_view name, const RowView&) { orders[1].emplace_back(name); });
+    set.for_each_name([&](std::string_view name) { return !orders[2].emplace_back(name).empty(); });
+  });
+  EXPECT_LT(work.lookups_backwards, 10U);
+  EXPECT_EQ(as_set(orders[0]), as_set(numbered(0, 4000)));
+  EXPECT_EQ(orders[1], orders[0]);
+  EXPECT_EQ(orders[2], orders[0]);
 }
 
 TEST_F(CostsTest, ALargeSetIsNotListedForFewLookups) {
