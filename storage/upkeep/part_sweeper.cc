@@ -84,10 +84,22 @@ uint64_t count_dead_parts(TickStore& store, std::string_view sweep_record) {
   return parts.summary().rows - std::min(parts.summary().listed, parts.summary().rows);
 }
 
-// Whether walking the slot is quicker than looking up the dead parts of the record's value.
-bool is_worth_a_walk(TickStore& store, uint16_t slot, std::string_view sweep_record) {
+uint64_t count_dead_parts_of_slot(TickStore& store, uint16_t slot) {
+  uint64_t dead = 0;
+  store.rows().walk(part_records_of_slot(kPartSweepPrefix, slot),
+                    part_records_of_slot(kPartSweepPrefix, slot + 1),
+                    [&](std::string_view key, std::string_view) {
+                      const Result<PartOwner> owner = owner_of_record(key);
+                      if (owner.ok() && owner->db < store.shared().databases.count)
+                        dead += count_dead_parts(store, key);
+                      return true;
+                    });
+  return dead;
+}
+
+// Whether walking the slot is quicker than looking up its `dead` parts.
+bool is_worth_a_walk(TickStore& store, uint16_t slot, uint64_t dead) {
   constexpr uint64_t kStepsPerLookup = 4;
-  const uint64_t dead = count_dead_parts(store, sweep_record);
   return dead >= kPartsReadPerStep && has_at_most_parts(store.rows(), slot, kStepsPerLookup * dead);
 }
 
@@ -165,12 +177,13 @@ Result<bool> PartSweeper::choose_slot(Tick& tick) {
   parts.unswept = true;
   if (record.empty()) return tick.error();
   const uint16_t slot = slot_of(owner_of_record(record)->key);
-  const bool walks = is_worth_a_walk(tick.store(), slot, record);
+  const uint64_t dead = count_dead_parts_of_slot(tick.store(), slot);
+  const bool walks = is_worth_a_walk(tick.store(), slot, dead);
   pass_ = walks ? Pass::kByWalk : Pass::kByName;
   slot_ = slot;
   next_ = walks ? parts_begin(slot) : part_records_of_slot(kPartSweepPrefix, slot);
   needs_walk_ = false;
-  is_bulk_ = count_dead_parts(tick.store(), record) >= bulk_parts_;
+  is_bulk_ = dead >= bulk_parts_;
   return true;
 }
 

@@ -27,7 +27,7 @@ class Tick;
 
 class PartSweeper {
  public:
-  /// `keyspace` must outlive this. The sweep of a value with `bulk_parts` dead parts or more is bulk
+  /// `keyspace` must outlive this. The sweep of a slot with `bulk_parts` dead parts or more is bulk
   /// work (storage/engine/bulk_work.h).
   explicit PartSweeper(Keyspace& keyspace, uint64_t bulk_parts = uint64_t{1} << 16)
       : keyspace_(keyspace), bulk_parts_(bulk_parts) {}

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -69,10 +70,15 @@ TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) {
   Tick tick(*keyspace);
   tick.begin_command(clock.wall_ms(), ReadTier::kDisk);
   tick.begin_write();
-  tick.put_elements(0, "set", RowKind::kSet, members, 0);
+  // No value has enough parts by itself.
+  const std::string_view keys[] = {"{t}a", "{t}b"};
+  for (size_t i = 0; i < 2; ++i) {
+    const auto half = std::span(members).subspan(i * kMembers / 2, kMembers / 2);
+    tick.put_elements(0, keys[i], RowKind::kSet, half, 0);
+  }
   ASSERT_TRUE(tick.commit().ok());
   tick.begin_write();
-  tick.erase(0, "set");
+  for (const std::string_view key : keys) tick.erase(0, key);
   ASSERT_TRUE(tick.commit().ok() && disk.engine().flush().ok());
 
   uint64_t most_bytes = 0;
@@ -80,7 +86,7 @@ TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) {
     ASSERT_TRUE(sweeper.step().ok());
     most_bytes = std::max(most_bytes, disk.dirty_bytes());
   }
-  EXPECT_EQ(scan(disk.engine(), {}, kRowKeysEnd).size(), 1U);  // the tombstone
+  EXPECT_EQ(scan(disk.engine(), {}, kRowKeysEnd).size(), 2U);  // the tombstones
   EXPECT_LT(most_bytes, kMembers * 30);  // in one segment, each erased part would take 100 bytes
 }
 
