@@ -20,13 +20,19 @@ void BlockRing::note_miss(std::string_view cache_key) {
 }
 
 void BlockRing::end_read(bool has_found_row, rocksdb::Cache& cache) {
-  std::string block = std::exchange(last_missed_block, {});
-  if (block.empty() || !has_found_row) return;
+  std::string cache_key = std::exchange(last_missed_block, {});
+  if (cache_key.empty() || !has_found_row) return;
+  rocksdb::Cache::Handle* const cached = cache.Lookup(cache_key);
+  if (cached == nullptr) return;
+  const uint64_t bytes = cache.GetCharge(cached);
+  cache.Release(cached);
+
   const std::lock_guard lock(mutex_);
-  cache_keys_.push_back(std::move(block));
-  if (cache_keys_.size() <= max_blocks_) return;
-  cache.Erase(cache_keys_.front());
-  cache_keys_.pop_front();
+  blocks_.push_back({std::move(cache_key), bytes});
+  for (bytes_ += bytes; bytes_ > kBytes; blocks_.pop_front()) {
+    cache.Erase(blocks_.front().cache_key);
+    bytes_ -= blocks_.front().bytes;
+  }
 }
 
 }  // namespace syntropy

@@ -3,7 +3,8 @@
 // neighbouring rows still share one read, and indexes and filters stay cached as usual.
 //
 // RocksDB doesn't say which block a read has loaded. But a read that finds its row looks for the data
-// block last. So the block is that of the thread's last miss.
+// block last. So the block is that of the thread's last miss. RocksDB doesn't promise this order. If
+// it changes, a wrong block is erased, which costs a read; table_blocks_test.cc would notice.
 //
 // For files of storage/ only: RocksDB stays out of other headers.
 //
@@ -22,11 +23,8 @@ namespace syntropy {
 
 class BlockRing {
  public:
-  /// The blocks of the list take about so much. The directory of a million short names fits.
+  /// The blocks of the list take at most so much. The directory of a million short names fits.
   static constexpr uint64_t kBytes = uint64_t{24} << 20;
-
-  /// `block_bytes`: the usual size of a data block; not 0.
-  explicit BlockRing(uint64_t block_bytes) : max_blocks_(kBytes / block_bytes) {}
 
   /// The cache calls it for each block that it doesn't have.
   static void note_miss(std::string_view cache_key);
@@ -34,9 +32,14 @@ class BlockRing {
   void end_read(bool has_found_row, rocksdb::Cache& cache);
 
  private:
-  const uint64_t max_blocks_;
+  struct Block {
+    std::string cache_key;
+    uint64_t bytes = 0;
+  };
+
   std::mutex mutex_;
-  std::deque<std::string> cache_keys_;  // oldest first
+  std::deque<Block> blocks_;  // oldest first
+  uint64_t bytes_ = 0;        // of all of them
 };
 
 }  // namespace syntropy

@@ -124,7 +124,7 @@ class RocksBlockCache::Observer final : public rocksdb::SecondaryCache {
 #endif
 
 RocksBlockCache::RocksBlockCache(const RocksOptions& store)
-    : evicted_(std::make_shared<Evicted>(tables_)), ring_(store.block_bytes) {
+    : evicted_(std::make_shared<Evicted>(tables_)) {
   const uint64_t capacity_bytes = store.block_cache_bytes;
   rocksdb::LRUCacheOptions options;
   options.capacity = capacity_bytes;

@@ -72,7 +72,7 @@ TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
 }
 
 TEST_F(TableBlocksTest, BulkWorkAndSnapshotsDontFillTheCache) {
-  constexpr uint64_t kValueBytes = 4096;
+  constexpr uint64_t kValueBytes = 64 << 10;  // longer than a block usually is
   constexpr uint64_t kLongRows = 2 * BlockRing::kBytes / kValueBytes;
   const auto key = [](uint64_t i) { return "a" + std::to_string(i); };
   const std::unique_ptr<EngineBatch> batch = engine_->new_batch();

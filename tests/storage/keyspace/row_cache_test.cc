@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
+#include "storage/engine/bulk_work.h"
 
 namespace syntropy {
 namespace {
@@ -74,6 +75,16 @@ TEST(RowCache, HoldsWhatWasRead) {
   read_through(cache, "a", "1");
   EXPECT_EQ(cached(cache, "a"), "1");
   EXPECT_EQ(cached(cache, "b"), std::nullopt);
+}
+
+// Misses begin a pass that warms the cache.
+TEST(RowCache, CountsNoMissOfBulkWork) {
+  RowCache cache(1 << 20);
+  for (const bool is_bulk : {true, false}) {
+    const BulkWork bulk(is_bulk);
+    EXPECT_EQ(cached(cache, "a"), std::nullopt);
+    EXPECT_EQ(cache.stats().misses, is_bulk ? 0U : 1U);
+  }
 }
 
 TEST(RowCache, HidesARowWhileItIsWritten) {
