@@ -112,7 +112,7 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
   const RunTerms terms{turn.now_ms, lock_of(request), tier, may_spool};
   UnitScope unit(client, request, turn);
   const RunOutcome outcome = run_command(turn.tick, terms, [&] {
-    if (request.is_exec()) return call_transaction(client, request, tier, reply, turn);
+    if (request.is_exec()) return call_transaction(client, request, tier, output, turn);
     call(client, command, reply, turn);
   });
   if (outcome == RunOutcome::kDone) {
@@ -157,7 +157,8 @@ void CommandRunner::call(Client& client, const Command& command, ReplyWriter& re
 }
 
 void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTier tier,
-                                     ReplyWriter& reply, Turn& turn) const {
+                                     std::string* output, Turn& turn) const {
+  ReplyWriter reply(output, client.protocol);
   if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
   const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
   if (turn.copies != nullptr) turn.copies->unlock_keys();
@@ -179,21 +180,19 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
     if (exec.runs_scripts && is_given_up(turn.tick)) break;
     args.assign(queued.args.begin(), queued.args.end());
     const Command command{*queued.spec, args, exec.keys.only_slot()};
-    std::string own_reply;
-    ReplyWriter writer(&own_reply, client.protocol);
+    const size_t mark = reply.size();
     turn.tick.next_in_command();
     const std::string denied =
         access_refusal(server_, client, command.spec, args, AccessPath::kExec);
     const auto place = static_cast<size_t>(&queued - transaction.queue.data());
     if (!denied.empty()) {
-      writer.error(denied);
-    } else if (turn.copies == nullptr || !turn.copies->commit(place, turn.tick, writer)) {
-      call(client, command, writer, turn);
+      reply.error(denied);
+    } else if (turn.copies == nullptr || !turn.copies->commit(place, turn.tick, reply)) {
+      call(client, command, reply, turn);
     } else if (turn.unit != nullptr) {
       turn.unit->note_command(client.db, command.spec, args);
     }
-    account(client, command, own_reply, turn.lap(), turn);
-    reply.raw(own_reply);
+    account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);
     reply.set_protocol(client.protocol);
   }
   if (turn.copies != nullptr) turn.copies->finish(turn.tick);

@@ -51,7 +51,7 @@ class CommandRunner {
                std::chrono::nanoseconds elapsed, Turn& turn) const;
 
  private:
-  void call_transaction(Client& client, const Request& exec, ReadTier tier, ReplyWriter& reply,
+  void call_transaction(Client& client, const Request& exec, ReadTier tier, std::string* output,
                         Turn& turn) const;
   void count(Client& client, const CommandSpec& spec, std::string_view reply,
              std::chrono::nanoseconds elapsed, Turn& turn) const;
