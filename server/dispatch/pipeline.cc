@@ -104,13 +104,32 @@ void Pipeline::append(std::string_view fresh) {
   if (!fresh.empty()) needs_input_ = false;
 }
 
-void Pipeline::repeat(std::span<const std::string_view> args) {
-  std::string request;
-  ReplyWriter writer(&request, 2);
-  writer.array(args.size());
-  for (const std::string_view arg : args) writer.bulk(arg);
-  put_back(request);
+void Pipeline::repeat(ByteBuffer request) {
+  if (request.size() > std::max(kMaxCopiedRequestBytes, kept().size())) {
+    request.append(kept());
+    input_ = std::move(request);
+    executed_ = 0;
+    put_back({});
+  } else {
+    put_back(request.view());
+  }
   is_repeating_ = true;
+}
+
+ByteBuffer Pipeline::encode(std::span<const std::string_view> args) {
+  ByteBuffer request;
+  std::string framing;
+  ReplyWriter writer(&framing, 2);
+  writer.array(args.size());
+  for (const std::string_view arg : args) {
+    writer.bulk_header(arg.size());
+    request.append(framing);
+    request.append(arg);
+    framing.clear();
+    writer.end_bulk();
+  }
+  request.append(framing);
+  return request;
 }
 
 void Pipeline::put_back(std::string_view requests) {

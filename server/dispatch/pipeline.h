@@ -50,8 +50,11 @@ class Pipeline {
   // Between turns.
   /// Keeps bytes just received for the next turn.
   void append(std::string_view fresh);
-  /// Puts a request that was consumed, but not executed, back in front.
-  void repeat(std::span<const std::string_view> args);
+  /// Puts a request that was consumed, but not executed, back in front. It is from encode(). A long
+  /// one is not copied.
+  void repeat(ByteBuffer request);
+  /// The request as an array of bulks. Any thread.
+  static ByteBuffer encode(std::span<const std::string_view> args);
   /// Puts whole requests back in front, as they came.
   void put_back(std::string_view requests);
   /// How many of the received bytes are not consumed. Nullopt: repeat() has changed them.

@@ -173,7 +173,9 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
     Turn turn{tick, stats, *config, server.clock.wall_ms(), Turn::Clock::now()};
     const auto reply = std::make_shared<std::optional<std::string>>(
         Dispatcher(server).run_on_worker(connection->session, turn));
-    parts_.loop.post([this, connection, reply] {
+    const auto repeated = std::make_shared<ByteBuffer>(
+        *reply ? ByteBuffer() : Pipeline::encode(connection->session.worker_request().args()));
+    parts_.loop.post([this, connection, reply, repeated] {
       resume_after_script();  // before this client can start another long script
       Session& session = connection->session;
       if (*reply && session.output().empty()) {
@@ -181,7 +183,7 @@ void ParkedClients::start_worker(const ConnectionPtr& connection) {
       } else if (*reply) {
         session.output().append(**reply);
       } else {
-        session.pipeline().repeat(session.worker_request().args());
+        session.pipeline().repeat(std::move(*repeated));
       }
       const size_t request_bytes = session.worker_request().bytes();
       parts_.workers.dispose(request_bytes, std::move(session.worker_request()));
@@ -456,7 +458,8 @@ void ParkedClients::review(const ConnectionPtr& connection) {
   if ((!stepped_down && !to) || !withdraw(*connection)) return;
   if (client.proxied || parts_.server.is_set) {
     const std::vector<std::string>& args = client.waiter->args;
-    connection->session.pipeline().repeat(std::vector<std::string_view>(args.begin(), args.end()));
+    connection->session.pipeline().repeat(
+        Pipeline::encode(std::vector<std::string_view>(args.begin(), args.end())));
     return unblock(connection, {});
   }
   client.close_after_reply |= stepped_down;

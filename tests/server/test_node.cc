@@ -117,7 +117,7 @@ void TestNode::serve_worker(Session& session) {
   if (reply) {
     session.output() += *reply;
   } else {
-    session.pipeline().repeat(session.worker_request().args());
+    session.pipeline().repeat(Pipeline::encode(session.worker_request().args()));
   }
   session.resume();
 }

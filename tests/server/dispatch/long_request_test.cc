@@ -1,4 +1,4 @@
-// A long request is not copied on its way from the socket to a worker.
+// A long request is not copied on its way from the socket to a worker, or back.
 #include <gtest/gtest.h>
 
 #include <string>
@@ -54,9 +54,13 @@ TEST_P(HeldRequestTest, OutlivesThePipelinesBytesAndLeavesThoseBehindIt) {
   EXPECT_EQ(held.args().back().data() == place, value.size() > kLongBytes);
   EXPECT_GE(held.bytes(), value.size());
 
-  pipeline.repeat(held.args());
+  ByteBuffer repeated = Pipeline::encode(held.args());
+  repeated.set_capacity(bytes.size());
+  const char* const repeated_place = repeated.view().data();
+  pipeline.repeat(std::move(repeated));
   pipeline.begin({});
   ASSERT_EQ(pipeline.next(), ParseResult::kCommand);
+  EXPECT_EQ(pipeline.bytes().data() == repeated_place, value.size() > kLongBytes);
   EXPECT_TRUE(pipeline.bytes() == request({"RESTORE", "k", "0", value}));
   pipeline.consume();
   ASSERT_EQ(pipeline.next(), ParseResult::kCommand);
