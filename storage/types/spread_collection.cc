@@ -85,7 +85,7 @@ void SpreadCollection::visit_pages(const NextPage& next_page, const Visitor& vis
   visit_names(names, &places, visit);
 }
 
-// The pages' numbers are the order of their records, so each block of a table file is read once. In the
+// The pages' numbers are the order of their records, so neighbours share a block of a table file. In the
 // order of positions, each page would lie in another block than the one before.
 void SpreadCollection::walk_pages(uint64_t from, uint64_t to, const Visitor& visit) const {
   const auto next_page = [&]() -> std::optional<PartDirectory::Page> {

@@ -4,7 +4,7 @@
 //
 // RocksDB doesn't say which block a read has loaded. But a read that finds its row looks for the data
 // block last. So the block is that of the thread's last miss. RocksDB doesn't promise this order. If
-// it changes, a wrong block is erased, which costs a read; table_blocks_test.cc would notice.
+// it changes, other blocks are erased and the data blocks stay. No result depends on it.
 //
 // For files of storage/ only: RocksDB stays out of other headers.
 //

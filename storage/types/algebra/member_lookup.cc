@@ -52,7 +52,7 @@ void MemberLookup::choose_way() {
   }
   const uint64_t size = spread->size();
   const uint64_t scores = has_scores(members_.kind()) ? size : 0;
-  // Putting the names of a page into a table, and finding them there, costs about two more reads.
+  // An estimate: putting a page's names into a table, and finding them there, costs two more reads.
   const uint64_t reads_for_table =
       scores != 0 ? size / SpreadCollection::kMembersPerRead : 3 * spread->pages();
   if (expected_reads() < reads_for_table) return;

@@ -2,11 +2,11 @@
 //
 // In a spread sorted set, each lookup reads a part. In a spread set it reads a page of the directory,
 // unless the last lookup has read that page. Sets that one node has made list their members in the
-// same order, so the members of one set read each page of another set only once.
+// same order, so the members of one set read each page of another set of like size about once.
 //
 // Listing all members reads one page of the directory, or one node of the order index, for a dozen of
 // them or more. So it lists the members into a table as soon as the reads, made or to be expected, cost
-// as much as that. A command that stops early pays at most about twice what its lookups cost.
+// as much as that table. A command that stops early pays at most about twice what its lookups cost.
 //
 // Reads that fail are handled as in CollectionReader.
 //

@@ -1,4 +1,4 @@
-// A long request is not copied on its way from the socket to a worker, or back.
+// An I/O thread doesn't copy a long request on its way to a worker, or back.
 #include <gtest/gtest.h>
 
 #include <string>
