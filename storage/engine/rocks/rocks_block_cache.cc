@@ -123,9 +123,8 @@ class RocksBlockCache::Observer final : public rocksdb::SecondaryCache {
 
 #endif
 
-RocksBlockCache::RocksBlockCache(const RocksOptions& store)
+RocksBlockCache::RocksBlockCache(uint64_t capacity_bytes)
     : evicted_(std::make_shared<Evicted>(tables_)) {
-  const uint64_t capacity_bytes = store.block_cache_bytes;
   rocksdb::LRUCacheOptions options;
   options.capacity = capacity_bytes;
   const uint64_t shards = std::max<uint64_t>(1, capacity_bytes / kLeastShardBytes);

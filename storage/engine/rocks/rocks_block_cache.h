@@ -12,14 +12,13 @@
 
 #include "storage/engine/memory_divider.h"
 #include "storage/engine/rocks/block_ring.h"
-#include "storage/engine/rocks/rocks_options.h"
 #include "storage/engine/rocks/table_blocks.h"
 
 namespace syntropy {
 
 class RocksBlockCache {
  public:
-  explicit RocksBlockCache(const RocksOptions& store);
+  explicit RocksBlockCache(uint64_t capacity_bytes);
   ~RocksBlockCache();
 
   const std::shared_ptr<rocksdb::Cache>& cache() const { return cache_; }

@@ -32,12 +32,6 @@ class NoLog final : public rocksdb::Logger {
   void Logv(const char*, va_list) override {}
 };
 
-std::unique_ptr<RocksBlockCache> new_inspection_cache() {
-  RocksOptions ours;
-  ours.block_cache_bytes = kCacheBytes;
-  return std::make_unique<RocksBlockCache>(ours);
-}
-
 Result<rocksdb::Options> inspection_options(const RocksBlockCache& cache) {
   Result<rocksdb::Options> options = rocks_setup({}, cache.cache());
   if (!options.ok()) return options;
@@ -105,7 +99,7 @@ Result<std::unique_ptr<RocksInspection>> RocksInspection::open(const std::string
   }
 
   RocksEngine::Parts parts;
-  parts.block_cache = new_inspection_cache();
+  parts.block_cache = std::make_unique<RocksBlockCache>(kCacheBytes);
   Result<rocksdb::Options> options = inspection_options(*parts.block_cache);
   if (!options.ok()) return options.status();
   LogNumberFilter numbers;
@@ -166,7 +160,7 @@ Status RocksInspection::judge_log(const std::string& dir, uint64_t first_log) {
 }
 
 Status RocksInspection::verify(const File& table_file) const {
-  Result<rocksdb::Options> options = inspection_options(*new_inspection_cache());
+  Result<rocksdb::Options> options = inspection_options(RocksBlockCache(kCacheBytes));
   if (!options.ok()) return options.status();
   rocksdb::ReadOptions reading;
   reading.readahead_size = kReadAheadBytes;

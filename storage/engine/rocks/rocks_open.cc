@@ -241,7 +241,7 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   Status status = validate(options);
   if (!status.ok()) return status;
   RocksEngine::Parts parts;
-  parts.block_cache = std::make_unique<RocksBlockCache>(options);
+  parts.block_cache = std::make_unique<RocksBlockCache>(options.block_cache_bytes);
   Result<rocksdb::Options> rocks = rocks_setup(options, parts.block_cache->cache());
   if (!rocks.ok()) return rocks.status();
 

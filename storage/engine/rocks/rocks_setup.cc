@@ -94,7 +94,7 @@ Status set_compression(const RocksOptions& options, rocksdb::Options* rocks) {
 }  // namespace
 
 Result<rocksdb::Options> rocks_setup(const RocksOptions& options) {
-  return rocks_setup(options, RocksBlockCache(options).cache());
+  return rocks_setup(options, RocksBlockCache(options.block_cache_bytes).cache());
 }
 
 Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
