@@ -71,16 +71,19 @@ TEST_F(TableBlocksTest, OnlyBlocksOfDeletedFilesGo) {
   EXPECT_LT(left, of_one_prefix * 3 / 2);
 }
 
-TEST_F(TableBlocksTest, BulkWorkAndSnapshotsDontFillTheCache) {
-  constexpr uint64_t kValueBytes = 64 << 10;  // longer than a block usually is
-  constexpr uint64_t kLongRows = 2 * BlockRing::kBytes / kValueBytes;
+// The parameter is the length of a value.
+class BlockRingTest : public TableBlocksTest, public ::testing::WithParamInterface<uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(UsualAndLongBlocks, BlockRingTest, ::testing::Values(4 << 10, 64 << 10));
+
+TEST_P(BlockRingTest, BulkWorkAndSnapshotsDontFillTheCache) {
+  const uint64_t rows = 2 * BlockRing::kBytes / GetParam();
   const auto key = [](uint64_t i) { return "a" + std::to_string(i); };
   const std::unique_ptr<EngineBatch> batch = engine_->new_batch();
-  for (uint64_t i = 0; i < kLongRows; ++i) batch->put(key(i), std::string(kValueBytes, 'v'));
+  for (uint64_t i = 0; i < rows; ++i) batch->put(key(i), std::string(GetParam(), 'v'));
   ASSERT_TRUE(engine_->write(*batch).ok());
   const uint64_t at_first = cached_after_a_flush();
   const auto cached_by = [&](const std::function<bool(const std::string&)>& read) {
-    for (uint64_t i = 0; i < kLongRows; ++i) EXPECT_TRUE(read(key(i)));
+    for (uint64_t i = 0; i < rows; ++i) EXPECT_TRUE(read(key(i)));
     return engine_->block_cache_use().held_bytes - at_first;
   };
   const auto get = [&](const std::string& row) { return testing::get(*engine_, row).has_value(); };
@@ -92,7 +95,7 @@ TEST_F(TableBlocksTest, BulkWorkAndSnapshotsDontFillTheCache) {
       kLimit);
   {
     const BulkWork bulk(true);
-    EXPECT_EQ(testing::scan(*engine_, "a", "b").size(), kLongRows);
+    EXPECT_EQ(testing::scan(*engine_, "a", "b").size(), rows);
     EXPECT_LT(cached_by(get), kLimit);
   }
   EXPECT_GT(cached_by(get), kLimit);

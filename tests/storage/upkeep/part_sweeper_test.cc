@@ -51,7 +51,8 @@ TEST(PartSweeperTest, RemovesThePartsOfADeletedValueAndNoOthers) {
   EXPECT_FALSE(sweeper.has_work());
 }
 
-TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) {
+// Deletes sets of one slot that have just enough members for bulk work together, and sweeps them.
+void expect_small_dirty_set(const std::vector<std::string_view>& keys) {
   constexpr size_t kMembers = 5000;
   MemoryDisk disk(1, nullptr);
   disk.kill();
@@ -70,12 +71,9 @@ TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) {
   Tick tick(*keyspace);
   tick.begin_command(clock.wall_ms(), ReadTier::kDisk);
   tick.begin_write();
-  // No value has enough parts by itself.
-  const std::string_view keys[] = {"{t}a", "{t}b"};
-  for (size_t i = 0; i < 2; ++i) {
-    const auto half = std::span(members).subspan(i * kMembers / 2, kMembers / 2);
-    tick.put_elements(0, keys[i], RowKind::kSet, half, 0);
-  }
+  const size_t share = kMembers / keys.size();
+  for (size_t i = 0; i < keys.size(); ++i)
+    tick.put_elements(0, keys[i], RowKind::kSet, std::span(members).subspan(i * share, share), 0);
   ASSERT_TRUE(tick.commit().ok());
   tick.begin_write();
   for (const std::string_view key : keys) tick.erase(0, key);
@@ -86,8 +84,14 @@ TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) {
     ASSERT_TRUE(sweeper.step().ok());
     most_bytes = std::max(most_bytes, disk.dirty_bytes());
   }
-  EXPECT_EQ(scan(disk.engine(), {}, kRowKeysEnd).size(), 2U);  // the tombstones
+  EXPECT_EQ(scan(disk.engine(), {}, kRowKeysEnd).size(), keys.size());  // the tombstones
   EXPECT_LT(most_bytes, kMembers * 30);  // in one segment, each erased part would take 100 bytes
+}
+
+TEST(PartSweeperTest, LongSweepKeepsTheDirtySetSmall) { expect_small_dirty_set({"set"}); }
+
+TEST(PartSweeperTest, SweepOfSeveralShorterValuesKeepsTheDirtySetSmall) {
+  expect_small_dirty_set({"{t}a", "{t}b"});
 }
 
 }  // namespace
