@@ -18,6 +18,7 @@ syntropy_library(
           large/listing_batch.cc
           large/order_index.cc
           large/order_node.cc
+          large/page_read_ahead.cc
           large/part_check.cc
           large/part_directory.cc
           large/part_expiry.cc

@@ -44,8 +44,14 @@ std::string_view PartDirectory::key_of(uint64_t number) const {
   return key_;
 }
 
+RowRef PartDirectory::load(uint64_t number) const {
+  if (!rows_.is_frozen()) return rows_.record(key_of(number));
+  if (!read_ahead_) read_ahead_ = std::make_unique<PageReadAhead>(rows_, std::string(key_of(0)));
+  return read_ahead_->read(number, summary_.pages);
+}
+
 PartDirectory::Page PartDirectory::read(uint64_t number) const {
-  Page page{rows_.record(key_of(number)), {}};
+  Page page{load(number), {}};
   const std::optional<PartRecord> record =
       page.record ? decode_part_record(page.record->value()) : std::nullopt;
   ByteReader reader(record.value_or(PartRecord{}).body);

@@ -13,11 +13,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "storage/keyspace/large/page_read_ahead.h"
 #include "storage/keyspace/tick_rows.h"
 #include "storage/row/part_records.h"
 
@@ -38,7 +40,7 @@ class PartDirectory {
     RowRef record;
     std::vector<std::string_view> names;  // point into the record
   };
-  /// `number` is below PartSummary::pages.
+  /// `number` is below PartSummary::pages. In a snapshot, ascending numbers are the quickest.
   Page read(uint64_t number) const;
   /// The number of the page that has the name, if any has. There is at least one page.
   uint64_t page_of(std::string_view name) const { return page_at(position_of(name)); }
@@ -60,6 +62,7 @@ class PartDirectory {
   uint32_t position_of(std::string_view name) const;
   uint64_t page_at(uint32_t position) const;
   std::string_view key_of(uint64_t number) const;
+  RowRef load(uint64_t number) const;
   void write(uint64_t number, const std::vector<std::string_view>& names);
   void change(const Page& page, const Splice& names);
   uint64_t pages_wanted() const;
@@ -70,7 +73,8 @@ class PartDirectory {
   const PartOwner& owner_;
   const std::string_view head_key_;
   PartSummary& summary_;
-  mutable std::string key_;  // of the page that was named last
+  mutable std::string key_;                            // of the page that was named last
+  mutable std::unique_ptr<PageReadAhead> read_ahead_;  // null until a snapshot is read
 };
 
 }  // namespace syntropy
