@@ -11,7 +11,8 @@
 namespace syntropy {
 
 /// What a write is told that is refused for want of replicas.
-inline constexpr std::string_view kNoReplicas = "NOREPLICAS Not enough good replicas to write.";
+inline constexpr std::string_view kNoReplicasError =
+    "NOREPLICAS Not enough good replicas to write.";
 
 /// Replicas in good order; a node that isn't in a cluster (null) has none.
 inline uint64_t good_replicas(const ReplicationConfig& config, const Cluster* cluster) {

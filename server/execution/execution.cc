@@ -124,7 +124,7 @@ std::string admission_error(const Admission& admission, const Request& request,
     case RefusalCode::kDiskFailed:
       return disk_error(node.disk);
     case RefusalCode::kNoReplicas:
-      return std::string(kNoReplicas);
+      return std::string(kNoReplicasError);
     case RefusalCode::kNoQuorum:
       return no_quorum_error(node.routing->quorum);
     case RefusalCode::kStoreFull:

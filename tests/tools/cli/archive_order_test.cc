@@ -102,11 +102,11 @@ TEST_F(ArchiveOrderTest, ArchiveStopsWhereASlotGoesToAnUnknownNode) {
 }
 
 TEST(ArchiveEventsTest, FlushOfSeveralShardsIsOneEventWithTheEarliestTime) {
-  using Kind = BackupItem::Kind;
+  using ItemKind = BackupItem::Kind;
   const auto flush_at = [](uint64_t time_ms) {
-    return std::vector<BackupItem>{{Kind::kDatabases, 0, {}, {"\3\0", 2}},
-                                   {Kind::kTime, time_ms},
-                                   {Kind::kFlush, 1, {"\0\0", 2}}};
+    return std::vector<BackupItem>{{ItemKind::kDatabases, 0, {}, {"\3\0", 2}},
+                                   {ItemKind::kTime, time_ms},
+                                   {ItemKind::kFlush, 1, {"\0\0", 2}}};
   };
   ArchiveEvents found;
   found.note_items(0, flush_at(1005));
