@@ -109,6 +109,12 @@ class Lumps(unittest.TestCase):
         self.assertEqual(tidy.lumps(texts), [["a.cc", "c.cc", "d.cc"], ["b.cc"]])
         self.assertEqual(len(tidy.lumps(texts, size=1)), 4)
 
+    def test_a_type_is_known_by_its_name_and_not_by_its_base(self):
+        texts = {"a.cc": "enum class A : uint8_t {\nclass B final : public Base {\n",
+                 "b.cc": "enum class C : uint8_t {\nclass D final : public Base {\n",
+                 "c.cc": "struct B {\n"}
+        self.assertEqual(tidy.lumps(texts), [["a.cc", "b.cc"], ["c.cc"]])
+
     def test_a_constant_of_a_file_is_apart_from_one_of_a_header(self):
         texts = {"a.cc": '#include "a.h"\n', "a.h": "inline constexpr int kStep = 1;\n",
                  "b.cc": "namespace {\nconstexpr int kStep = 2;\n}\n"}

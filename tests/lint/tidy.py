@@ -23,9 +23,11 @@ LUMP = 230  # files, at most
 MIN_LUMP = 50
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
-# What a line that isn't indented defines: the name before the first of ( = [ { ; unless a member's.
+# What a line that isn't indented defines: the name before the first of ( = [ { ; or before the
+# colon that begins a type's bases, unless a member's.
 DEFINED = re.compile(
-    r"^(?!namespace|using namespace)\w[^(=\[{;\n]*?(?<!::)\b(\w+)\s*(?:[(=\[{;]|$)", re.MULTILINE)
+    r"^(?!namespace|using namespace)\w[^(=\[{;\n]*?(?<!::)\b(?!final\b|void\b)(\w+)(?: final)?"
+    r"\s*(?:[(=\[{;]|:(?!:)|$)", re.MULTILINE)
 TYPE = re.compile(r"^(?:struct|class|enum(?: class)?) (\w+)[^;{]*\{", re.MULTILINE)
 CONSTANT = re.compile(r"^(?:inline )?const(?:expr)? [^(=\[{;\n]*\b(k[A-Z]\w*)", re.MULTILINE)
 # The whole analyzer takes up to half a minute for a file, and this a second.
