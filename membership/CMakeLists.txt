@@ -54,4 +54,7 @@ syntropy_library(
           formation/shard_upkeep.cc
           given_slots.cc
   LINK syntropy_storage_base syntropy::xxhash)
-syntropy_lump(syntropy_membership 6)
+syntropy_lump(syntropy_membership 18)
+syntropy_lump_apart(base/facts.cc base/member_list.cc detector/detector_message.cc
+                    detector/failure_detector.cc)
+syntropy_lump_apart(detector/detector_view.cc)

@@ -11,3 +11,4 @@ syntropy_library(
           slot_sums.cc
           tree.cc
   LINK syntropy_storage_base syntropy::xxhash)
+syntropy_lump(syntropy_merkle 12)

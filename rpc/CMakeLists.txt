@@ -45,4 +45,6 @@ syntropy_library(
        Threads::Threads)
 # Not for those who use the bus.
 target_link_libraries(syntropy_rpc PRIVATE syntropy_rpc_schema)
-syntropy_lump(syntropy_rpc 8 codec_from_wire.cc codec_to_wire.cc)
+syntropy_lump(syntropy_rpc 16)
+syntropy_lump_apart(codec_from_wire.cc)
+syntropy_lump_apart(codec_to_wire.cc)

@@ -1,10 +1,10 @@
 # The tests, one folder per module. Each folder lists its programs with
 #
-#   syntropy_test(<name> SOURCES ... [LINK ...] [LABELS ...] [TIMEOUT <seconds>] [ALONE ...])
+#   syntropy_test(<name> SOURCES ... [LINK ...] [LABELS ...] [TIMEOUT <seconds>])
 #   syntropy_fuzzer(<name>_fuzz SOURCES ... [LINK ...])
 #
 # The first is a GoogleTest program of which every case is a test of ctest. Its files are compiled in
-# lumps, except the ALONE ones, whose names clash with others. The second is a libFuzzer
+# lumps; syntropy_lump_apart() is for those whose names clash with others. The second is a libFuzzer
 # program with its seeds in tests/fuzz/corpus/<name>, built by the `fuzz` preset alone.
 
 add_subdirectory(support)
@@ -46,7 +46,7 @@ syntropy_precompiled(
   LINK GTest::gmock syntropy_test_flags)
 
 function(syntropy_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TIMEOUT" "SOURCES;LINK;LABELS;ALONE")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TIMEOUT" "SOURCES;LINK;LABELS")
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT ${SYNTROPY_TEST_TIMEOUT})
   endif()
@@ -55,7 +55,7 @@ function(syntropy_test name)
     SOURCES ${ARG_SOURCES}
     LINK ${ARG_LINK} GTest::gmock GTest::gtest_main syntropy_test_flags
     PRECOMPILED precompiled_tests)
-  syntropy_lump(${name} 8 ${ARG_ALONE})
+  syntropy_lump(${name} 24)
   gtest_discover_tests(
     ${name}
     TEST_PREFIX ${name}.

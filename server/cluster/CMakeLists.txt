@@ -3,6 +3,7 @@ syntropy_library(
   syntropy_routing
   SOURCES cluster_plan.cc primary_watch.cc redirect.cc moves/slot_choice.cc
   LINK syntropy_membership syntropy_storage_base fmt::fmt)
+syntropy_lump(syntropy_routing 8)
 
 # A node's part in a cluster.
 syntropy_library(
@@ -38,4 +39,4 @@ syntropy_library(
        syntropy_trees
        spdlog::spdlog
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_cluster 5)
+syntropy_lump(syntropy_cluster 12)

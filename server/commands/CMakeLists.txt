@@ -103,8 +103,10 @@ syntropy_library(
        syntropy_membership syntropy_routing syntropy_rpc syntropy_trees
        OpenSSL::Crypto syntropy::xxhash
   PRECOMPILED precompiled_logging)
-syntropy_lump(
-  syntropy_commands 12
-  strings/bits.cc connection/client.cc cluster/cluster.cc server/command.cc server/digest.cc scripting/function.cc hashes/hash_expiry.cc strings/lcs.cc connection/pubsub.cc
-  cluster/reconcile.cc cluster/failover.cc
- cluster/sentinel.cc sets/set_algebra.cc sets/sets.cc)
+syntropy_lump(syntropy_commands 25)
+syntropy_lump_apart(cluster/cluster.cc cluster/cluster_view.cc cluster/failover.cc connection/client.cc
+                    server/command.cc sets/sets.cc strings/bits.cc strings/lcs.cc)
+syntropy_lump_apart(connection/pubsub.cc scripting/function.cc sets/set_algebra.cc)
+syntropy_lump_apart(cluster/reconcile.cc hashes/hash_expiry.cc)
+syntropy_lump_apart(server/digest.cc)
+syntropy_lump_apart(cluster/sentinel.cc)

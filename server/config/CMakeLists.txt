@@ -22,5 +22,8 @@ syntropy_library(syntropy_config
     text_file.cc
     values.cc
   LINK syntropy_resolver syntropy_membership syntropy_protocol fmt::fmt)
-syntropy_lump(syntropy_config 12 help.cc load.cc option_table.cc option_table_cluster.cc
-              option_table_redis.cc values.cc)
+syntropy_lump(syntropy_config 24)
+syntropy_lump_apart(help.cc load.cc option_table.cc)
+syntropy_lump_apart(option_table_cluster.cc)
+syntropy_lump_apart(option_table_redis.cc)
+syntropy_lump_apart(values.cc)

@@ -22,5 +22,6 @@ syntropy_library(
           ties.cc
   LINK syntropy_commands syntropy_proxy syntropy_routing syntropy_services syntropy_keyspace
   PRECOMPILED precompiled_logging)
-# The first five files are the way of every request. In one lump, their calls are inlined.
-syntropy_lump(syntropy_dispatch 5)
+syntropy_lump(syntropy_dispatch 15)
+# These five files are the way of every request. In one lump, their calls are inlined.
+syntropy_lump_apart(dispatcher.cc command_runner.cc resolve.cc pipeline.cc session.cc)

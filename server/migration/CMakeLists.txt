@@ -6,4 +6,4 @@ syntropy_library(
           aof_replay.cc redis_files.cc upstream_commands.cc upstream_scripts.cc
   LINK syntropy_commands syntropy_services syntropy_keyspace syntropy_protocol syntropy_config
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_migration 8)
+syntropy_lump(syntropy_migration 16)

@@ -12,4 +12,4 @@ syntropy_library(
     guest_port.cc
   LINK syntropy_dispatch syntropy_cluster syntropy_system Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_network 6)
+syntropy_lump(syntropy_network 12)

@@ -20,7 +20,7 @@ syntropy_library(
     store_threads.cc
   LINK syntropy_sites syntropy_network syntropy_cluster syntropy_migration syntropy_trees
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_node 7)
+syntropy_lump(syntropy_node 20)
 
 # Public headers include each other as an installation has them: "syntropy/status.h".
 target_include_directories(syntropy_node PUBLIC ${PROJECT_SOURCE_DIR}/server/public)
@@ -30,3 +30,4 @@ syntropy_executable(
   SOURCES daemon.cc main.cc start_check.cc
   LINK syntropy_dashboard syntropy_node syntropy::jemalloc
   PRECOMPILED precompiled_logging)
+syntropy_lump(syntropyd 8)

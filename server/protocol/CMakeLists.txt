@@ -5,3 +5,6 @@ syntropy_library(
           client/node_connection.cc client/client_socket.cc resp/reply_reader.cc resp/dialect.cc
           resp/double_text.cc
   LINK syntropy_system syntropy::lzf Boost::headers)
+syntropy_lump(syntropy_protocol 16)
+syntropy_lump_apart(rdb/rdb_string.cc)
+syntropy_lump_apart(rdb/rdb_writer.cc)

@@ -5,3 +5,4 @@ syntropy_library(
   LINK syntropy_commands syntropy_routing syntropy_rpc syntropy_services syntropy_config
        Boost::headers Threads::Threads
   PRECOMPILED precompiled_logging)
+syntropy_lump(syntropy_proxy 8)

@@ -36,4 +36,4 @@ set_property(
   SOURCE version.cc
   APPEND
   PROPERTY COMPILE_DEFINITIONS SYNTROPY_VERSION="${PROJECT_VERSION}")
-syntropy_lump(syntropy_services 8)
+syntropy_lump(syntropy_services 16)

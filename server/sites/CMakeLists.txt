@@ -21,4 +21,4 @@ syntropy_library(
           site_upkeep.cc
   LINK syntropy_cluster syntropy::zstd
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_sites 8)
+syntropy_lump(syntropy_sites 20)

@@ -9,3 +9,4 @@ syntropy_library(
     sd_notify.cc
     tls.cc
   LINK syntropy_storage_base syntropy_tls fmt::fmt)
+syntropy_lump(syntropy_system 8)

@@ -33,4 +33,5 @@ syntropy_library(
           rocks/table_blocks.cc
           rocks/wal_audit.cc
   LINK syntropy_row syntropy::xxhash syntropy::rocksdb Threads::Threads)
-syntropy_lump(syntropy_engine 13 descriptor_pool.cc rocks/rocks_salvage.cc)
+syntropy_lump(syntropy_engine 16)
+syntropy_lump_apart(descriptor_pool.cc rocks/rocks_salvage.cc)

@@ -55,7 +55,9 @@ syntropy_library(
           tick_scan.cc
   LINK syntropy_log syntropy::xxhash
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_keyspace 12 keyspace.cc cache/row_cache.cc)
+syntropy_lump(syntropy_keyspace 13)
+syntropy_lump_apart(keyspace.cc)
+syntropy_lump_apart(cache/row_cache.cc)
 
 # Each command hashes several short keys. This saves a call into the shared library for each.
 target_compile_definitions(syntropy_keyspace PRIVATE XXH_INLINE_ALL)

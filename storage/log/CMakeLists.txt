@@ -5,3 +5,4 @@ syntropy_library(
           replication_log.cc
           unit_table.cc
   LINK syntropy_engine)
+syntropy_lump(syntropy_log 8)

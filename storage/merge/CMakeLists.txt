@@ -19,5 +19,5 @@ syntropy_library(
           site_rows.cc
   LINK syntropy_keyspace
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_merge 12)
+syntropy_lump(syntropy_merge 20)
 target_compile_definitions(syntropy_merge PRIVATE XXH_INLINE_ALL)

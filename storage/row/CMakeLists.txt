@@ -2,7 +2,6 @@ syntropy_library(
   syntropy_row
   SOURCES collection.cc
           collection_edit.cc
-          counter.cc
           hyperloglog.cc
           list_place.cc
           local_records.cc
@@ -19,9 +18,11 @@ syntropy_library(
           unit.cc
           sites/collection_delta.cc
           sites/site_list.cc
+          counter.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
-syntropy_lump(syntropy_row 16 counter.cc)
+syntropy_lump(syntropy_row 16)
+syntropy_lump_apart(counter.cc)
 if(SYNTROPY_SANITIZE)
   # GCC needs many minutes for a gnu::flatten function whose callees are instrumented.
   set_source_files_properties(collection.cc collection_edit.cc

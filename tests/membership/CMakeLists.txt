@@ -45,3 +45,5 @@ syntropy_test(
     older_disk_test.cc
     stale_lease_test.cc
   LINK syntropy_membership)
+syntropy_lump_apart(detector/detector_serves_test.cc gossip/flow_control_test.cc)
+syntropy_lump_apart(detector/detector_faults_test.cc)

@@ -12,3 +12,4 @@ syntropy_test(
           sketch_test.cc
           tree_test.cc
   LINK syntropy_merkle)
+syntropy_lump_apart(census_test.cc)

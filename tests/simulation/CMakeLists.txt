@@ -22,7 +22,7 @@ syntropy_library(
           virtual_work.cc
           world.cc
   LINK syntropy_admission memory_engine memory_network syntropy_types syntropy_cluster syntropy_trees syntropy::xxhash)
-syntropy_lump(simulation 5)
+syntropy_lump(simulation 24)
 
 syntropy_executable(simulate_cluster SOURCES simulate_cluster.cc LINK simulation syntropy::jemalloc)
 

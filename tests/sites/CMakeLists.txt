@@ -11,7 +11,7 @@ syntropy_library(
           site_world.cc
   LINK simulation syntropy_sites
   PRECOMPILED precompiled_logging)
-syntropy_lump(site_simulation 4)
+syntropy_lump(site_simulation 12)
 
 syntropy_executable(simulate_sites SOURCES simulate_sites.cc LINK site_simulation syntropy::jemalloc)
 

@@ -49,9 +49,12 @@ syntropy_test(
     merge/early_acknowledgement_test.cc
     row/spool_records_test.cc
   LINK memory_engine syntropy_types)
-# They have names that others have as well.
-set_source_files_properties(keyspace/clock_records_test.cc types/collection_model_test.cc merge/collection_nodes_test.cc row/collection_test.cc merge/purge_replicas_test.cc merge/purge_rows_test.cc merge/purge_scan_test.cc
-                            engine/rocks_power_test.cc keyspace/row_cache_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+syntropy_lump_apart(engine/engine_test.cc engine/rocks_power_test.cc keyspace/row_cache_test.cc
+                    log/replication_log_test.cc merge/merge_rows_test.cc merge/purge_rows_test.cc
+                    merge/purge_scan_test.cc row/merge_test.cc)
+syntropy_lump_apart(keyspace/clock_records_test.cc row/counter_test.cc types/collection_model_test.cc)
+syntropy_lump_apart(merge/collection_nodes_test.cc merge/purge_replicas_test.cc)
+syntropy_lump_apart(row/collection_test.cc)
 
 syntropy_test(set_back_clock_tests SOURCES keyspace/set_back_clock_test.cc LINK memory_engine syntropy_upkeep)
 syntropy_test(logged_engine_tests SOURCES engine/logged_engine_test.cc engine/splice_test.cc

@@ -19,3 +19,4 @@ syntropy_executable(
   SOURCES load/main.cc load/load_run.cc load/request_maker.cc
   LINK syntropy_protocol CLI11::CLI11
   PRECOMPILED precompiled_cli)
+syntropy_lump(syntropy_bench_load 8)

@@ -36,7 +36,9 @@ target_link_libraries(
                       CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt OpenSSL::SSL
                       OpenSSL::Crypto)
 syntropy_use_precompiled(syntropy_cli precompiled_cli)
-syntropy_lump(syntropy_cli 13)
+syntropy_lump(syntropy_cli 30)
+syntropy_lump_apart(compare/comparison.cc compare/comparison_report.cc compare/key_repair.cc
+                    compare/node_side.cc)
 
 add_library(
   syntropy_backup STATIC
@@ -58,8 +60,8 @@ add_library(
   backup/s3_store.cc)
 target_link_libraries(syntropy_backup PUBLIC syntropy_cli syntropy::lzf syntropy::xxhash Boost::headers
                                              CURL::libcurl)
-syntropy_use_precompiled(syntropy_backup precompiled_cli)
-syntropy_lump(syntropy_backup 8)
+syntropy_use_precompiled(syntropy_backup precompiled_common)
+syntropy_lump(syntropy_backup 20)
 
 add_library(
   syntropy_follow STATIC
@@ -71,7 +73,7 @@ add_library(
   follow/source_stream.cc
   follow/switch_over.cc)
 target_link_libraries(syntropy_follow PUBLIC syntropy_backup syntropy_migration)
-syntropy_use_precompiled(syntropy_follow precompiled_cli)
+syntropy_use_precompiled(syntropy_follow precompiled_common)
 syntropy_lump(syntropy_follow 7)
 
 syntropy_executable(
@@ -103,4 +105,5 @@ syntropy_executable(
   LINK syntropy_admin syntropy_backup syntropy_cli syntropy_cluster syntropy_follow syntropy_node
        syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
-syntropy_lump(syntropy 7 import/aof_conversion.cc help_formatter.cc)
+syntropy_lump(syntropy 24)
+syntropy_lump_apart(help_formatter.cc import/aof_conversion.cc)

@@ -50,14 +50,31 @@ function(syntropy_use_precompiled target name)
   endif()
 endfunction()
 
-# Compiles the sources of <target> in lumps of <size>: for files whose time goes into the same
-# templates again and again. The debug preset compiles each by itself, like an editor.
-# Further arguments are files that stay alone, for they have names that others have as well.
+# Compiles the sources of <target> in lumps of at most <size> files, in their order. A third of a compiler's
+# time goes into the headers and their templates, and a lump pays for these once. A lump of 5,000 lines
+# takes about 1 GiB. The debug preset compiles each file by itself, like an editor.
 function(syntropy_lump target size)
-  if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${size})
-    set_property(SOURCE ${ARGN} PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
+  if(CMAKE_DISABLE_PRECOMPILE_HEADERS)
+    return()
   endif()
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  set(index 0)
+  foreach(source IN LISTS sources)
+    math(EXPR lump "${index} / ${size}")
+    math(EXPR index "${index} + 1")
+    set_property(SOURCE ${source} PROPERTY UNITY_GROUP ${lump})
+  endforeach()
+endfunction()
+
+# After syntropy_lump(): takes the files out of their lumps, and makes one more lump of them. It is for
+# files that have names which others have as well. A single file is compiled by itself.
+function(syntropy_lump_apart first)
+  set(lump "")
+  if(ARGN)
+    string(MAKE_C_IDENTIFIER ${first} lump)
+  endif()
+  set_property(SOURCE ${first} ${ARGN} PROPERTY UNITY_GROUP ${lump})
 endfunction()
 
 syntropy_precompiled(precompiled_common)
@@ -72,6 +89,7 @@ syntropy_precompiled(
   HEADERS ${CMAKE_CURRENT_LIST_DIR}/precompiled_logging.h
   LINK fmt::fmt spdlog::spdlog)
 if(SYNTROPY_BUILD_PROGRAMS)
+  # Only for targets that use CLI11: each file pays seconds for its templates, even an empty one.
   syntropy_precompiled(
     precompiled_cli
     HEADERS <CLI/CLI.hpp>

@@ -24,4 +24,5 @@ target_link_libraries(syntropy_dashboard PUBLIC syntropy_flags syntropy_admin sy
                                                 nlohmann_json::nlohmann_json)
 # Its speed matters less than the time to compile it.
 target_compile_options(syntropy_dashboard PRIVATE $<$<CONFIG:Release>:-Og>)
-syntropy_lump(syntropy_dashboard 10 http_parser.cc ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
+syntropy_lump(syntropy_dashboard 12)
+syntropy_lump_apart(http_parser.cc)

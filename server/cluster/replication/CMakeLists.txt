@@ -12,4 +12,4 @@ syntropy_library(
           unit_copy.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
        syntropy::lzf)
-syntropy_lump(syntropy_replication 8)
+syntropy_lump(syntropy_replication 12)

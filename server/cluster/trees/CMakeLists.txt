@@ -17,4 +17,4 @@ syntropy_library(
           slot_marks.cc
   LINK syntropy_system syntropy_merkle syntropy_upkeep fmt::fmt spdlog::spdlog syntropy::xxhash
   PRECOMPILED precompiled_logging)
-syntropy_lump(syntropy_trees 6)
+syntropy_lump(syntropy_trees 16)

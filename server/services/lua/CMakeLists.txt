@@ -15,4 +15,4 @@ syntropy_library(
     string_table.cc
     struct_pack.cc
   LINK syntropy_protocol syntropy::lua syntropy::xxhash OpenSSL::Crypto)
-syntropy_lump(syntropy_lua 6)
+syntropy_lump(syntropy_lua 16)

@@ -37,8 +37,9 @@ syntropy_test(
     unknown_command_test.cc
     ../../support/fake_cluster.cc
     ../../support/test_services.cc
-  LINK memory_engine syntropy_commands syntropy_services
-  ALONE client_test.cc cluster_view_test.cc server_test.cc)
+  LINK memory_engine syntropy_commands syntropy_services)
+syntropy_lump_apart(client_test.cc cluster_view_test.cc)
+syntropy_lump_apart(server_test.cc)
 
 # The same tests under the other conditions of command_fixture.h, but for those that the arguments name.
 function(syntropy_command_condition name)

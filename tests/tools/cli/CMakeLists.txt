@@ -20,8 +20,8 @@ syntropy_test(
     store_home_test.cc
     value_repair_test.cc
     value_repair_property_test.cc
-  LINK memory_engine syntropy_follow syntropy::jemalloc
-  ALONE endpoint_test.cc)
+  LINK memory_engine syntropy_follow syntropy::jemalloc)
+syntropy_lump_apart(endpoint_test.cc)
 
 # The binary itself, against nodes of its own.
 find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)

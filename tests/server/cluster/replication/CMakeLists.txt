@@ -14,5 +14,6 @@ syntropy_test(
           stream_test.cc
           unheard_rows_test.cc
     equal_rows_test.cc
-  LINK memory_engine syntropy_moves
-  ALONE follow_plan_test.cc hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)
+  LINK memory_engine syntropy_moves)
+syntropy_lump_apart(follow_plan_test.cc)
+syntropy_lump_apart(hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)
