@@ -368,11 +368,10 @@ Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
 std::optional<SlotRange> RowTrees::next_to_read() {
   constexpr unsigned kMostSlots = 64;
   if (stale_slots_ + outgrown_slots_ == 0) return std::nullopt;
-  const auto wanted = [&](size_t slot) { return stale_[slot] || outgrown_[slot]; };
   size_t first = read_from_ % kSlotCount;
-  while (!wanted(first)) first = (first + 1) % kSlotCount;
+  while (!is_wanted(first)) first = (first + 1) % kSlotCount;
   size_t last = first;
-  while (last + 1 < kSlotCount && last + 1 < first + kMostSlots && wanted(last + 1)) ++last;
+  while (last + 1 < kSlotCount && last + 1 < first + kMostSlots && is_wanted(last + 1)) ++last;
   read_from_ = last + 1;
   return SlotRange{static_cast<uint16_t>(first), static_cast<uint16_t>(last)};
 }
@@ -410,8 +409,26 @@ void RowTrees::keep_up(std::span<NewSlot> slots) {
 }
 
 Status RowTrees::read_slots(const SlotRange& range) {
-  constexpr uint64_t kRowsPerCatchUp = 8192;
   const std::lock_guard one(read_mutex_);
+  return rebuild_slots(range);
+}
+
+// Another thread may have read these slots since next_to_read() has named them.
+Status RowTrees::read_wanted_slots(SlotRange range) {
+  const std::lock_guard one(read_mutex_);
+  {
+    const auto lock = catch_up();
+    if (!is_wanted(range.first)) return {};
+    uint16_t last = range.first;
+    while (last < range.last && is_wanted(last + 1U)) ++last;
+    range.last = last;
+  }
+  return rebuild_slots(range);
+}
+
+// With read_mutex_.
+Status RowTrees::rebuild_slots(const SlotRange& range) {
+  constexpr uint64_t kRowsPerCatchUp = 8192;
   std::vector<NewSlot> slots = begin_new_slots(range);
   const FrozenRows rows = freeze_rows([&] {
     const std::lock_guard lock(noted_mutex_);
@@ -465,7 +482,7 @@ Status RowTrees::make_ready() {
       range = next_to_read();
     }
     if (!range) return {};
-    const Status read = read_slots(*range);
+    const Status read = read_wanted_slots(*range);
     if (!read.ok()) return read;
   }
 }
@@ -586,7 +603,7 @@ std::chrono::milliseconds RowTrees::upkeep() {
   }
   Status done;
   if (range) {
-    done = read_slots(*range);
+    done = read_wanted_slots(*range);
   } else if (save_due()) {
     done = save();
   }

@@ -221,7 +221,10 @@ class RowTrees final : private CommitListener {
   void apply(const MarkChange& change);
   void note_outgrown(uint16_t slot);
   void note_shrunk_slots();
+  bool is_wanted(size_t slot) const { return stale_[slot] || outgrown_[slot]; }
   std::optional<SlotRange> next_to_read();
+  Status read_wanted_slots(SlotRange range);
+  Status rebuild_slots(const SlotRange& range);
   std::vector<NewSlot> begin_new_slots(const SlotRange& range);
   static void add_changes(const Reading& since, std::span<NewSlot> slots);
   void keep_up(std::span<NewSlot> slots);

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <future>
@@ -461,6 +462,27 @@ TEST(RowTrees, KeepUpWithWritersWhileALargeSlotIsRead) {
   change_keys_from(4);
   stop.finish();
   EXPECT_EQ(node.expect_right(), static_cast<uint64_t>(kKeys));
+}
+
+TEST(RowTrees, ReadASlotOnceThoughSeveralThreadsWaitForIt) {
+  TreeNode node(/*replicated=*/false);
+  constexpr int kKeys = 20'000;
+  make_stale_slot(node, kKeys);
+  ASSERT_TRUE(node.trees().make_ready().ok());
+  const uint64_t before = node.trees().stats().rows_read;
+  node.trees().rebuild_later(slot_of("{t}"));
+  const auto make_ready = [&] { EXPECT_TRUE(node.trees().make_ready().ok()); };
+  ThreadStop stop(StopPoint::kSlotRowsSummed);
+  stop.start(make_ready);
+  std::atomic<bool> has_begun{false};
+  std::thread other([&] {
+    has_begun = true;
+    make_ready();
+  });
+  while (!has_begun) std::this_thread::yield();
+  stop.finish();
+  other.join();
+  EXPECT_EQ(node.trees().stats().rows_read - before, static_cast<uint64_t>(kKeys));
 }
 
 TEST(RowTrees, ReadAStaleSlotAgainIfItHasVeryManyRows) {
