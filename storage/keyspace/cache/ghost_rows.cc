@@ -91,7 +91,7 @@ void GhostRows::add(uint64_t hash, std::string_view row_key, std::string_view va
                    .digest_high = digest.high >> kUnusedDigestBits,
                    .expiry_low = view->expires_at_ms % (uint64_t{1} << kExpiryLowBits),
                    .expiry_high = view->expires_at_ms >> kExpiryLowBits,
-                   .size_log2 = std::bit_width(value.size()) - 1,
+                   .size_log2 = static_cast<uint64_t>(std::bit_width(value.size())) - 1,
                    .fingerprint = fingerprint_of(row_key)});
   ++size_;
   assert(bytes_ <= max_bytes_);
