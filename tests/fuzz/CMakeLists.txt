@@ -4,7 +4,7 @@
 
 if(SYNTROPY_BUILD_FUZZERS)
   # With a precompiled header, clang 14 leaves out a template of fmt 9 that spdlog calls.
-  set_target_properties(syntropy_sites PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  set_target_properties(syntropy_access syntropy_sites PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 else()
   syntropy_library(fuzz_smoke_main SOURCES smoke_main.cc)
 endif()
