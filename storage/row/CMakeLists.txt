@@ -21,6 +21,7 @@ syntropy_library(
           counter.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
+# With all files in one lump, GCC 12 wrongly warns of an array's bounds in encode_delivery().
 syntropy_lump(syntropy_row 16)
 syntropy_lump_apart(counter.cc)
 if(SYNTROPY_SANITIZE)

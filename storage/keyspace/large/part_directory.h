@@ -40,7 +40,7 @@ class PartDirectory {
     RowRef record;
     std::vector<std::string_view> names;  // point into the record
   };
-  /// `number` is below PartSummary::pages. In a snapshot, ascending numbers are the quickest.
+  /// `number` is below PartSummary::pages. In a snapshot, pages in a row are the quickest.
   Page read(uint64_t number) const;
   /// The number of the page that has the name, if any has. There is at least one page.
   uint64_t page_of(std::string_view name) const { return page_at(position_of(name)); }
