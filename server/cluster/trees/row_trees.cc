@@ -23,7 +23,7 @@ constexpr auto kUpkeepInterval = std::chrono::milliseconds(20);
 constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while nothing changes
 // Unhashed rows are hashed so often, while they are still in memory.
 constexpr auto kHashingInterval = std::chrono::seconds(10);
-constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a failure
+constexpr auto kRetryInterval = std::chrono::milliseconds(5000);  // after a failure
 // Changes that wait for the tree before writers have to help.
 constexpr size_t kMostNoted = size_t{1} << 21;
 // Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.
@@ -367,7 +367,9 @@ Result<RowTrees::Frozen> RowTrees::freeze(const SlotRanges& slots,
 
 std::optional<SlotRange> RowTrees::next_to_read() {
   constexpr unsigned kMostSlots = 64;
-  if (stale_slots_ + outgrown_slots_ == 0) return std::nullopt;
+  const auto lock = catch_up();
+  if (!has_wanted_slots()) return std::nullopt;
+  const auto is_wanted = [&](size_t slot) { return stale_[slot] || outgrown_[slot]; };
   size_t first = read_from_ % kSlotCount;
   while (!is_wanted(first)) first = (first + 1) % kSlotCount;
   size_t last = first;
@@ -413,17 +415,11 @@ Status RowTrees::read_slots(const SlotRange& range) {
   return rebuild_slots(range);
 }
 
-// Another thread may have read these slots since next_to_read() has named them.
-Status RowTrees::read_wanted_slots(SlotRange range) {
+// Chooses them with read_mutex_, or it might choose those that another thread is reading.
+Status RowTrees::read_next_slots() {
   const std::lock_guard one(read_mutex_);
-  {
-    const auto lock = catch_up();
-    if (!is_wanted(range.first)) return {};
-    uint16_t last = range.first;
-    while (last < range.last && is_wanted(last + 1U)) ++last;
-    range.last = last;
-  }
-  return rebuild_slots(range);
+  const std::optional<SlotRange> range = next_to_read();
+  return range ? rebuild_slots(*range) : Status();
 }
 
 // With read_mutex_.
@@ -476,13 +472,8 @@ void RowTrees::replace_slot(uint16_t slot, NewSlot& with) {
 
 Status RowTrees::make_ready() {
   while (true) {
-    std::optional<SlotRange> range;
-    {
-      const auto lock = catch_up();
-      range = next_to_read();
-    }
-    if (!range) return {};
-    const Status read = read_wanted_slots(*range);
+    if (const auto lock = catch_up(); !has_wanted_slots()) return {};
+    const Status read = read_next_slots();
     if (!read.ok()) return read;
   }
 }
@@ -592,22 +583,22 @@ std::chrono::milliseconds RowTrees::upkeep() {
       const AllHashed hashed(*this);
     }
   }
-  std::optional<SlotRange> range;
+  bool reads = false;
   {
     const auto lock = catch_up();
     note_shrunk_slots();
     // The leaves of an outgrown slot are coarse, but right. They can wait while writers have to.
-    if (stale_slots_ != 0 || !keyspace_.engine().is_behind()) range = next_to_read();
+    reads = (stale_slots_ != 0 || !keyspace_.engine().is_behind()) && has_wanted_slots();
     const bool idle = std::exchange(applied_at_upkeep_, applied_) == applied_;
     upkeep_interval_ = idle ? std::min(2 * upkeep_interval_, kMostIdleInterval) : kUpkeepInterval;
   }
   Status done;
-  if (range) {
-    done = read_wanted_slots(*range);
+  if (reads) {
+    done = read_next_slots();
   } else if (save_due()) {
     done = save();
   }
-  if (done.ok()) return range ? std::chrono::milliseconds(0) : upkeep_interval_;
+  if (done.ok()) return reads ? std::chrono::milliseconds(0) : upkeep_interval_;
   spdlog::warn("cannot update the trees: {}", done.message());
   return kRetryInterval;
 }
