@@ -3,13 +3,11 @@
 // Thread safety: one thread.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "tests/support/memory_engine.h"
 
@@ -47,7 +45,7 @@ class CountingIterator final : public EngineIterator {
   Work& work_;
 };
 
-class CountingEngine final : public Engine {
+class CountingEngine final : public MemoryEngine {
  public:
   Work work;
 
@@ -56,36 +54,19 @@ class CountingEngine final : public Engine {
     ++work.lookups;
     work.lookups_backwards += key < last_key_;
     last_key_ = key;
-    return memory_.get(key, tier, value);
+    return MemoryEngine::get(key, tier, value);
   }
   std::unique_ptr<EngineIterator> iterate(std::string lower, std::string upper,
                                           const EngineSnapshot* snapshot) override {
     return std::make_unique<CountingIterator>(
-        memory_.iterate(std::move(lower), std::move(upper), snapshot), work);
+        MemoryEngine::iterate(std::move(lower), std::move(upper), snapshot), work);
   }
   Status write(EngineBatch& batch) override {
     work.bytes_written += batch.bytes();
-    return memory_.write(batch);
-  }
-
-  std::unique_ptr<EngineBatch> new_batch() override { return memory_.new_batch(); }
-  Status sync() override { return memory_.sync(); }
-  Status health() const override { return memory_.health(); }
-  Status recover() override { return memory_.recover(); }
-  std::unique_ptr<EngineSnapshot> snapshot() override { return memory_.snapshot(); }
-  Status checkpoint(const std::string& dir) override { return memory_.checkpoint(dir); }
-  Status flush() override { return memory_.flush(); }
-  Status compact(std::string_view lower, std::string_view upper,
-                 std::atomic<bool>* cancelled) override {
-    return memory_.compact(lower, upper, cancelled);
-  }
-  EngineStats stats() const override { return memory_.stats(); }
-  std::vector<uint64_t> sizes(const std::vector<std::string>& bounds) const override {
-    return memory_.sizes(bounds);
+    return MemoryEngine::write(batch);
   }
 
  private:
-  MemoryEngine memory_;
   std::string last_key_;
 };
 

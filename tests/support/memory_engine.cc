@@ -79,7 +79,7 @@ class MemoryEngine::Iterator final : public EngineIterator {
   bool valid() const override { return valid_; }
   std::string_view key() const override { return assert(valid_), key_; }
   std::string_view value() const override { return assert(valid_), value_; }
-  Status status() const override { return {}; }
+  Status status() const override { return status_; }
 
  private:
   // Stops at the first key from `at` on that was there at the iterator's moment.
@@ -88,6 +88,10 @@ class MemoryEngine::Iterator final : public EngineIterator {
     for (; at != engine_.live_.end() && within(at->first, lower_, upper_); ++at) {
       const std::string* value = engine_.find(at->first, at_);
       if (value == nullptr) continue;
+      if (at->first == engine_.damaged_) {
+        status_ = Status::corruption("injected");
+        return;
+      }
       key_ = at->first;
       value_ = *value;
       valid_ = true;
@@ -102,6 +106,7 @@ class MemoryEngine::Iterator final : public EngineIterator {
   std::string key_;
   std::string value_;
   bool valid_ = false;
+  Status status_;
 };
 
 MemoryEngine::MemoryEngine(const PurgeFilter* purge) : purge_(purge) {}

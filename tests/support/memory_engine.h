@@ -26,7 +26,7 @@
 
 namespace syntropy {
 
-class MemoryEngine final : public Engine {
+class MemoryEngine : public Engine {
  public:
   /// An empty store. `purge` may be null (nothing is dropped); it must outlive the engine.
   explicit MemoryEngine(const PurgeFilter* purge = nullptr);
@@ -68,6 +68,9 @@ class MemoryEngine final : public Engine {
   void fail_next_sync(Status status);
   void fail_next_read(Status status);
   void fail_next_recover(Status status);
+  /// From now on, an iterator fails with kCorruption when it comes to this key. To be set while no
+  /// other thread uses the engine.
+  void damage(std::string key) { damaged_ = std::move(key); }
   /// Called once, by the next iterate() on a snapshot: what it does comes after that. To be set while
   /// no other thread uses the engine.
   void before_next_walk(std::function<void()> act) { before_walk_ = std::move(act); }
@@ -112,6 +115,7 @@ class MemoryEngine final : public Engine {
 
   const PurgeFilter* const purge_;
   std::function<void()> before_walk_;
+  std::optional<std::string> damaged_;
   std::atomic<bool> is_behind_{false};
   mutable std::atomic<uint64_t> behind_checks_{0};
   mutable std::mutex mutex_;  // guards all below

@@ -46,7 +46,7 @@ class SyncedTicks {
   }
   bool is_durable(std::string_view key) {
     std::string value;
-    return engine.memory().get_durable(key, &value).ok();
+    return engine.get_durable(key, &value).ok();
   }
   void end() { durability_.reset(); }
   Durability& durability() { return *durability_; }
@@ -78,7 +78,7 @@ TEST(SyncOrder, WhatIsWrittenDuringARecoveryWaitsForTheNextSync) {
   std::promise<Durability::Point> late;
   ticks.engine.recovered = [&] { late.set_value(ticks.write("late")); };
   const Durability::Point first = ticks.write("first");
-  ticks.engine.memory().fail_next_sync(Status::io_error("injected"));
+  ticks.engine.fail_next_sync(Status::io_error("injected"));
   EXPECT_FALSE(ticks.wait(first).ok());
   ASSERT_TRUE(ticks.wait(late.get_future().get()).ok());
   EXPECT_TRUE(ticks.is_durable("first"));
@@ -113,13 +113,13 @@ TEST(SyncOrder, EverySecondAWriterWaitsWhenTheOldestWriteIsUnsyncedForTooLong) {
   uint64_t syncs = 0;
   do {  // The thread may sync in the midst of it; then it shows nothing.
     ASSERT_TRUE(ticks.durability().sync_now().ok());
-    syncs = ticks.engine.memory().syncs();
+    syncs = ticks.engine.syncs();
     ticks.write("oldest");
     ticks.clock.advance_ms(1500);
     in_time = ticks.write("k");
     ticks.clock.advance_ms(1);
     overdue = ticks.write("k");
-  } while (ticks.engine.memory().syncs() != syncs);
+  } while (ticks.engine.syncs() != syncs);
   EXPECT_EQ(in_time, 0u);
   EXPECT_NE(overdue, 0u);
 }
@@ -139,7 +139,7 @@ class SyncedStore {
   }
   void lose_power() {
     keyspace.reset();
-    engine.memory().lose_unsynced();
+    engine.lose_unsynced();
     open();
   }
 
@@ -180,7 +180,7 @@ TEST(SyncOrder, CompactionTakesFlushedRowsOnlyOnceTheFlushIsDurable) {
   store.put(0, "k");
   ASSERT_TRUE(store.engine.sync().ok());
   store.flush(0);
-  store.engine.memory().fail_next_sync(Status::io_error("injected"));
+  store.engine.fail_next_sync(Status::io_error("injected"));
   EXPECT_FALSE(store.keyspace->settle_purge().ok());
   EXPECT_FALSE(store.may_go(0, "k"));
   ASSERT_TRUE(store.engine.recover().ok());
