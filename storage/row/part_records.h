@@ -48,6 +48,8 @@ void set_part_record_key(char prefix, std::string_view head_row_key, RowKind kin
 std::string order_node_key(std::string_view head_row_key, RowKind kind);
 /// The key of a page of the directory. Its last four bytes are the page's number, which is 0.
 std::string directory_page_key(std::string_view head_row_key, RowKind kind);
+/// Makes `key`, of a node or a page, that of the one with this number. Returns `key`.
+std::string_view renumber_record_key(std::string* key, uint64_t number);
 /// Where those of a slot begin; `slot` may be kSlotCount.
 std::string part_records_of_slot(char prefix, uint32_t slot);
 /// Of a summary or a sweep record; points into `key`. kCorruption when it is none.

@@ -68,7 +68,7 @@ std::vector<std::string> leftover_names(TickRows& rows, const Parts& parts, cons
     return {page.names.begin(), page.names.end()};
   }
   std::string key = order_node_key(owner.head_key(), owner.kind);
-  store_be<uint32_t>(&key[key.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+  renumber_record_key(&key, number);
   const RowRef record = rows.record(key);
   if (!record) return {};
   const std::string_view bytes = decode_part_record(record->value()).value_or(PartRecord{}).body;

@@ -47,8 +47,7 @@ struct OrderIndex::Insertion {
 
 std::string_view OrderIndex::key_of(uint64_t number) const {
   if (key_.empty()) key_ = order_node_key(head_key_, owner_.kind);
-  store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
-  return key_;
+  return renumber_record_key(&key_, number);
 }
 
 void OrderIndex::fail() const {

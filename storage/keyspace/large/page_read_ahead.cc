@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "storage/base/coding.h"
+#include "storage/row/part_records.h"
 
 namespace syntropy {
 
@@ -19,23 +19,26 @@ RowRef PageReadAhead::read(uint64_t number, uint64_t pages) {
   return holds(number) ? held_[number - first_] : rows_.record(key_of(number));
 }
 
-std::string PageReadAhead::key_of(uint64_t number) const {
-  std::string key = first_key_;
-  store_be<uint32_t>(&key[key.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
-  return key;
+std::string_view PageReadAhead::key_of(uint64_t number) {
+  return renumber_record_key(&key_, number);
 }
 
-// Stops at a page that is missing.
+// Stops at a page that is missing or can't be read. That fails no command: the reader may not need the
+// page. If it does, read() looks the page up, and the lookup fails.
 void PageReadAhead::take(uint64_t from, uint64_t to) {
   first_ = from;
   held_.clear();
   size_t bytes = 0;
-  rows_.walk(key_of(from), key_of(to), [&](std::string_view key, std::string_view value) {
+  const std::string begin(key_of(from));
+  const std::string end(key_of(to));
+  const Status error = rows_.error();
+  rows_.walk(begin, end, [&](std::string_view key, std::string_view value) {
     if (key != key_of(first_ + held_.size())) return false;
     held_.push_back(RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value));
     bytes += held_.back()->footprint();
     return bytes < kMaxBytes;
   });
+  rows_.fail(error);
 }
 
 }  // namespace syntropy

@@ -6,12 +6,13 @@
 //
 // Memory: kMaxBytes, and one more page.
 //
-// Thread safety: as the tick. Reads that fail are reported to the TickRows.
+// Thread safety: as the tick. If a page that was asked for can't be read, the TickRows has the error.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,20 +26,19 @@ class PageReadAhead {
   static constexpr uint64_t kMinRun = 16;
   static constexpr size_t kMaxBytes = size_t{256} << 10;
 
-  /// `rows` must outlive this. `first_key` is the key of page 0.
-  PageReadAhead(TickRows& rows, std::string first_key)
-      : rows_(rows), first_key_(std::move(first_key)) {}
+  /// `rows` must outlive this. `key` is the key of any page.
+  PageReadAhead(TickRows& rows, std::string key) : rows_(rows), key_(std::move(key)) {}
 
   /// The record of the page; empty if there is none. The directory has `pages` pages.
   RowRef read(uint64_t number, uint64_t pages);
 
  private:
-  std::string key_of(uint64_t number) const;
+  std::string_view key_of(uint64_t number);
   bool holds(uint64_t number) const { return number >= first_ && number - first_ < held_.size(); }
   void take(uint64_t from, uint64_t to);
 
   TickRows& rows_;
-  const std::string first_key_;
+  std::string key_;     // of the page that was named last
   uint64_t epoch_ = 0;  // TickRows::epoch() at the last read
   uint64_t next_ = 0;   // the page behind the last one read
   uint64_t run_ = 0;    // so many pages were read in a row, up to that one

@@ -40,8 +40,7 @@ uint64_t PartDirectory::page_at(uint32_t position) const {
 
 std::string_view PartDirectory::key_of(uint64_t number) const {
   if (key_.empty()) key_ = directory_page_key(head_key_, owner_.kind);
-  store_be<uint32_t>(&key_[key_.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
-  return key_;
+  return renumber_record_key(&key_, number);
 }
 
 RowRef PartDirectory::load(uint64_t number) const {

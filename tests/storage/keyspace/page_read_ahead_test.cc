@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 
-#include "storage/base/coding.h"
 #include "storage/base/random.h"
 #include "storage/row/part_records.h"
 #include "tests/support/counting_engine.h"
@@ -21,7 +20,7 @@ class PageReadAheadTest : public ::testing::Test {
 
   static std::string page_key(uint64_t number) {
     std::string key = std::string(1, kPartPagePrefix) + "owner....";
-    store_be<uint32_t>(&key[key.size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+    renumber_record_key(&key, number);
     return key;
   }
   std::string page(uint64_t number) const { return std::to_string(number) + padding_; }
@@ -91,6 +90,22 @@ TEST_F(PageReadAheadTest, NoOtherPageStandsInForAMissingOne) {
   expect_pages(0, 100);
   EXPECT_EQ(read(100), "none");
   expect_pages(101, kPages);
+}
+
+TEST_F(PageReadAheadTest, DamageFailsOnlyAReaderThatNeedsThePage) {
+  store_pages();
+  engine_.damage(page_key(100));
+  expect_pages(0, 100);
+  EXPECT_TRUE(rows_.ok()) << rows_.error().message();
+  EXPECT_EQ(read(100), "none");
+  EXPECT_EQ(rows_.error().code(), Status::corruption("").code());
+}
+
+TEST_F(PageReadAheadTest, KeepsAnEarlierErrorOfTheCommand) {
+  store_pages();
+  rows_.fail(Status::io_error("earlier"));
+  expect_pages(0, 100);
+  EXPECT_EQ(rows_.error().message(), "earlier");
 }
 
 TEST_F(PageReadAheadTest, ShowsAPageThatTheTickHasWrittenSince) {
