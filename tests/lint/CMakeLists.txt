@@ -9,10 +9,11 @@ add_test(NAME lint.new_code_rules
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/new_code_test.py)
 # Its clang-tidy, too, gets only the time that the other tests leave.
 set_tests_properties(lint.new_code_rules PROPERTIES TIMEOUT 600 LABELS lint)
-foreach(check format python types tidy)
+foreach(check format python types tidy analyzer)
   add_test(NAME lint.${check} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/new_code.py
                                       ${check} ${PROJECT_BINARY_DIR})
   set_tests_properties(lint.${check} PROPERTIES TIMEOUT 120 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
-# It starts first, and takes the time that the other tests leave.
+# These start first, and take the time that the other tests leave.
 set_tests_properties(lint.tidy PROPERTIES TIMEOUT 2700 COST 900)
+set_tests_properties(lint.analyzer PROPERTIES TIMEOUT 5400 COST 900 LABELS "lint;heavy")

@@ -1,6 +1,6 @@
 """Checks code that is newer than the release, with clang-format, clang-tidy, flake8 and mypy.
 
-    python3 tests/lint/new_code.py format|python|types|tidy [build folder]
+    python3 tests/lint/new_code.py format|python|types|tidy|analyzer [build folder]
 
 released_files.txt names the C++ and Python files of the release. Those are left alone. If one is
 moved, its line there changes. All others must be free of complaints. Tests need no types, and
@@ -9,6 +9,7 @@ clang-tidy doesn't look at them. The settings are .clang-format, .clang-tidy, .f
 Exits with 1 if there are complaints, and with 77 (skipped, for ctest) if the tool isn't installed.
 """
 
+import functools
 import os
 import re
 import shutil
@@ -88,9 +89,9 @@ def check_types(_cpp, python, top, _build):
     return run([installed("mypy"), "--cache-dir", os.devnull, "--no-error-summary"], paths, top)
 
 
-def check_tidy(cpp, _python, top, build):
+def check_tidy(cpp, _python, top, build, analyzes=False):
     paths = [path for path in cpp if not path.startswith(("tests/", "docs/"))]
-    return tidy.check(llvm_tool("clang-tidy"), paths, top, build)
+    return tidy.check(llvm_tool("clang-tidy"), paths, top, build, analyzes)
 
 
 CHECKS = {
@@ -98,6 +99,7 @@ CHECKS = {
     "python": check_python,
     "types": check_types,
     "tidy": check_tidy,
+    "analyzer": functools.partial(check_tidy, analyzes=True),
 }
 
 

@@ -84,6 +84,12 @@ class Tree(unittest.TestCase):
         self.assertIn("performance-unnecessary-value-param", said)
         self.assertNotIn("c.cc", said)
 
+    def test_the_analyzer_follows_the_paths_of_each_file_in_a_lump(self):
+        null = "int read(bool any) {\n  const int* none = nullptr;\n  return any ? *none : 0;\n}\n"
+        files = {"storage/a.cc": GOOD, "storage/b.cc": null}
+        self.assertEqual(self.check("tidy", files), "")  # the analyzer must not take that for clean
+        self.assertRegex(self.check("analyzer", files), r"storage/b.cc:3.*NullDereference")
+
     def test_tidy_looks_into_new_headers_and_not_into_old_ones(self):
         self.write("storage/old.h", "#pragma once\n" + COPIES % "old")
         new = {"storage/a.cc": '#include "storage/old.h"\n', "storage/b.h": "#pragma once\n"}

@@ -4,6 +4,9 @@ Nearly all of its time goes into the headers of libraries, so files are looked a
 that includes several. What a lump is blamed for counts only if one of its files, looked at alone,
 is blamed as well. Files that were clean are remembered in the build folder, until they, headers of
 ours that they include, or the settings change.
+
+The static analyzer follows the paths through each function. That takes longer than all other checks
+together, so it has a run of its own.
 """
 
 import concurrent.futures
@@ -19,7 +22,7 @@ import tempfile
 
 from source import blank
 
-LUMP = 230  # files, at most
+LUMP = 460  # files, at most
 MIN_LUMP = 50
 MOST_REMEMBERED = 5000
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
@@ -32,6 +35,8 @@ TYPE = re.compile(r"^(?:struct|class|enum(?: class)?) (\w+)[^;{]*\{", re.MULTILI
 CONSTANT = re.compile(r"^(?:inline )?const(?:expr)? [^(=\[{;\n]*\b(k[A-Z]\w*)", re.MULTILINE)
 # The whole analyzer takes up to half a minute for a file, and this a second.
 ANALYZER = ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")
+# The analyzer follows no path in an included file, unless the including file has this name.
+ANALYZED_LUMP = "UnifiedSource.cc"
 
 
 def flags(build):
@@ -125,8 +130,10 @@ def remember(memory, new, old):
 
 
 class Tidy:
-    def __init__(self, tool, top, options):
+    def __init__(self, tool, top, options, analyzes):
         self.tool, self.top, self.options = tool, top, options
+        self.lump = ANALYZED_LUMP if analyzes else "lump.cc"
+        self.checks = "-*,clang-analyzer-*" if analyzes else "-bugprone-suspicious-include"
 
     def complaints(self, paths):
         """path -> what clang-tidy says; nothing of those that are clean."""
@@ -149,13 +156,13 @@ class Tidy:
     def run(self, paths):
         only = json.dumps([{"name": path} for path in paths])
         with tempfile.TemporaryDirectory() as folder:
-            lump = os.path.join(folder, "lump.cc")
+            lump = os.path.join(folder, self.lump)
             with open(lump, "w", encoding="utf-8") as file:
                 file.writelines(f'#include "{os.path.join(self.top, path)}"\n' for path in paths)
             done = subprocess.run(
                 ["nice", "-n", "19", self.tool, "--quiet",
                  f"--config-file={self.top}/.clang-tidy",
-                 "--checks=-bugprone-suspicious-include", "--header-filter=.*",
+                 f"--checks={self.checks}", "--header-filter=.*",
                  f"--line-filter={only}", lump, "--", *self.options, *ANALYZER],
                 cwd=self.top, capture_output=True, text=True, check=False)
         if done.returncode == 0 and not done.stdout.strip():
@@ -163,22 +170,24 @@ class Tidy:
         return done.stdout.strip() or done.stderr.strip()
 
 
-def check(tool, paths, top, build):
-    """What clang-tidy complains of in `paths` below `top`, for which `build` was made; or ""."""
+def check(tool, paths, top, build, analyzes=False):
+    """What clang-tidy complains of in `paths` below `top`, for which `build` was made; or "".
+
+    With `analyzes`, it runs the static analyzer alone."""
     if not paths:
         return ""
     options = flags(build)
     with open(os.path.join(top, ".clang-tidy"), encoding="utf-8") as file:
         settings = [file.read(), options, ANALYZER]
     marks = {path: fingerprint(path, top, settings) for path in paths}
-    memory = os.path.join(build, "tidy-clean.json")
+    memory = os.path.join(build, "analyzer-clean.json" if analyzes else "tidy-clean.json")
     clean = recall(memory)
     texts = {}
     for path in paths:
         if marks[path] not in clean:
             with open(os.path.join(top, path), encoding="utf-8") as file:
                 texts[path] = file.read()
-    tidy = Tidy(tool, top, options)
+    tidy = Tidy(tool, top, options, analyzes)
     cores = os.cpu_count()
     definitions = {path: definitions_seen(path, top) for path in texts}
     groups = lumps(texts, lump_size(len(texts), cores), definitions)
