@@ -19,6 +19,7 @@ from anomalies.bullmq import install_bullmq
 from anomalies.linearizable import Operation, is_linearizable
 from harness import netns
 from harness.case import E2ETest, main
+from harness.quick import heavy
 from harness.server import find_redis_server, server_under_test
 
 WHY_NOT = netns.missing()
@@ -52,12 +53,14 @@ class Rounds(E2ETest):
             self.assertGreater(found[rounds.ACKNOWLEDGED], 0, fault.__name__)
             self.assertEqual([kind for kind in FORBIDDEN[name] if found[kind]], [], fault.__name__)
 
+    @heavy
     def test_strict_shards_show_no_anomaly(self):
         self.check("strict", faults.cut_primary, faults.move_slot, faults.power_of_shard)
 
     def test_a_replica_set_shows_no_anomaly(self):
         self.check("set", faults.cut_primary)
 
+    @heavy
     def test_merging_shards_keep_transactions_whole(self):
         self.check("merge", faults.cut_primary, faults.cut_primary_with_a_replica)
 

@@ -8,6 +8,7 @@ import redis
 
 from harness.case import main
 from harness.jobs import ApplicationTest
+from harness.quick import heavy
 
 logging.getLogger("redis.cluster").disabled = True  # it logs each NOSCRIPT
 
@@ -38,6 +39,7 @@ class Applications(ApplicationTest):
         with ThreadPoolExecutor(4) as pool:
             self.assertEqual(max(map(int, pool.map(self.run_program, ["visits.php"] * 4))), 80)
 
+    @heavy
     def test_all_that_know_a_cluster(self):
         self.check_locks_and_limiters(redis.RedisCluster("127.0.0.1", self.use_a_cluster().port))
         self.assertEqual(self.run_program("visits.php"), "20")
@@ -61,6 +63,7 @@ class Applications(ApplicationTest):
         self.use_one_node()
         self.check_users_of_streams()
 
+    @heavy
     def test_socket_io_and_bullmq_on_a_cluster(self):
         self.use_a_cluster()
         self.check_users_of_streams()
@@ -83,15 +86,19 @@ class Applications(ApplicationTest):
         self.use_one_node()
         self.check_retries_and_delays("queues.js", "rsmq")
 
+    @heavy
     def test_bull_through_kills(self):
         self.check_kill_at_any_moment("queues.js", "bull")
 
+    @heavy
     def test_bee_queue_through_kills(self):
         self.check_kill_at_any_moment("queues.js", "bee")
 
+    @heavy
     def test_rsmq_through_kills(self):
         self.check_kill_at_any_moment("queues.js", "rsmq")
 
+    @heavy
     def test_node_resque_through_a_kill(self):
         self.check_kill_within_jobs("queues.js", "resque")
 

@@ -19,6 +19,7 @@ from disk_space_test import stored_bytes
 from harness.case import main, wait_until
 from harness.cli import CLI, FAR, CompareCase, cli, fill, key, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy
 from harness.refusing_relay import RefusingRelay
 from harness.waiting import plain
 
@@ -393,6 +394,7 @@ class Shards(BackupCase):
             client.pipeline(self.step(number))
         self.assert_same(model, cluster[0])
 
+    @heavy
     def test_three_shards_under_load_are_restored_into_two(self):
         source, target = (Cluster(self, count, PATIENT_MS).create(count) for count in (3, 2))
         anywhere = self.connect(source[0])
@@ -498,6 +500,7 @@ class Shards(BackupCase):
     def test_one_of_two_shards_is_lost(self):
         self.lose_a_shard(2)
 
+    @heavy
     def test_the_archive_has_no_gap_at_moves_and_failovers(self):
         source, target = Cluster(self, 3, PATIENT_MS).create(2), self.start_server()
         anywhere, copy = self.connect(source[1]), self.connect(target)

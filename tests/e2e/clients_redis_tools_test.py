@@ -6,6 +6,7 @@ import io
 import subprocess
 
 from harness.case import E2ETest, main
+from harness.quick import heavy
 from harness.resp import encode
 
 
@@ -107,6 +108,7 @@ class RedisBenchmark(RedisTools):
             self.assertGreater(float(row["rps"]), 0, row)
         return {row["test"]: row for row in rows}
 
+    @heavy
     def test_string_tests(self):
         rows = self.run_benchmark("-t", "ping,set,get,incr,mset", "-n", "20000", "-c", "50",
                                   "-r", "10000", "-d", "100")

@@ -7,6 +7,7 @@ import subprocess
 
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy
 
 KEYS = 500
 TOOL = os.path.join(os.environ["SYNTROPY_E2E_TOOLS"], "syntropy")
@@ -70,6 +71,7 @@ class ClusterCommand(E2ETest):
                                         in zip(values[::2], values[1::2])}))
         return told
 
+    @heavy
     def test_slots_are_shared_by_what_they_hold_and_by_what_they_cost(self):
         self.check(6)
         primaries = self.cluster.nodes[:3]

@@ -14,6 +14,7 @@ import unittest
 from harness.case import main
 from harness.cli import FAR, CompareCase, cli, fill, node
 from harness.cluster import Cluster
+from harness.quick import heavy
 from harness.resp import Connection, ConnectionClosed
 from harness.server import find_redis_server, free_port
 
@@ -166,6 +167,7 @@ class Migration(CompareTest):
                 "missing_there": sorted(name[18:25] + ["new at A 1", "new at A 2", "new at A 3"]),
                 "missing_here": sorted(name[25:31] + ["new at B 1", "new at B 2", "new at B 3"])}
 
+    @heavy
     def test_exactly_the_37_changes_are_found_while_both_are_written_and_then_mended(self):
         redis, server = self.start_redis(), self.start_server()
         for each in (redis, server):
@@ -374,6 +376,7 @@ class Tls(CompareTest):
                        "--tls-ca-cert-file", cert, "--requirepass", "secret"]
         return redis.start(), f"rediss://:secret@127.0.0.1:{port}", cert, key
 
+    @heavy
     def test_certificates_are_checked_and_shown(self):
         redis, a, cert, key = self.start_tls()
         server = self.start_server()

@@ -10,6 +10,7 @@ import os
 
 from harness.case import E2ETest, main
 from harness.parting import Parting
+from harness.quick import heavy
 
 # K is the key, S another one of its type, and D a key that is absent. # is 1 at the old primary and
 # 2 at the new one. FILL makes a value large.
@@ -193,6 +194,7 @@ class Conflicts(E2ETest):
         print(f"{len(pairs)} pairs, {len(set_aside)} keys set aside", *wrong, sep="\n")
         self.assertEqual(len(wrong), 0)
 
+    @heavy
     def test_small_values(self):
         self.check(TYPES.values(), "")
 

@@ -14,9 +14,10 @@ import tempfile
 import time
 
 from harness.case import E2ETest, main
+from harness.quick import heavy, quick_share
 from harness.server import power_can_fail
 
-ROUNDS = 50 if os.environ.get("SYNTROPY_SOAK") == "1" else 5
+ROUNDS = 50 if os.environ.get("SYNTROPY_SOAK") == "1" else quick_share(5)
 CLIENTS = 32
 EVERYSEC_MAY_LOSE_MS = 2000
 
@@ -82,6 +83,7 @@ class Crash(E2ETest):
                   self.verify(server, "--round", str(round_number)), flush=True)
         print("all rounds:", self.verify(server), flush=True)
 
+    @heavy
     def test_everysec_loses_at_most_two_seconds(self):
         for round_number in range(max(2, ROUNDS // 5)):
             server = self.start_server(appendfsync="everysec")

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from harness.case import E2ETest, main, wait_until
+from harness.quick import heavy
 from harness.resp import encode
 
 LEAST_PACKAGES_OF_INDEX = 10_000
@@ -90,6 +91,7 @@ class DebianIndex(E2ETest):
               f"serves {time.monotonic() - killed:.2f} s after kill -9", flush=True)
         self.assert_all_there(server)
 
+    @heavy
     def test_always(self):
         self.load_kill_read("always")
 

@@ -26,10 +26,11 @@ from differential.shrink import shrink
 from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from harness.case import SKIP_EXIT_CODE
 from harness.peers import Peer
+from harness.quick import quick_share
 from harness.replica_set import running_set
 from harness.server import AS_REDIS_7_0, Server, find_redis_server, server_under_test
 
-FIXED_SEEDS = range(1, 31)
+FIXED_SEEDS = range(1, quick_share(30) + 1)
 STEPS_PER_SEED = 2500
 PIPELINE = 40
 

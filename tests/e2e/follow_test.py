@@ -16,6 +16,7 @@ from backup_test import change_all_types, run, write_all_types
 from harness.case import main, wait_until
 from harness.cli import CLI, CompareCase, fill, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
+from harness.quick import heavy
 from harness.resp import Connection, ConnectionClosed
 from harness.server import SANITIZER, find_redis_server, free_port
 from harness.waiting import plain
@@ -248,6 +249,7 @@ class FromACluster(FollowCase):
         self.assertFalse(load.send(TAGS[0], ["SET", TAGS[0], "paused"]))
         wait_until(target[0].is_linked, SETTLE_TIMEOUT_S, "the target has its replicas")
 
+    @heavy
     def test_redis(self):
         self.move_with_failovers(self.start_redis)
 

@@ -12,6 +12,7 @@ from differential.shrink import shrink
 from differential.steps import TINY_CACHES, Mismatch, Runner, show
 from differential_test import reference_server
 from harness.case import E2ETest, main
+from harness.quick import heavy
 from harness.server import AS_REDIS_7_0
 
 ROUNDS = 20 if os.environ.get("SYNTROPY_SOAK") else 1
@@ -48,6 +49,7 @@ class Growth(E2ETest):
     def test_with_rows_that_are_only_on_disk(self):
         self.check(400, options=["--block-cache-size", "1mb"], between=[("evict",)])
 
+    @heavy
     def test_with_tiny_caches_and_restarts(self):
         self.check(600, options=TINY_CACHES, between=[("restart",)])
 

@@ -11,6 +11,7 @@ import unittest
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.quick import heavy, quick_share
 from harness.server import AS_REDIS_7_0, find_redis_server
 
 ELEMENTS = 10_000  # more than an I/O thread reads
@@ -63,7 +64,7 @@ class BesideRedis(CompareCase):
 
     def test_random_commands_have_the_same_replies(self):
         draw = random.Random(1)
-        for _ in range(40_000 if os.environ.get("SYNTROPY_SOAK") else 4000):
+        for _ in range(40_000 if os.environ.get("SYNTROPY_SOAK") else quick_share(4000)):
             command = any_command(draw)
             replies = [self.ours.call(*command), self.theirs.call(*command)]
             if command[0] in UNORDERED:
@@ -209,6 +210,7 @@ class LongWrites(CompareCase):
 
 
 class InACluster(CompareCase):
+    @heavy
     def test_they_move_to_a_flushed_shard_whose_replica_was_away_and_are_purged(self):
         options = ["--anti-entropy-interval", "1", "--repl-backlog-size", "16kb"]
         target, source, replica = Cluster(self, 3, options=options).create(2).nodes

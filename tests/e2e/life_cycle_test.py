@@ -13,6 +13,7 @@ from harness import netns
 from harness.case import E2ETest, main, wait_until
 from harness.partitions import PORT
 from harness.placed_set import PlacedSet
+from harness.quick import heavy
 from harness.server import server_under_test
 
 WHY_NOT = netns.missing()
@@ -84,6 +85,7 @@ class LifeCycle(E2ETest):
     def test_a_replica_set(self):
         self.check()
 
+    @heavy
     def test_a_cluster(self):
         self.check("--cluster-consistency", "strict", "--cluster-node-timeout", 2000, shards=2)
 

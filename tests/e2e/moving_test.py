@@ -16,6 +16,7 @@ from harness.cli import cli
 from harness.cluster import Cluster
 from harness.contents import FAR_MS, differences, fill_all_types, read_contents
 from harness.moving import MovingCase, digests
+from harness.quick import heavy
 from harness.resp import encode
 from harness.server import find_redis_server
 
@@ -191,6 +192,7 @@ class WithRedis(MovingCase):
         self.assert_same_contents(primary, node)
         self.assertGreater(int(self.info(node)["master_repl_offset"]), 0)
 
+    @heavy
     def test_large_collections_arrive_in_pieces(self):
         source = self.start_redis()
         client = self.connect(source)

@@ -9,10 +9,11 @@ import unittest
 from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
 from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
+from harness.quick import quick_share
 from harness.server import AS_REDIS_7_0, find_redis_server
 from harness.streams import MISCOUNTED, load_stream, steady, whole_stream
 
-STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else 8000
+STEPS = 100_000 if os.environ.get("SYNTROPY_SOAK") else quick_share(8000)
 KEYS = ["list", "short-list", "scores", "few-scores", "stream"]
 
 

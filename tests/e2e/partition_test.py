@@ -15,6 +15,7 @@ import unittest
 
 from harness import netns, partitions
 from harness.case import E2ETest, main
+from harness.quick import heavy
 from harness.server import find_redis_server, server_under_test
 
 WHY_NOT = netns.missing()
@@ -33,15 +34,18 @@ class Partition(E2ETest):
     def test_a_primary_that_is_cut_off(self):
         self.check("full cut, mix")
 
+    @heavy
     def test_a_primary_that_hears_nobody(self):
         self.check("one-way cut in")
 
+    @heavy
     def test_a_primary_that_nobody_hears(self):
         self.check("one-way cut out")
 
     def test_a_primary_that_loses_power(self):
         self.check("power cut of one, restart before failover")
 
+    @heavy
     def test_a_primary_that_is_stopped(self):
         self.check("SIGSTOP")
 

@@ -10,6 +10,7 @@ import redis
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.daily_work import DailyWork
+from harness.quick import heavy
 from harness.resp import Connection, encode
 from harness.server import free_port
 
@@ -386,6 +387,7 @@ class PythonRedisThroughAProxy(SixNodes):
                 return f"{name}:{number}"
         raise AssertionError("it holds no key")
 
+    @heavy
     def test_daily_work(self):
         for name in sorted(vars(DailyWork)):
             if not name.startswith("test_"):

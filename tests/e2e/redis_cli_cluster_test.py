@@ -10,6 +10,7 @@ import unittest
 from harness.case import main, wait_until
 from harness.cli import CompareCase, fill
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster, Node
+from harness.quick import heavy
 from harness.resp import Connection
 from harness.server import find_redis_server, free_port
 
@@ -58,6 +59,7 @@ class RedisCliCluster(CompareCase):
             self.assertIn(line, text)
         self.check()
 
+    @heavy
     def test_slots_go_where_they_are_wanted(self):
         self.run_cli("reshard", self.address, "--cluster-from", self.cluster[0].id(),
                      "--cluster-to", self.cluster[1].id(), "--cluster-slots", "400", "--cluster-yes")
@@ -89,6 +91,7 @@ class RedisCliCluster(CompareCase):
         self.assertEqual(self.keys(), 300)
         self.assertEqual(self.cluster.owner_of_slot(int(slot)).text("GET", key), key[4:])
 
+    @heavy
     def test_a_primary_comes_takes_its_share_and_goes(self):
         bus_port = free_port()
         server = self.start_server("--cluster-enabled", "yes", "--cluster-port", bus_port)

@@ -11,11 +11,12 @@ from differential.ordered import STREAM_TEMPLATES, TEMPLATES, any_command
 from harness.case import main, wait_until
 from harness.cli import CompareCase, fill, node
 from harness.cluster import Cluster
+from harness.quick import quick_share
 from harness.server import AS_REDIS_7_0, find_redis_server
 from harness.streams import load_stream, whole_stream
 from harness.waiting import plain
 
-ROUNDS = 3000 if os.environ.get("SYNTROPY_SOAK") else 300
+ROUNDS = 3000 if os.environ.get("SYNTROPY_SOAK") else quick_share(300)
 TIMEOUT_S = 60
 LIBRARY = "#!lua name=%s\nredis.register_function('f', function() return %d end)"
 MORE_TEMPLATES = """HSET hash scored; HDEL hash names; SETRANGE LONG 9|9000|70000|300000 name

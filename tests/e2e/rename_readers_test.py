@@ -6,6 +6,7 @@ import concurrent.futures
 import os
 
 from harness.case import E2ETest, main
+from harness.quick import heavy
 from harness.waiting import plain
 
 MEMBERS = 6000  # more than one commit takes
@@ -47,6 +48,7 @@ class RenameReaders(E2ETest):
     def test_on_one_node(self):
         self.check([self.start_server()] * 4)
 
+    @heavy
     def test_through_each_member_of_a_replica_set(self):
         servers = [node.server for node in self.new_set().start().nodes]
         self.check(servers[:1] + servers)

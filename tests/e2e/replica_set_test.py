@@ -14,6 +14,7 @@ from differential.steps import Runner
 from differential_test import reference_server, run_seed
 from harness.case import E2ETest, main, wait_until
 from harness.cli import cli, fill
+from harness.quick import heavy
 from harness.replica_set import SET_NAME, wait_formed
 from harness.server import AS_REDIS_7_0, SANITIZER, free_port
 
@@ -178,6 +179,7 @@ class Changing(E2ETest):
         self.assertEqual(witness.text("INCR", "k"), "2")
         self.assertNotIn("db0", witness.fields("INFO", "keyspace"))
 
+    @heavy
     def test_one_node_grows_into_a_set_and_then_into_a_cluster(self):
         members = self.new_set()
         first = members.nodes[1]

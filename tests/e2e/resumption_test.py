@@ -9,6 +9,7 @@ import threading
 
 from anomalies.client import plain
 from harness.case import E2ETest, main, wait_until
+from harness.quick import heavy
 from harness.resp import ConnectionClosed
 
 # The faults of a test, and the share of its connections that may close in them. A few faults on a
@@ -106,6 +107,7 @@ class Resumption(E2ETest):
     def test_busy_clients_go_through_kills_of_a_primary_that_returns_at_once(self):
         self.check_counts_through(lambda: self.members.primary().kill())
 
+    @heavy
     def test_busy_clients_go_through_restarts(self):
         self.check_counts_through(lambda: self.members.primary().server.stop())
 

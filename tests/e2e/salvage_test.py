@@ -11,6 +11,7 @@ import unittest
 from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
+from harness.quick import heavy
 from harness.resp import Connection
 
 KEYS = 8000
@@ -258,6 +259,7 @@ class RunningNodeOfACluster(SalvageCase):
     def test_replica(self):
         self.assert_mends_itself(1)
 
+    @heavy
     def test_both(self):
         """Each has what the other one has lost."""
         self.begin(0)
@@ -276,9 +278,11 @@ class RunningNodeOfACluster(SalvageCase):
     def test_replica_follows_meanwhile(self):
         self.replace_all_rows()
 
+    @heavy
     def test_replica_is_compared_meanwhile(self):
         self.replace_all_rows("--repl-backlog-size", "16384")
 
+    @heavy
     def test_keys_of_another_database_are_recounted(self):
         self.replace_all_rows("--cluster-databases", "16", db=3)
 
@@ -376,6 +380,7 @@ class PrimaryOfACluster(SalvageCase):
         wait_until(self.primary.is_linked, SETTLE_TIMEOUT_S, "the former primary follows")
         self.wait_all_keys(self.primary, self.replica)
 
+    @heavy
     def test_goes_on_and_is_mended_if_its_replica_cannot_be_elected(self):
         """A replica that hasn't heard of its primary since it started isn't elected."""
         self.begin(node_timeout_ms=1000)

@@ -7,6 +7,7 @@ from harness.case import E2ETest, main, wait_until
 from harness.certificates import Certificate
 from harness.cli import cli
 from harness.cluster import Cluster
+from harness.quick import heavy
 from harness.replica_set import seeds_of
 from harness.resp import Connection
 from harness.server import free_port
@@ -72,6 +73,7 @@ class Declared(E2ETest):
         other.text("CLIENT", "ROUTING", "PROXY")
         self.assertEqual(other.text("INCR", "k"), "1")
 
+    @heavy
     def test_tls_is_turned_on_node_by_node_and_certificates_reload(self):
         own = Certificate(self.enterContext(tempfile.TemporaryDirectory()))
         members = self.new_set().start()

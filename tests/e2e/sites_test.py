@@ -13,6 +13,7 @@ from harness.certificates import Certificate
 from harness.cli import cli
 from harness.cluster import SETTLE_TIMEOUT_S, Node
 from harness.dashboard import WebNode
+from harness.quick import heavy
 from harness.server import free_port
 from harness.sites import Site, await_links, await_writes
 
@@ -194,6 +195,7 @@ class Applications(SitesCase):
 
 
 class Shapes(SitesCase):
+    @heavy
     def test_a_cluster_and_a_strict_set_go_on_after_failovers_and_a_slot_move(self):
         eu = self.site("eu", shards=3, nodes=6)
         for n in range(200):

@@ -10,6 +10,7 @@ import time
 from harness.case import main, wait_until
 from harness.cli import CompareCase
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
+from harness.quick import heavy
 
 KEYS = 2000
 KILLS = int(os.environ.get("SYNTROPY_E2E_KILLS", "4"))
@@ -131,6 +132,7 @@ class SlotMoves(CompareCase):
         self.assertEqual(self.state(target)["operation"], "IMPORT")
         self.check_all(written)
 
+    @heavy
     def test_either_side_may_be_killed_at_any_moment(self):
         randomly = random.Random(7)
         expected = {key: "0" for key in self.slots}

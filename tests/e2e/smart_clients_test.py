@@ -14,6 +14,7 @@ import time
 from harness.case import E2ETest, main, wait_until
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.node import install
+from harness.quick import heavy
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "smart")
 NODE = os.environ["SYNTROPY_E2E_NODE"]
@@ -74,6 +75,7 @@ class SmartClients(E2ETest):
         wanted = keys() + PHASE_KEYS
         wait_until(lambda: keys() >= wanted, SETTLE_TIMEOUT_S, "the clients go on")
 
+    @heavy
     def test_nothing_is_lost_while_slots_move_and_a_primary_dies(self):
         for name in CLIENTS:
             self.begin(name)

@@ -80,6 +80,6 @@ if(NOT SYNTROPY_SANITIZE)
   add_test(NAME package.debian
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py
                    ${PROJECT_BINARY_DIR})
-  set_tests_properties(package.debian PROPERTIES TIMEOUT 900 COST 60 LABELS "package;soak"
+  set_tests_properties(package.debian PROPERTIES TIMEOUT 900 COST 60 LABELS "package;soak;heavy"
                                                  SKIP_RETURN_CODE 77)
 endif()

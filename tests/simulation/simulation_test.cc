@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <string>
 
+#include "tests/support/soak.h"
+
 namespace syntropy::testing {
 namespace {
 
@@ -23,7 +25,7 @@ class ClusterSimulation : public ::testing::Test {
 TEST_F(ClusterSimulation, NothingIsLostNothingComesBackAndAllEndEqual) {
   const char* only = std::getenv("SYNTROPY_SEED");
   const uint64_t first = only != nullptr ? std::strtoull(only, nullptr, 10) : 1;
-  const uint64_t last = only != nullptr ? first : kSeeds;
+  const uint64_t last = only != nullptr ? first : quick_share(kSeeds);
   SimulationFigures sum;
   for (uint64_t seed = first; seed <= last; ++seed) {
     Simulation simulation({.seed = seed, .trace = only != nullptr});
@@ -59,7 +61,7 @@ TEST_F(ClusterSimulation, APrimaryDoesNotServeAfterAWinnerThatNobodyHasHeard) {
 }
 
 TEST_F(ClusterSimulation, LongWritesStayWhole) {
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (uint64_t seed = 1; seed <= quick_share(8); ++seed) {
     Simulation simulation({.seed = seed, .long_writes = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-writes --seed " << seed;
   }
@@ -67,7 +69,7 @@ TEST_F(ClusterSimulation, LongWritesStayWhole) {
 
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   uint64_t ordered = 0;
-  for (uint64_t seed = 1; seed <= 12; ++seed) {
+  for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {
     Simulation simulation({.seed = seed, .few_primaries = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --few-primaries --seed " << seed;
     ordered += simulation.figures().ordered;
@@ -77,7 +79,7 @@ TEST_F(ClusterSimulation, ShardsElectByThemselves) {
 
 TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
   uint64_t linearized = 0;
-  for (uint64_t seed = 1; seed <= 15; ++seed) {
+  for (uint64_t seed = 1; seed <= quick_share(15); ++seed) {
     Simulation simulation({.seed = seed, .strict = true});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --strict --seed " << seed;
     linearized += simulation.figures().linearized;
@@ -86,7 +88,7 @@ TEST_F(ClusterSimulation, StrictShardsAreLinearizable) {
 }
 
 TEST_F(ClusterSimulation, ReplicaSetsFormAndHeal) {
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
+  for (uint64_t seed = 1; seed <= quick_share(20); ++seed) {
     ASSERT_EQ(Simulation(as_replica_set({.seed = seed})).run(), "")
         << "replay: simulate_cluster --set --seed " << seed;
   }

@@ -7,12 +7,14 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "tests/support/soak.h"
+
 namespace syntropy::testing {
 namespace {
 
 uint64_t seeds(uint64_t few) {
   const char* wanted = std::getenv("SYNTROPY_SEEDS");
-  return wanted == nullptr ? few : std::strtoull(wanted, nullptr, 10);
+  return wanted == nullptr ? quick_share(few) : std::strtoull(wanted, nullptr, 10);
 }
 
 // One primary dies, its replicas being at random offsets. Milliseconds from the first FAIL to the

@@ -11,6 +11,7 @@
 #include "storage/upkeep/part_sweeper.h"
 #include "tests/server/dispatch/spooling_node.h"
 #include "tests/storage/keyspace/derived_records.h"
+#include "tests/support/soak.h"
 
 namespace syntropy {
 namespace {
@@ -236,7 +237,7 @@ class Twins {
 };
 
 TEST(Spool, RepliesEventsAndDataAreThoseOfOneCommit) {
-  for (uint32_t seed = 1; seed <= 12 && !HasFailure(); ++seed) {
+  for (uint32_t seed = 1; seed <= quick_share(12) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Twins twins(seed);
     for (int round = 0; round < 300 && !HasFailure(); ++round) twins.run_round();

@@ -12,6 +12,6 @@ if(SYNTROPY_E2E_PYTHON AND TARGET syntropy_bench_load AND NOT SYNTROPY_SANITIZE
   add_test(NAME bench_modes COMMAND ${SYNTROPY_E2E_PYTHON} -B
                                     ${CMAKE_CURRENT_SOURCE_DIR}/modes_test.py)
   set_tests_properties(
-    bench_modes PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} PROCESSORS 2
+    bench_modes PROPERTIES TIMEOUT ${SYNTROPY_TEST_TIMEOUT} PROCESSORS 2 LABELS heavy
                            ENVIRONMENT SYNTROPY_E2E_TOOLS=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 endif()

@@ -194,7 +194,8 @@ void merge_and_check(RepairNode& a, RepairNode& b, ValueRepairPlan plan, int sto
 
 TEST(RepairProperty, NeverHarmsWhateverTheHistories) {
   const auto first = static_cast<uint64_t>(GTEST_FLAG_GET(random_seed));
-  for (uint64_t seed = first; seed < first + soak_rounds(40) && !HasFailure(); ++seed) {
+  for (uint64_t seed = first; seed < first + soak_rounds(quick_share(40)) && !HasFailure();
+       ++seed) {
     SeededRandom random(seed);
     ManualClock clock;
     RepairNode a(clock, 100, (seed & 1) != 0);

@@ -5,6 +5,8 @@
 
 #include <cstdlib>
 
+#include "tests/support/soak.h"
+
 namespace syntropy::testing {
 namespace {
 
@@ -17,7 +19,7 @@ uint64_t from_environment(const char* name, uint64_t usual) {
 TEST(ShardSimulation, NothingAcknowledgedIsLostAndAllReplicasEndEqual) {
   ShardSimulation::Figures sum;
   const uint64_t first = from_environment("SYNTROPY_FIRST_SEED", 1);
-  const uint64_t seeds = from_environment("SYNTROPY_SEEDS", 60);
+  const uint64_t seeds = from_environment("SYNTROPY_SEEDS", quick_share(60));
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     ShardSimulation simulation({.seed = seed});
     ASSERT_EQ(simulation.run(), "") << "seed " << seed;
