@@ -4,8 +4,6 @@
 #include <gtest/gtest.h>
 #include <spdlog/spdlog.h>
 
-#include "tests/support/soak.h"
-
 namespace syntropy::testing {
 namespace {
 
@@ -13,7 +11,7 @@ TEST(SiteSimulationTest, NothingIsLostNothingComesBackAndAllSitesEndEqual) {
   constexpr uint64_t kSeeds = 30;
   spdlog::set_level(spdlog::level::off);
   SiteFigures sum;
-  for (uint64_t seed = 1; seed <= quick_share(kSeeds); ++seed) {
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     SiteSimulation simulation({.seed = seed});
     ASSERT_EQ(simulation.run(), "") << "replay: simulate_sites --seed " << seed;
     sum.add(simulation.figures());
