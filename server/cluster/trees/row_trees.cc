@@ -23,7 +23,7 @@ constexpr auto kUpkeepInterval = std::chrono::milliseconds(20);
 constexpr auto kMostIdleInterval = std::chrono::milliseconds(160);  // while nothing changes
 // Unhashed rows are hashed so often, while they are still in memory.
 constexpr auto kHashingInterval = std::chrono::seconds(10);
-constexpr auto kRetryInterval = std::chrono::milliseconds(5000);  // after a failure
+constexpr auto kRetryInterval = std::chrono::milliseconds(5000);    // after a failure
 // Changes that wait for the tree before writers have to help.
 constexpr size_t kMostNoted = size_t{1} << 21;
 // Room for so many is used again. Fresh memory would cost writers a page fault for every 128 changes.

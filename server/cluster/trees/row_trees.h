@@ -67,7 +67,7 @@ struct RowTreesOptions {
 struct RowTreesStats {
   uint64_t rows = 0;  // in the tree
   uint64_t stale_slots = 0;
-  uint64_t noted = 0;  // changes on their way to the tree
+  uint64_t noted = 0;              // changes on their way to the tree
   uint64_t unhashed_rows = 0;
   uint64_t rebuilt_slots = 0;      // since the start
   uint64_t rows_read = 0;          // for that
@@ -241,9 +241,9 @@ class RowTrees final : private CommitListener {
   uint64_t clears_ = 0;   // how often tree_ was replaced by an empty one
   uint64_t applied_ = 0;  // the last commit in the tree
   uint64_t changes_since_save_ = 0;
-  std::vector<int64_t> keys_;             // by slot; how many
-  std::vector<bool> stale_;               // by slot
-  std::vector<bool> outgrown_;            // the same
+  std::vector<int64_t> keys_;   // by slot; how many
+  std::vector<bool> stale_;     // by slot
+  std::vector<bool> outgrown_;  // the same
   std::atomic<uint64_t> stale_slots_{0};  // stats() reads this and the next one without the lock
   std::atomic<uint64_t> tree_rows_{0};    // Tree::rows()
   uint64_t outgrown_slots_ = 0;
