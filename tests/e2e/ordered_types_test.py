@@ -34,6 +34,14 @@ def contents(connection):
     return digests[0] == "*" and [digest for _, digest in digests[1]], counts, stream
 
 
+def reads_pending_entries(command):
+    """That counts another delivery of them, and Redis doesn't tell its replicas."""
+    if command[0] != "XREADGROUP" or "STREAMS" not in command:
+        return False
+    keys_and_ids = command[command.index("STREAMS") + 1:]
+    return any(given != ">" for given in keys_and_ids[len(keys_and_ids) // 2:])
+
+
 def events_so_far(connection, listener):
     connection.call("PUBLISH", "end", "")
     return list(iter(lambda: listener.read()[1][2:], [("$", b"end"), ("$", b"")]))
@@ -89,7 +97,8 @@ class BesideRedis(CompareCase):
         draw = random.Random(1)
         for step in range(STEPS):
             command = any_command(draw, TEMPLATES + STREAM_TEMPLATES, step)
-            self.theirs.pipeline([["MULTI"], command, ["EXEC"]])
+            if not reads_pending_entries(command):
+                self.theirs.pipeline([["MULTI"], command, ["EXEC"]])
         self.theirs.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 9, "STREAMS", "stream", ">")
         self.theirs.text("XADD", "stream", "MAXLEN", "~", 300, "LIMIT", 150, "*", "a", "b")
         self.theirs.pipeline([["BLMOVE", "list", "short-list", "LEFT", "RIGHT", 0],
