@@ -156,6 +156,10 @@ void TickRows::patch_record(const RowRef& record, size_t offset, std::string_vie
 }
 
 void TickRows::walk(const std::string& begin, const std::string& end, const Visitor& visit) {
+  if (Status walked = try_walk(begin, end, visit); !walked.ok()) error_ = std::move(walked);
+}
+
+Status TickRows::try_walk(const std::string& begin, const std::string& end, const Visitor& visit) {
   std::vector<RowRef> written;  // what is removed has an empty value
   Overlay& overlay = is_row_key(begin) ? overlay_ : records_;
   const Overlay::KeyOrder& order = overlay.by_key();
@@ -174,7 +178,7 @@ void TickRows::walk(const std::string& begin, const std::string& end, const Visi
     if (stored->valid() && stored->key() == row->key()) stored->next();
     if (!row->value().empty() && !visit(row->key(), row->value())) break;
   }
-  if (!stored->status().ok()) error_ = stored->status();
+  return stored->status();
 }
 
 void TickRows::fail_at(std::string_view key, const Status& error) {

@@ -96,6 +96,8 @@ class TickRows {
   /// false. What `visit` writes isn't shown. Reads the disk whatever the tier.
   using Visitor = std::function<bool(std::string_view key, std::string_view value)>;
   void walk(const std::string& begin, const std::string& end, const Visitor& visit);
+  /// The same, but an error of the engine is returned, and doesn't fail the command.
+  Status try_walk(const std::string& begin, const std::string& end, const Visitor& visit);
 
   /// Reads the snapshot instead of the cache and the engine, until this is called with null.
   void read_from(const EngineSnapshot* snapshot);

@@ -58,11 +58,6 @@ std::string directory_page_key(std::string_view head_row_key, RowKind kind) {
   return key_of_owner(kPartPagePrefix, head_row_key, kind, sizeof(uint32_t));
 }
 
-std::string_view renumber_record_key(std::string* key, uint64_t number) {
-  store_be<uint32_t>(&(*key)[key->size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
-  return *key;
-}
-
 std::string part_records_of_slot(char prefix, uint32_t slot) {
   std::string key(1, prefix);
   put_fixed16_be(&key, static_cast<uint16_t>(slot));

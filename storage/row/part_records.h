@@ -22,6 +22,7 @@
 #include <string>
 #include <string_view>
 
+#include "storage/base/coding.h"
 #include "storage/base/status.h"
 #include "storage/row/part.h"
 
@@ -49,7 +50,10 @@ std::string order_node_key(std::string_view head_row_key, RowKind kind);
 /// The key of a page of the directory. Its last four bytes are the page's number, which is 0.
 std::string directory_page_key(std::string_view head_row_key, RowKind kind);
 /// Makes `key`, of a node or a page, that of the one with this number. Returns `key`.
-std::string_view renumber_record_key(std::string* key, uint64_t number);
+inline std::string_view renumber_record_key(std::string* key, uint64_t number) {
+  store_be<uint32_t>(&(*key)[key->size() - sizeof(uint32_t)], static_cast<uint32_t>(number));
+  return *key;
+}
 /// Where those of a slot begin; `slot` may be kSlotCount.
 std::string part_records_of_slot(char prefix, uint32_t slot);
 /// Of a summary or a sweep record; points into `key`. kCorruption when it is none.

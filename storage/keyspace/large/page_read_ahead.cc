@@ -31,14 +31,12 @@ void PageReadAhead::take(uint64_t from, uint64_t to) {
   size_t bytes = 0;
   const std::string begin(key_of(from));
   const std::string end(key_of(to));
-  const Status error = rows_.error();
-  rows_.walk(begin, end, [&](std::string_view key, std::string_view value) {
+  (void)rows_.try_walk(begin, end, [&](std::string_view key, std::string_view value) {
     if (key != key_of(first_ + held_.size())) return false;
     held_.push_back(RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value));
     bytes += held_.back()->footprint();
     return bytes < kMaxBytes;
   });
-  rows_.fail(error);
 }
 
 }  // namespace syntropy
