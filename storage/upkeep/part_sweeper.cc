@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/base/slot.h"
@@ -18,6 +20,7 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kPartsReadPerStep = 2000;
+constexpr size_t kDeadBytesReadPerStep = size_t{1} << 20;  // they wait in the row cache
 constexpr size_t kSweptPerStep = 128;  // the writers' lock is held that long
 // A repair that brings a deleted value back may send parts before the head that revives them.
 constexpr uint64_t kPauseAfterMergeMs = 10'000;
@@ -37,26 +40,35 @@ std::string first_sweep_record(TickStore& store, uint32_t from) {
   return first;
 }
 
-// Looks at some parts of a slot from `*from` on, without the lock, and moves that on.
+bool is_dead_part(TickStore& store, std::string_view row_key, std::string_view value) {
+  const Result<RowKeyView> key = decode_row_key(row_key);
+  const Result<RowView> row = decode_row(value);
+  if (!key.ok() || !row.ok() || key->subkey.empty() || key->db >= store.shared().databases.count)
+    return false;
+  return Parts(store, owner_of(*key)).life(*row, row_key) != Life::kCounted;
+}
+
+// Looks at some parts of a slot from `*from` on, without the lock, and moves that on. Offers the dead
+// ones to the row cache.
 std::vector<std::string> find_dead_parts(TickStore& store, std::string* from) {
   const std::string begin = std::exchange(*from, parts_end(load_be<uint16_t>(from->data())));
+  RowCache& cache = store.shared().cache;
+  const RowCache::Generations before = cache.generations();
   std::vector<std::string> dead;
   size_t looked_at = 0;
-  store.rows().walk(begin, std::string(*from),
-                    [&](std::string_view row_key, std::string_view value) {
-                      if (looked_at++ == kPartsReadPerStep || dead.size() == kSweptPerStep) {
-                        *from = row_key;
-                        return false;
-                      }
-                      const Result<RowKeyView> key = decode_row_key(row_key);
-                      const Result<RowView> row = decode_row(value);
-                      if (!key.ok() || !row.ok() || key->subkey.empty() ||
-                          key->db >= store.shared().databases.count)
-                        return true;
-                      if (Parts(store, owner_of(*key)).life(*row, row_key) != Life::kCounted)
-                        dead.emplace_back(row_key);
-                      return true;
-                    });
+  size_t dead_bytes = 0;
+  const auto visit = [&](std::string_view row_key, std::string_view value) {
+    if (looked_at++ == kPartsReadPerStep || dead_bytes >= kDeadBytesReadPerStep) {
+      *from = row_key;
+      return false;
+    }
+    if (!is_dead_part(store, row_key, value)) return true;
+    dead.emplace_back(row_key);
+    dead_bytes += row_key.size() + value.size();
+    cache.offer(row_key, value, before, RowCache::Keep::kRow);
+    return true;
+  };
+  store.rows().walk(begin, std::string(*from), visit);
   return dead;
 }
 
@@ -104,7 +116,7 @@ bool is_worth_a_walk(TickStore& store, uint16_t slot, uint64_t dead) {
 }
 
 // Neighbours of one value share one change of its summary.
-void remove_those_dead(TickStore& store, const std::vector<std::string>& row_keys) {
+void remove_those_dead(TickStore& store, std::span<const std::string> row_keys) {
   for (auto next = row_keys.begin(); next != row_keys.end();) {
     const PartOwner owner = owner_of(*decode_row_key(*next));
     Parts parts(store, owner);
@@ -149,20 +161,33 @@ Result<bool> PartSweeper::step() {
     if (!chosen.ok() || !*chosen) return chosen;
   }
   const BulkWork bulk(is_bulk_);
-  const Result<Batch> batch =
-      pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
-  if (!batch.ok()) return batch.status();
-  const auto fetch = pass_ == Pass::kByName ? fetch_rows : fetch_neighbours;
-  const Status fetched = fetch(shared.engine, batch->row_keys, shared.cache);
-  if (!fetched.ok()) return fetched;
-  if (!batch->row_keys.empty()) tick.begin_background_write();
-  if (shared.has_copies()) return false;
-  remove_those_dead(tick.store(), batch->row_keys);
-  for (const std::string& record : batch->finished)
-    needs_walk_ = needs_walk_ || count_dead_parts(tick.store(), record) != 0;
-  end_pass();
-  const Status done = tick.error().ok() ? tick.commit() : tick.error();
-  return done.ok() ? Result<bool>(true) : done;
+  if (found_.is_done()) {
+    Result<Batch> batch =
+        pass_ == Pass::kByName ? find_by_name() : Batch{find_dead_parts(tick.store(), &next_), {}};
+    if (!batch.ok()) return batch.status();
+    found_ = *std::move(batch);
+  }
+  const Status done = remove_some(tick);
+  return done.ok() ? Result<bool>(!shared.has_copies()) : done;
+}
+
+// Parts that an error leaves are found again: the sweep records of their slot stay.
+Status PartSweeper::remove_some(Tick& tick) {
+  SharedState& shared = keyspace_.shared();
+  const size_t count = std::min(found_.row_keys.size() - found_.taken, kSweptPerStep);
+  const auto row_keys = std::span(found_.row_keys).subspan(found_.taken, count);
+  found_.taken += count;
+  if (Status fetched = fetch_rows(shared.engine, row_keys, shared.cache); !fetched.ok())
+    return fetched;
+  if (!row_keys.empty()) tick.begin_background_write();
+  if (shared.has_copies()) return {};
+  remove_those_dead(tick.store(), row_keys);
+  if (found_.is_done()) {
+    for (const std::string& record : found_.finished)
+      needs_walk_ = needs_walk_ || count_dead_parts(tick.store(), record) != 0;
+    end_pass();
+  }
+  return tick.error().ok() ? tick.commit() : tick.error();
 }
 
 // False: there is nothing to sweep.

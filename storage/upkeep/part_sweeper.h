@@ -7,6 +7,8 @@
 //   2. If dead parts remain, it walks all parts of the slot. That happens if a new value at the key has
 //      reused the pages.
 // If much of the slot is dead, it begins with the walk, which reads the table files in their order.
+// A walk begins with a seek in each of them. So one walk finds the parts for many commits, and leaves
+// them in the row cache.
 //
 // Invariant: a part is removed only if it is found dead while the keyspace's lock is held exclusively.
 //
@@ -14,6 +16,7 @@
 // keyspace's lock. has_work() from any thread. One sweeper for a keyspace.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -47,10 +50,14 @@ class PartSweeper {
   struct Batch {
     std::vector<std::string> row_keys;  // of parts that may be dead
     std::vector<std::string> finished;  // sweep records whose names have all been read
+    size_t taken = 0;                   // of the row keys, by commits so far
+
+    bool is_done() const { return taken == row_keys.size(); }
   };
 
   Result<bool> choose_slot(Tick& tick);
   Result<Batch> find_by_name();
+  Status remove_some(Tick& tick);
   void end_pass();
 
   Keyspace& keyspace_;
@@ -58,6 +65,7 @@ class PartSweeper {
   Pass pass_ = Pass::kNone;
   uint32_t slot_ = 0;        // with kNone, the first one to look at
   std::string next_;         // where the pass goes on: a sweep record, or a row key
+  Batch found_;              // what the pass has found last, before `next_`
   uint64_t read_to_ = 0;     // the lowest page or node of `next_` that has been read
   bool needs_walk_ = false;  // the first pass has left dead parts in the slot
   bool is_bulk_ = false;     // the slot has so many dead parts that its sweep is bulk work

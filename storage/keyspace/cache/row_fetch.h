@@ -12,11 +12,6 @@
 
 namespace syntropy {
 
-/// Looks each row up.
 Status fetch_rows(Engine& engine, std::span<const std::string> row_keys, RowCache& cache);
-
-/// For keys that ascend, and are close to each other. One iterator reads them all, where each lookup
-/// would search every level of the table files.
-Status fetch_neighbours(Engine& engine, std::span<const std::string> row_keys, RowCache& cache);
 
 }  // namespace syntropy

@@ -1,4 +1,4 @@
-// Both ways of fetching rows leave the cache as the engine is.
+// Fetching rows leaves the cache as the engine is.
 #include "storage/keyspace/cache/row_fetch.h"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@
 namespace syntropy {
 namespace {
 
-class RowFetchTest : public ::testing::TestWithParam<decltype(&fetch_rows)> {
+class RowFetchTest : public ::testing::Test {
  protected:
   static constexpr size_t kCapacity = size_t{1} << 20;
 
@@ -29,7 +29,7 @@ class RowFetchTest : public ::testing::TestWithParam<decltype(&fetch_rows)> {
     EXPECT_TRUE(engine_.write(*batch).ok());
   }
   void fetch(const std::vector<std::string>& keys) {
-    EXPECT_TRUE(GetParam()(engine_, keys, cache_).ok());
+    EXPECT_TRUE(fetch_rows(engine_, keys, cache_).ok());
   }
   std::string cached(const std::string& key) {
     const RowRef row = cache_.peek(hash(key), key);
@@ -40,14 +40,14 @@ class RowFetchTest : public ::testing::TestWithParam<decltype(&fetch_rows)> {
   RowCache cache_{kCapacity};
 };
 
-TEST_P(RowFetchTest, CachesTheNamedRowsThatExist) {
+TEST_F(RowFetchTest, CachesTheNamedRowsThatExist) {
   fetch({"0a", "0c", "0d", "0e"});
   EXPECT_EQ(cached("0a"), "old");
   EXPECT_EQ(cached("0d"), "old");
   EXPECT_EQ(cache_.stats().rows, 2U);
 }
 
-TEST_P(RowFetchTest, CachesNoRowThatIsReplacedAfterItWasRead) {
+TEST_F(RowFetchTest, CachesNoRowThatIsReplacedAfterItWasRead) {
   testing::ThreadStop stop(StopPoint::kRowRead);
   stop.start([&] { fetch({"0a"}); });
   cache_.set_capacity(0);  // otherwise the new row would keep the old one out
@@ -61,9 +61,6 @@ TEST_P(RowFetchTest, CachesNoRowThatIsReplacedAfterItWasRead) {
   fetch({"0a"});
   EXPECT_EQ(cached("0a"), "new");
 }
-
-INSTANTIATE_TEST_SUITE_P(Ways, RowFetchTest, ::testing::Values(&fetch_rows, &fetch_neighbours),
-                         [](const auto& way) { return way.index == 0 ? "Lookups" : "Iterator"; });
 
 }  // namespace
 }  // namespace syntropy

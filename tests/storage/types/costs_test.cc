@@ -256,13 +256,42 @@ TEST_F(CostsTest, AValueThatFillsItsSlotIsSweptInTheOrderOfItsRows) {
   fill("{t}dead", RowKind::kSortedSet, 0, 3000);
   run([](Tick& tick) { tick.erase(0, "{t}dead"); });
   const auto before = stored();
+  keyspace_->set_row_cache_bytes(1 << 20);
   ASSERT_TRUE(sweeper_->step().ok());
   const auto after = stored();
   EXPECT_LT(after.size(), before.size());
   EXPECT_TRUE(std::equal(after.rbegin(), std::next(after.rbegin(), 2900), before.rbegin()));
-  keyspace_->set_row_cache_bytes(1 << 20);
-  EXPECT_LT(sweep().lookups, 300U);
+  const Work work = sweep();
+  EXPECT_LT(work.lookups, 300U);
+  EXPECT_LT(work.seeks, 10U) << "for more than 20 commits";
   EXPECT_EQ(stored_parts("t"), 200U);
+}
+
+TEST_F(CostsTest, TheSweepKeepsPartsThatAreWrittenAfterItsWalkHasFoundThemDead) {
+  for (const size_t cache_bytes : {0, 1 << 20}) {
+    keyspace_->set_row_cache_bytes(cache_bytes);
+    fill("set", RowKind::kSet, 0, 3000);
+    run([](Tick& tick) { tick.erase(0, "set"); });
+    ASSERT_TRUE(sweeper_->step().ok());
+    fill("set", RowKind::kSet, 0, 1500);
+    sweep();
+    EXPECT_EQ(stored_parts("set"), 1500U);
+    EXPECT_EQ(*count_listed_parts(*keyspace_), 1500U);
+  }
+}
+
+TEST_F(CostsTest, TheSweepReadsFewLongPartsAhead) {
+  run([](Tick& tick) {
+    ElementWriter writer(tick, {0, "hash", RowKind::kHash, /*replaces=*/true});
+    for (const std::string& name : numbered(0, 2000)) writer.put(name, std::string(4096, 'v'));
+    writer.finish();
+  });
+  run([](Tick& tick) { tick.erase(0, "hash"); });
+  keyspace_->set_row_cache_bytes(64 << 20);
+  ASSERT_TRUE(sweeper_->step().ok());
+  EXPECT_LT(keyspace_->stats().row_cache.bytes, 2U << 20);
+  sweep();
+  EXPECT_EQ(stored_parts("hash"), 0U);
 }
 
 TEST_F(CostsTest, TheSweepTakesManyValuesOfOneSlot) {
