@@ -48,7 +48,7 @@ std::optional<Keep> CacheWarmer::due_pass(const RowCacheStats& stats) const {
   constexpr uint64_t kPassedBytesPerDiskRead = 16384;
   constexpr uint64_t kCachedPerStoredByte = 4;  // rows are not compressed there, and have headers
   const RowCacheStats last = after_last_pass_.value_or(RowCacheStats{});
-  uint64_t cold_rows = stats.misses - last.misses;
+  uint64_t cold_rows = stats.fills - last.fills;
   if (after_last_pass_) cold_rows = std::min(cold_rows, stats.evictions - last.evictions);
   const uint64_t avoidable = stats.avoidable_reads - last.avoidable_reads;
   if (std::max(cold_rows, avoidable) < kMinMisses) return std::nullopt;

@@ -3,8 +3,8 @@
 // After a start, the first use of each key searches the table files, also if it is a write. Reading
 // the rows in their order costs much less. A *pass* over all rows begins when these hold:
 //
-//   1. The cache has missed as often as the store has blocks. So the misses have read about as much
-//      as the pass will, and a node whose clients use few keys keeps its memory.
+//   1. The cache has missed as many stored rows as the store has blocks. So the misses have read about
+//      as much as the pass will. A node whose clients use few keys, or only new ones, keeps its memory.
 //   2. The cache has room for all rows, by the size of the table files.
 //   3. There was no pass yet, or as many rows were evicted since.
 //

@@ -53,6 +53,7 @@ struct alignas(64) RowCache::Shard {
   uint32_t admissions = 0;  // fresh rows that misses have paid for
   uint64_t hits = 0;
   uint64_t misses = 0;
+  uint64_t fills = 0;
   uint64_t evictions = 0;
   uint64_t ghost_hits = 0;
   RecentEvictions evicted;
@@ -294,6 +295,7 @@ void RowCache::fill(const RowRef& row, uint32_t generation) {
   std::lock_guard lock(shard.mutex);
   shard.admissions = std::min(shard.admissions + kAdmissionsPerMiss, kMostAdmissions);
   shard.ghosts.note_read(*row.get());
+  if (!BulkWork::active()) ++shard.fills;
   const Stripe& stripe = shard.stripe_of(row->hash());
   if (stripe.generation != generation || stripe.committing != 0) return;
   // Another reader may have been faster, with the same row.
@@ -399,6 +401,7 @@ RowCacheStats RowCache::stats() const {
     sum.rows += shard.rows;
     sum.hits += shard.hits;
     sum.misses += shard.misses;
+    sum.fills += shard.fills;
     sum.evictions += shard.evictions;
     sum.ghosts += shard.ghosts.size();
     sum.ghost_bytes += shard.ghosts.bytes();

@@ -5,7 +5,9 @@
 #include <xxhash.h>
 
 #include <string>
+#include <vector>
 
+#include "storage/engine/bulk_work.h"
 #include "storage/keyspace/cache/row_fetch.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
@@ -72,10 +74,22 @@ TEST_F(CacheWarmerTest, ReadsAllRowsAfterManyMissesAndNoneBefore) {
   EXPECT_LT(stats.evictions, kRows / 100) << "only from sets that were full";
 }
 
-TEST_F(CacheWarmerTest, BeginsAgainAfterEvictionsButNotForAbsentKeys) {
+TEST_F(CacheWarmerTest, BeginsNoPassForAbsentKeysOrForBulkWork) {
+  read(kRows, 2 * CacheWarmer::kMinMisses);
+  EXPECT_FALSE(makes_pass());
+  const BulkWork bulk(true);
+  read(0, 2 * CacheWarmer::kMinMisses);
+  EXPECT_FALSE(makes_pass());
+}
+
+TEST_F(CacheWarmerTest, BeginsAgainAfterEvictionsButNotForRecordsThatNoPassReads) {
   read(0, CacheWarmer::kMinMisses);
   ASSERT_TRUE(makes_pass());
-  read(kRows, 2 * CacheWarmer::kMinMisses);
+  std::vector<std::string> records;
+  const auto batch = engine_.new_batch();
+  for (size_t i = 0; i < 2 * CacheWarmer::kMinMisses; ++i)
+    batch->put(records.emplace_back(meta_key(key(i))), "no row");
+  ASSERT_TRUE(engine_.write(*batch).ok() && fetch_rows(engine_, records, cache_).ok());
   EXPECT_FALSE(makes_pass());
   evict_all();
   EXPECT_TRUE(makes_pass());
