@@ -29,9 +29,7 @@ void ListingBatch::apply() {
 void ListingBatch::apply_to_directory() {
   std::vector<std::string_view> names(ends_.size());
   for (size_t i = 0; i < names.size(); ++i) names[i] = key(i).substr(score_bytes_);
-  if (names.size() >= 2 * summary_.pages) return directory_.rebuild(names, removes_);
-  for (const std::string_view name : names)
-    removes_ ? directory_.remove(name) : directory_.add(name);
+  directory_.change_all(names, removes_);
 }
 
 void ListingBatch::apply_to_order() {
