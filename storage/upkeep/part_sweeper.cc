@@ -21,7 +21,7 @@ namespace {
 
 constexpr size_t kPartsReadPerStep = 2000;
 constexpr size_t kDeadBytesReadPerStep = size_t{1} << 20;  // they wait in the row cache
-constexpr size_t kSweptPerStep = 128;  // the writers' lock is held that long
+constexpr size_t kSweptPerStep = 128;                      // the writers' lock is held that long
 // A repair that brings a deleted value back may send parts before the head that revives them.
 constexpr uint64_t kPauseAfterMergeMs = 10'000;
 
