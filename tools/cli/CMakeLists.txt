@@ -106,4 +106,3 @@ syntropy_executable(
        syntropy_simulate syntropy::jemalloc
   PRECOMPILED precompiled_cli)
 syntropy_lump(syntropy 24)
-syntropy_lump_apart(help_formatter.cc import/aof_conversion.cc)
