@@ -74,6 +74,6 @@ class Shard(unittest.TestCase):
 
 if __name__ == "__main__":
     if not shutil.which("spin"):
-        print("skipped: spin isn't installed (tools/install-packages test)")
+        print("skipped: spin isn't installed (tools/install-packages heavy)")
         sys.exit(SKIPPED)
     unittest.main()
