@@ -17,10 +17,11 @@ async function main() {
     await writer.set('price', price);
     while (await reader.get('price') !== String(price)) await sleep(5);
     const hits = cache.stats().hitCount;
-    // Through the proxy, the invalidation can come after the new value, which is then read once more.
-    for (let reads = process.env.CLUSTER ? 3 : 1; reads > 0; --reads) {
+    // Through the proxy, a change may invalidate the key twice, and after later values have been read.
+    const mayMiss = () => process.env.CLUSTER && cache.stats().missCount <= 1 + 2 * (price + 1);
+    do {
       assert.strictEqual(await reader.get('price'), String(price));
-    }
+    } while (cache.stats().hitCount === hits && mayMiss());
     assert.ok(cache.stats().hitCount > hits);
   }
   process.exit(0);
