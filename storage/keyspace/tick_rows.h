@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -81,8 +80,6 @@ class TickRows {
   RowRef record(std::string_view key);
   /// The same for a caller that has the key's hash.
   RowRef record(uint64_t hash, std::string_view key);
-  /// Asks the processor for the cached records with these hashes, all at once.
-  void prefetch_records(std::span<const uint64_t> hashes) { cache_.prefetch(hashes); }
   /// What record() gave before this tick wrote to the key.
   RowRef committed_record(uint64_t hash, std::string_view key);
   /// An empty value erases it. Doesn't read what it replaces.

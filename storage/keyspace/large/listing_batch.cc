@@ -29,7 +29,9 @@ void ListingBatch::apply() {
 void ListingBatch::apply_to_directory() {
   std::vector<std::string_view> names(ends_.size());
   for (size_t i = 0; i < names.size(); ++i) names[i] = key(i).substr(score_bytes_);
-  directory_.change_all(names, removes_);
+  if (names.size() >= 2 * summary_.pages) return directory_.rebuild(names, removes_);
+  for (const std::string_view name : names)
+    removes_ ? directory_.remove(name) : directory_.add(name);
 }
 
 void ListingBatch::apply_to_order() {

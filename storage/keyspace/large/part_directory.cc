@@ -3,7 +3,6 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <iterator>
 #include <utility>
@@ -16,8 +15,6 @@ namespace {
 // On average. A page is written back whole for each name that comes or goes.
 constexpr uint64_t kNamesPerPage = 12;
 constexpr uint64_t kBytesPerPage = 1024;
-
-constexpr size_t kPrefetchedPages = 32;
 
 uint32_t reversed(uint32_t bits) {
   bits = ((bits >> 1) & 0x55555555) | ((bits & 0x55555555) << 1);
@@ -140,27 +137,6 @@ bool PartDirectory::remove(std::string_view name) {
   if (--summary_.listed == 0) clear();
   while (summary_.pages > 2 * pages_wanted()) join();
   return true;
-}
-
-void PartDirectory::change_all(std::span<const std::string_view> names, bool removes) {
-  if (names.size() >= 2 * summary_.pages) return rebuild(names, removes);
-  while (!names.empty()) {
-    const auto group = names.first(std::min(kPrefetchedPages, names.size()));
-    names = names.subspan(group.size());
-    prefetch(group);
-    for (const std::string_view name : group) removes ? remove(name) : add(name);
-  }
-}
-
-// The pages lie far apart in memory. The waits for them overlap.
-void PartDirectory::prefetch(std::span<const std::string_view> names) const {
-  if (summary_.pages == 0) return;
-  std::array<uint64_t, kPrefetchedPages> hashes{};
-  for (size_t i = 0; i < names.size(); ++i) {
-    const std::string_view key = key_of(page_of(names[i]));
-    hashes[i] = XXH3_64bits(key.data(), key.size());
-  }
-  rows_.prefetch_records(std::span(hashes).first(names.size()));
 }
 
 void PartDirectory::rebuild(std::span<const std::string_view> names, bool removes) {

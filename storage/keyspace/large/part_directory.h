@@ -51,8 +51,8 @@ class PartDirectory {
   bool add(std::string_view name);
   /// False if it wasn't there.
   bool remove(std::string_view name);
-  /// Adds the names, or removes them. If they are many, it reads and writes every page once.
-  void change_all(std::span<const std::string_view> names, bool removes);
+  /// Adds the names, or removes them. Reads and writes every page once.
+  void rebuild(std::span<const std::string_view> names, bool removes);
   /// Takes constant time: the pages stay in the store until they are used again or trimmed.
   void clear();
   /// Erases unused pages until at most `most` are stored.
@@ -65,8 +65,6 @@ class PartDirectory {
   RowRef load(uint64_t number) const;
   void write(uint64_t number, const std::vector<std::string_view>& names);
   void change(const Page& page, const Splice& names);
-  void prefetch(std::span<const std::string_view> names) const;
-  void rebuild(std::span<const std::string_view> names, bool removes);
   uint64_t pages_wanted() const;
   void split();
   void join();

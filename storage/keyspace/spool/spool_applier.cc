@@ -20,9 +20,9 @@ bool is_spools_head(TickStore& store, const SpoolHeader& header, const PartOwner
   return head.row && kind_of_parts(head.row->value()) == owner.kind;
 }
 
-void apply_spooled_change(TickStore& store, Parts& parts, RowPlace& at, const ElementChange& change,
+void apply_spooled_change(TickStore& store, Parts& parts, const ElementChange& change,
                           Version version) {
-  store.rows().look_up(at);
+  RowPlace at = parts.find(change.name);
   if (!at.known) return;  // the step will be made again, or fail
   const bool removes = change.what == ElementChange::What::kRemove;
   if (removes && !store.shared().has_copies()) {
@@ -62,9 +62,8 @@ bool apply_spooled_changes(TickStore& store, const SpoolHeader& header,
   parts.follow_head();
   if (parts.summary().floor >= header.version) return false;
   parts.gather_changes(changes.size());
-  std::vector<RowPlace> places = parts.prefetch(changes);
-  for (size_t i = 0; i < changes.size(); ++i)
-    apply_spooled_change(store, parts, places[i], changes[i], header.version);
+  for (const ElementChange& change : changes)
+    apply_spooled_change(store, parts, change, header.version);
   parts.save();
   return true;
 }
