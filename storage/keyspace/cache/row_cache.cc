@@ -212,7 +212,7 @@ RowCache::Lookup RowCache::lookup(uint64_t hash, std::string_view key, const Bli
     }
     shard.ghosts.note_miss(hash);
   }
-  // The misses of clients decide whether the cache is warmed, and how much memory it gets.
+  // The misses of clients decide how much memory the cache gets.
   if (way == nullptr && BulkWork::active()) return {RowRef(), false, stripe.generation};
   if (way == nullptr) {
     ++shard.misses;

@@ -77,7 +77,7 @@ TEST(RowCache, HoldsWhatWasRead) {
   EXPECT_EQ(cached(cache, "b"), std::nullopt);
 }
 
-// Misses begin a pass that warms the cache.
+// Misses decide how much memory the cache gets.
 TEST(RowCache, CountsNoMissOfBulkWork) {
   RowCache cache(1 << 20);
   for (const bool is_bulk : {true, false}) {
