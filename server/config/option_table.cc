@@ -341,7 +341,8 @@ void add_files(TableBuilder& table) {
   table.add("max-open-files", kAtStart,
             "Maximum number of open data files, at least 64; -1 is no limit.",
             max_open_files_option());
-  table.add("compression", kAtStart, "How data files are compressed.",
+  table.add("compression", kAtStart,
+            "How data files are compressed. With none, no commit in the log is compressed either.",
             enum_option(SYNTROPY_FIELD(int, storage.compression), compression_names()));
   auto bottommost = compression_names();
   bottommost.insert(bottommost.begin(), {"auto", -1});

@@ -32,6 +32,6 @@ syntropy_library(
           rocks/rocks_setup.cc
           rocks/table_blocks.cc
           rocks/wal_audit.cc
-  LINK syntropy_row syntropy::xxhash syntropy::rocksdb Threads::Threads)
+  LINK syntropy_row syntropy::xxhash syntropy::lz4 syntropy::rocksdb Threads::Threads)
 syntropy_lump(syntropy_engine 16)
 syntropy_lump_apart(descriptor_pool.cc rocks/rocks_salvage.cc)

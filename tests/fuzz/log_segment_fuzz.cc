@@ -1,11 +1,12 @@
 // Segments of the write-ahead log, as a start reads them, and the patches in them.
 //
 // Properties: replay never reads past the end, and gives a table or an error; a patch between any two
-// values gives the second one.
+// values gives the second one; compressed changes come back as they were.
 
 #include <xxhash.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -43,7 +44,24 @@ void check_replay(std::string_view input) {
     SYNTROPY_CHECK(replayed.status().is(StatusCode::kCorruption));
     return;
   }
-  SYNTROPY_CHECK(replayed->sequence >= 1 && replayed->table->entries() <= 2 * input.size());
+  std::string room;
+  const std::optional<std::string_view> changes = changes_of_body(input, &room);
+  SYNTROPY_CHECK(changes && replayed->sequence >= 1);
+  SYNTROPY_CHECK(replayed->table->entries() <= changes->size() + input.size());
+}
+
+void check_compression(std::string_view value) {
+  constexpr size_t kCopies = 20;
+  CommitBuilder builder;
+  builder.begin(kCopies, kCopies * value.size());
+  for (size_t i = 0; i < kCopies; ++i) builder.put(0, value.substr(i % (value.size() + 1)));
+  const auto body = [&] {
+    return builder.finish({.sequence = 1}, {}).substr(CommitHeader::kBytes);
+  };
+  const std::string plain(body());
+  builder.compress();
+  std::string room;
+  SYNTROPY_CHECK(body().size() <= plain.size() && changes_of_body(body(), &room) == plain);
 }
 
 void check_patch(std::string_view before, std::string_view after) {
@@ -61,6 +79,7 @@ void check_patch(std::string_view before, std::string_view after) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   syntropy::check_replay(input);
+  syntropy::check_compression(input);
   syntropy::check_patch(input.substr(0, size / 2), input.substr(size / 2));
   (void)syntropy::decode_checkpoint(input);
   return 0;

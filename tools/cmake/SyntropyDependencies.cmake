@@ -6,6 +6,7 @@
 #   syntropy::rocksdb   RocksDB, shared where there is one
 #   syntropy::xxhash    <xxhash.h>
 #   syntropy::protobuf  the run time of the messages between nodes; their compiler is SYNTROPY_PROTOC
+#   syntropy::lz4       <lz4.h>
 #   syntropy::lzf       <lzf.h>
 #   syntropy::zstd      <zstd.h>
 #   syntropy::lua       Lua 5.1, with the modules CJSON and BitOp

@@ -78,6 +78,12 @@ if(NOT TARGET syntropy::zstd)
   target_link_libraries(syntropy::zstd INTERFACE ${SYNTROPY_ZSTD_LIBRARY})
 endif()
 
+pkg_check_modules(SYNTROPY_LZ4 REQUIRED IMPORTED_TARGET ${SYNTROPY_IMPORTED_SCOPE} liblz4>=1.9)
+if(NOT TARGET syntropy::lz4)
+  add_library(syntropy::lz4 INTERFACE IMPORTED ${SYNTROPY_IMPORTED_SCOPE})
+  target_link_libraries(syntropy::lz4 INTERFACE PkgConfig::SYNTROPY_LZ4)
+endif()
+
 # LibLZF has a pkg-config file on some systems only, and its header is not always in a folder.
 find_path(SYNTROPY_LZF_INCLUDE_DIR lzf.h PATH_SUFFIXES liblzf REQUIRED)
 find_library(SYNTROPY_LZF_LIBRARY lzf REQUIRED)

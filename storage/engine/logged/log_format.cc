@@ -1,5 +1,6 @@
 #include "storage/engine/logged/log_format.h"
 
+#include <lz4.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -15,6 +16,10 @@ constexpr size_t kHeaderFieldsOffset = kHeaderCheckOffset + sizeof(uint32_t);
 constexpr size_t kMaxChangeOverhead = 2 * kMaxVarint64Bytes;
 constexpr size_t kMinCommitRoom = size_t{4} << 10;
 constexpr size_t kMaxKeptCommitRoom = size_t{1} << 20;
+// In the place of the first change's kind.
+constexpr uint64_t kCompressedBody = 5;
+// Fewer bytes have too few repeats.
+constexpr size_t kMinCompressedChangesBytes = 512;
 
 uint32_t header_check(const char* header, LogPlace place) {
   const uint64_t seed = place.segment << 40 ^ place.offset << 1 ^ static_cast<uint8_t>(header[1]);
@@ -49,6 +54,21 @@ std::optional<std::string_view> read_commit_body(std::string_view bytes,
   if (header.body_bytes > bytes.size()) return std::nullopt;
   if (XXH3_64bits(bytes.data(), header.body_bytes) != header.body_check) return std::nullopt;
   return bytes.substr(0, header.body_bytes);
+}
+
+std::optional<std::string_view> changes_of_body(std::string_view body, std::string* room) {
+  ByteReader reader(body);
+  uint64_t head = 0;
+  if (!reader.read_varint64(&head) || head % (1U << kChangeKindBits) != kCompressedBody)
+    return body;
+  const uint64_t bytes = head >> kChangeKindBits;
+  const std::string_view block = reader.rest();
+  if (bytes > kMaxCompressedChangesBytes || block.size() > bytes) return std::nullopt;
+  if (room->size() < bytes) room->resize(bytes);
+  const int written = LZ4_decompress_safe(block.data(), room->data(),
+                                          static_cast<int>(block.size()), static_cast<int>(bytes));
+  if (written != static_cast<int>(bytes)) return std::nullopt;
+  return std::string_view(*room).substr(0, bytes);
 }
 
 void CommitBuilder::begin(size_t changes, size_t bytes) {
@@ -103,6 +123,20 @@ bool CommitBuilder::splice(uint32_t number, std::string_view before, Splices spl
   const WrittenPatch patch = write_patch(before, splices, out_.end());
   out_ = ByteWriter(out_.end() + patch.bytes);
   return patch.moves_bytes;
+}
+
+void CommitBuilder::compress() {
+  const size_t bytes = body_bytes();
+  if (bytes < kMinCompressedChangesBytes || bytes > kMaxCompressedChangesBytes) return;
+  const size_t limit = bytes - bytes / 8;
+  if (compressed_.size() < limit) compressed_.resize(limit);
+  char* const body = room_.get() + CommitHeader::kBytes;
+  const int written = LZ4_compress_default(body, compressed_.data(), static_cast<int>(bytes),
+                                           static_cast<int>(limit));
+  if (written <= 0) return;
+  out_ = ByteWriter(body);
+  out_.write_varint(bytes << kChangeKindBits | kCompressedBody);
+  out_.write_bytes({compressed_.data(), static_cast<size_t>(written)});
 }
 
 std::string_view CommitBuilder::finish(CommitHeader header, LogPlace place) {

@@ -1,7 +1,9 @@
 // The bytes of the write-ahead log. A segment is a sequence of commits; a commit is one batch.
 //
 //   commit := 'L' kind:u8 header_check:u32 body_bytes:u64 sequence:u64 durable:u64 body_check:u64
-//             change*                                                         (little-endian)
+//             body                                                            (little-endian)
+//   body   := change*
+//           | (8 * changes_bytes + 5):varint lz4_block                        the changes, compressed
 //   change := (8 * key_bytes + 0):varint key value_bytes:varint value         a key is put...
 //           | (8 * key_bytes + 1):varint key                                  ...or erased
 //           | (8 * number + 2):varint value_bytes:varint value                a named key is put,
@@ -16,7 +18,7 @@
 // - `kind` 0: the commit continues the commit with the sequence number before its own.
 //   `kind` 1: it continues the commit `durable`, and repeats the outcome of all commits since then.
 //   Such a commit begins the segment after a failed append or sync.
-// - `body_check` is XXH3-64 of the changes. `header_check` is the lower half of XXH3-64 of the 32
+// - `body_check` is XXH3-64 of the body. `header_check` is the lower half of XXH3-64 of the 32
 //   bytes behind it, with the seed `segment << 40 ^ offset << 1 ^ kind`. So a header is valid only at
 //   its own place, and not where a user has stored a copy of it.
 //
@@ -61,9 +63,15 @@ struct LogPlace {
 
 /// `bytes`: the segment from that place on. nullopt if no intact header begins there.
 std::optional<CommitHeader> read_commit_header(std::string_view bytes, LogPlace place);
-/// The changes of the commit with which `bytes` begin. nullopt if they are cut off or damaged.
+/// The body of the commit with which `bytes` begin. nullopt if it is cut off or damaged.
 std::optional<std::string_view> read_commit_body(std::string_view bytes,
                                                  const CommitHeader& header);
+/// The changes in a body. They point into `body`, or into `*room` if they were compressed. nullopt if
+/// they cannot be decompressed.
+std::optional<std::string_view> changes_of_body(std::string_view body, std::string* room);
+
+/// A larger commit is never compressed. That bounds a writer's wait, and a reader's memory.
+inline constexpr size_t kMaxCompressedChangesBytes = size_t{1} << 20;
 
 enum class ChangeKind : uint8_t { kPutNew, kEraseNew, kPut, kErase, kPatch };
 inline constexpr int kChangeKindBits = 3;
@@ -86,6 +94,13 @@ class CommitBuilder {
   /// The same for a caller that knows the splices. They count as max_patch_bytes() in begin().
   bool splice(uint32_t number, std::string_view before, Splices splices);
 
+  /// Of what follows the header, so far.
+  size_t body_bytes() const {
+    return static_cast<size_t>(out_.end() - room_.get()) - CommitHeader::kBytes;
+  }
+  /// After the last change: compresses them all, if that saves an eighth or more.
+  void compress();
+
   /// Adds the header; its fields about the body are ignored. The result is valid until the next call.
   std::string_view finish(CommitHeader header, LogPlace place);
   /// Frees the memory that an unusually large commit has taken.
@@ -97,6 +112,7 @@ class CommitBuilder {
   std::unique_ptr<char[]> room_;
   size_t room_bytes_ = 0;
   ByteWriter out_{nullptr};
+  std::string compressed_;  // only its memory is kept
 };
 
 struct LogCheckpoint {

@@ -86,7 +86,8 @@ class Replay {
         note_hole(segment);
         break;
       }
-      if (!keys.apply(*body)) {
+      const std::optional<std::string_view> changes = changes_of_body(*body, &decompressed_);
+      if (!changes || !keys.apply(*changes)) {
         return Status::corruption(files_.path(segment) + " has an ill-formed commit at byte " +
                                   std::to_string(offset));
       }
@@ -149,6 +150,7 @@ class Replay {
   const ReplayScope scope_;
   uint64_t promised_;  // the last commit that is known to have been durable
   ReplayedLog replayed_;
+  std::string decompressed_;  // room for the changes of one commit
   // Segments; 0: none.
   uint64_t missing_ = 0;       // the first that should exist and doesn't
   uint64_t last_applied_ = 0;  // of the last commit that was applied

@@ -9,6 +9,7 @@
 #include "storage/base/thread_role.h"
 #include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/dirty_iterator.h"
+#include "storage/row/part_records.h"
 
 namespace syntropy {
 namespace {
@@ -31,6 +32,10 @@ constexpr size_t kMaxBytesWrittenAtStart = size_t{16} << 20;
 constexpr uint64_t kQuietLogBytes = uint64_t{64} << 10;
 constexpr uint64_t kQuietMs = 20'000;
 constexpr uint64_t kQuietBufferShare = 16;
+
+// The directories and order indexes of large values repeat what their rows say. A commit is
+// compressed if they make up one part in so many of its bytes. Others gain too little for the time.
+constexpr size_t kCompressedPageShare = 8;
 
 class LoggedBatch final : public EngineBatch {
  public:
@@ -75,6 +80,10 @@ struct LoggedSnapshot final : EngineSnapshot {
   std::unique_ptr<EngineSnapshot> stored;
   std::shared_ptr<const DirtySet::View> view;
 };
+
+const RowBlock& block_of(const DirtyChange& change) {
+  return *(change.replacement != nullptr ? change.replacement->current : change.block).get();
+}
 
 Status copy_dirty_value(const RowRef& row, std::string* value) {
   // Absent keys are common, and making a Status allocates.
@@ -351,37 +360,47 @@ Status LoggedEngine::write(EngineBatch& given) {
 void LoggedEngine::encode(std::span<const DirtyChange> changes) {
   size_t bytes = 0;
   for (const DirtyChange& change : changes) {
-    const RowRef& block =
-        change.replacement != nullptr ? change.replacement->current : change.block;
-    bytes += block->is_partial() ? max_patch_bytes(block->splices())
-                                 : block->key().size() + block->value_bytes();
+    const RowBlock& block = block_of(change);
+    bytes += block.is_partial() ? max_patch_bytes(block.splices())
+                                : block.key().size() + block.value_bytes();
     if (change.partial) bytes += max_patch_bytes(change.partial->splices());
   }
   commit_.begin(changes.size(), bytes);
   replay_work_ += changes.size() * kReplayWorkPerChange;
+  size_t page_bytes = 0;
   for (const DirtyChange& change : changes) {
-    if (const BlockChange* const replacement = change.replacement) {
-      encode_patch(replacement->base->log_number(), replacement->base, replacement->current,
-                   change.prior);
-      continue;
-    }
-    DirtyEntry& entry = *change.entry;
-    const std::string_view value = change.block->value();
-    const bool is_repeated = entry.is_staged != 0;
-    entry.is_staged = 1;
-    if (entry.newest.sequence == 0 && !is_repeated) {
-      replay_work_ += kReplayWorkPerKey;
-      entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
-      change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
-    } else if (change.erases) {
-      commit_.erase(entry.number);
-    } else if (is_repeated || !entry.newest.row) {
-      commit_.put(entry.number, value);
-    } else {
-      const RowRef& before = entry.newest.row;
-      const bool has_splices = change.partial && change.partial->spliced_block() == before.get();
-      encode_patch(entry.number, before, has_splices ? change.partial : change.block, change.prior);
-    }
+    const size_t before = commit_.body_bytes();
+    encode(change);
+    if (block_of(change).key().starts_with(kPartPagePrefix))
+      page_bytes += commit_.body_bytes() - before;
+  }
+  const size_t plain_bytes = commit_.body_bytes();
+  if (options_.compresses && page_bytes >= plain_bytes / kCompressedPageShare) commit_.compress();
+  saved_bytes_ += plain_bytes - commit_.body_bytes();
+}
+
+void LoggedEngine::encode(const DirtyChange& change) {
+  if (const BlockChange* const replacement = change.replacement) {
+    encode_patch(replacement->base->log_number(), replacement->base, replacement->current,
+                 change.prior);
+    return;
+  }
+  DirtyEntry& entry = *change.entry;
+  const std::string_view value = change.block->value();
+  const bool is_repeated = entry.is_staged != 0;
+  entry.is_staged = 1;
+  if (entry.newest.sequence == 0 && !is_repeated) {
+    replay_work_ += kReplayWorkPerKey;
+    entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
+    change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
+  } else if (change.erases) {
+    commit_.erase(entry.number);
+  } else if (is_repeated || !entry.newest.row) {
+    commit_.put(entry.number, value);
+  } else {
+    const RowRef& before = entry.newest.row;
+    const bool has_splices = change.partial && change.partial->spliced_block() == before.get();
+    encode_patch(entry.number, before, has_splices ? change.partial : change.block, change.prior);
   }
 }
 
@@ -403,7 +422,7 @@ void LoggedEngine::note_appended(size_t bytes) {
     return static_cast<double>(part) / static_cast<double>(whole);
   };
   fill_ = std::max({share(active_->bytes(), options_.buffer_bytes),
-                    share(segment_bytes_, 2 * options_.buffer_bytes),
+                    share(segment_bytes_ + saved_bytes_, 2 * options_.buffer_bytes),
                     share(replay_work_, kMaxReplayWork)});
 }
 
@@ -563,6 +582,7 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
   bulk_.note_frozen();
   dirty_.push(active_, log_->sequence());
   replay_work_ = 0;
+  saved_bytes_ = 0;
   segment_bytes_ = 0;
   const std::lock_guard lock(wake_mutex_);
   fill_ = 0;

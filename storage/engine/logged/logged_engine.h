@@ -9,8 +9,9 @@
 // (log_replay.h). A clean stop writes everything back, and leaves no log.
 //
 // Bounds. A segment is full when its dirty keys take `buffer_bytes` of memory, when it has twice as
-// many bytes, or when its replay would take about a second. One segment is written back while the next
-// one fills. Writers are slowed down meanwhile (write_pacer.h), and wait if that one is full too.
+// many bytes before compression, or when its replay would take about a second. One segment is written
+// back while the next one fills. Writers are slowed down meanwhile (write_pacer.h), and wait if that
+// one is full too.
 // Bulk work has a segment written back before it is full (bulk_share.h).
 //
 // Failure, as in engine.h. recover() begins a new segment with the outcome of all commits that were
@@ -58,6 +59,8 @@ struct LoggedEngineOptions {
   uint64_t buffer_bytes = uint64_t{32} << 20;
   /// The memory that bulk work may add to a segment before that is written back.
   uint64_t bulk_bytes = uint64_t{8} << 20;
+  /// Whether commits that change large values are compressed. A replay reads both kinds.
+  bool compresses = true;
   LogDamagePolicy on_damage = LogDamagePolicy::kRefuse;
   /// False: there is no thread. Each write() then does a step of the write-back, if one is due.
   bool background = true;
@@ -129,6 +132,7 @@ class LoggedEngine final : public Engine {
 
   // Under write_mutex_.
   void encode(std::span<const DirtyChange> changes);
+  void encode(const DirtyChange& change);
   void encode_patch(uint32_t number, const RowRef& before, const RowRef& after, PriorValue prior);
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
@@ -170,6 +174,7 @@ class LoggedEngine final : public Engine {
   std::shared_ptr<DirtyTable> active_;
   CommitBuilder commit_;
   uint64_t replay_work_ = 0;  // of the active segment, in bytes that could be copied in that time
+  uint64_t saved_bytes_ = 0;  // by compression, in the active segment
   WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
 

@@ -19,7 +19,7 @@ namespace syntropy {
 
 class SegmentKeys {
  public:
-  /// `changes`: the body of a commit (log_format.h). False if they are ill-formed; a part of them may
+  /// `changes`: those of a commit (log_format.h). False if they are ill-formed; a part of them may
   /// have been applied then.
   bool apply(std::string_view changes);
   /// Gives each key its value in the table, as of the commit `sequence`. Leaves no key here.

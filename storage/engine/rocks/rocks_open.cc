@@ -277,9 +277,10 @@ Result<std::unique_ptr<Engine>> open_on(const RocksOptions& options, const Purge
   Result<std::unique_ptr<LoggedEngine>> engine =
       LoggedEngine::open(tables, segment_files_in(options.dir, disk),
                          {.buffer_bytes = options.write_buffer_bytes,
+                          .compresses = options.compression != "none",
                           .on_damage = damage_policy(options, mark),
                           .purge = purge,
- .compaction_backlog = [tables] { return tables->compaction_backlog(); }});
+                          .compaction_backlog = [tables] { return tables->compaction_backlog(); }});
   if (!engine.ok()) return engine.status();
   tables->begin_compactions();
   return std::unique_ptr<Engine>(*std::move(engine));

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "storage/engine/bulk_work.h"
+#include "storage/row/part_records.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/soak.h"
@@ -20,6 +21,10 @@ namespace {
 using ::testing::HasSubstr;
 using testing::MemoryDisk;
 using Contents = std::map<std::string, std::string>;
+
+constexpr char kPage[] = {kPartPagePrefix, '\0'};
+
+std::string repeats(size_t bytes) { return std::string(bytes, 'r'); }
 
 Contents contents_of(Engine& engine, const EngineSnapshot* snapshot = nullptr) {
   Contents contents;
@@ -53,8 +58,8 @@ class LoggedModel {
 
   // Rows and local records, some of which differ only behind the first 16 bytes.
   std::string any_key() {
-    const char* const prefixes[] = {"a", "a long common beginning ", "\x81"};
-    return prefixes[random_.below(3)] + std::to_string(random_.below(25));
+    const char* const prefixes[] = {"a", "a long common beginning ", "\x81", kPage};
+    return prefixes[random_.below(4)] + std::to_string(random_.below(25));
   }
 
   void write() {
@@ -66,6 +71,8 @@ class LoggedModel {
       std::string value = next[key];
       value.replace(random_.below(value.size() + 1), random_.below(value.size() > 300 ? 99 : 9),
                     std::to_string(random_.next()));
+      // Such a commit is compressed.
+      if (key.starts_with(kPage) && random_.one_in(3)) value = value.substr(0, 99) + repeats(600);
       const RowRef block = RowBlock::make(XXH3_64bits(key.data(), key.size()), key, value);
       if (random_.one_in(4)) {
         batch->erase_block(block, prior);
@@ -191,6 +198,11 @@ class LoggedEngineTest : public ::testing::Test {
       ASSERT_TRUE(engine().sync().ok());
     }
   }
+  uint64_t bytes_logged_by_put(const std::string& key, const std::string& value) {
+    const uint64_t before = disk_.log().appended_bytes();
+    EXPECT_TRUE(testing::put(engine(), key, value).ok());
+    return disk_.log().appended_bytes() - before;
+  }
   std::string refusal() {
     const Status opened = disk_.open();
     EXPECT_TRUE(opened.is(StatusCode::kCorruption));
@@ -209,6 +221,59 @@ TEST_F(LoggedEngineTest, SmallChangeOfALongValueLogsTheChange) {
   EXPECT_LE(disk_.log().appended_bytes() - before, CommitHeader::kBytes + 10);
   disk_.kill();
   EXPECT_EQ(testing::get(engine(), "key"), value);
+}
+
+TEST_F(LoggedEngineTest, OnlyCommitsOfLargeValuesAreCompressed) {
+  reopen(64 << 20);
+  const std::string page = kPage;
+  std::string noise;
+  for (SeededRandom random(1); noise.size() < 5000;) put_fixed64_le(&noise, random.next());
+  const Contents written = {{page + "repeats", repeats(5000)},
+                            {page + "largest", repeats(kMaxCompressedChangesBytes - 12)},
+                            {page + "too large", repeats(kMaxCompressedChangesBytes)},
+                            {page + "noise", noise},
+                            {"row", repeats(5000)}};
+  for (const auto& [key, value] : written) {
+    const bool is_compressed = key == page + "repeats" || key == page + "largest";
+    const uint64_t bytes = bytes_logged_by_put(key, value);
+    EXPECT_TRUE(is_compressed ? bytes < value.size() / 20 : bytes > value.size()) << key;
+  }
+  disk_.options().compresses = false;
+  reopen(64 << 20);
+  EXPECT_TRUE(contents_of(engine()) == written);
+  EXPECT_GT(bytes_logged_by_put(page, repeats(5000)), 5000U);
+}
+
+// A replay takes time for each byte that was compressed.
+TEST_F(LoggedEngineTest, SegmentFillsByItsBytesBeforeCompression) {
+  const uint64_t segment = newest_segment();
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(testing::put(engine(), kPage, repeats(50'000)).ok());
+    ASSERT_TRUE(testing::erase(engine(), kPage).ok());
+  }
+  EXPECT_GE(newest_segment(), segment + 2);
+  EXPECT_LE(newest_segment(), segment + 9);
+}
+
+TEST(LogFormat, IllFormedCompressedBodyHasNoChanges) {
+  CommitBuilder builder;
+  builder.begin(1, 1000);
+  builder.put_new("k", repeats(999));
+  const size_t bytes = builder.body_bytes();
+  builder.compress();
+  const std::string_view body = builder.finish({.sequence = 1}, {}).substr(CommitHeader::kBytes);
+  const auto claiming = [block = body.substr(varint_size(8 * bytes))](uint64_t claimed) {
+    std::string forged;
+    put_varint64(&forged, 8 * claimed + 5);
+    return forged.append(block);
+  };
+  std::string room;
+  ASSERT_EQ(claiming(bytes), body);
+  EXPECT_EQ(changes_of_body(body, &room).value_or("").size(), bytes);
+  EXPECT_FALSE(changes_of_body(body.substr(0, body.size() - 1), &room));
+  for (const uint64_t claimed : {uint64_t{0}, bytes - 1, bytes + 1, uint64_t{1} << 40})
+    EXPECT_FALSE(changes_of_body(claiming(claimed), &room)) << claimed;
+  EXPECT_LE(room.size(), kMaxCompressedChangesBytes);
 }
 
 TEST_F(LoggedEngineTest, TablesGetAKeyOnceAndNeverOneThatCameAndWent) {
