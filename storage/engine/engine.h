@@ -89,6 +89,10 @@ class EngineSnapshot {
   virtual ~EngineSnapshot() = default;
   /// `held` lives at least as long as the snapshot.
   void hold(std::shared_ptr<const void> held) { held_ = std::move(held); }
+  /// `current` was its key's stored value at some moment since the snapshot was taken. True if the
+  /// snapshot has this value too; the block then keeps it while the snapshot lives. False may also mean
+  /// that the engine doesn't know. Any thread.
+  virtual bool has(const RowBlock& /*current*/) const { return false; }
 
  private:
   std::shared_ptr<const void> held_;

@@ -83,7 +83,7 @@ bool Tick::allow_long_read(uint64_t parts) {
 void Tick::freeze(std::shared_ptr<const EngineSnapshot> snapshot) {
   assert(lock_ == Lock::kShared);
   snapshot_ = std::move(snapshot);
-  rows_.read_from(snapshot_.get());
+  rows_.read_from(snapshot_.get(), TickRows::FrozenReads::kCached);
   databases_.freeze();
   unlock();
 }

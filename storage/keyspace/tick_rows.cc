@@ -84,12 +84,18 @@ void TickRows::look_up(RowPlace& at, const BlindWrite* write) {
   }
 }
 
-void TickRows::read_from(const EngineSnapshot* snapshot) {
+void TickRows::read_from(const EngineSnapshot* snapshot, FrozenReads reads) {
   snapshot_ = snapshot;
+  frozen_reads_ = reads;
   forget_located();
 }
 
 RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
+  if (frozen_reads_ == FrozenReads::kCached) {
+    RowRef cached = cache_.peek_shown(hash, key);
+    *known = cached && snapshot_->has(*cached.get());
+    if (*known) return cached;
+  }
   const Status read = engine_.get_at(*snapshot_, key, &scratch_);
   *known = read.ok() || read.is(StatusCode::kNotFound);
   if (!*known) error_ = read;

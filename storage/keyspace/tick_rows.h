@@ -99,8 +99,12 @@ class TickRows {
   /// The same, but an error of the engine is returned, and doesn't fail the command.
   Status try_walk(const std::string& begin, const std::string& end, const Visitor& visit);
 
-  /// Reads the snapshot instead of the cache and the engine, until this is called with null.
-  void read_from(const EngineSnapshot* snapshot);
+  enum class FrozenReads : uint8_t {
+    kStored,  // all from the engine: for who checks or saves what is stored
+    kCached,  // from the cache, if the row there is as old as the snapshot
+  };
+  /// Reads the snapshot instead of the present, until this is called with null.
+  void read_from(const EngineSnapshot* snapshot, FrozenReads reads = FrozenReads::kStored);
   bool is_frozen() const { return snapshot_ != nullptr; }
   ReadTier tier() const { return tier_; }
 
@@ -150,6 +154,7 @@ class TickRows {
   Overlay overlay_;
   Overlay records_;
   const EngineSnapshot* snapshot_ = nullptr;
+  FrozenReads frozen_reads_ = FrozenReads::kStored;
   bool follows_log_ = false;
   uint64_t epoch_ = 1;
   std::string scratch_;

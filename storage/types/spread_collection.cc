@@ -188,7 +188,7 @@ void SpreadCollection::visit_all(const Visitor& visit) const {
   if (has_scores(owner_.kind)) {
     walk_order(counting);
   } else if (rows_.is_frozen() && kind_entry(owner_.kind).has_values && fills_its_slot()) {
-    walk_slot(counting);  // a snapshot is read without the row cache
+    walk_slot(counting);  // lookups in a snapshot add nothing to the row cache
   } else {
     walk_pages(0, parts_.summary().pages, counting);
   }

@@ -51,6 +51,11 @@ void DirtySet::View::read(std::span<DirtyRead> reads) const {
   }
 }
 
+bool DirtySet::View::has(const RowBlock& current) const {
+  const std::lock_guard lock(set_.mutex_);
+  return current.log_sequence() != 0 && current.log_sequence() <= sequence_;
+}
+
 std::optional<RowRef> DirtySet::find(std::string_view key) const {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
   const std::lock_guard lock(mutex_);

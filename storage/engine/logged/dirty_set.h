@@ -66,6 +66,8 @@ class DirtySet {
     std::optional<RowRef> find(std::string_view key) const;
     /// The same for several entries, whose waits for memory overlap. Commits wait meanwhile.
     void read(std::span<DirtyRead> reads) const;
+    /// As EngineSnapshot::has(). It also knows the blocks of tables that have been written back.
+    bool has(const RowBlock& current) const;
 
    private:
     DirtySet& set_;

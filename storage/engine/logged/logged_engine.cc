@@ -77,6 +77,8 @@ class LoggedBatch final : public EngineBatch {
 };
 
 struct LoggedSnapshot final : EngineSnapshot {
+  bool has(const RowBlock& current) const override { return view->has(current); }
+
   std::unique_ptr<EngineSnapshot> stored;
   std::shared_ptr<const DirtySet::View> view;
 };

@@ -252,6 +252,13 @@ RowRef RowCache::peek(uint64_t hash, std::string_view key) {
   return way != nullptr ? RowRef(way->block()) : RowRef();
 }
 
+RowRef RowCache::peek_shown(uint64_t hash, std::string_view key) {
+  Shard& shard = shard_of(hash);
+  const std::lock_guard lock(shard.mutex);
+  const Way* const way = shard.find(hash, key);
+  return way != nullptr ? way->block()->share_if_shown() : RowRef();
+}
+
 void RowCache::begin_empty() {
   for (size_t i = 0; i < kShards; ++i) {
     Shard& shard = shards_[i];

@@ -110,6 +110,8 @@ class RowCache {
 
   /// For the writer: the block that is held, if any. Counts as no use.
   RowRef peek(uint64_t hash, std::string_view key);
+  /// For a reader that fills nothing in: the row that lookup() would find. Counts as no use or miss.
+  RowRef peek_shown(uint64_t hash, std::string_view key);
 
   /// The store has no rows. No commit is under way.
   void begin_empty();

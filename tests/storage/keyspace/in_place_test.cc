@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -51,6 +52,14 @@ class InPlaceStore {
     return tick.commit().ok();
   }
   void begin(Tick& tick) const { tick.begin_command(clock_.wall_ms(), ReadTier::kDisk); }
+  /// A tick whose command has read so much that it goes on in a snapshot.
+  std::unique_ptr<Tick> begin_long_read() {
+    auto tick = std::make_unique<Tick>(*keyspace_);
+    begin(*tick);
+    tick->begin_shared();
+    EXPECT_TRUE(tick->allow_long_read(1'000'000) && !tick->holds_lock());
+    return tick;
+  }
 
  private:
   Clock& clock_;
@@ -98,6 +107,7 @@ class InPlaceModel {
 
   void reopen() {
     reader_.reset();
+    long_reader_.reset();
     snapshot_.reset();
     fast_.reset();
     disk_.kill();
@@ -223,11 +233,25 @@ class InPlaceModel {
   void take_or_check_snapshot() {
     if (snapshot_ != nullptr) {
       EXPECT_TRUE(data_of(disk_.engine(), snapshot_.get()) == data_then_);
+      check_long_reader();
+      long_reader_.reset();
       return snapshot_.reset();
     }
     if (!random_.one_in(3)) return;
     snapshot_ = disk_.engine().snapshot();
+    long_reader_ = fast_->begin_long_read();
     data_then_ = data_of(plain_engine_);
+  }
+
+  // It looks up the keys of then, and those that have come since.
+  void check_long_reader() {
+    std::map<std::string, std::string> wanted(data_then_.begin(), data_then_.end());
+    for (const auto& [key, value] : data_of(plain_engine_)) wanted.try_emplace(key);
+    TickRows& rows = long_reader_->store().rows();
+    for (const auto& [key, value] : wanted) {
+      const RowRef found = is_row_key(key) ? rows.find(0, key).row : rows.record(key);
+      ASSERT_TRUE((found ? found->value() : "") == value) << ::testing::PrintToString(key);
+    }
   }
 
   // The new segment has to repeat all that was changed since the last sync.
@@ -240,6 +264,7 @@ class InPlaceModel {
     disk_.tables().fail_next_write(Status::io_error("the disk fails"));
     EXPECT_FALSE(disk_.engine().recover().ok());
     reader_.reset();
+    long_reader_.reset();
     snapshot_.reset();
     fast_.reset();
     disk_.lose_power();
@@ -257,6 +282,7 @@ class InPlaceModel {
   std::string_view held_;
   std::string held_copy_;
   std::unique_ptr<EngineSnapshot> snapshot_;
+  std::unique_ptr<Tick> long_reader_;  // of the same moment
   testing::Pairs data_then_;
 };
 
@@ -315,6 +341,35 @@ TEST_F(InPlaceTest, SmallChangeCopiesNoRowAndLogsLittle) {
     EXPECT_EQ(address_of(key), address) << key;
     EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 200U) << key;
   }
+}
+
+TEST_F(InPlaceTest, LongReadSharesCachedRowsThatAreAsOldAsItsSnapshot) {
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  const std::unique_ptr<Tick> reader = store_->begin_long_read();
+  EXPECT_EQ(reader->get(0, "string")->payload.end(), address_of("string"));
+
+  // A check or a backup must read what is stored.
+  Tick checker(store_->keyspace());
+  store_->begin(checker);
+  checker.read_from(*reader->snapshot(), clock_.wall_ms());
+  EXPECT_NE(checker.get(0, "string")->payload.end(), address_of("string"));
+}
+
+TEST_F(InPlaceTest, LongReadTakesNoNewerRowFromTheCache) {
+  const auto value_in = [](Tick& tick) {
+    return std::string(CollectionReader(tick, 0, "hash", RowKind::kHash).find("7")->payload);
+  };
+  const std::unique_ptr<Tick> first = store_->begin_long_read();
+  const std::unique_ptr<Tick> second = store_->begin_long_read();
+  write([](Tick& tick) { put_field(tick, "hash", "7", "new"); });
+  EXPECT_EQ(value_in(*first), std::string(100, 'a'));
+
+  // The cache gets the new row again, as a copy from the tables.
+  ASSERT_TRUE(disk_.engine().flush().ok());
+  store_->keyspace().set_row_cache_bytes(0);
+  store_->keyspace().set_row_cache_bytes(size_t{128} << 20);
+  write([&](Tick& tick) { EXPECT_EQ(value_in(tick), "new"); });
+  EXPECT_EQ(value_in(*second), std::string(100, 'a'));
 }
 
 TEST_F(InPlaceTest, ListenerThatComesDuringTheCommitLearnsOfTheKey) {
