@@ -10,9 +10,11 @@ namespace {
 
 enum class SpooledChange : uint8_t { kRemove, kPut, kPutExpiring };
 
-void append_spooled_text(std::string* chunk, std::string_view text) {
-  put_varint32(chunk, static_cast<uint32_t>(text.size()));
-  chunk->append(text);
+size_t spooled_text_bytes(std::string_view text) { return varint_size(text.size()) + text.size(); }
+
+void write_spooled_text(ByteWriter* writer, std::string_view text) {
+  writer->write_varint(text.size());
+  writer->write_bytes(text);
 }
 
 void read_spooled_text(ByteReader* reader, std::string_view* text) {
@@ -72,13 +74,15 @@ Result<SpoolHeader> decode_spool_header(std::string_view value) {
 void append_spooled_change(std::string* chunk, const ElementChange& change) {
   const bool removes = change.what == ElementChange::What::kRemove;
   assert(removes || change.what == ElementChange::What::kPut);
-  const SpooledChange put =
-      change.expires_at_ms == 0 ? SpooledChange::kPut : SpooledChange::kPutExpiring;
-  chunk->push_back(static_cast<char>(removes ? SpooledChange::kRemove : put));
-  append_spooled_text(chunk, change.name);
-  if (removes) return;
-  append_spooled_text(chunk, change.value);
-  if (put == SpooledChange::kPutExpiring) put_fixed64_le(chunk, change.expires_at_ms);
+  const bool expires = !removes && change.expires_at_ms != 0;
+  const SpooledChange put = expires ? SpooledChange::kPutExpiring : SpooledChange::kPut;
+  ByteWriter writer = append_room(chunk, 1 + spooled_text_bytes(change.name) +
+                                             (removes ? 0 : spooled_text_bytes(change.value)) +
+                                             (expires ? sizeof(uint64_t) : 0));
+  writer.write_le<uint8_t>(static_cast<uint8_t>(removes ? SpooledChange::kRemove : put));
+  write_spooled_text(&writer, change.name);
+  if (!removes) write_spooled_text(&writer, change.value);
+  if (expires) writer.write_le<uint64_t>(change.expires_at_ms);
 }
 
 Status decode_spool_chunk(std::string_view chunk, std::vector<ElementChange>* changes) {
