@@ -15,7 +15,7 @@ bool needs_own_tree(const RowFilter& filter, const std::vector<uint16_t>& databa
   return filter.prefixes || std::ranges::any_of(databases, is_left_out);
 }
 
-size_t bytes_of(const SiteRow& row) { return row.key.size() + row.value.size(); }
+size_t site_row_bytes(const SiteRow& row) { return row.key.size() + row.value.size(); }
 
 }  // namespace
 
@@ -130,7 +130,7 @@ Result<RowPull::Step> RowPull::step(const std::vector<std::string>& replies) {
 Status RowPull::store_pulled(bool is_done, SiteMergeCounts* counts) {
   constexpr size_t kRemovalsPerCommit = 1024;
   size_t bytes = 0;
-  for (const SiteRow& row : pulled_) bytes += bytes_of(row);
+  for (const SiteRow& row : pulled_) bytes += site_row_bytes(row);
   for (const std::string& row_key : purged_) bytes += row_key.size();
   is_whole_ = is_whole_ && bytes <= options_.whole_bytes;
   if (is_whole_ && !is_done) return {};
@@ -147,7 +147,7 @@ Status RowPull::store_pulled(bool is_done, SiteMergeCounts* counts) {
     size_t count = 0;
     for (size_t taken = 0;
          purged.empty() && count < rows.size() && (is_whole_ || taken < options_.commit_bytes);) {
-      taken += bytes_of(rows[count++]);
+      taken += site_row_bytes(rows[count++]);
     }
     const Result<SiteMergeCounts> merged = store_.merge(terms_, rows.first(count), merging);
     if (!merged.ok()) return merged.status();

@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kRegisters = HyperLogLog::kRegisters;
 constexpr int kIndexBits = 14;
 constexpr size_t kRankBits = 64 - kIndexBits;
-constexpr size_t kHeaderBytes = 16;
+constexpr size_t kSketchHeaderBytes = 16;
 constexpr size_t kEncodingAt = 4;
 constexpr size_t kDenseBytes = kRegisters / 4 * 3;
 constexpr size_t kMostSparseRegisters = 1500;  // that aren't zero: about 3,000 bytes
@@ -48,7 +48,7 @@ Observation observe(std::string_view element) {
 
 // Four registers share three bytes. They are read with the byte before them, which is always there.
 uint32_t dense_four(const char* encoded, size_t index) {
-  return load_le<uint32_t>(encoded + kHeaderBytes - 1 + index / 4 * 3) >> 8;
+  return load_le<uint32_t>(encoded + kSketchHeaderBytes - 1 + index / 4 * 3) >> 8;
 }
 
 uint8_t dense_register(const char* encoded, size_t index) {
@@ -69,7 +69,7 @@ uint64_t pack_eight(uint64_t eight) {
 }
 
 // Where the word of dense_four() begins.
-size_t dense_word_offset(size_t index) { return kHeaderBytes - 1 + index / 4 * 3; }
+size_t dense_word_offset(size_t index) { return kSketchHeaderBytes - 1 + index / 4 * 3; }
 
 // False if the register in that word is that high already.
 bool raise_in_word(char* word, Observation seen) {
@@ -142,8 +142,8 @@ struct ShortCodes {
 }
 
 SparsePlace find_sparse(std::string_view encoded, size_t index) {
-  size_t previous = kHeaderBytes;
-  size_t at = kHeaderBytes;
+  size_t previous = kSketchHeaderBytes;
+  size_t at = kSketchHeaderBytes;
   for (bool is_near = false;;) {
     while (!is_near) {
       const ShortCodes codes = peek_short_codes(encoded, at);
@@ -182,11 +182,11 @@ size_t max_used_registers(std::string_view codes) {
 
 // Whether one more register of a sparse one may be set.
 bool has_room_for_register(std::string_view encoded) {
-  const std::string_view codes = encoded.substr(kHeaderBytes);
+  const std::string_view codes = encoded.substr(kSketchHeaderBytes);
   if (4 * codes.size() < kMostSparseRegisters || max_used_registers(codes) < kMostSparseRegisters)
     return true;
   size_t used = 0;
-  for (size_t at = kHeaderBytes; at < encoded.size();) {
+  for (size_t at = kSketchHeaderBytes; at < encoded.size();) {
     const RegisterRun run = read_run(encoded, &at);
     used += run.value != 0 ? run.length : 0;
   }
@@ -220,7 +220,7 @@ void raise_sparse(std::string* encoded, const SparsePlace& place, size_t rank) {
 template <class Visit>
 bool walk_sparse(std::string_view encoded, const Visit& visit) {
   size_t index = 0;
-  for (size_t at = kHeaderBytes; at < encoded.size(); ++at) {
+  for (size_t at = kSketchHeaderBytes; at < encoded.size(); ++at) {
     const size_t code = static_cast<uint8_t>(encoded[at]);
     if (code < 0x40) {
       index += code + 1;
@@ -286,7 +286,7 @@ RegisterCounts count_dense(const char* encoded) {
 
 RegisterCounts count_sparse(std::string_view encoded) {
   RegisterCounts counts{};
-  for (size_t at = kHeaderBytes; at < encoded.size();) {
+  for (size_t at = kSketchHeaderBytes; at < encoded.size();) {
     const RegisterRun run = read_run(encoded, &at);
     counts[run.value] += static_cast<uint32_t>(run.length);
   }
@@ -304,7 +304,7 @@ uint64_t estimate_from(const RegisterCounts& histogram) {
 
 std::string canonical_header(bool is_dense) {
   std::string header = "HYLL";
-  header.resize(kHeaderBytes);
+  header.resize(kSketchHeaderBytes);
   header[kEncodingAt] = is_dense ? 0 : 1;
   header.back() = '\x80';
   return header;
@@ -316,17 +316,18 @@ Status HyperLogLog::unite(std::string_view encoded) {
   const auto raise = [this](size_t index, uint8_t value) {
     registers_[index] = std::max(registers_[index], value);
   };
-  const bool has_header = encoded.size() >= kHeaderBytes && encoded.starts_with("HYLL");
+  const bool has_header = encoded.size() >= kSketchHeaderBytes && encoded.starts_with("HYLL");
   if (has_header && encoded[kEncodingAt] == 1) {
     return walk_sparse(encoded, raise) ? Status() : Status::corruption("a HyperLogLog is damaged");
   }
-  if (!has_header || encoded[kEncodingAt] != 0 || encoded.size() != kHeaderBytes + kDenseBytes) {
+  if (!has_header || encoded[kEncodingAt] != 0 ||
+      encoded.size() != kSketchHeaderBytes + kDenseBytes) {
     return Status::invalid_argument("the string is not a HyperLogLog");
   }
   // Loops that each do one thing become vector instructions.
   std::array<uint64_t, kRegisters / 8> words;
   for (size_t i = 0; i < words.size(); ++i)
-    words[i] = load_le<uint64_t>(encoded.data() + kHeaderBytes - 2 + 6 * i);
+    words[i] = load_le<uint64_t>(encoded.data() + kSketchHeaderBytes - 2 + 6 * i);
   std::array<char, kRegisters> other;
   for (size_t i = 0; i < words.size(); ++i)
     store_le<uint64_t>(&other[8 * i], unpack_eight(words[i] >> 16));
@@ -406,10 +407,10 @@ void HyperLogLog::encode_dense(std::string* out) const {
   const auto* const bytes = reinterpret_cast<const char*>(registers_.data());
   std::array<uint64_t, kRegisters / 8> words;
   for (size_t i = 0; i < words.size(); ++i) words[i] = pack_eight(load_le<uint64_t>(bytes + 8 * i));
-  out->resize(kHeaderBytes + kDenseBytes + 2);  // the last word has two bytes too many
-  char* const body = out->data() + kHeaderBytes;
+  out->resize(kSketchHeaderBytes + kDenseBytes + 2);  // the last word has two bytes too many
+  char* const body = out->data() + kSketchHeaderBytes;
   for (size_t i = 0; i < words.size(); ++i) store_le<uint64_t>(body + 6 * i, words[i]);
-  out->resize(kHeaderBytes + kDenseBytes);
+  out->resize(kSketchHeaderBytes + kDenseBytes);
 }
 
 void HyperLogLog::encode_sparse(std::string* out) const {
@@ -425,7 +426,8 @@ namespace {
 
 Status check_registers(std::string_view state) {
   // Any bytes are registers here, so a dense one that is too full to be sparse needs no decoding.
-  if (state.size() == kHeaderBytes + kDenseBytes && state.starts_with(canonical_header(true)) &&
+  if (state.size() == kSketchHeaderBytes + kDenseBytes &&
+      state.starts_with(canonical_header(true)) &&
       kRegisters - count_dense(state.data())[0] > kMostSparseRegisters) {
     return {};
   }

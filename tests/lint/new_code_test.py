@@ -115,6 +115,15 @@ class Lumps(unittest.TestCase):
         self.assertEqual(tidy.lumps(texts), [["a.cc", "c.cc", "d.cc"], ["b.cc"]])
         self.assertEqual(len(tidy.lumps(texts, size=1)), 4)
 
+    def test_a_clash_makes_no_further_lump_if_a_full_one_agrees(self):
+        texts = {"a.cc": "", "b.cc": "", "c.cc": "int go() {\n", "d.cc": "int go() {\n"}
+        self.assertEqual(tidy.lumps(texts, size=2), [["a.cc", "b.cc", "d.cc"], ["c.cc"]])
+
+    def test_equal_aliases_and_destructors_are_no_clash(self):
+        texts = {"a.cc": "using A = B::C;\nclass File {\n", "c.cc": "using A = int;\n",
+                 "b.cc": "using A = B::C;\nPool::File::~File() {\n"}
+        self.assertEqual(tidy.lumps(texts), [["a.cc", "b.cc"], ["c.cc"]])
+
     def test_a_type_is_known_by_its_name_and_not_by_its_base(self):
         texts = {"a.cc": "enum class A : uint8_t {\nclass B final : public Base {\n",
                  "b.cc": "enum class C : uint8_t {\nclass D final : public Base {\n",

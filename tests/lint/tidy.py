@@ -29,8 +29,10 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 # What a line that isn't indented defines: the name before the first of ( = [ { ; or before the
 # colon that begins a type's bases, unless a member's.
 DEFINED = re.compile(
-    r"^(?!namespace|using namespace)\w[^(=\[{;\n]*?(?<!::)\b(?!final\b|void\b)(\w+)(?: final)?"
+    r"^(?!namespace|using )\w[^(=\[{;\n]*?(?<!::)(?<!~)\b(?!final\b|void\b)(\w+)(?: final)?"
     r"\s*(?:[(=\[{;]|:(?!:)|$)", re.MULTILINE)
+# Several files may have the same one.
+ALIAS = re.compile(r"^using (\w+) =\s*([^;]+);", re.MULTILINE)
 TYPE = re.compile(r"^(?:struct|class|enum(?: class)?) (\w+)[^;{]*\{", re.MULTILINE)
 CONSTANT = re.compile(r"^(?:inline )?const(?:expr)? [^(=\[{;\n]*\b(k[A-Z]\w*)", re.MULTILINE)
 # The whole analyzer takes up to half a minute for a file, and this a second.
@@ -96,20 +98,26 @@ def lump_size(files, cores):
 
 def lumps(texts, size=LUMP, definitions=None):
     """Groups of the paths of `texts` that can be compiled as one: no two define the same name, or
-    see different things of one name. `definitions`: path -> definitions_seen()."""
+    see different things of one name. `definitions`: path -> definitions_seen().
+
+    A file that agrees only with full groups joins one of them: each further group parses the
+    libraries' headers again."""
     groups = []
     for path, text in sorted(texts.items()):
         names = set() if path.endswith(".h") else set(DEFINED.findall(blank(text)))
-        seen = (definitions or {}).get(path, {})
-        for paths, taken, known in groups:
-            agrees = all(known.get(name, file) == file for name, file in seen.items())
-            if len(paths) < size and not names & taken and agrees:
-                paths.append(path)
-                taken |= names
-                known.update(seen)
-                break
-        else:
-            groups.append(([path], names, dict(seen)))
+        seen = {**(definitions or {}).get(path, {}), **dict(ALIAS.findall(text))}
+        agreeing = [(paths, taken, known) for paths, taken, known in groups if not names & taken
+                    and all(known.get(name, what) == what for name, what in seen.items())]
+        chosen = [group for group in agreeing if len(group[0]) < size]
+        if not chosen and len(groups) * size >= len(texts):
+            chosen = agreeing[::-1]
+        if not chosen:
+            groups.append(([path], names, seen))
+            continue
+        paths, taken, known = chosen[0]
+        paths.append(path)
+        taken |= names
+        known.update(seen)
     return [paths for paths, _, _ in groups]
 
 

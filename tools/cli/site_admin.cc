@@ -38,7 +38,7 @@ std::string age_text(int64_t ms) {
   return ms < 10'000 ? fmt::format("{} ms", ms) : duration_text(static_cast<uint64_t>(ms) / 1000);
 }
 
-std::string bytes_of(const InfoFields& parts, const char* name) {
+std::string size_field(const InfoFields& parts, const char* name) {
   return bytes_text(static_cast<uint64_t>(field_number(parts, name)));
 }
 
@@ -235,8 +235,8 @@ Result<bool> SiteAdmin::status() {
     const int64_t mark_age_ms = field_number(parts, "mark_age_ms");
     fmt::print(kLine, name, field_text(parts, "kind"), state,
                age_text(field_number(parts, "lag_ms")),
-               mark_age_ms == 0 ? "-" : age_text(mark_age_ms), bytes_of(parts, "sent_wire_bytes"),
-               bytes_of(parts, "received_wire_bytes"), field_text(parts, "conflicts"));
+               mark_age_ms == 0 ? "-" : age_text(mark_age_ms), size_field(parts, "sent_wire_bytes"),
+               size_field(parts, "received_wire_bytes"), field_text(parts, "conflicts"));
     if (!peer.error.empty() && state != "retired") fmt::print("  {}\n", peer.error);
     is_well = is_well && !(is_behind_state(state) && field_text(parts, "kind") == "core");
   }

@@ -12,7 +12,7 @@ namespace syntropy {
 namespace {
 
 // About how many bytes the rows of a physical database take.
-uint64_t bytes_of(const Engine& engine, uint16_t db) {
+uint64_t stored_bytes_of(const Engine& engine, uint16_t db) {
   std::vector<std::string> bounds;
   bounds.reserve(2 * size_t{kSlotCount});
   for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
@@ -65,13 +65,13 @@ bool flushes_pay_for_compaction(const SharedState& shared, const FlushedKeys& fl
   double dead_bytes = 0;
   for (const auto& [db, keys] : flushed) {
     // The sizes of ranges leave out much of a database that has few keys in a slot.
-    const double bytes = has_other_keys ? static_cast<double>(bytes_of(shared.engine, db))
+    const double bytes = has_other_keys ? static_cast<double>(stored_bytes_of(shared.engine, db))
                                         : all_bytes / static_cast<double>(flushed.size());
     dead_bytes += bytes * static_cast<double>(keys) / (static_cast<double>(keys) + alive_in(db));
   }
   if (shared.parts.any && !flushed.empty()) {
-    dead_bytes +=
-        static_cast<double>(bytes_of(shared.engine, kPartsArea)) * flushed_share_of_parts(shared);
+    dead_bytes += static_cast<double>(stored_bytes_of(shared.engine, kPartsArea)) *
+                  flushed_share_of_parts(shared);
   }
   return dead_bytes != 0 && dead_bytes * DeadSpace::kRewrittenPerFreed >= all_bytes;
 }

@@ -17,7 +17,7 @@ namespace {
 constexpr uint64_t kPageElements = 1000;
 constexpr uint64_t kPageBytes = uint64_t{4} << 20;
 // Elements share a command up to this size. No server has a lower limit for a request than 1 MiB.
-constexpr size_t kCommandBytes = size_t{256} << 10;
+constexpr size_t kFullCommandBytes = size_t{256} << 10;
 
 uint64_t chain(uint64_t seed, std::string_view text) {
   return XXH3_64bits_withSeed(text.data(), text.size(), seed + 1);
@@ -42,7 +42,7 @@ RespReply field_of(const RespReply& pairs, std::string_view name) {
 }
 
 // Of an entry, or of a line of XPENDING.
-EntryId id_of(const RespReply& entry) {
+EntryId entry_id_of(const RespReply& entry) {
   EntryId id;
   if (entry.elements.empty()) return id;
   const std::string& text = entry.elements.front().text;
@@ -60,7 +60,7 @@ ListedElement listed_element(std::string_view type, const RespReply& first, cons
   if (type == "list")
     return {fmt::format("{:020}", index), fmt::format("index {}", index), first.text};
   if (type == "stream") {
-    const EntryId id = id_of(first);
+    const EntryId id = entry_id_of(first);
     const std::vector<std::string> words = first.flattened();
     return {
         fmt::format("{:020}{:020}", id.ms, id.sequence), "entry " + id_text(id),
@@ -82,7 +82,7 @@ std::vector<RespCommand> additions(std::string_view type, const std::string& nam
   size_t bytes = 0;
   for (size_t i = 0; i + words <= page.size(); i += words) {
     const size_t more = page[i].text.size() + (words == 2 ? page[i + 1].text.size() : 0);
-    if (commands.empty() || bytes + more > kCommandBytes) {
+    if (commands.empty() || bytes + more > kFullCommandBytes) {
       commands.push_back({kVerbs.at(type), name});
       bytes = 0;
     }
@@ -130,7 +130,7 @@ Status RespCollection::for_each_page(const PageVisitor& visit) {
       const Result<RespReply> page = ask({"XRANGE", key_, id_text(*first), "+", "COUNT", count});
       const Status visited = page.ok() ? visit(page->elements) : page.status();
       if (!visited.ok() || page->elements.size() < size) return visited;
-      first = id_of(page->elements.back()).next();
+      first = entry_id_of(page->elements.back()).next();
     }
     return {};
   }
@@ -278,8 +278,8 @@ Status RespCollection::read_group(const std::string& name, Group* group) {
     if (!page.ok()) return page.status();
     for (const RespReply& line : page->elements) {
       if (line.elements.size() < 4) return Status::invalid_argument("XPENDING has a short line");
-      group->pending.push_back(
-          {id_of(line), line.elements[1].text, line.elements[2].integer, line.elements[3].integer});
+      group->pending.push_back({entry_id_of(line), line.elements[1].text, line.elements[2].integer,
+                                line.elements[3].integer});
       consumers.insert(line.elements[1].text);
     }
     if (page->elements.size() < kPageElements) break;
@@ -331,8 +331,8 @@ Status RespCollection::spell_stream(const std::string& name, const CommandSink& 
   status = for_each_page([&](const Page& page) -> Status {
     for (const RespReply& entry : page) {
       if (entry.elements.size() < 2) return Status::invalid_argument("XRANGE has a short entry");
-      add_stand_ins(id_of(entry));
-      first_id = first_id.value_or(id_of(entry));
+      add_stand_ins(entry_id_of(entry));
+      first_id = first_id.value_or(entry_id_of(entry));
       RespCommand& add = commands.emplace_back(RespCommand{"XADD", name, entry.elements[0].text});
       for (const RespReply& word : entry.elements[1].elements) add.push_back(word.text);
     }
