@@ -23,10 +23,12 @@ namespace {
 // blocks of this size, each found through one above them.
 constexpr uint64_t kMetadataBlockBytes = uint64_t{16} << 10;
 
-// Of a table file's entries: a run of so many of which half are deletions, or so large a share of
-// all, makes it worth a compaction.
+// Of a table file's entries: a run of so many of which nearly all are deletions, or so large a share of
+// all, makes it worth a compaction. A busy queue deletes as many rows as it adds. If that were enough,
+// each of its write-backs would rewrite the next level, with all other data there.
 constexpr size_t kDeletionWindow = 16384;
-constexpr double kDeletedShare = 0.3;
+constexpr size_t kWindowDeletions = kDeletionWindow / 8 * 7;
+constexpr double kDeletedShare = 0.75;
 
 // Flushed files that are compacted together, and what the next level holds at least, in such files:
 // with half as many each row would be compacted more often. Larger compactions need more free space.
@@ -119,10 +121,10 @@ Result<rocksdb::Options> rocks_setup(const RocksOptions& options,
   rocks.target_file_size_base = options.target_file_bytes;
   rocks.max_bytes_for_level_base =
       std::max(uint64_t{kFirstLevelFiles} * options.write_buffer_bytes, 4 * options.target_file_bytes);
-  // A file half of which says what is gone is compacted soon: else what was purged takes its space
+  // A file most of which says what is gone is compacted soon: else what was purged takes its space
   // until something else is written there.
   rocks.table_properties_collector_factories.push_back(
-      rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindow, kDeletionWindow / 2,
+      rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindow, kWindowDeletions,
                                                     kDeletedShare));
   // One thread flushes, whatever the number of jobs: see RocksWatch.
   rocks.max_background_flushes = 1;

@@ -2,10 +2,12 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <rocksdb/table_properties.h>
 
 #include <functional>
 
 #include "storage/engine/rocks/rocks_engine.h"
+#include "storage/engine/rocks/rocks_setup.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/temp_dir.h"
 
@@ -58,6 +60,28 @@ TEST(RocksOptions, EngineWorksWithEveryCompression) {
     ASSERT_TRUE((*opened)->compact("", "").ok());
     EXPECT_EQ(testing::get(**opened, "k"), std::string(10'000, 'v'));
   }
+}
+
+// Whether a table file of 100,000 entries is compacted as soon as it is written.
+bool is_compacted_at_once(const std::function<bool(int)>& is_deletion) {
+  RocksOptions options;
+  options.dir = "somewhere";
+  const auto factory = rocks_setup(options)->table_properties_collector_factories.front();
+  const std::unique_ptr<rocksdb::TablePropertiesCollector> file(
+      factory->CreateTablePropertiesCollector({}));
+  for (int i = 0; i < 100'000; ++i) {
+    const auto type = is_deletion(i) ? rocksdb::kEntryDelete : rocksdb::kEntryPut;
+    EXPECT_TRUE(file->AddUserKey("key", "", type, 1, 0).ok());
+  }
+  rocksdb::UserCollectedProperties unused;
+  EXPECT_TRUE(file->Finish(&unused).ok());
+  return file->NeedCompact();
+}
+
+TEST(RocksOptions, DeletingMuchBeginsACompactionButABusyQueueDoesNot) {
+  EXPECT_TRUE(is_compacted_at_once([](int i) { return i % 5 != 0; }));
+  EXPECT_TRUE(is_compacted_at_once([](int i) { return i / 20'000 == 2; })) << "a long run";
+  EXPECT_FALSE(is_compacted_at_once([](int i) { return i % 5 < 3; }));
 }
 
 TEST(RocksOptions, InvalidOptionsDontTouchTheDisk) {
