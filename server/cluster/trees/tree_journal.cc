@@ -19,32 +19,66 @@ namespace syntropy {
 namespace {
 
 constexpr size_t kHeaderBytes = 24;
-constexpr size_t kChangeBytes = 32;
+constexpr size_t kMaxChangeBytes = 33;
 constexpr size_t kMostKeptBytes = size_t{256} << 10;  // of the buffer, between two commits
 constexpr uint32_t kMostChanges = (1u << 24) - 1;
 constexpr std::string_view kPrefix = "journal-";
-static_assert(sizeof(MarkChange) == kChangeBytes);
+constexpr uint32_t kPacked = 1U << 31;  // in the word of the count
 
-uint32_t check_of(const char* record, size_t changes) {
+// The bits of a packed change's shape.
+constexpr uint8_t kHasBefore = 1;
+constexpr uint8_t kHasAfter = 2;
+constexpr uint8_t kSharesUpperHalf = 4;
+
+uint32_t check_of(const char* record, size_t changes_bytes) {
   const uint64_t head = XXH3_64bits(record, kHeaderBytes - sizeof(uint32_t));
-  return static_cast<uint32_t>(
-      XXH3_64bits_withSeed(record + kHeaderBytes, changes * kChangeBytes, head));
+  return static_cast<uint32_t>(XXH3_64bits_withSeed(record + kHeaderBytes, changes_bytes, head));
 }
 
-void encode(const TreeCommit& commit, char* out) {
-  store_le<uint64_t>(out, commit.commit);
-  store_le<uint64_t>(out + 8, commit.databases);
-  store_le<uint32_t>(out + 16, static_cast<uint32_t>(commit.changes.size()) |
-                                   static_cast<uint32_t>(commit.killed) << 24);
-  char* at = out + kHeaderBytes;
-  for (const MarkChange& change : commit.changes) {
-    store_le<uint64_t>(at, change.before.element);
-    store_le<uint64_t>(at + 8, change.before.check);
-    store_le<uint64_t>(at + 16, change.after.element);
-    store_le<uint64_t>(at + 24, change.after.check);
-    at += kChangeBytes;
+void write_mark(const RowMark& mark, bool shares_upper_half, ByteWriter* out) {
+  if (mark.element == 0) return out->write_varint(mark.check);
+  shares_upper_half ? out->write_le<uint32_t>(static_cast<uint32_t>(mark.element))
+                    : out->write_le<uint64_t>(mark.element);
+  out->write_le<uint64_t>(mark.check);
+}
+
+// Returns the bytes of the record.
+size_t encode(const TreeCommit& commit, char* record) {
+  store_le<uint64_t>(record, commit.commit);
+  store_le<uint64_t>(record + 8, commit.databases);
+  store_le<uint32_t>(record + 16, static_cast<uint32_t>(commit.changes.size()) |
+                                      static_cast<uint32_t>(commit.killed) << 24 | kPacked);
+  ByteWriter out(record + kHeaderBytes);
+  for (const auto& [before, after] : commit.changes) {
+    const bool shares = after.element != 0 && (before.element ^ after.element) >> 32 == 0;
+    out.write_le<uint8_t>((before.element != 0 ? kHasBefore : 0) |
+                          (after.element != 0 ? kHasAfter : 0) | (shares ? kSharesUpperHalf : 0));
+    write_mark(before, false, &out);
+    write_mark(after, shares, &out);
   }
-  store_le<uint32_t>(out + 20, check_of(out, commit.changes.size()));
+  const auto bytes = static_cast<size_t>(out.end() - record);
+  store_le<uint32_t>(record + 20, check_of(record, bytes - kHeaderBytes));
+  return bytes;
+}
+
+MarkChange read_change(bool is_packed, ByteReader* in) {
+  uint8_t shape = kHasBefore | kHasAfter;
+  if (is_packed) in->read_u8(&shape);
+  const auto read_check = [in](bool has_element, RowMark* mark) {
+    has_element ? in->read_fixed64_le(&mark->check) : in->read_varint64(&mark->check);
+  };
+  MarkChange change;
+  if ((shape & kHasBefore) != 0) in->read_fixed64_le(&change.before.element);
+  read_check((shape & kHasBefore) != 0, &change.before);
+  if ((shape & kSharesUpperHalf) != 0) {
+    uint32_t lower_half = 0;
+    in->read_fixed32_le(&lower_half);
+    change.after.element = change.before.element >> 32 << 32 | lower_half;
+  } else if ((shape & kHasAfter) != 0) {
+    in->read_fixed64_le(&change.after.element);
+  }
+  read_check((shape & kHasAfter) != 0, &change.after);
+  return change;
 }
 
 // Visits the records at the beginning of `bytes`, until `visit` returns false; returns where those
@@ -58,21 +92,20 @@ size_t read_records(std::string_view bytes, Visit&& visit) {
     commit.commit = load_le<uint64_t>(bytes.data());
     commit.databases = load_le<uint64_t>(bytes.data() + 8);
     const auto count = load_le<uint32_t>(bytes.data() + 16);
-    const size_t size = count & kMostChanges;
-    if (commit.commit == 0 || (count >> 24) > 2) break;
-    if (bytes.size() - kHeaderBytes < size * kChangeBytes) break;
-    if (load_le<uint32_t>(bytes.data() + 20) != check_of(bytes.data(), size)) break;
-    commit.killed = static_cast<KilledRows>(count >> 24);
-    changes.resize(size);
-    const char* at = bytes.data() + kHeaderBytes;
-    for (MarkChange& change : changes) {
-      change = {{load_le<uint64_t>(at), load_le<uint64_t>(at + 8)},
-                {load_le<uint64_t>(at + 16), load_le<uint64_t>(at + 24)}};
-      at += kChangeBytes;
+    const uint32_t killed = (count & ~kPacked) >> 24;
+    if (commit.commit == 0 || killed > 2) break;
+    commit.killed = static_cast<KilledRows>(killed);
+    ByteReader in(bytes.substr(kHeaderBytes));
+    changes.clear();
+    while (changes.size() < (count & kMostChanges) && in.ok()) {
+      changes.push_back(read_change((count & kPacked) != 0, &in));
     }
+    if (!in.ok()) break;
+    const size_t size = bytes.size() - in.rest().size();
+    if (load_le<uint32_t>(bytes.data() + 20) != check_of(bytes.data(), size - kHeaderBytes)) break;
     commit.changes = changes;
     if (!visit(commit)) break;
-    bytes.remove_prefix(kHeaderBytes + size * kChangeBytes);
+    bytes.remove_prefix(size);
   }
   return all - bytes.size();
 }
@@ -178,11 +211,11 @@ void TreeJournal::append(const TreeCommit& commit) {
     files_.push_back({commit.commit, path, 0});
   }
   File& file = files_.back();
-  const size_t size = kHeaderBytes + commit.changes.size() * kChangeBytes;
-  record_.resize(size);
-  encode(commit, record_.data());
-  const bool written = write_at(file_.get(), file.bytes, record_);
-  if (size > kMostKeptBytes) std::string().swap(record_);
+  const size_t room = kHeaderBytes + commit.changes.size() * kMaxChangeBytes;
+  record_.resize(room);
+  const size_t size = encode(commit, record_.data());
+  const bool written = write_at(file_.get(), file.bytes, {record_.data(), size});
+  if (room > kMostKeptBytes) std::string().swap(record_);
   if (!written) return fail("cannot write " + file.path);
   last_ = file.bytes;
   last_commit_ = commit.commit;

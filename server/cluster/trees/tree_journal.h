@@ -10,14 +10,19 @@
 // Files `journal-<first commit, 16 hexadecimal digits>`, each the continuation of the one before:
 //
 //   journal := record* 0*                          (zeros: room that version 0.1 had reserved)
-//   record  := commit:u64 databases:u64 count:u24 killed:u8 check:u32 change*count
+//   record  := commit:u64 databases:u64 count:u24 (killed + 128):u8 check:u32 change*count
 //                                                                              (little-endian)
-//   change  := element:u64 check:u64 element:u64 check:u64      before, after; element 0: no row.
-//              Both 0: the checks are by how much the slot's keys change in number, and the slot.
+//   change  := shape:u8 mark mark                               before, after
+//   shape   := 1 if there was a row, + 2 if there is one, + 4 if the second element has the upper
+//              half of the first; it is a u32 then
+//   mark    := element:u64 check:u64 | check:varint             the second: no row, element 0
+//              Without a row: the checks are by how much the slot's keys change in number, and the slot.
 //              Or they are 0, and slot + 2^16 * position + 2^63: a row there goes unhashed
 //   check   := the lower 32 bits of XXH3 over the rest of the record
 //   databases: of the rows, bit db % 64
 //   killed  := 0, 1 or 2: rows died with it that aren't named: none, some, all
+//
+// Older versions wrote `killed` without 128, and each change as four u64. Such records are still read.
 //
 // A failure (no room, mostly) ends the journal: it takes nothing more, and the trees are made anew
 // after the next crash, unless they are saved before.

@@ -1,10 +1,13 @@
 #include "server/cluster/trees/tree_journal.h"
 
 #include <gtest/gtest.h>
+#include <xxhash.h>
 
 #include <filesystem>
+#include <fstream>
 #include <map>
 
+#include "storage/base/coding.h"
 #include "tests/support/temp_dir.h"
 
 namespace syntropy::testing {
@@ -48,6 +51,59 @@ TEST(TreeJournal, GivesBackWhatItTook) {
   }
   EXPECT_EQ(read(dir.path(), 0, 301).size(), 301u);
   EXPECT_EQ(read(dir.path(), 299, 301), (std::map<uint64_t, size_t>{{300, 300}, {301, 100'000}}));
+}
+
+const std::vector<std::pair<MarkChange, uint64_t>> kShapesWithBytes = {
+    {{{0xAAAAAAAA'B1111111, 1}, {0xAAAAAAAA'B2222222, UINT64_MAX}}, 29},
+    {{{0xAAAAAAAA'B1111111, 1}, {0xAAAAAAAA'B1111111, 1}}, 29},
+    {{{0xAAAAAAAA'B1111111, 1}, {0xAAAAAAAB'B1111111, 2}}, 33},
+    {{{}, {0xAAAAAAAA'B1111111, 3}}, 18},
+    {{{}, {7, 3}}, 14},
+    {{{7, 3}, {}}, 18},
+    {MarkChange::of_keys({.slot = 16383, .delta = 1}), 4},
+    {MarkChange::of_keys({.slot = 0, .delta = -1}), 12},
+    {MarkChange::of_unhashed(kPositions - 1), 12}};
+
+void expect_only_change(const std::string& dir, const MarkChange& wanted) {
+  std::vector<MarkChange> found;
+  const Status status = TreeJournal(dir).replay(0, 1, [&](const TreeCommit& commit) {
+    EXPECT_EQ(commit.killed, KilledRows::kAll);
+    found.assign(commit.changes.begin(), commit.changes.end());
+  });
+  ASSERT_TRUE(status.ok() && found.size() == 1) << status.message();
+  EXPECT_EQ(found[0].before, wanted.before);
+  EXPECT_EQ(found[0].after, wanted.after);
+}
+
+TEST(TreeJournal, PacksEachShapeOfChangeAndReadsNoPartOfOne) {
+  for (const auto& [change, bytes] : kShapesWithBytes) {
+    const TempDir dir;
+    TreeJournal journal(dir.path());
+    journal.append({1, KilledRows::kAll, 1, {&change, 1}});
+    EXPECT_EQ(journal.bytes(), 24 + bytes);
+    expect_only_change(dir.path(), change);
+    std::filesystem::resize_file(*std::filesystem::directory_iterator(dir.path()), 23 + bytes);
+    EXPECT_TRUE(read(dir.path(), 0, 1, StatusCode::kIncomplete).empty());
+  }
+}
+
+TEST(TreeJournal, ReadsTheRecordsOfOlderVersions) {
+  for (const auto& [change, bytes] : kShapesWithBytes) {
+    std::string head;
+    put_fixed64_le(&head, 1);
+    put_fixed64_le(&head, 1);
+    put_fixed32_le(&head, 1 | 2 << 24);
+    std::string body;
+    for (const RowMark& mark : {change.before, change.after}) {
+      put_fixed64_le(&body, mark.element);
+      put_fixed64_le(&body, mark.check);
+    }
+    const uint64_t seed = XXH3_64bits(head.data(), head.size());
+    put_fixed32_le(&head, static_cast<uint32_t>(XXH3_64bits_withSeed(body.data(), 32, seed)));
+    const TempDir dir;
+    std::ofstream(dir / "journal-0000000000000001") << head << body;
+    expect_only_change(dir.path(), change);
+  }
 }
 
 TEST(TreeJournal, DropsWhatTheStoreDoesNotHave) {
