@@ -388,6 +388,31 @@ TEST_F(InPlaceTest, ListenerThatComesDuringTheCommitLearnsOfTheKey) {
   EXPECT_EQ(listener.changed, std::vector<std::string>{"hash"});
 }
 
+// Each commit gives two rows one number.
+TEST_F(InPlaceTest, LongReadsBesideAWriterSeeOneMoment) {
+  const auto write_number = [&](int number) {
+    write([value = std::to_string(1'000'000 + number)](Tick& tick) {
+      for (const char* const key : {"hash", "other"}) put_field(tick, key, "0", value);
+    });
+  };
+  write_number(0);
+  std::atomic<bool> is_done{false};
+  std::thread writer([&] {
+    for (int i = 1; !is_done; ++i) write_number(i);
+  });
+  for (int turn = 0; turn < 2000 && !HasFailure(); ++turn) {
+    const std::unique_ptr<Tick> tick = store_->begin_long_read();
+    const auto number_in = [&](std::string_view key) {
+      return std::string(CollectionReader(*tick, 0, key, RowKind::kHash).find("0")->payload);
+    };
+    const std::string first = number_in("hash");
+    std::this_thread::yield();
+    EXPECT_EQ(number_in("other"), first);
+  }
+  is_done = true;
+  writer.join();
+}
+
 // Each commit gives the first and the last field one number, a greater one each time.
 TEST_F(InPlaceTest, ReadersWithoutTheLockSeeWholeCommitsInTheirOrder) {
   const auto write_number = [&](int number) {
