@@ -16,7 +16,7 @@
 //   shape   := 1 if there was a row, + 2 if there is one, + 4 if the second element has the upper
 //              half of the first; it is a u32 then
 //   mark    := element:u64 check:u64 | check:varint             the second: no row, element 0
-//              Without a row: the checks are by how much the slot's keys change in number, and the slot.
+//              Both elements 0: the checks are by how much the slot's keys change in number, and the slot.
 //              Or they are 0, and slot + 2^16 * position + 2^63: a row there goes unhashed
 //   check   := the lower 32 bits of XXH3 over the rest of the record
 //   databases: of the rows, bit db % 64

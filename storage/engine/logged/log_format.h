@@ -98,7 +98,8 @@ class CommitBuilder {
   size_t body_bytes() const {
     return static_cast<size_t>(out_.end() - room_.get()) - CommitHeader::kBytes;
   }
-  /// After the last change: compresses them all, if that saves an eighth or more.
+  /// After the last change: compresses them all, if that saves an eighth or more. Does nothing
+  /// to very few bytes, or to more than kMaxCompressedChangesBytes.
   void compress();
 
   /// Adds the header; its fields about the body are ignored. The result is valid until the next call.
