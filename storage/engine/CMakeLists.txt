@@ -4,6 +4,7 @@ syntropy_library(
           durability.cc
           engine.cc
           memory_divider.cc
+          logged/commit_encoder.cc
           logged/dirty_iterator.cc
           logged/dirty_order.cc
           logged/dirty_set.cc

@@ -9,15 +9,9 @@
 #include "storage/base/thread_role.h"
 #include "storage/engine/bulk_work.h"
 #include "storage/engine/logged/dirty_iterator.h"
-#include "storage/row/part_records.h"
 
 namespace syntropy {
 namespace {
-
-// Replaying a change takes about as long as copying so many bytes, and a second is about so many.
-constexpr uint64_t kReplayWorkPerChange = 1024;
-constexpr uint64_t kReplayWorkPerKey = 1024;  // on top of that of its first change
-constexpr uint64_t kMaxReplayWork = uint64_t{6} << 30;
 
 // The thread sorts new keys whenever there are so many, so that no reader has to sort more.
 constexpr size_t kSortInterval = size_t{1} << 15;
@@ -32,10 +26,6 @@ constexpr size_t kMaxBytesWrittenAtStart = size_t{16} << 20;
 constexpr uint64_t kQuietLogBytes = uint64_t{64} << 10;
 constexpr uint64_t kQuietMs = 20'000;
 constexpr uint64_t kQuietBufferShare = 16;
-
-// The directories and order indexes of large values repeat what their rows say. A commit is
-// compressed if they make up one part in so many of its bytes. Others gain too little for the time.
-constexpr size_t kCompressedPageShare = 8;
 
 class LoggedBatch final : public EngineBatch {
  public:
@@ -82,10 +72,6 @@ struct LoggedSnapshot final : EngineSnapshot {
   std::unique_ptr<EngineSnapshot> stored;
   std::shared_ptr<const DirtySet::View> view;
 };
-
-const RowBlock& block_of(const DirtyChange& change) {
-  return *(change.replacement != nullptr ? change.replacement->current : change.block).get();
-}
 
 Status copy_dirty_value(const RowRef& row, std::string* value) {
   // Absent keys are common, and making a Status allocates.
@@ -344,8 +330,7 @@ Status LoggedEngine::write(EngineBatch& given) {
     const auto bytes_before = static_cast<int64_t>(active_->bytes());
     const double fill_before = fill_;
     dirty_.stage(batch.changes());
-    encode(batch.changes());
-    const WriteAheadLog::Appended appended = log_->append(commit_);
+    const WriteAheadLog::Appended appended = log_->append(encoder_.encode(batch.changes()));
     if (!appended.status.ok()) (void)degrade(appended.status);
     dirty_.apply(batch.changes(), log_->sequence());
     note_appended(appended.bytes);
@@ -359,73 +344,16 @@ Status LoggedEngine::write(EngineBatch& given) {
   return {};
 }
 
-void LoggedEngine::encode(std::span<const DirtyChange> changes) {
-  size_t bytes = 0;
-  for (const DirtyChange& change : changes) {
-    const RowBlock& block = block_of(change);
-    bytes += block.is_partial() ? max_patch_bytes(block.splices())
-                                : block.key().size() + block.value_bytes();
-    if (change.partial) bytes += max_patch_bytes(change.partial->splices());
-  }
-  commit_.begin(changes.size(), bytes);
-  replay_work_ += changes.size() * kReplayWorkPerChange;
-  size_t page_bytes = 0;
-  for (const DirtyChange& change : changes) {
-    const size_t before = commit_.body_bytes();
-    encode(change);
-    if (block_of(change).key().starts_with(kPartPagePrefix))
-      page_bytes += commit_.body_bytes() - before;
-  }
-  const size_t plain_bytes = commit_.body_bytes();
-  if (options_.compresses && page_bytes >= plain_bytes / kCompressedPageShare) commit_.compress();
-  saved_bytes_ += plain_bytes - commit_.body_bytes();
-}
-
-void LoggedEngine::encode(const DirtyChange& change) {
-  if (const BlockChange* const replacement = change.replacement) {
-    encode_patch(replacement->base->log_number(), replacement->base, replacement->current,
-                 change.prior);
-    return;
-  }
-  DirtyEntry& entry = *change.entry;
-  const std::string_view value = change.block->value();
-  const bool is_repeated = entry.is_staged != 0;
-  entry.is_staged = 1;
-  if (entry.newest.sequence == 0 && !is_repeated) {
-    replay_work_ += kReplayWorkPerKey;
-    entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
-    change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
-  } else if (change.erases) {
-    commit_.erase(entry.number);
-  } else if (is_repeated || !entry.newest.row) {
-    commit_.put(entry.number, value);
-  } else {
-    const RowRef& before = entry.newest.row;
-    const bool has_splices = change.partial && change.partial->spliced_block() == before.get();
-    encode_patch(entry.number, before, has_splices ? change.partial : change.block, change.prior);
-  }
-}
-
-void LoggedEngine::encode_patch(uint32_t number, const RowRef& before, const RowRef& after,
-                                PriorValue prior) {
-  const PatchSearch search =
-      prior == PriorValue::kSimilar ? PatchSearch::kThorough : PatchSearch::kQuick;
-  const bool moves = after->is_partial()
-                         ? commit_.splice(number, before->value(), after->splices())
-                         : commit_.replace(number, before->value(), after->value(), search);
-  if (moves) replay_work_ += after->value_bytes() / 2;
-}
-
 void LoggedEngine::note_appended(size_t bytes) {
-  commit_.shrink();
+  encoder_.shrink();
   segment_bytes_ += bytes;
   logged_bytes_ += bytes;
   const auto share = [](uint64_t part, uint64_t whole) {
     return static_cast<double>(part) / static_cast<double>(whole);
   };
   fill_ = std::max({share(active_->bytes(), options_.buffer_bytes),
-                    share(segment_bytes_ + saved_bytes_, 2 * options_.buffer_bytes),
-                    share(replay_work_, kMaxReplayWork)});
+                    share(segment_bytes_ + encoder_.saved_bytes(), 2 * options_.buffer_bytes),
+                    encoder_.replay_share()});
 }
 
 // The writer has had its turn. It pays for the room that it took, so that the next one finds some.
@@ -499,7 +427,6 @@ Status LoggedEngine::restart_log() {
   const uint64_t durable = log_->durable();
   auto next = std::make_shared<DirtyTable>();
   std::vector<const DirtyEntry*> repeated;
-  size_t bytes = 0;
   for (const std::shared_ptr<DirtyTable>& table : dirty_.tables()) {
     table->for_each([&](const DirtyEntry& entry) {
       if (entry.changed_at() <= durable) return;
@@ -508,15 +435,10 @@ Status LoggedEngine::restart_log() {
       if (copy.newest.sequence != 0) return;  // from a newer table
       next->set(copy, entry.newest.row, sequence + 1, {});
       repeated.push_back(&copy);
-      bytes += key.size() + (copy.newest.row ? copy.newest.row->value().size() : 0);
     });
   }
-  commit_.begin(repeated.size(), bytes);
-  for (const DirtyEntry* entry : repeated) {
-    const RowRef& row = entry->newest.row;
-    row ? commit_.put_new(entry->key(), row->value()) : commit_.erase_new(entry->key());
-  }
-  const WriteAheadLog::Appended appended = log_->restart(*std::move(file), commit_);
+  const WriteAheadLog::Appended appended =
+      log_->restart(*std::move(file), encoder_.encode_whole(repeated));
   if (!appended.status.ok()) {
     files_->remove(log_->segment() + 1);
     return appended.status;
@@ -583,8 +505,7 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
                      options_.purge, bulk_.wants_write_back()});
   bulk_.note_frozen();
   dirty_.push(active_, log_->sequence());
-  replay_work_ = 0;
-  saved_bytes_ = 0;
+  encoder_.begin_segment();
   segment_bytes_ = 0;
   const std::lock_guard lock(wake_mutex_);
   fill_ = 0;

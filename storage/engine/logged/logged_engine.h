@@ -1,6 +1,6 @@
 // LoggedEngine: the Engine of a node. The log is the truth, and the tables are its checkpoint.
 //
-//   write() ──> write-ahead log: one append, of what differs        (log_format.h)
+//   write() ──> write-ahead log: one append, of what differs        (commit_encoder.h)
 //          └──> dirty set: the newest value of each key, in memory  (dirty_set.h)
 //                   └─ when the segment is full, or the node is quiet ──> tables  (write_back.h)
 //
@@ -39,6 +39,7 @@
 
 #include "storage/engine/engine.h"
 #include "storage/engine/logged/bulk_share.h"
+#include "storage/engine/logged/commit_encoder.h"
 #include "storage/engine/logged/dirty_set.h"
 #include "storage/engine/logged/log_replay.h"
 #include "storage/engine/logged/write_ahead_log.h"
@@ -131,9 +132,6 @@ class LoggedEngine final : public Engine {
   Status degrade(const Status& cause);
 
   // Under write_mutex_.
-  void encode(std::span<const DirtyChange> changes);
-  void encode(const DirtyChange& change);
-  void encode_patch(uint32_t number, const RowRef& before, const RowRef& after, PriorValue prior);
   void note_appended(size_t bytes);
   void freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence);
 
@@ -172,9 +170,7 @@ class LoggedEngine final : public Engine {
 
   std::mutex write_mutex_;  // one commit at a time; guards the next block
   std::shared_ptr<DirtyTable> active_;
-  CommitBuilder commit_;
-  uint64_t replay_work_ = 0;  // of the active segment, in bytes that could be copied in that time
-  uint64_t saved_bytes_ = 0;  // by compression, in the active segment
+  CommitEncoder encoder_{options_.compresses};
   WritePacer pacer_{options_.buffer_bytes};
   bool is_closed_ = false;
 
