@@ -25,6 +25,7 @@ class PagedArray {
       : pages_((size + kPageSize - 1) / kPageSize, std::make_shared<Page>()),
         is_own_(pages_.size()) {}
   PagedArray(const PagedArray& other) : pages_(other.pages_), is_own_(pages_.size()) {
+    // NOLINTNEXTLINE(bugprone-copy-constructor-mutates-argument): both now share the pages
     other.is_own_ = is_own_;
   }
   PagedArray(PagedArray&&) noexcept = default;

@@ -20,7 +20,6 @@ struct LogMark {
   Term term = 0;  // of the last lineage that the log has reached; 0: no strict leader began it
   uint64_t offset = 0;
   bool is_whole = false;  // the node's rows are those of its log, no more and no fewer
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0
   auto operator<=>(const LogMark&) const = default;
 };
 

@@ -73,7 +73,6 @@ inline constexpr uint64_t kMaxLeaseMs = UINT32_MAX;
 struct ConfigStamp {
   Term term = 0;         // of the leader that wrote the config
   uint64_t version = 0;  // counts that leader's changes
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0
   auto operator<=>(const ConfigStamp&) const = default;
 };
 

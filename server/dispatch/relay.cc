@@ -35,6 +35,7 @@ constexpr auto kTransactionCommands =
 const CommandSpec& spec_of(const CommandSpec& command, std::span<const std::string_view> args) {
   const bool has_subcommand = !command.subcommands.empty() && args.size() > 1;
   const CommandSpec* const found = has_subcommand ? find_subcommand(command, args[1]) : nullptr;
+  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): all specs are static
   return found != nullptr ? *found : command;
 }
 

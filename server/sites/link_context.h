@@ -93,13 +93,14 @@ class LoopCalls {
   /// Makes a function that any thread may call with one value. `take` then gets the value on the loop.
   template <class Take>
   auto on_loop(Take take) const {
-    return [&context = context_, token = std::weak_ptr(token_), take](auto value) {
-      context.transport.post([&context, token, take, value = std::move(value)]() mutable {
-        if (token.expired()) return;
-        take(std::move(value));
-        context.pump();
-      });
-    };
+    return
+        [&context = context_, token = std::weak_ptr(token_), take = std::move(take)](auto value) {
+          context.transport.post([&context, token, take, value = std::move(value)]() mutable {
+            if (token.expired()) return;
+            take(std::move(value));
+            context.pump();
+          });
+        };
   }
 
   /// In the lanes of StoreWork. `take` gets what `job` returns.

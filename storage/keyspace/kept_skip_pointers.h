@@ -17,7 +17,7 @@ inline SkipPointers kept_skip_pointers(const RowBlock* block, std::string_view e
     if (const SkipPointers kept(*memo); !kept.is_worn(count)) return kept;
   }
   const SkipPointers made(elements, count);
-  block->set_memo(*made.number());
+  block->set_memo(made.number());
   return made;
 }
 

@@ -22,8 +22,9 @@ import tidy
 OWN = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(OWN))
 SKIPPED = 77
-# Each version of these formats and complains in its own way; this is Debian 12's.
-LLVM_VERSION = 14
+# Each version formats and complains in its own way. Debian 12 has these. From version 22 on,
+# clang-tidy skips the headers of libraries, which makes it several times as fast.
+LLVM_VERSIONS = {"clang-format": 14, "clang-tidy": 22}
 
 
 def released():
@@ -59,10 +60,11 @@ def installed(tool):
 
 def llvm_tool(name):
     """The tool of the one version whose opinion counts."""
-    path = shutil.which(f"{name}-{LLVM_VERSION}") or installed(name)
+    version = LLVM_VERSIONS[name]
+    path = shutil.which(f"{name}-{version}") or installed(name)
     said = subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout
-    if f"version {LLVM_VERSION}." not in said:
-        skip(f"needs {name} {LLVM_VERSION}, and this is: {' '.join(said.split())[:80]}")
+    if f"version {version}." not in said:
+        skip(f"needs {name} {version}, and this is: {' '.join(said.split())[:80]}")
     return path
 
 

@@ -1,9 +1,9 @@
 """clang-tidy on some files of the tree, quickly.
 
-Nearly all of its time goes into the headers of libraries, so files are looked at in lumps: one file
-that includes several. What a lump is blamed for counts only if one of its files, looked at alone,
-is blamed as well. Files that were clean are remembered in the build folder, until they, headers of
-ours that they include, or the settings change.
+Much of its time goes into parsing the headers of libraries, so files are looked at in lumps: one
+file that includes several. What a lump is blamed for counts only if one of its files, looked at
+alone, is blamed as well. Files that were clean are remembered in the build folder, until they,
+headers of ours that they include, or the settings change.
 
 The static analyzer follows the paths through each function. That takes longer than all other checks
 together, so it has a run of its own.

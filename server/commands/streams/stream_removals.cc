@@ -37,7 +37,10 @@ std::optional<RemovalRequest> parse_removal(Call& call, size_t first) {
   std::optional<StreamReferences> references;
   std::optional<IdTexts> ids;
   for (size_t at = first; at < call.argc(); ++at) {
-    if (!references && (references = references_named(call.args[at]))) continue;
+    if (!references) {
+      references = references_named(call.args[at]);
+      if (references) continue;
+    }
     if (!is_ids_word(call, at)) return refuse(call, kSyntaxError);
     ids = counted_ids(call, &at, "ERR Number of IDs must be a positive integer",
                       "ERR The `numids` parameter must match the number of arguments");

@@ -158,7 +158,7 @@ std::optional<std::pair<typename Kind::Number, uint64_t>> read_number(Call& call
 
 template <class Kind>
 void increment_within(Call& call, const IncrementRequest& request) {
-  using Number = typename Kind::Number;
+  using Number = Kind::Number;
   const std::optional<Step<Number>> step = parse_step<Kind>(call, request);
   if (!step) return;
   if (request.keeps_present_expiry && request.expiry_option == nullptr)

@@ -91,6 +91,7 @@ Result<std::optional<double>> ForwardedCalls::score(Words words) {
 Result<std::vector<std::string>> ForwardedCalls::texts(Words words, bool sorts) {
   return converted(run(words), [sorts](auto& reply) {
     std::vector<std::string> all;
+    all.reserve(reply.elements.size());
     for (CommandReply& element : reply.elements) all.push_back(std::move(element.text));
     if (sorts) std::ranges::sort(all);
     return all;

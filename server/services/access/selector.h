@@ -59,7 +59,6 @@ struct Denial {
   std::string_view object = {};  // its name
 
   explicit operator bool() const { return reason != Reason::kNone; }
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the defaulted comparison
   auto operator<=>(const Denial&) const = default;
 };
 

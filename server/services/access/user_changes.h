@@ -20,7 +20,6 @@ struct UserChanges {
   struct Change {
     uint64_t stamp = 0;
     std::string rules;  // User::text()
-    // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the defaulted comparison
     auto operator<=>(const Change&) const = default;
   };
 

@@ -51,7 +51,6 @@ struct KeyScope {
   SlotRanges read_slots() const;
   SlotRanges write_slots() const;
 
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the defaulted comparison
   auto operator<=>(const KeyScope&) const = default;
 };
 

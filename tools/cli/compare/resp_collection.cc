@@ -365,6 +365,7 @@ Status RespCollection::spell_groups(const std::string& name, const StreamState& 
   for (const auto& [group_name, group] : stream.groups) {
     Status status = sink({{"XGROUP", "CREATE", name, group_name, group.last_id}}, Need::kRequired);
     std::vector<RespCommand> commands;
+    commands.reserve(group.consumers.size());
     for (const std::string& consumer : group.consumers) {
       commands.push_back({"XGROUP", "CREATECONSUMER", name, group_name, consumer});
     }

@@ -34,7 +34,6 @@ struct DatabaseKey {
   uint32_t db = 0;
   std::string key;
 
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the defaulted comparison
   auto operator<=>(const DatabaseKey&) const = default;
 };
 
