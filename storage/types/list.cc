@@ -89,6 +89,12 @@ uint64_t List::remove_equal(std::string_view value, uint64_t most, bool from_end
   return writer.count();
 }
 
+void ListWriter::push_back(std::string_view value) {
+  place_.clear();
+  append_step(&place_, ListEnd::kRight, version_, static_cast<uint32_t>(writer_.count()));
+  writer_.put(place_, value);
+}
+
 void put_list(Tick& tick, uint16_t db, std::string_view key,
               std::span<const std::string_view> values, uint64_t expires_at_ms) {
   Additions added({}, ListEnd::kRight, tick.next_version(db, key), values);

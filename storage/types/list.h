@@ -5,9 +5,11 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "storage/row/list_place.h"
+#include "storage/types/element_writer.h"
 #include "storage/types/ordered_value.h"
 
 namespace syntropy {
@@ -30,6 +32,24 @@ class List : public OrderedValue {
 
  private:
   void insert_and_flatten(uint64_t rank, std::string_view value, const std::string& stem);
+};
+
+/// Writes a new list value by value, whatever was at the key. See ElementWriter.
+class ListWriter {
+ public:
+  /// `tick` and `key` must outlive this. The list gets no expiry.
+  ListWriter(Tick& tick, uint16_t db, std::string_view key)
+      : writer_(tick, {db, key, RowKind::kList, /*replaces=*/true}),
+        version_(tick.next_version(db, key)) {}
+
+  void push_back(std::string_view value);
+  /// Without any value, the key is deleted.
+  void finish() { writer_.finish(); }
+
+ private:
+  ElementWriter writer_;
+  const Version version_;  // of all places
+  std::string place_;
 };
 
 /// Writes a list of these values, whatever was at the key; without any the key is deleted.

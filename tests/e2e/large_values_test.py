@@ -12,7 +12,7 @@ from harness.case import main, wait_until
 from harness.cli import CompareCase, cli, node
 from harness.cluster import SETTLE_TIMEOUT_S, Cluster
 from harness.quick import heavy, quick_share
-from harness.server import AS_REDIS_7_0, find_redis_server
+from harness.server import AS_REDIS_7_0, SANITIZER, find_redis_server
 
 ELEMENTS = 10_000  # more than an I/O thread reads
 KEYS = ["{t}hash", "{t}set", "{t}text"]
@@ -207,6 +207,50 @@ class LongWrites(CompareCase):
         wait_until(lambda: replica.call("EXISTS", "{t}new")[0] == ":", SETTLE_TIMEOUT_S,
                    "it serves")
         self.expect_renamed(replica)
+
+
+@heavy
+@unittest.skipIf(SANITIZER, "a sanitizer keeps freed memory")
+class Memory(CompareCase):
+    ELEMENTS = 600_000
+    MAX_GROWTH_BYTES = 64 << 20
+
+    def setUp(self):
+        self.server = self.start_server("--maxmemory", "64mb")
+        self.client = self.connect(self.server, timeout_s=120)
+
+    def reply_within_the_limit(self, *command, reply_bytes=0):
+        before = self.server.reset_peak_bytes()
+        reply = self.client.call(*command)
+        self.assertLess(self.server.peak_bytes() - before, self.MAX_GROWTH_BYTES + reply_bytes)
+        return reply
+
+    def test_sort_does_not_hold_its_elements(self):
+        for first in range(0, self.ELEMENTS, 1000):
+            self.client.text("RPUSH", "list", *range(first, first + 1000))
+        self.assertEqual(self.reply_within_the_limit("SORT", "list", "DESC", "STORE", "sorted"),
+                         (":", b"%d" % self.ELEMENTS))
+
+    def test_xreadgroup_holds_only_its_reply(self):
+        for _ in range(self.ELEMENTS // 1000):
+            self.client.pipeline([["XADD", "stream", "*", "f", 1]] * 1000)
+        self.client.text("XGROUP", "CREATE", "stream", "group", 0)
+        reply = self.reply_within_the_limit("XREADGROUP", "GROUP", "group", "consumer",
+                                            "STREAMS", "stream", ">",
+                                            reply_bytes=2 * 45 * self.ELEMENTS)  # as a buffer grows
+        self.assertEqual(len(reply[1][0][1][1][1]), self.ELEMENTS)
+
+
+class LogCompression(CompareCase):
+    def logged_bytes(self, *options):
+        client = self.connect(self.start_server(*options))
+        client.text("RPUSH", "list", *(["x" * 200] * 1000))
+        info = client.text("INFO", "storage")
+        return int(info.partition("storage_log_written_bytes:")[2].split()[0])
+
+    def test_compression_none_turns_it_off(self):
+        self.assertLess(self.logged_bytes(), 100_000)
+        self.assertGreater(self.logged_bytes("--compression", "none"), 400_000)
 
 
 class InACluster(CompareCase):

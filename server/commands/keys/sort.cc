@@ -3,13 +3,14 @@
 #include <cerrno>
 #include <cmath>
 #include <cstdlib>
-#include <tuple>
 #include <vector>
 
 #include "server/commands/common/arguments.h"
 #include "server/commands/common/key_events.h"
 #include "server/execution/access_checks.h"
 #include "server/execution/context.h"
+#include "storage/keyspace/spool/element_sorter.h"
+#include "storage/row/score.h"
 #include "storage/types/list.h"
 
 namespace syntropy {
@@ -92,8 +93,8 @@ std::optional<SortQuery> parse_sort_query(Call& call) {
 
 /// "#" is the element. Otherwise it replaces the first star of "key" or "key->field".
 std::optional<std::string> look_up_pattern(Call& call, std::string_view pattern,
-                                           const std::string& element) {
-  if (pattern == "#") return element;
+                                           std::string_view element) {
+  if (pattern == "#") return std::string(element);
   const size_t star = pattern.find('*');
   if (star == std::string_view::npos || !call.tick.allow_long_read(1)) return std::nullopt;
   const size_t arrow = pattern.substr(0, pattern.size() - 1).find("->", star);
@@ -108,105 +109,168 @@ std::optional<std::string> look_up_pattern(Call& call, std::string_view pattern,
   return field ? std::optional<std::string>(string_value(*field, &digits)) : std::nullopt;
 }
 
-struct SortItem {
-  std::string element;
-  std::optional<std::string> text = {};  // with ALPHA
-  double number = 0;                     // without
+// The results of the elements that LIMIT keeps, as they come: for the reply, or for the stored list.
+class SortOutput {
+ public:
+  /// `count` elements will follow.
+  SortOutput(Call& call, const SortQuery& query, uint64_t count)
+      : call_(call), query_(query), results_(count * query.gets.size()) {
+    if (query.destination) {
+      list_.emplace(call.tick, call.db(), *query.destination);
+    } else {
+      call.reply.array(results_);
+    }
+  }
+
+  void add(std::string_view element) {
+    constexpr uint64_t kResultOverheadBytes = 40;  // which bounds the number of empty results
+    for (const std::string_view pattern : query_.gets) {
+      if (bytes_ > kMostSortBytes) return;
+      const std::optional<std::string> result = look_up_pattern(call_, pattern, element);
+      bytes_ += kResultOverheadBytes + (result ? result->size() : 0);
+      if (list_) {
+        list_->push_back(result ? *result : std::string_view());
+      } else {
+        result ? call_.reply.bulk(*result) : call_.reply.null();
+      }
+    }
+  }
+
+  void finish() {
+    if (bytes_ > kMostSortBytes) {
+      call_.reply.truncate(reply_begin_);
+      return call_.reply.error(kSortTooLarge);
+    }
+    if (!list_) return;
+    notify_store(call_, kListEvent, "sortstore", query_.destination.value_or(""), results_);
+    list_->finish();
+    reply_count(call_, results_);
+  }
+
+ private:
+  Call& call_;
+  const SortQuery& query_;
+  const uint64_t results_;
+  const size_t reply_begin_ = call_.reply.size();
+  std::optional<ListWriter> list_;  // with STORE
+  uint64_t bytes_ = 0;
 };
 
-// What is in its order already is cut here, so that the rest isn't read.
-std::vector<SortItem> read_items(Tick& tick, const StoredValue& value, SortQuery* query) {
-  std::vector<SortItem> items;
-  if (value.row.kind == RowKind::kSet) {
-    CollectionReader(tick, value).for_each([&](std::string_view member, const RowView&) {
-      items.push_back({std::string(member)});
-    });
-    // A set has no order of its own that would be the same on every node.
-    if (!query->sorts) {
-      query->sorts = query->alpha = true;
-      query->by.reset();
-    }
-    return items;
-  }
-  const OrderedReader elements(tick, value);
-  const bool backwards = !query->sorts && query->descending;
-  const RankRange ranks =
-      query->sorts ? elements.all()
-                   : elements.all().part(std::exchange(query->offset, 0), query->count, backwards);
-  if (!tick.allow_long_read(ranks.size())) return items;
-  elements.walk(ranks, backwards, [&](std::string_view name, std::string_view element) {
-    items.push_back({std::string(value.row.kind == RowKind::kList ? element : name)});
-    return true;
-  });
-  return items;
-}
+// Sorts elements by their weights. The sorter's key and value are:
+//
+//   without ALPHA       the weight as a score, then the element     nothing
+//   ALPHA without BY    the element                                 nothing
+//   ALPHA with BY       01 and the weight; nothing if it has none   the element
+class WeightSorter {
+ public:
+  WeightSorter(Call& call, const SortQuery& query)
+      : call_(call),
+        query_(query),
+        sorter_(call.tick, query.descending ? ElementSorter::Order::kDescending
+                                            : ElementSorter::Order::kAscending) {}
 
-/// Returns the error; empty: there is none.
-std::string_view sort_items(Call& call, const SortQuery& query, std::vector<SortItem>* items) {
-  uint64_t bytes = 0;
-  for (SortItem& item : *items) {
-    std::optional<std::string> weight = look_up_pattern(call, query.by.value_or("#"), item.element);
-    if (!weight) continue;
-    bytes += weight->size();
-    if (bytes > kMostSortBytes) return kSortTooLarge;
-    if (query.alpha) {
-      item.text = std::move(weight);
-      continue;
+  void add(std::string_view element) {
+    if (!error_.empty()) return;
+    const std::optional<std::string> weight =
+        look_up_pattern(call_, query_.by.value_or("#"), element);
+    bytes_ += weight ? weight->size() : 0;
+    ++count_;
+    if (bytes_ > kMostSortBytes) {
+      error_ = kSortTooLarge;
+    } else if (query_.alpha && query_.by) {
+      sorter_.add(weight ? '\x01' + *weight : std::string(), element);
+    } else if (query_.alpha) {
+      sorter_.add(element, {});
+    } else if (const std::optional<double> number = weight ? parse_weight(*weight) : 0) {
+      sorter_.add(encode_score(*number).append(element), {});
+    } else {
+      error_ = "ERR One or more scores can't be converted into double";
     }
+  }
+
+  void answer() {
+    if (!error_.empty()) return call_.reply.error(error_);
+    const RankRange kept = RankRange{0, count_}.part(query_.offset, query_.count);
+    SortOutput output(call_, query_, kept.size());
+    uint64_t rank = 0;
+    sorter_.drain([&](std::string_view key, std::string_view value) {
+      if (rank >= kept.from && rank < kept.to) output.add(element_of(key, value));
+      ++rank;
+    });
+    output.finish();
+  }
+
+ private:
+  static std::optional<double> parse_weight(const std::string& weight) {
     char* end = nullptr;
     errno = 0;
-    item.number = std::strtod(weight->c_str(), &end);
-    if (*end != '\0' || errno == ERANGE || std::isnan(item.number))
-      return "ERR One or more scores can't be converted into double";
+    const double number = std::strtod(weight.c_str(), &end);
+    if (*end != '\0' || errno == ERANGE || std::isnan(number)) return std::nullopt;
+    return number;
   }
-  std::stable_sort(items->begin(), items->end(), [&](const SortItem& a, const SortItem& b) {
-    const SortItem& low = query.descending ? b : a;
-    const SortItem& high = query.descending ? a : b;
-    return query.alpha ? low.text < high.text
-                       : std::tie(low.number, low.element) < std::tie(high.number, high.element);
+
+  std::string_view element_of(std::string_view key, std::string_view value) const {
+    if (!query_.alpha) return key.substr(kScoreBytes);
+    return query_.by ? value : key;
+  }
+
+  Call& call_;
+  const SortQuery& query_;
+  ElementSorter sorter_;
+  uint64_t count_ = 0;
+  uint64_t bytes_ = 0;      // of the weights
+  std::string_view error_;  // empty: there is none
+};
+
+void sort_set(Call& call, const StoredValue& set, SortQuery query) {
+  // A set has no order of its own that would be the same on every node.
+  if (!query.sorts) {
+    query.sorts = query.alpha = true;
+    query.by.reset();
+  }
+  WeightSorter sorter(call, query);
+  CollectionReader(call.tick, set).for_each([&](std::string_view member, const RowView&) {
+    sorter.add(member);
   });
-  return {};
+  sorter.answer();
 }
 
-void answer_sorted(Call& call, const SortQuery& query, std::span<const SortItem> items) {
-  std::vector<std::optional<std::string>> results;
-  uint64_t bytes = 0;
-  for (const SortItem& item : items) {
-    for (const std::string_view pattern : query.gets) {
-      const auto& result = results.emplace_back(look_up_pattern(call, pattern, item.element));
-      bytes += sizeof(result) + (result ? result->size() : 0);
-      if (bytes > kMostSortBytes) return call.reply.error(kSortTooLarge);
-    }
+// A list or a sorted set. If it keeps its order, only the elements that LIMIT keeps are read.
+void sort_ordered(Call& call, const StoredValue& value, const SortQuery& query) {
+  const OrderedReader elements(call.tick, value);
+  const bool backwards = !query.sorts && query.descending;
+  const RankRange ranks =
+      query.sorts ? elements.all() : elements.all().part(query.offset, query.count, backwards);
+  if (!call.tick.allow_long_read(ranks.size())) return;
+  const auto add_all = [&](auto& receiver) {
+    elements.walk(ranks, backwards, [&](std::string_view name, std::string_view element) {
+      receiver.add(value.row.kind == RowKind::kList ? element : name);
+      return true;
+    });
+  };
+  if (query.sorts) {
+    WeightSorter sorter(call, query);
+    add_all(sorter);
+    sorter.answer();
+  } else {
+    SortOutput output(call, query, ranks.size());
+    add_all(output);
+    output.finish();
   }
-  if (!query.destination) {
-    call.reply.array(results.size());
-    for (const auto& result : results) result ? call.reply.bulk(*result) : call.reply.null();
-    return;
-  }
-  std::vector<std::string_view> values;
-  values.reserve(results.size());
-  for (const auto& result : results) values.push_back(result ? *result : std::string_view());
-  notify_store(call, kListEvent, "sortstore", *query.destination, values.size());
-  put_list(call.tick, call.db(), *query.destination, values, 0);
-  reply_count(call, values.size());
 }
 
 void sort_command(Call& call) {
-  std::optional<SortQuery> query = parse_sort_query(call);
+  const std::optional<SortQuery> query = parse_sort_query(call);
   if (!query) return;
   // A spool would have to check each key of a pattern again, while all clients wait.
   if (query->destination && query->reads_other_keys() && !call.tick.allow_other_write()) return;
-  std::vector<SortItem> items;
-  if (const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1])) {
-    if (const RowKind kind = value->row.kind;
-        kind != RowKind::kSet && kind != RowKind::kList && kind != RowKind::kSortedSet)
-      return call.reply.error(kWrongType);
-    items = read_items(call.tick, *value, &*query);
-  }
-  const std::string_view error = query->sorts ? sort_items(call, *query, &items) : "";
-  if (!error.empty()) return call.reply.error(error);
-  const RankRange kept = RankRange{0, items.size()}.part(query->offset, query->count);
-  answer_sorted(call, *query, std::span(items).subspan(kept.from, kept.size()));
+  const std::optional<StoredValue> value = find_value(call.tick, call.db(), call.args[1]);
+  if (!value) return SortOutput(call, *query, 0).finish();
+  const RowKind kind = value->row.kind;
+  if (kind == RowKind::kSet) return sort_set(call, *value, *query);
+  if (kind == RowKind::kList || kind == RowKind::kSortedSet)
+    return sort_ordered(call, *value, *query);
+  call.reply.error(kWrongType);
 }
 
 bool sort_keys(std::span<const std::string_view> args, std::vector<size_t>* indexes) {

@@ -36,13 +36,23 @@ struct RunCursor {
 
 }  // namespace
 
-ElementSorter::ElementSorter(Tick& tick)
-    : spool_(tick.spool()), max_bytes_(tick.store().shared().part_limits.sort_bytes) {}
+ElementSorter::ElementSorter(Tick& tick, Order order)
+    : spool_(tick.spool()),
+      max_bytes_(tick.store().shared().part_limits.sort_bytes),
+      order_(order) {}
+
+// The element that was added first has the lower number.
+bool ElementSorter::comes_before(std::string_view key, size_t number, std::string_view other_key,
+                                 size_t other_number) const {
+  const int sign = key.compare(other_key);
+  return sign == 0 ? number < other_number : (sign < 0) == (order_ == Order::kAscending);
+}
 
 void ElementSorter::add(std::string_view key, std::string_view value) {
   std::array<char, sizeof(uint64_t)> prefix{};
   key.copy(prefix.data(), prefix.size());
-  entries_.push_back({load_be<uint64_t>(prefix.data()), bytes_.size(),
+  const uint64_t flip = order_ == Order::kAscending ? 0 : UINT64_MAX;
+  entries_.push_back({load_be<uint64_t>(prefix.data()) ^ flip, bytes_.size(),
                       static_cast<uint32_t>(key.size()), static_cast<uint32_t>(value.size())});
   bytes_.append(key).append(value);
   if (spool_ != nullptr && bytes_.size() + entries_.size() * sizeof(Entry) >= max_bytes_)
@@ -64,7 +74,7 @@ void ElementSorter::drain_memory(const Visitor& visit) {
   };
   std::ranges::sort(entries_, [&](const Entry& a, const Entry& b) {
     if (a.key_prefix != b.key_prefix) return a.key_prefix < b.key_prefix;
-    return std::pair(key_of(a), a.begin) < std::pair(key_of(b), b.begin);
+    return comes_before(key_of(a), a.begin, key_of(b), b.begin);
   });
   for (const Entry& entry : entries_)
     visit(key_of(entry), bytes.substr(entry.begin + entry.key_bytes, entry.value_bytes));
@@ -92,7 +102,10 @@ void ElementSorter::write_run() {
 void ElementSorter::merge_runs(const Visitor& visit) {
   using Head = std::pair<std::string_view, size_t>;  // a run's next key, and the run's number
   std::deque<RunCursor> cursors;
-  std::priority_queue<Head, std::vector<Head>, std::greater<>> heads;
+  const auto comes_later = [this](const Head& a, const Head& b) {
+    return comes_before(b.first, b.second, a.first, a.second);
+  };
+  std::priority_queue<Head, std::vector<Head>, decltype(comes_later)> heads(comes_later);
   const auto advance = [&](size_t number) {
     RunCursor& cursor = cursors[number];
     if (cursor.advance(*spool_)) heads.emplace(cursor.elements[cursor.at].name, number);

@@ -72,6 +72,13 @@ void Stream::write() {
   elements_.reset();
 }
 
+void Stream::spool_staged() {
+  if (tick_.spool() == nullptr || tick_.fits_tick(staged_.size())) return;
+  std::vector<ElementChange> changes = staged_changes();
+  tick_.change_elements(db_, key_, RowKind::kStream, changes);
+  staged_.clear();
+}
+
 void Stream::write_without(std::span<const RankRange> ranks) {
   remove_ranks(tick_, {db_, key_, RowKind::kStream}, elements(), ranks, staged_changes());
   staged_.clear();

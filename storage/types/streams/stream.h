@@ -169,7 +169,9 @@ class Stream final : public StreamReader {
   std::vector<ElementChange> staged_changes() const;
   /// Writes what is staged.
   void write();
-  /// The same, and removes the elements at these ranks, which ascend.
+  /// In a tick that spools, hands what is staged to the spool if that is much. Readers stay valid.
+  void spool_staged();
+  /// As write(), and removes the elements at these ranks, which ascend.
   void write_without(std::span<const RankRange> ranks);
 
   Tick& tick_;

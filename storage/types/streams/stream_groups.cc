@@ -140,6 +140,7 @@ uint64_t Stream::deliver(const StreamConsumer& consumer, uint64_t count, bool ne
       staged_.push_back({std::move(name), delivery, is_new});
     visit(entry, fields);
     ++delivered;
+    spool_staged();
   };
 
   elements().walk_names(ranks(StreamSection::kLate, consumer.group),
@@ -192,6 +193,7 @@ uint64_t Stream::deliver_again(const StreamConsumer& consumer, IdRange ids, uint
     visit(entry, found);
     last_id = entry.id;
     ++delivered;
+    spool_staged();
     return true;
   });
   write();

@@ -244,11 +244,24 @@ class Server:
 
     def resident_bytes(self):
         """VmRSS of the process."""
+        return self._status_bytes("VmRSS")
+
+    def peak_bytes(self):
+        """The most resident memory since the start, or since reset_peak_bytes()."""
+        return self._status_bytes("VmHWM")
+
+    def reset_peak_bytes(self):
+        """Returns the new peak, which is the resident memory of this moment."""
+        with open(f"/proc/{self.pid()}/clear_refs", "w") as file:
+            file.write("5")
+        return self.peak_bytes()
+
+    def _status_bytes(self, name):
         with open(f"/proc/{self.pid()}/status") as status:
             for line in status:
-                if line.startswith("VmRSS:"):
+                if line.startswith(name + ":"):
                     return int(line.split()[1]) * 1024
-        raise ServerFailure("no VmRSS")
+        raise ServerFailure(f"no {name}")
 
     def __enter__(self):
         return self.start()

@@ -222,6 +222,35 @@ TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
   }
 }
 
+TEST_F(SpoolTest, LongSortMergesItsRunsInEitherOrder) {
+  node_.fill({"RPUSH", "l"}, 0, 9000);
+  const auto first_three = [&](Words options) {
+    options.insert(options.begin(), {"SORT", "l", "LIMIT", "1", "3"});
+    const uint64_t writes = node_.engine.writes();
+    const std::string reply = node_.ask(options);
+    EXPECT_GT(node_.engine.writes(), writes + 100) << "the runs go to the store";
+    EXPECT_EQ(node_.spool_records(), 0U);
+    return reply;
+  };
+  EXPECT_EQ(first_three({}), array({bulk("1"), bulk("2"), bulk("3")}));
+  EXPECT_EQ(first_three({"DESC"}), array({bulk("8998"), bulk("8997"), bulk("8996")}));
+  EXPECT_EQ(first_three({"ALPHA", "DESC"}), array({bulk("998"), bulk("997"), bulk("996")}));
+  // An empty weight is above none. Elements with the same weight keep their order.
+  ASSERT_EQ(node_.ask({"MSET", "w7000", "", "w20", ""}), kOk);
+  EXPECT_EQ(first_three({"BY", "w*", "ALPHA", "DESC"}),
+            array({bulk("7000"), bulk("0"), bulk("1")}));
+}
+
+TEST_F(SpoolTest, LongSortThatMeetsNoNumberLeavesNoRun) {
+  node_.fill({"RPUSH", "l"}, 0, 9000);
+  ASSERT_EQ(node_.ask({"RPUSH", "l", "word"}), integer(9001));
+  EXPECT_EQ(node_.ask({"SORT", "l", "STORE", "live"}),
+            "-ERR One or more scores can't be converted into double\r\n");
+  finish();
+  EXPECT_EQ(node_.spool_records(), 0U);
+  EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(40));
+}
+
 TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
   rename();
   node_.exchange(other_, "MULTI\r\nINCR n\r\nZCARD live\r\nEXEC\r\n");

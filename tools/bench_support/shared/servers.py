@@ -151,16 +151,6 @@ class Server(harness.server.Server):
                 total += os.stat(path).st_blocks * 512 if path.endswith(endings) else 0
         return total
 
-    def peak_bytes(self) -> int:
-        """The most resident memory since the start, or since reset_peak_bytes()."""
-        return int(self.proc_file("status").partition("VmHWM:")[2].split()[0]) * 1024
-
-    def reset_peak_bytes(self) -> int:
-        """Returns the new peak, which is the resident memory of this moment."""
-        with open(f"/proc/{self.pid()}/clear_refs", "w", encoding="ascii") as file:
-            file.write("5")
-        return self.peak_bytes()
-
     def pause(self) -> None:
         """Stops all its threads, so that none works while another server is measured."""
         os.kill(self.pid(), signal.SIGSTOP)
