@@ -16,6 +16,7 @@
 #include "server/services/stats/redaction.h"
 #include "server/services/stats/traffic.h"
 #include "storage/base/clock.h"
+#include "storage/keyspace/spool/spool_table.h"
 #include "storage/types/stored_value.h"
 
 namespace syntropy {
@@ -29,13 +30,29 @@ RunLock lock_of(const Request& request) {
   return writes ? RunLock::kExclusive : RunLock::kShared;
 }
 
-// A transaction is executed only once, so all its rows are brought into memory first.
-bool load_rows(const Client& client, Tick& tick) {
+// Which keys the patterns of SORT name is known only when it runs. So this checks the lock of each key
+// that begins like a pattern.
+void check_pattern_locks(const SpoolTable& spools, const CommandSpec& spec,
+                         std::span<const std::string_view> args, Tick& tick) {
+  if (spec.name != "sort" && spec.name != "sort_ro") return;
+  for (const std::string& key : spools.locked_keys()) {
+    const auto may_name_key = [&key](std::string_view word) {
+      const size_t star = word.find('*');
+      return star != std::string_view::npos && key.starts_with(word.substr(0, star));
+    };
+    if (std::ranges::any_of(args.subspan(2), may_name_key) && !tick.check_lock(key)) return;
+  }
+}
+
+// A transaction is executed only once. So all its rows are brought into memory first, and it waits for
+// the long writes to its keys.
+bool load_rows(const SpoolTable& spools, const Client& client, Tick& tick) {
   for (const WatchedKey& key : client.transaction.contents().watched) {
     (void)tick.get(key.db, key.key);
   }
   client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
     look_up_keys(spec, args, client.db, tick);
+    check_pattern_locks(spools, spec, args, tick);
   });
   return tick.misses().empty() && !tick.is_locked_out();
 }
@@ -162,7 +179,9 @@ void CommandRunner::call_transaction(Client& client, const Request& exec, ReadTi
   if (!client.transaction.is_queueing()) return reply.error("ERR EXEC without MULTI");
   const bool is_aborted = client.transaction.contents().state == Transaction::State::kAborted;
   if (turn.copies != nullptr) turn.copies->unlock_keys();
-  if (!is_aborted && (!load_rows(client, turn.tick) || !allow_copies(client, turn.tick))) return;
+  if (!is_aborted && (!load_rows(server_.keyspace.spools(), client, turn.tick) ||
+                      !allow_copies(client, turn.tick)))
+    return;
   const bool may_leave =
       !is_aborted && tier == ReadTier::kMemory && lock_of(exec) == RunLock::kShared;
   if (may_leave && !try_large_reads(server_, client, turn)) return;

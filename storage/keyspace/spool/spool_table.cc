@@ -52,6 +52,14 @@ std::vector<std::string> SpoolTable::pending_keys() const {
   return keys;
 }
 
+std::vector<std::string> SpoolTable::locked_keys() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> keys;
+  for (const auto& [id, named] : open_) keys.insert(keys.end(), named.begin(), named.end());
+  for (const Pending& one : pending_) keys.emplace_back(one.header.owner().key);
+  return keys;
+}
+
 void SpoolTable::await_release(uint64_t seen, std::chrono::milliseconds timeout) const {
   std::unique_lock lock(mutex_);
   released_.wait_for(lock, timeout, [&] { return releases_ != seen; });

@@ -51,6 +51,8 @@ class SpoolTable {
   bool is_locked(std::string_view key, bool for_writing) const;
   /// The keys of the pending spools.
   std::vector<std::string> pending_keys() const;
+  /// The keys of the open and the pending spools. A key may come twice.
+  std::vector<std::string> locked_keys() const;
   /// Grows when a lock or a Pause ends.
   uint64_t releases() const { return releases_.load(); }
   /// Returns when releases() is no longer `seen`, or after the timeout.

@@ -74,6 +74,7 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t& 
             {"SINTERSTORE", key, other, third},
             {"SDIFFSTORE", key, other, third},
             {"SORT", key, "DESC", "STORE", "l" + number(3)},
+            {"SORT", key, "ALPHA", "DESC", "LIMIT", low, high, "STORE", "l" + number(3)},
             {"SORT", key, "BY", "h*->1", "GET", "h*->2", "STORE", "l" + number(3)}});
   add('l', {{"LTRIM", key, low, high},
             {"LTRIM", key, "-" + number(4), "-1"},
@@ -82,6 +83,7 @@ Words random_long_write(std::mt19937& random, const std::string& key, uint64_t& 
             {"LREM", key, "0", "1"},
             {"LREM", key, "-" + low, "2"},
             {"LMPOP", "2", key, other, "LEFT", "COUNT", high},
+            {"SORT", key, "BY", "none", "DESC", "GET", "#", "GET", "#", "STORE", other},
             {"SORT", key, "LIMIT", number(3), high, "STORE", other}});
   add('z', {{"ZUNIONSTORE", key, "2", other, third, "WEIGHTS", "2", "-0.1"},
             {"ZUNIONSTORE", key, "3", other, third, key, "AGGREGATE", "MIN"},
@@ -237,7 +239,7 @@ class Twins {
 };
 
 TEST(Spool, RepliesEventsAndDataAreThoseOfOneCommit) {
-  for (uint32_t seed = 1; seed <= quick_share(12) && !HasFailure(); ++seed) {
+  for (uint32_t seed = 1; seed <= quick_share(soak_rounds(12)) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Twins twins(seed);
     for (int round = 0; round < 300 && !HasFailure(); ++round) twins.run_round();

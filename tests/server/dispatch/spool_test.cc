@@ -251,6 +251,18 @@ TEST_F(SpoolTest, LongSortThatMeetsNoNumberLeavesNoRun) {
   EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(40));
 }
 
+TEST_F(SpoolTest, TransactionWaitsForAHashThatAPatternOfSortNames) {
+  node_.fill({"HSET", "h"}, 0, 40, 2);
+  ASSERT_EQ(node_.ask({"RPUSH", "l", "7"}), integer(1));
+  for (const char* const command : {"SORT_RO", "SORT"}) {
+    ASSERT_EQ(node_.ask({"COPY", "h", "w7", "REPLACE"}), integer(1));
+    EXPECT_EQ(transact({{command, "l", "GET", "other*"}}), array({array({"$-1\r\n"})}));
+    ASSERT_EQ(node_.pending(), 1U);
+    EXPECT_EQ(transact({{"PING"}, {command, "l", "GET", "w*->39"}}),
+              array({"+PONG\r\n", array({bulk("39")})}));
+  }
+}
+
 TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
   rename();
   node_.exchange(other_, "MULTI\r\nINCR n\r\nZCARD live\r\nEXEC\r\n");
