@@ -21,6 +21,7 @@ int failed(const char* what) {
 
 void lead_nowhere(std::initializer_list<int> descriptors) {
   const Descriptor nowhere(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  if (nowhere.get() < 0) return;  // the descriptors stay as they are
   for (const int descriptor : descriptors) (void)::dup2(nowhere.get(), descriptor);
 }
 

@@ -29,7 +29,8 @@ std::optional<MarkChange> UnhashedRows::stage(const RowChange& change, bool may_
     const auto listed = find(before->hash(), before->key());
     if (listed != rows_.end()) return stage_leaving(listed, after);
   }
-  if (!is_long_row(before)) return MarkChange{mark_changed(before), mark_changed(after)};
+  if (before == nullptr || !is_long_row(before))
+    return MarkChange{mark_changed(before), mark_changed(after)};
   may_defer = may_defer && is_long_row(after);
   if (may_defer && before->tag() == epoch_) return std::nullopt;
   if (const auto listed = find(before->hash(), before->key()); listed != rows_.end()) {
