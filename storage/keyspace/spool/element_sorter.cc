@@ -55,6 +55,7 @@ void ElementSorter::add(std::string_view key, std::string_view value) {
   entries_.push_back({load_be<uint64_t>(prefix.data()) ^ flip, bytes_.size(),
                       static_cast<uint32_t>(key.size()), static_cast<uint32_t>(value.size())});
   bytes_.append(key).append(value);
+  if (key.empty() && value.empty()) bytes_.push_back(0);  // no two entries have the same `begin`
   if (spool_ != nullptr && bytes_.size() + entries_.size() * sizeof(Entry) >= max_bytes_)
     write_run();
 }

@@ -241,6 +241,11 @@ TEST_F(SpoolTest, LongSortMergesItsRunsInEitherOrder) {
             array({bulk("7000"), bulk("0"), bulk("1")}));
 }
 
+TEST_F(SpoolTest, EmptyElementsWithoutAWeightKeepTheirPlaces) {
+  for (int i = 0; i < 100; ++i) node_.ask({"RPUSH", "l", "", std::to_string(i)});
+  EXPECT_EQ(node_.ask({"SORT", "l", "BY", "w*", "ALPHA"}), node_.ask({"LRANGE", "l", "0", "-1"}));
+}
+
 TEST_F(SpoolTest, LongSortThatMeetsNoNumberLeavesNoRun) {
   node_.fill({"RPUSH", "l"}, 0, 9000);
   ASSERT_EQ(node_.ask({"RPUSH", "l", "word"}), integer(9001));
