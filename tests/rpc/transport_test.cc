@@ -151,9 +151,11 @@ TYPED_TEST(MessagesTest, AddressThatIsNoneIsUnreachable) {
 }
 
 TYPED_TEST(MessagesTest, WhoDidNotAnswerIsDialedAgainAfterAPause) {
+  // With sockets the pause is real time, and this thread must get its turn within it.
+  constexpr int kPauseMs = 1000;
   BusOptions options;
-  options.limits.back_off_first_ms = 5;
-  options.limits.back_off_most_ms = 20;
+  options.limits.back_off_first_ms = kPauseMs;
+  options.limits.back_off_most_ms = kPauseMs;
   const NodePtr one = this->start(1, options);
   NodePtr two = this->start(2);
   const Peer peer = two->peer;
@@ -168,7 +170,7 @@ TYPED_TEST(MessagesTest, WhoDidNotAnswerIsDialedAgainAfterAPause) {
   EXPECT_GE(one->transport->stats().dropped_unreachable, 10u);
 
   two = this->start(2, {}, {}, peer.address);
-  this->on_loop(one, [&](Transport& transport) { transport.set_alarm(transport.now() + 20); });
+  this->on_loop(one, [&](Transport& transport) { transport.set_alarm(transport.now() + kPauseMs); });
   ASSERT_TRUE(this->wait_count(one, Event::kAlarm, 1));
   this->send(one, peer, "again");
   ASSERT_TRUE(this->wait_count(two, Event::kMessage, 1));
