@@ -61,7 +61,9 @@ def installed(tool):
 def llvm_tool(name):
     """The tool of the one version whose opinion counts."""
     version = LLVM_VERSIONS[name]
-    path = shutil.which(f"{name}-{version}") or installed(name)
+    path = shutil.which(f"{name}-{version}") or shutil.which(name)
+    if not path:
+        skip(f"needs {name} {version}. On Debian 12, 'tools/install-packages test' installs it")
     said = subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout
     if f"version {version}." not in said:
         skip(f"needs {name} {version}, and this is: {' '.join(said.split())[:80]}")
