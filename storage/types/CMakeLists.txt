@@ -16,6 +16,7 @@ syntropy_library(
           stored_value.cc
           streams/stream.cc
           streams/stream_groups.cc
+          streams/stream_import.cc
           streams/stream_nodes.cc
           streams/stream_producers.cc
           streams/stream_reader.cc

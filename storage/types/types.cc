@@ -13,7 +13,7 @@
 #include "storage/row/counter.h"
 #include "storage/row/score.h"
 #include "storage/types/list.h"
-#include "storage/types/streams/stream.h"
+#include "storage/types/streams/stream_import.h"
 #include "storage/types/string_reader.h"
 
 namespace syntropy {
@@ -170,15 +170,8 @@ Status import_list(Tick& tick, const ImportTarget& to, const ValueContent& conte
 
 Status import_stream(Tick& tick, const ImportTarget& to, const ValueContent& content) {
   assert(to.kind == RowKind::kStream);
-  Stream stream(tick, to.db, to.key);
-  const std::vector<StreamContent::Entry>& entries = content.stream.entries;
-  if (!to.appends) {
-    stream.replace(content.stream, to.expires_at_ms);
-  } else if (entries.empty() || entries.front().id > stream.last_id()) {
-    stream.append(content.stream);
-  } else {
-    return Status::invalid_argument("the entries don't come behind those of the stream");
-  }
+  if (to.appends) return append_stream(tick, to.db, to.key, content.stream);
+  StreamImporter(tick, to.db, to.key, to.expires_at_ms).finish(content.stream);
   return {};
 }
 
@@ -302,7 +295,28 @@ Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueCo
   return type_of(*kind).import_content(tick, {db, key, *kind, expires_at_ms}, content);
 }
 
-Status ValueImporter::add(const ValueContent& piece) {
+ValueImporter::ValueImporter(Tick& tick, uint16_t db, std::string_view key, uint64_t expires_at_ms)
+    : tick_(tick), db_(db), key_(key), expires_at_ms_(expires_at_ms) {}
+
+ValueImporter::~ValueImporter() = default;
+
+void ValueImporter::add(const ValueContent& piece) {
+  if (piece.type != ValueShape::kStream) {
+    (void)write_piece(piece);  // the last piece has the same error
+    return;
+  }
+  if (stream_ == nullptr)
+    stream_ = std::make_unique<StreamImporter>(tick_, db_, key_, expires_at_ms_);
+  stream_->add(piece.stream.entries);
+}
+
+Status ValueImporter::finish(const ValueContent& piece) {
+  if (stream_ == nullptr) return write_piece(piece);
+  stream_->finish(piece.stream);
+  return {};
+}
+
+Status ValueImporter::write_piece(const ValueContent& piece) {
   if (!std::exchange(has_begun_, true))
     return import_value(tick_, db_, key_, piece, expires_at_ms_);
   const Result<RowKind> kind = kind_for(piece);
@@ -337,13 +351,13 @@ Status copy_value(Tick& tick, const StoredValue& value, uint16_t db, std::string
   if (!spools && parts > kMostElementsAtOnce) return too_large_collection();
   if (spools) tick.spool()->note_copy(value.physical_db, value.key);
   if (spools && row.kind == RowKind::kStream) {
-    Stream(tick, db, key).copy(value);
+    copy_stream(tick, value, db, key);
     return {};
   }
   ValueImporter importer(tick, db, key, key_expiry(row));
   const size_t piece_bytes = spools ? ValueImporter::kPieceBytes : SIZE_MAX;
-  return importer.add(collect(tick, value, export_unsorted, piece_bytes,
-                              [&](const ValueContent& piece) { (void)importer.add(piece); }));
+  return importer.finish(collect(tick, value, export_unsorted, piece_bytes,
+                                 [&](const ValueContent& piece) { importer.add(piece); }));
 }
 
 }  // namespace syntropy

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string_view>
 
 #include "storage/base/value_content.h"
@@ -19,6 +20,8 @@
 #include "storage/types/string_value.h"
 
 namespace syntropy {
+
+class StreamImporter;
 
 /// What an export shows at a time: a whole string, an element, or an entry of a stream. Owns nothing.
 struct ExportedElement {
@@ -80,26 +83,34 @@ Status check_content(const ValueContent& content);
 Status import_value(Tick& tick, uint16_t db, std::string_view key, const ValueContent& content,
                     uint64_t expires_at_ms);
 
-/// import_value() of a hash, set, list or sorted set that comes in pieces. In a tick that spools, the
-/// value then takes no more memory than a piece.
+/// import_value() of a value that may come in pieces. In a tick that spools, a collection then takes
+/// little more memory than a piece.
 class ValueImporter {
  public:
   /// A good size for a piece, as export_value() counts.
   static constexpr size_t kPieceBytes = size_t{256} << 10;
 
   /// `tick` and `key` must outlive this.
-  ValueImporter(Tick& tick, uint16_t db, std::string_view key, uint64_t expires_at_ms)
-      : tick_(tick), db_(db), key_(key), expires_at_ms_(expires_at_ms) {}
+  ValueImporter(Tick& tick, uint16_t db, std::string_view key, uint64_t expires_at_ms);
+  ~ValueImporter();
+  ValueImporter(const ValueImporter&) = delete;
+  ValueImporter& operator=(const ValueImporter&) = delete;
 
-  /// All pieces are of one type, and no name comes twice. Errors as check_content().
-  Status add(const ValueContent& piece);
+  /// Each piece of a collection except the last. All are of one type, and no name comes twice. Those of
+  /// a stream have only entries, and don't separate twins.
+  void add(const ValueContent& piece);
+  /// The last piece, or the whole value. Errors as check_content().
+  Status finish(const ValueContent& piece);
 
  private:
+  Status write_piece(const ValueContent& piece);
+
   Tick& tick_;
   const uint16_t db_;
   const std::string_view key_;
   const uint64_t expires_at_ms_;
   bool has_begun_ = false;
+  std::unique_ptr<StreamImporter> stream_;  // null until add() gets entries
 };
 
 /// Adds a further piece of a collection to the key, which keeps its expiry. An absent key is made.

@@ -252,6 +252,12 @@ class LogCompression(CompareCase):
         self.assertLess(self.logged_bytes(), 100_000)
         self.assertGreater(self.logged_bytes("--compression", "none"), 400_000)
 
+    def test_restore_does_not_hold_the_entries_of_a_stream(self):
+        for _ in range(self.ELEMENTS // 1000):
+            self.client.pipeline([["XADD", "stream", "*", "f", 1]] * 1000)
+        payload = self.client.call("DUMP", "stream")[1]
+        self.assertEqual(self.reply_within_the_limit("RESTORE", "copy", 0, payload), ("+", b"OK"))
+
 
 class InACluster(CompareCase):
     @heavy

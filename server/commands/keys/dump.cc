@@ -84,7 +84,7 @@ std::optional<ValueContent> decode_payload(Call& call, std::string_view payload,
     return std::nullopt;
   }
   const uint64_t max_bytes = call.server.config.current()->clients.proto_max_bulk_len;
-  const auto take = [&](const ValueContent& piece) { (void)importer.add(piece); };
+  const auto take = [&](const ValueContent& piece) { importer.add(piece); };
   Result<ValueContent> value = call.tick.spool() != nullptr
                                    ? decode_dump_pieces(payload, max_bytes, take)
                                    : decode_dump_value(payload, max_bytes);
@@ -143,7 +143,7 @@ void restore_command(Call& call) {
   if (options.append) return restore_piece(call, *value, expires_at_ms);
   const bool is_past = expires_at_ms != 0 && expires_at_ms <= call.tick.now_ms();
   notify_store(call, kGenericEvent, "restore", key, is_past ? 0 : 1);
-  const Status written = importer.add(*value);
+  const Status written = importer.finish(*value);
   if (!written.ok()) return call.reply.error("ERR " + std::string(written.message()));
   restore_use(call, options);
   call.reply.ok();

@@ -24,6 +24,7 @@ constexpr uint8_t kWithProducers = 26;
 constexpr uint8_t kWithReleased = 27;
 // So many fields are unpacked before it is known that the stream is sound.
 constexpr size_t kUncheckedFields = size_t{1} << 17;
+constexpr size_t kPieceEntries = 2048;
 constexpr size_t kMaxFields = 4 * kMostElementsAtOnce;
 
 std::string raw_id(EntryId id) {
@@ -94,6 +95,8 @@ class StreamParser {
  public:
   StreamParser(uint8_t type, std::string_view body, size_t max_bytes, size_t max_kept)
       : type_(type), rest_(body), max_bytes_(max_bytes), max_kept_(max_kept) {}
+
+  void give_pieces(const StreamPieceTaker& take) { take_piece_ = take; }
 
   Result<StreamContent> parse() {
     for (uint64_t nodes = length(); ok() && nodes > 0; --nodes) node();
@@ -251,6 +254,8 @@ class StreamParser {
     expect(entry.id >= std::max(top_id_, EntryId{0, 1}), "its ids don't ascend");
     count_element();
     ++entries_;
+    if (take_piece_ && stream_.entries.size() >= kPieceEntries && entry.id != top_id_)
+      take_piece_(std::exchange(stream_.entries, {}));
     top_id_ = entry.id;
     if (has_kept_all()) stream_.entries.push_back(std::move(entry));
   }
@@ -303,6 +308,7 @@ class StreamParser {
   std::string_view rest_;
   const size_t max_bytes_;
   const size_t max_kept_;
+  StreamPieceTaker take_piece_;  // empty: it keeps all entries
   size_t bytes_ = 0;
   size_t unpacked_bytes_ = 0;  // of the nodes, which have several bytes beside each text
   size_t elements_ = 0;
@@ -366,6 +372,15 @@ Result<StreamContent> read_rdb_stream(uint8_t type, std::string_view body, size_
   Result<StreamContent> stream = trial.parse();
   if (!stream.ok() || trial.has_kept_all()) return stream;
   return StreamParser(type, body, max_bytes, SIZE_MAX).parse();
+}
+
+Result<StreamContent> read_rdb_stream_pieces(uint8_t type, std::string_view body, size_t max_bytes,
+                                             const StreamPieceTaker& take) {
+  if (Status checked = StreamParser(type, body, max_bytes, 0).parse().status(); !checked.ok())
+    return checked;
+  StreamParser parser(type, body, max_bytes, SIZE_MAX);
+  parser.give_pieces(take);
+  return parser.parse();
 }
 
 Result<StreamContent> read_rdb_stream_nodes(std::string_view body, size_t max_bytes) {

@@ -448,8 +448,20 @@ Result<ValueContent> decode_dump_pieces(std::string_view payload, size_t max_byt
                                         const std::function<void(const ValueContent&)>& take) {
   const Result<DumpContent> content = open_dump_payload(payload);
   if (!content.ok()) return content.status();
-  if (!is_known_rdb_type(content->type, content->valkey) || is_rdb_stream(content->type))
+  if (!is_known_rdb_type(content->type, content->valkey))
     return decode_dump_value(payload, max_bytes);
+  if (is_rdb_stream(content->type)) {
+    ValueContent piece{ValueShape::kStream, {}, {}};
+    const auto take_entries = [&](std::vector<StreamContent::Entry> entries) {
+      piece.stream.entries = std::move(entries);
+      take(piece);
+    };
+    Result<StreamContent> rest =
+        read_rdb_stream_pieces(content->type, content->body, max_bytes, take_entries);
+    if (!rest.ok()) return rest.status();
+    piece.stream = *std::move(rest);
+    return piece;
+  }
   ValueReader reader(content->body, max_bytes, SIZE_MAX);
   reader.give_pieces(take);
   Result<ValueContent> last = reader.read(content->type, content->valkey);

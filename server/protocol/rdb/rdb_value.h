@@ -78,8 +78,8 @@ Result<ValueContent> read_rdb_value(uint8_t type, std::string_view body, size_t 
                                     bool valkey = false);
 /// The same of a payload that verify_dump_payload() accepted. There, no elements are kCorruption.
 Result<ValueContent> decode_dump_value(std::string_view payload, size_t max_bytes);
-/// The same, but it calls `take` with each piece of a large hash, set, list or sorted set except the
-/// last, which it returns. It keeps 8 bytes for each element. After an error, drop the pieces.
+/// The same, but it calls `take` with each piece of a large collection except the last, which it
+/// returns. It keeps 8 bytes for each element, and the groups of a stream. After an error, drop the pieces.
 /// kIncomplete: an element may be named twice, and only decode_dump_value() can tell.
 Result<ValueContent> decode_dump_pieces(std::string_view payload, size_t max_bytes,
                                         const std::function<void(const ValueContent&)>& take);

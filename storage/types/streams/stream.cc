@@ -10,10 +10,6 @@
 namespace syntropy {
 namespace {
 
-// No writer uses one twice with the same id, and writers are random numbers. There is room above it
-// for twins.
-uint64_t tag_of(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
-
 // Whether a merge may have put the group ahead of the stream's ids. The group came from another node
 // before the entries that it has read there. Or it has outlived a deletion, after which the ids begin
 // anew. Otherwise a client has put it ahead, and it skips the entries between, as in Redis.
@@ -37,10 +33,6 @@ std::optional<EntryId> Stream::automatic_id(EntryId last_id, uint64_t now_ms) co
   if (!site.is_linked() || site.is_edge()) return id;
   while (id && id->sequence % kMaxCoreSites != site.number() % kMaxCoreSites) id = id->next();
   return id;
-}
-
-bool Stream::allows_newer_elements() const {
-  return tick_.store().shared().formats.allows(FormatLevel::kTerms);
 }
 
 const OrderedReader& Stream::elements() const {
@@ -107,7 +99,7 @@ void Stream::stage_removed_entries(uint64_t count, EntryId max_deleted_id) {
 void Stream::add(std::span<const NewEntry> entries) {
   stage_creation();
   const Version version = now();
-  const uint64_t tag = tag_of(version);
+  const uint64_t tag = entry_tag(version);
   for (const auto& [id, fields] : entries)
     staged_.push_back({entry_name({id, tag}), encode_entry_fields(fields), /*is_unique=*/true});
   TickStore& store = tick_.store();
@@ -239,110 +231,6 @@ void Stream::set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id)
   staged_.push_back({std::string(kStreamMetaName),
                      encode_stream_meta({now().stamp, last_id, added - length(), max_deleted_id})});
   write();
-}
-
-void Stream::stage_content_group(std::string_view name, const StreamContent::Group& group,
-                                 std::span<const TaggedId> entries) {
-  stage_group(name, {now().stamp, group.last_id, group.entries_read, group.last_id});
-  for (const auto& [consumer, seen] : group.consumers) {
-    const bool stands_in = seen == 0 && (consumer == StreamContent::kLateConsumer ||
-                                         consumer == StreamContent::kNoConsumer);
-    if (stands_in) continue;
-    const auto active = group.active_ms.find(consumer);
-    const bool differs = active != group.active_ms.end() && allows_newer_elements();
-    staged_.push_back({consumer_name(name, consumer),
-                       encode_consumer_times({seen, differs ? active->second : seen})});
-  }
-  for (const auto& [id, delivery] : group.pending) {
-    const bool is_late = delivery.consumer == StreamContent::kLateConsumer && delivery.count == 0;
-    const StreamSection section = is_late ? StreamSection::kLate : StreamSection::kPending;
-    const std::string value = is_late ? "" : encode_delivery(delivery);
-    const auto end =
-        std::upper_bound(entries.begin(), entries.end(), TaggedId{id, TaggedId::kAboveTags});
-    auto twin = std::lower_bound(entries.begin(), end, TaggedId{id});
-    if (twin == end) staged_.push_back({entry_name(section, name, {id}), value});
-    for (; twin != end; ++twin) staged_.push_back({entry_name(section, name, *twin), value});
-  }
-}
-
-std::vector<TaggedId> Stream::stage_content_entries(const StreamContent& content) {
-  const Version version = now();
-  std::vector<TaggedId> entries;
-  std::vector<std::string_view> fields;
-  for (const StreamContent::Entry& entry : content.entries) {
-    // Tags ascend, and stay below that of any later XADD.
-    entries.push_back({entry.id, tag_of({version.stamp - content.entries.size(), version.writer}) +
-                                     entries.size()});
-    fields.assign(entry.fields.begin(), entry.fields.end());
-    staged_.push_back({entry_name(entries.back()), encode_entry_fields(fields)});
-  }
-  return entries;
-}
-
-void Stream::stage_content_messages(const StreamContent& content) {
-  if (!content.deduplication) return;
-  staged_.push_back(
-      {std::string(kStreamSettingsName), encode_deduplication(*content.deduplication)});
-  for (const auto& [producer, name, id] : content.messages) {
-    staged_.push_back({message_name(producer, name), encode_message_id(id)});
-    staged_.push_back({entry_name(StreamSection::kProduced, producer, {id}), name});
-  }
-}
-
-void Stream::append(const StreamContent& piece) {
-  stage_creation();
-  stage_content_entries(piece);
-  stage_content_messages(piece);
-  write();
-  const StreamCounts before = counts();
-  set_counts(std::max(before.last_id, piece.last_id), std::max(before.length, piece.entries_added),
-             std::max(before.max_deleted_id, piece.max_deleted_id));
-  for (const auto& [name, group] : piece.groups) {
-    if (this->group(name)) remove_group(name);
-    std::vector<TaggedId> pending;
-    for (const auto& [id, delivery] : group.pending) {
-      for (const TaggedId entry : entries({id, id})) pending.push_back(entry);
-    }
-    stage_content_group(name, group, pending);
-    write();
-  }
-}
-
-void Stream::copy(const StoredValue& from) {
-  const Version version = now();
-  const HlcStamp settled = tick_.store().purged_up_to(slot_of(key_));
-  ElementWriter writer(tick_,
-                       {db_, key_, RowKind::kStream, /*replaces=*/true, key_expiry(from.row)});
-  const OrderedReader source(tick_, from);
-  source.walk(source.all(), false, [&](std::string_view name, std::string_view value) {
-    // As in replace(), the counts and the groups begin here.
-    const StreamSection section = StreamName(name).section;
-    if (section == StreamSection::kMeta) {
-      StreamMeta meta = decode_stream_meta(value);
-      meta.base = version.stamp;
-      return writer.put(name, encode_stream_meta(meta));
-    }
-    if (section != StreamSection::kGroup) return writer.put(name, value);
-    const StreamGroup group = decode_stream_group(value);
-    return writer.put(name, encode_stream_group({version.stamp, group.last_id, group.entries_read,
-                                                 group.last_id, version.writer, settled}));
-  });
-  writer.finish();
-  elements_.reset();
-}
-
-void Stream::replace(const StreamContent& content, uint64_t expires_at_ms) {
-  staged_.push_back({std::string(kStreamMetaName),
-                     encode_stream_meta({now().stamp, content.last_id,
-                                         content.entries_added - content.entries.size(),
-                                         content.max_deleted_id})});
-  const std::vector<TaggedId> entries = stage_content_entries(content);
-  for (const auto& [name, group] : content.groups) stage_content_group(name, group, entries);
-  stage_content_messages(content);
-  std::vector<ElementChange> changes = staged_changes();
-  tick_.put_elements(db_, key_, RowKind::kStream, changes, expires_at_ms);
-  staged_.clear();
-  elements_.reset();
 }
 
 }  // namespace syntropy

@@ -91,13 +91,6 @@ class Stream final : public StreamReader {
   Removal remove(EntryId id, StreamReferences references);
   /// XSETID. `last_id` isn't below top_id(), nor `added` below length().
   void set_counts(EntryId last_id, uint64_t added, EntryId max_deleted_id);
-  /// Replaces whatever is at the key. `expires_at_ms` as Tick::put()'s.
-  void replace(const StreamContent& content, uint64_t expires_at_ms);
-  /// The same with another stream and its expiry, one element at a time.
-  void copy(const StoredValue& from);
-  /// Adds a further piece of a dump: its entries, whose ids are above last_id(), its counts and its
-  /// groups. Makes the stream if there is none.
-  void append(const StreamContent& piece);
 
   /// Makes the group, and the stream, or sets the group to another place.
   void set_group(std::string_view name, EntryId last_id, int64_t entries_read);
@@ -148,7 +141,6 @@ class Stream final : public StreamReader {
   /// Newer than all that is in the stream.
   Version now() const;
   std::optional<ConsumerTimes> times(const StreamConsumer& consumer) const;
-  bool allows_newer_elements() const;
   uint64_t whole_nodes(RankRange all, uint64_t count, uint64_t min_step) const;
   std::vector<RankRange> unreferenced(RankRange ranks, uint64_t count) const;
   std::vector<RankRange> references_to(RankRange ranks) const;
@@ -159,10 +151,6 @@ class Stream final : public StreamReader {
   void stage_removal(RankRange ranks);
   void stage_removed_entries(uint64_t count, EntryId max_deleted_id);
   void stage_group(std::string_view name, StreamGroup group);
-  std::vector<TaggedId> stage_content_entries(const StreamContent& content);
-  void stage_content_group(std::string_view name, const StreamContent::Group& group,
-                           std::span<const TaggedId> entries);
-  void stage_content_messages(const StreamContent& content);
   bool stage_claim(const StreamConsumer& consumer, TaggedId entry,
                    const std::optional<StreamDelivery>& last, const StreamClaim& claim,
                    const EntryVisitor& visit);
@@ -179,6 +167,15 @@ class Stream final : public StreamReader {
   const std::string_view key_;
   std::vector<Staged> staged_;
 };
+
+/// The tag of the entries that are added at that version. No writer uses one twice with the same id, and
+/// writers are random numbers. There is room above it for twins.
+constexpr uint64_t entry_tag(Version now) { return (now.stamp + now.writer) % (uint64_t{1} << 63); }
+
+/// Whether all members of the shard read a consumer whose active time is not the time when it was seen.
+inline bool allows_active_times(Tick& tick) {
+  return tick.store().shared().formats.allows(FormatLevel::kTerms);
+}
 
 /// 0 if `since_ms` lies ahead.
 constexpr uint64_t idle_ms(uint64_t since_ms, uint64_t now_ms) {

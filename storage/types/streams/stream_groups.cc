@@ -94,7 +94,7 @@ void Stream::stage_seen(const StreamConsumer& consumer, std::optional<ConsumerTi
     constexpr uint64_t kResolutionMs = 20;  // so that a busy consumer isn't written each time
     return time_ms <= consumer.now_ms && consumer.now_ms - time_ms < kResolutionMs;
   };
-  is_active = is_active || !consumer.has_active_time || !allows_newer_elements();
+  is_active = is_active || !consumer.has_active_time || !allows_active_times(tick_);
   if (last && is_recent(is_active ? last->active_ms : last->seen_ms)) return;
   ConsumerTimes now{consumer.now_ms, last ? last->active_ms : kNeverActive};
   if (is_active) now.active_ms = consumer.now_ms;

@@ -536,6 +536,33 @@ TEST_F(SpoolTest, RestoreTakesPiecesAndRefusesAMemberThatComesTwice) {
   EXPECT_EQ(node_.ask({"ZCARD", "live"}), integer(40));
 }
 
+TEST_F(SpoolTest, RestoreTakesAStreamInPiecesWithItsTwinsAndPendingEntries) {
+  ValueContent dumped{.type = ValueShape::kStream, .text = {}, .elements = {}};
+  StreamContent& stream = dumped.stream;
+  // Three entries have each id, so no piece ends at a round number.
+  for (uint64_t i = 3; i < 6003; ++i)
+    stream.entries.push_back({{i / 3, 0}, {"f", std::to_string(i)}});
+  stream.last_id = {3000, 0};
+  stream.entries_added = 7000;
+  StreamContent::Group& group = stream.groups["g"];
+  group.last_id = stream.last_id;
+  group.consumers["c"] = 1;
+  for (const uint64_t ms : {1U, 683U, 684U, 2000U, 2500U}) group.pending[{ms, 0}] = {"c", 1, 1};
+  const std::string payload = encode_dump_value(dumped);
+
+  SpoolingNode plain(false);
+  plain.keyspace->shared().part_limits.tick_changes = 10'000;
+  for (SpoolingNode* const node : {&node_, &plain})
+    ASSERT_EQ(node->ask({"RESTORE", "live", "5000", payload, "REPLACE"}), kOk);
+  ASSERT_EQ(node_.pending(), 1U);
+  ASSERT_EQ(plain.pending(), 0U);
+  EXPECT_TRUE(unwrapped(node_.ask({"DUMP", "live"})) == payload);
+  EXPECT_EQ(node_.ask({"PTTL", "live"}), integer(5000));
+  const Words read = {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "live", "0"};
+  EXPECT_EQ(node_.ask(read), plain.ask(read));
+  EXPECT_EQ(node_.ask({"XLEN", "live"}), integer(6000));
+}
+
 TEST_F(SpoolTest, TrimThatKeepsLittleWritesOnlyThat) {
   ASSERT_EQ(node_.ask({"EXPIRE", "live", "100"}), integer(1));
   EXPECT_EQ(node_.ask({"ZREMRANGEBYRANK", "live", "1", "-2"}), integer(38));

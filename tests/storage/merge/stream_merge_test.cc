@@ -5,6 +5,7 @@
 
 #include "storage/merge/log_applier.h"
 #include "storage/types/streams/stream.h"
+#include "storage/types/streams/stream_import.h"
 #include "tests/storage/merge/merging_node.h"
 #include "tests/support/soak.h"
 
@@ -19,14 +20,19 @@ class StreamSide : public MergingNode {
  public:
   using MergingNode::MergingNode;
 
-  void with(const std::function<void(Stream&)>& body) {
+  void with_tick(const std::function<void(Tick&)>& body) {
     clock().advance_ms(1);
     Tick tick(keyspace());
     tick.begin_command(clock().wall_ms(), ReadTier::kDisk);
     tick.begin_write();
-    Stream stream(tick, 0, "s");
-    body(stream);
+    body(tick);
     ASSERT_TRUE(tick.error().ok() && tick.commit().ok());
+  }
+  void with(const std::function<void(Stream&)>& body) {
+    with_tick([&](Tick& tick) {
+      Stream stream(tick, 0, "s");
+      body(stream);
+    });
   }
 
   void add(uint64_t ms, std::string_view value) {
@@ -165,7 +171,9 @@ TEST_F(StreamMerge, TwinsComeTogetherAndLateEntriesSurviveACopy) {
   a.add(3, "twin");
   b.add(3, "twin");
   heal();
-  b.with([](Stream& stream) { stream.replace(stream.content(), 0); });
+  b.with_tick([](Tick& tick) {
+    StreamImporter(tick, 0, "s", 0).finish(StreamReader(tick, 0, "s").content());
+  });
   EXPECT_THAT(b.read(2), ElementsAre("late", "twin", "twin"));
 }
 
