@@ -30,29 +30,30 @@ RunLock lock_of(const Request& request) {
   return writes ? RunLock::kExclusive : RunLock::kShared;
 }
 
-// Which keys the patterns of SORT name is known only when it runs. So this checks the lock of each key
-// that begins like a pattern.
-void check_pattern_locks(const SpoolTable& spools, const CommandSpec& spec,
-                         std::span<const std::string_view> args, Tick& tick) {
-  if (spec.name != "sort" && spec.name != "sort_ro") return;
+// Whether a ScriptRunner keeps a copy of the client's transaction, to run it again.
+bool keeps_transaction(const Client& client) {
+  return client.attempt != nullptr && client.attempt->keeps_transaction;
+}
+
+// Checks the lock of each key that the command may find when it runs.
+void check_further_keys(const SpoolTable& spools, const CommandSpec& spec,
+                        std::span<const std::string_view> args, Tick& tick) {
+  const bool may_use_any = (spec.flags & kRunsScript) != 0;
+  if (!may_use_any && spec.may_use_key == nullptr) return;
   for (const std::string& key : spools.locked_keys()) {
-    const auto may_name_key = [&key](std::string_view word) {
-      const size_t star = word.find('*');
-      return star != std::string_view::npos && key.starts_with(word.substr(0, star));
-    };
-    if (std::ranges::any_of(args.subspan(2), may_name_key) && !tick.check_lock(key)) return;
+    if ((may_use_any || spec.may_use_key(args, key)) && !tick.check_lock(key)) return;
   }
 }
 
-// A transaction is executed only once. So all its rows are brought into memory first, and it waits for
-// the long writes to its keys.
+// Most transactions are executed only once. So all their rows are brought into memory first, and they
+// wait for the long writes to all keys that they may use.
 bool load_rows(const SpoolTable& spools, const Client& client, Tick& tick) {
   for (const WatchedKey& key : client.transaction.contents().watched) {
     (void)tick.get(key.db, key.key);
   }
   client.transaction.for_each([&](const CommandSpec& spec, const auto& args) {
     look_up_keys(spec, args, client.db, tick);
-    check_pattern_locks(spools, spec, args, tick);
+    if (!keeps_transaction(client)) check_further_keys(spools, spec, args, tick);
   });
   return tick.misses().empty() && !tick.is_locked_out();
 }
@@ -64,10 +65,9 @@ bool allow_copies(const Client& client, Tick& tick) {
   return tick.misses().empty();
 }
 
-// Not a transaction that has begun: a key that it doesn't name was locked.
+// Not a transaction that has begun and is used up.
 bool can_run_again(const Client& client, const Request& request) {
-  return !request.is_exec() || client.transaction.is_queueing() ||
-         (client.attempt != nullptr && client.attempt->mode != ScriptAttempt::Mode::kFinal);
+  return !request.is_exec() || client.transaction.is_queueing() || keeps_transaction(client);
 }
 
 bool may_read_long(const CommandSpec& spec, std::span<const std::string_view> args, uint16_t db,
@@ -140,7 +140,10 @@ Answer CommandRunner::run(Client& client, const Request& request, ReadTier tier,
     if (outcome == RunOutcome::kMissed) {
       return turn.tick.is_too_long() ? Answer::kTooLong : Answer::kMissedRows;
     }
-    if (outcome == RunOutcome::kLocked && can_run_again(client, request)) return Answer::kLockedKey;
+    if (outcome == RunOutcome::kLocked && can_run_again(client, request)) {
+      turn.locked_key = turn.tick.locked_key();
+      return Answer::kLockedKey;
+    }
     reply.error(tick_error(turn.tick.error()));
   }
   account(client, command, std::string_view(*output).substr(mark), turn.lap(), turn);

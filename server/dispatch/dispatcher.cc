@@ -12,6 +12,7 @@
 #include "server/services/clients/key_watch.h"
 #include "storage/base/clock.h"
 #include "storage/base/text.h"
+#include "storage/keyspace/spool/spool_table.h"
 
 namespace syntropy {
 namespace {
@@ -20,6 +21,13 @@ namespace {
 constexpr size_t kMaxTurnOutputBytes = size_t{1} << 20;
 // How long a request for a slot that is just going waits to be told where.
 constexpr uint64_t kSlotWaitMs = 2000;
+
+// Only a worker finds the lock of such a request. Without this wait, it would get the request over and
+// over, and a long script would stop all clients each time. A spool that fails makes nobody wait.
+bool awaits_key(const Session::Tries& tries, const SpoolTable& spools) {
+  const std::optional<LockedKey>& key = tries.locked_key;
+  return key && spools.is_locked(key->name, key->for_writing) && spools.failure().ok();
+}
 
 bool leaves_pipeline(Session::Wait wait) {
   return wait == Session::Wait::kNone || wait == Session::Wait::kWorker ||
@@ -242,6 +250,7 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if ((request.all_flags & kNoAuth) != 0 && login_must_wait(client, request)) {
     return Wait::kLogin;
   }
+  if (awaits_key(session.tries(), server_.keyspace.spools())) return Wait::kPause;
   if (needs_worker(client, request, turn)) return session.await_worker();
   std::optional<Answer> answer;
   if (request.spec->series_handler != nullptr) answer = series_.run(session, request, turn);
@@ -307,7 +316,10 @@ std::optional<std::string> Dispatcher::run_on_worker(Session& session, Turn& tur
   }
   // Only the I/O thread can park a request or forward it.
   if (admission.action != Admission::Action::kRun) return std::nullopt;
-  if (!run_long(client, request, &output, turn)) return std::nullopt;
+  if (!run_long(client, request, &output, turn)) {
+    session.tries().locked_key = turn.locked_key;
+    return std::nullopt;
+  }
   const Commit commit = commit_tick(turn.tick, server_.durability);
   scripts_.finish();
   if ((request.all_flags & kSpools) != 0 && server_.apply_spools) server_.apply_spools();

@@ -99,9 +99,11 @@ Answer ScriptRunner::attempt(Mode mode, uint32_t seed, Client& client, const Req
     runner_.account(caller, {spec, args}, *reply, turn.lap(), turn);
     turn.last = began;
   };
+  // Even the final try is given up at a key that a long write has locked.
+  attempt_.keeps_transaction = request.is_exec() && (mode != Mode::kFinal || may_try_twice(client));
   // EXEC uses up the transaction, and may select another database.
   std::optional<Transaction::Contents> saved;
-  if (request.is_exec() && mode != Mode::kFinal) saved = client.transaction.contents();
+  if (attempt_.keeps_transaction) saved = client.transaction.contents();
   const uint16_t db = client.db;
   const ReadTier tier = mode == Mode::kFinal ? ReadTier::kDisk : ReadTier::kMemory;
   const Answer answer = runner_.run(client, request, tier, output, turn);

@@ -4,11 +4,13 @@
 // A session stops in the midst of a pipeline when its next request has to wait. It is *parked* until
 // its I/O thread resumes it; other sessions go on meanwhile.
 //
-// Thread safety: belongs to one I/O thread. While it waits for a worker, the worker may use client().
+// Thread safety: belongs to one I/O thread. While it waits for a worker, the worker may use client(),
+// and set Tries::locked_key.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +21,7 @@
 #include "server/dispatch/relay.h"
 #include "server/services/clients/client.h"
 #include "server/services/clients/guest_channel.h"
+#include "storage/keyspace/spool/locked_key.h"
 
 namespace syntropy {
 
@@ -50,6 +53,8 @@ class Session {
     bool waited_for_room = false;
     bool is_blocking = false;        // it would take an element or an entry
     uint64_t unserved_since_ms = 0;  // wall; it waits for a slot's owner. 0: it doesn't
+    /// A worker has given the request back, because of this key.
+    std::optional<LockedKey> locked_key = {};
 
     bool has_waited_for_owner(uint64_t timeout_ms, uint64_t now_ms) const {
       return unserved_since_ms != 0 && now_ms >= unserved_since_ms + timeout_ms;

@@ -82,6 +82,7 @@ SpoolRunner::Try SpoolRunner::try_once(Client& client, const Request& request, s
     case SpooledCommand::State::kRefused:
       return Try::kAnswered;
     case SpooledCommand::State::kLocked:
+      turn.locked_key = command.locked_key();
       return Try::kMustWait;
     case SpooledCommand::State::kUnfit:
       return Try::kUnfit;

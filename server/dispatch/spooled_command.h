@@ -32,6 +32,8 @@ class SpooledCommand {
   State state() const { return state_; }
   std::string& reply() { return reply_; }
   const Status& error() const { return reader_.error(); }
+  /// With kLocked: the key, if the command has found it only while it ran.
+  const std::optional<LockedKey>& locked_key() const { return reader_.locked_key(); }
   SpoolWriter& spool() { return spool_; }
 
  private:

@@ -24,7 +24,7 @@ bool is_copy(const QueuedCommand& command) {
 // Whether it leaves the database as it is selected, and touches no key that it doesn't name.
 bool keeps_to_its_keys(const QueuedCommand& command) {
   if ((command.spec->flags & (kRunsScript | kWorker)) != 0) return false;
-  return takes_keys(*command.spec) ? !is_one_of(command, {"sort", "sort_ro"})
+  return takes_keys(*command.spec) ? command.spec->may_use_key == nullptr
                                    : is_one_of(command, {"publish", "ping", "echo"});
 }
 

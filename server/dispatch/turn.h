@@ -69,6 +69,7 @@ struct Turn {
 
   std::vector<Dependent> dependents = {};  // of each session in the order of its output
   std::vector<Served> served = {};
+  std::optional<LockedKey> locked_key = {};  // the last one that has stopped a command
   /// Replies that wait for copies have read the log up to here (Session::awaited_acks()).
   uint64_t read_offset = 0;
   std::shared_ptr<const Routing> known_routing = nullptr;  // see routing()

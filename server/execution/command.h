@@ -136,6 +136,9 @@ struct CommandSpec {
   std::span<const CommandSpec> subcommands = {};
   /// For kMovableKeys: writes the indexes of the keys, or returns false when the arguments are bad.
   bool (*find_keys)(std::span<const std::string_view> args, std::vector<size_t>* indexes) = nullptr;
+  /// For a command that finds further keys when it runs: whether `key` may be one of them. A script
+  /// may use any key, and needs no such function.
+  bool (*may_use_key)(std::span<const std::string_view> args, std::string_view key) = nullptr;
   /// For kWorker: whether a request costs so little that handing it to another thread would cost
   /// more. It then runs on the I/O thread, unless that holds the keyspace's lock.
   bool (*is_light)(std::span<const std::string_view> args, const Client& client,

@@ -27,7 +27,7 @@ void Tick::begin_command(uint64_t now_ms, ReadTier tier) {
   lookups_ = {};
   parts_read_ = 0;
   is_too_long_ = false;
-  is_locked_out_ = false;
+  locked_key_.reset();
   may_spool_ = false;
   command_began_ = savepoint();
 }
@@ -125,7 +125,8 @@ bool Tick::check_locks_for(std::string_view key) {
 void Tick::lock_out(std::string_view key) {
   const SpoolTable& spools = *shared_.spools;
   const Status failure = spools.is_locked(key, /*for_writing=*/false) ? spools.failure() : Status();
-  is_locked_out_ = failure.ok();
+  locked_key_.reset();
+  if (failure.ok()) locked_key_ = {std::string(key), lock_ == Lock::kExclusive};
   const std::string why = failure.ok() ? "try again" : std::string(failure.message());
   rows_.fail_at(key, Status::invalid_argument("a long write to the key has not ended: " + why));
 }

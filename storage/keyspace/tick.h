@@ -45,6 +45,7 @@
 #include "storage/keyspace/commit/tick_commit.h"
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/spool/locked_key.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
 #include "storage/row/collection_edit.h"
@@ -167,7 +168,8 @@ class Tick {
   /// While true, a key that a spool has locked is neither read nor written. The command fails instead,
   /// and is_locked_out() tells the caller to run it again later. Off at first.
   void set_respects_locks(bool respects) { respects_locks_ = respects; }
-  bool is_locked_out() const { return is_locked_out_; }
+  bool is_locked_out() const { return locked_key_.has_value(); }
+  const std::optional<LockedKey>& locked_key() const { return locked_key_; }
   /// The same check ahead of time. False: the command has failed.
   bool check_lock(std::string_view key) {
     return !shared_.parts.has_locks.load(std::memory_order_relaxed) || check_locks_for(key);
@@ -371,10 +373,10 @@ class Tick {
   uint64_t parts_read_ = 0;
   bool is_too_long_ = false;
   bool respects_locks_ = false;
-  bool is_locked_out_ = false;
   bool may_spool_ = false;
   SpoolWriter* spool_ = nullptr;
   uint64_t key_changes_ = 0;
+  std::optional<LockedKey> locked_key_;
 };
 
 }  // namespace syntropy

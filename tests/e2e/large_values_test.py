@@ -173,6 +173,14 @@ class LongWrites(CompareCase):
         self.assertEqual(replies[1:3], [(":", b"%d" % self.MEMBERS), (":", b"7")])
         self.assertIn(b"storage_pending_spools:1\r", replies[3][1])
 
+    def test_a_transaction_waits_for_the_key_of_debug(self):
+        client = self.connect(self.start_server("--enable-debug-command", "yes"))
+        load_scored(client, "old", 0, self.MEMBERS // 5)
+        digest = client.call("DEBUG", "DIGEST-VALUE", "old")
+        replies = client.pipeline([["RENAME", "old", "new"], ["MULTI"],
+                                   ["DEBUG", "DIGEST-VALUE", "new"], ["EXEC"]])
+        self.assertEqual(replies[-1], ("*", [digest]))
+
     def test_a_transaction_through_a_member_swaps_two_values_and_survives_the_primary(self):
         members = self.new_set().start()
         primary, member = members.primary(), members.replicas()[0]
@@ -240,6 +248,12 @@ class Memory(CompareCase):
                                             reply_bytes=2 * 45 * self.ELEMENTS)  # as a buffer grows
         self.assertEqual(len(reply[1][0][1][1][1]), self.ELEMENTS)
 
+    def test_restore_does_not_hold_the_entries_of_a_stream(self):
+        for _ in range(self.ELEMENTS // 1000):
+            self.client.pipeline([["XADD", "stream", "*", "f", 1]] * 1000)
+        payload = self.client.call("DUMP", "stream")[1]
+        self.assertEqual(self.reply_within_the_limit("RESTORE", "copy", 0, payload), ("+", b"OK"))
+
 
 class LogCompression(CompareCase):
     def logged_bytes(self, *options):
@@ -251,12 +265,6 @@ class LogCompression(CompareCase):
     def test_compression_none_turns_it_off(self):
         self.assertLess(self.logged_bytes(), 100_000)
         self.assertGreater(self.logged_bytes("--compression", "none"), 400_000)
-
-    def test_restore_does_not_hold_the_entries_of_a_stream(self):
-        for _ in range(self.ELEMENTS // 1000):
-            self.client.pipeline([["XADD", "stream", "*", "f", 1]] * 1000)
-        payload = self.client.call("DUMP", "stream")[1]
-        self.assertEqual(self.reply_within_the_limit("RESTORE", "copy", 0, payload), ("+", b"OK"))
 
 
 class InACluster(CompareCase):

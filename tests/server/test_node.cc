@@ -108,8 +108,8 @@ void TestNode::serve_fetch(Session& session) {
   session.resume();
 }
 
-void TestNode::serve_worker(Session& session) {
-  ASSERT_EQ(session.wait(), Session::Wait::kWorker);
+bool TestNode::serve_worker(Session& session) {
+  EXPECT_EQ(session.wait(), Session::Wait::kWorker);
   Tick tick(*keyspace);
   const auto current = config.current();
   Turn turn{tick, stats.slot(0), *current, clock.wall_ms(), Turn::Clock::now()};
@@ -120,9 +120,12 @@ void TestNode::serve_worker(Session& session) {
     session.pipeline().repeat(Pipeline::encode(session.worker_request().args()));
   }
   session.resume();
+  return reply.has_value();
 }
 
 std::string TestNode::exchange(Session& session, std::string_view bytes) {
+  constexpr int kMaxRepeats = 100;
+  int repeats = 0;  // of one request by workers
   while (true) {
     begin_tick();
     run(session, bytes);
@@ -133,8 +136,10 @@ std::string TestNode::exchange(Session& session, std::string_view bytes) {
         serve_fetch(session);
         continue;
       case Session::Wait::kWorker:
-        serve_worker(session);
-        continue;
+        repeats = serve_worker(session) ? 0 : repeats + 1;
+        if (repeats < kMaxRepeats) continue;
+        ADD_FAILURE() << "workers get a request over and over";
+        return take_output(session);
       case Session::Wait::kRoom:
         context.evictor->run_round(eviction_admission(context));
         session.resume();

@@ -59,7 +59,8 @@ class TestNode : public TestServices {
 
   /// What another thread would do meanwhile for a session that waits; then it may run again.
   void serve_fetch(Session& session);
-  void serve_worker(Session& session);
+  /// False: the worker has given the request back.
+  bool serve_worker(Session& session);
 
   /// One tick with these bytes, and further ones until the session waits for nothing (but the end
   /// of a pause). Returns and takes the replies.

@@ -285,6 +285,14 @@ bool sort_keys(std::span<const std::string_view> args, std::vector<size_t>* inde
   return args.size() > 1;
 }
 
+// Any argument with a star counts as a pattern.
+bool patterns_may_name(std::span<const std::string_view> args, std::string_view key) {
+  return std::ranges::any_of(args.subspan(2), [key](std::string_view word) {
+    const size_t star = word.find('*');
+    return star != std::string_view::npos && key.starts_with(word.substr(0, star));
+  });
+}
+
 constexpr CommandSpec kSortCommands[] = {
     {.name = "sort",
      .arity = -2,
@@ -297,7 +305,8 @@ constexpr CommandSpec kSortCommands[] = {
      .syntax = "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC|DESC] "
                "[ALPHA] [STORE destination]",
      .categories = "@write @set @sortedset @list @slow @dangerous",
-     .find_keys = sort_keys},
+     .find_keys = sort_keys,
+     .may_use_key = patterns_may_name},
     {.name = "sort_ro",
      .arity = -2,
      .flags = kReadOnly | kMovableKeys | kManyRows,
@@ -308,7 +317,8 @@ constexpr CommandSpec kSortCommands[] = {
      .complexity = "O(N log N)",
      .syntax =
          "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC|DESC] [ALPHA]",
-     .categories = "@read @set @sortedset @list @slow @dangerous"},
+     .categories = "@read @set @sortedset @list @slow @dangerous",
+     .may_use_key = patterns_may_name},
 };
 
 }  // namespace

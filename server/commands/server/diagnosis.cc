@@ -24,6 +24,11 @@ void monitor_command(Call& call) {
   call.reply.ok();
 }
 
+// As in Redis, DEBUG OBJECT and DEBUG DIGEST-VALUE don't declare their keys.
+bool is_debug_argument(std::span<const std::string_view> args, std::string_view key) {
+  return std::ranges::count(args.subspan(2), key) != 0;
+}
+
 CommandSpec debug_spec() {
   return {.name = "debug",
           .arity = -2,
@@ -32,7 +37,8 @@ CommandSpec debug_spec() {
           .since = "1.0.0",
           .summary = "Commands for testing the server.",
           .complexity = "Depends on subcommand.",
-          .syntax = "subcommand [argument ...]"};
+          .syntax = "subcommand [argument ...]",
+          .may_use_key = is_debug_argument};
 }
 
 CommandSpec monitor_spec() {

@@ -2,6 +2,7 @@
 // ScriptRunner (server/dispatch/script_runner.h), and holds back what they do outside of the tick.
 //
 // Invariant: however often a request is tried, only the last try has effects outside of the tick.
+// Only a final try that meets a locked key leaves its statistics, and its lines for MONITOR.
 //
 // Thread safety: one thread.
 #pragma once
@@ -44,6 +45,8 @@ class ScriptAttempt {
   uint32_t seed = 0;           // of the next script
   bool in_script = false;      // the command at hand is called by a script
   bool error_counted = false;  // the script's error reply is that of a command
+  /// The request is EXEC, and the runner puts its transaction back if this try is given up.
+  bool keeps_transaction = false;
 
   /// Calls `effect` now if the attempt is final, and otherwise in finish().
   void once(std::function<void()> effect, size_t bytes);

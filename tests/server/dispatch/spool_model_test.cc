@@ -122,6 +122,8 @@ Words random_queued(std::mt19937& random, char type, uint64_t& last_id) {
                                      : type == 'h' ? "HLEN"
                                                    : "LLEN",
                                      key},
+                                    {"EVAL", "return redis.call('TYPE', ARGV[1])", "0", key},
+                                    {"DBSIZE"},
                                     random_filler(random, key, last_id),
                                     random_long_write(random, key, last_id)};
   return forms[random() % forms.size()];

@@ -211,15 +211,30 @@ TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
       words.insert(words.end(), {"GET", "w*->" + std::to_string(i)});
       fields.push_back(bulk(std::to_string(i)));
     }
-    Tick tick(*node_.keyspace);
-    const auto config = node_.config.current();
-    Turn turn{tick, node_.stats.slot(0), *config, node_.clock.wall_ms(), Turn::Clock::now()};
-    other_.worker_request() =
-        HeldRequest(std::vector<std::string_view>(words.begin(), words.end()));
-    EXPECT_EQ(Dispatcher(node_.context).run_on_worker(other_, turn), std::nullopt) << command;
+    EXPECT_TRUE(waits(request(words))) << command;
     finish();
     EXPECT_EQ(node_.ask(words), array(fields));
   }
+}
+
+TEST_F(SpoolTest, LongScriptWaitsForALockedKeyAndStopsNobodyMeanwhile) {
+  rename();
+  node_.exchange(
+      other_, request({"EVAL", "redis.call('SCAN', 0) return redis.call('ZCARD', 'live')", "0"}));
+  for (int wakes = 0; wakes < 3; ++wakes) {
+    ASSERT_EQ(other_.wait(), Session::Wait::kPause);
+    other_.resume();
+    EXPECT_EQ(node_.exchange(other_, {}), "");
+  }
+  EXPECT_EQ(node_.stat(kLongScripts), 1U);
+  finish();
+  other_.resume();
+  EXPECT_EQ(node_.exchange(other_, {}), integer(30));
+}
+
+TEST_F(SpoolTest, CommandOfAWorkerWaitsForItsKey) {
+  rename();
+  EXPECT_TRUE(waits("LCS live other\r\n"));
 }
 
 TEST_F(SpoolTest, LongSortMergesItsRunsInEitherOrder) {
@@ -266,6 +281,26 @@ TEST_F(SpoolTest, TransactionWaitsForAHashThatAPatternOfSortNames) {
     EXPECT_EQ(transact({{"PING"}, {command, "l", "GET", "w*->39"}}),
               array({"+PONG\r\n", array({bulk("39")})}));
   }
+}
+
+TEST_F(SpoolTest, TransactionWaitsForAKeyThatItsLongScriptFinds) {
+  const auto size_of = [](const std::string& key) {
+    return Words{"EVAL", "redis.call('SCAN', 0) return redis.call('ZCARD', ARGV[1])", "0", key};
+  };
+  rename();
+  EXPECT_EQ(transact({{"INCR", "n"}, size_of("other")}), array({integer(1), integer(0)}));
+  ASSERT_EQ(node_.pending(), 1U) << "it has not waited";
+  ASSERT_EQ(node_.stat(kLongScripts), 1U);
+  EXPECT_EQ(transact({{"INCR", "n"}, size_of("live")}), array({integer(2), integer(30)}));
+}
+
+TEST_F(SpoolTest, TransactionWaitsForAllKeysIfItHasAScriptAndCannotBeRepeated) {
+  rename();
+  EXPECT_EQ(transact({{"INCR", "n"},
+                      {"CLIENT", "SETNAME", "once"},
+                      {"EVAL", "return redis.call('ZCARD', 'live')", "0"}}),
+            array({integer(1), std::string(kOk), integer(30)}));
+  EXPECT_EQ(node_.command_totals("incr").calls, 1U);
 }
 
 TEST_F(SpoolTest, TransactionThatWaitsRunsOnceAndWhole) {
