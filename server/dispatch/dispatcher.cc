@@ -22,8 +22,8 @@ constexpr size_t kMaxTurnOutputBytes = size_t{1} << 20;
 // How long a request for a slot that is just going waits to be told where.
 constexpr uint64_t kSlotWaitMs = 2000;
 
-// Only a worker finds the lock of such a request. Without this wait, it would get the request over and
-// over, and a long script would stop all clients each time. A spool that fails makes nobody wait.
+// A request may do much work before it meets the lock again, and other clients wait for a script's work.
+// So it isn't tried while the key is locked. A spool that fails makes nobody wait.
 bool awaits_key(const Session::Tries& tries, const SpoolTable& spools) {
   const std::optional<LockedKey>& key = tries.locked_key;
   return key && spools.is_locked(key->name, key->for_writing) && spools.failure().ok();
@@ -257,8 +257,9 @@ inline bool Dispatcher::needs_worker(const Client& client, const Request& reques
   if (!answer) answer = run_single(session, request, turn);
   if (answer == Answer::kMissedRows) return session.await_rows(turn);
   if (answer == Answer::kLockedKey) {
-    const bool has_source = CopyReader(server_).can_answer(client, request, turn);
-    return has_source ? session.await_worker() : Wait::kPause;
+    if (CopyReader(server_).can_answer(client, request, turn)) return session.await_worker();
+    session.tries().locked_key = turn.tick.locked_key();
+    return Wait::kPause;
   }
   if (answer == Answer::kTooLong) return session.await_worker();
   if (client.waiter) {

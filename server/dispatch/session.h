@@ -51,10 +51,9 @@ class Session {
   struct Tries {
     int fetches = 0;
     bool waited_for_room = false;
-    bool is_blocking = false;        // it would take an element or an entry
-    uint64_t unserved_since_ms = 0;  // wall; it waits for a slot's owner. 0: it doesn't
-    /// A worker has given the request back, because of this key.
-    std::optional<LockedKey> locked_key = {};
+    bool is_blocking = false;                  // it would take an element or an entry
+    uint64_t unserved_since_ms = 0;            // wall; it waits for a slot's owner. 0: it doesn't
+    std::optional<LockedKey> locked_key = {};  // that has stopped it, here or on a worker
 
     bool has_waited_for_owner(uint64_t timeout_ms, uint64_t now_ms) const {
       return unserved_since_ms != 0 && now_ms >= unserved_since_ms + timeout_ms;

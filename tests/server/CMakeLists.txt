@@ -38,6 +38,7 @@ syntropy_test(
     commands/backup_session_test.cc
     execution/admit_test.cc
     execution/reply_gate_test.cc
+    dispatch/locked_keys_test.cc
   LINK memory_engine syntropy_node syntropy::jemalloc)
 
 # GCC has no macro that tells.

@@ -1,6 +1,7 @@
 // Writing a stream that was made elsewhere: from its content, or from another key.
 //
-// The counts and the groups of such a stream begin with this write, so no earlier merge concerns them.
+// The counts and the groups of such a stream get the stamp of this write as their base
+// (storage/row/stream_elements.h).
 //
 // Thread safety: as the tick, which has begun to write.
 #pragma once

@@ -217,24 +217,19 @@ TEST_F(SpoolTest, LongSortWaitsForAHashThatItsPatternNames) {
   }
 }
 
-TEST_F(SpoolTest, LongScriptWaitsForALockedKeyAndStopsNobodyMeanwhile) {
-  rename();
-  node_.exchange(
-      other_, request({"EVAL", "redis.call('SCAN', 0) return redis.call('ZCARD', 'live')", "0"}));
-  for (int wakes = 0; wakes < 3; ++wakes) {
+TEST_F(SpoolTest, ScriptIsNotTriedAgainWhileItsKeyIsLocked) {
+  for (const std::string prelude : {"", "redis.call('SCAN', 0) "}) {
+    ASSERT_EQ(node_.ask({"COPY", "new", "live", "REPLACE"}), integer(1));
+    node_.exchange(other_, request({"EVAL", prelude + "return redis.call('ZCARD', 'live')", "0"}));
+    const uint64_t retries = node_.stat(kScriptRetries);
     ASSERT_EQ(other_.wait(), Session::Wait::kPause);
     other_.resume();
     EXPECT_EQ(node_.exchange(other_, {}), "");
+    EXPECT_EQ(node_.stat(kScriptRetries), retries) << prelude;
+    finish();
+    other_.resume();
+    EXPECT_EQ(node_.exchange(other_, {}), integer(30));
   }
-  EXPECT_EQ(node_.stat(kLongScripts), 1U);
-  finish();
-  other_.resume();
-  EXPECT_EQ(node_.exchange(other_, {}), integer(30));
-}
-
-TEST_F(SpoolTest, CommandOfAWorkerWaitsForItsKey) {
-  rename();
-  EXPECT_TRUE(waits("LCS live other\r\n"));
 }
 
 TEST_F(SpoolTest, LongSortMergesItsRunsInEitherOrder) {
