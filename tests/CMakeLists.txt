@@ -40,6 +40,12 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     syntropy_test_flags INTERFACE -Wno-array-bounds -Wno-maybe-uninitialized -Wno-restrict
                                   -Wno-stringop-overflow -Wno-stringop-overread)
 endif()
+# Most test programs hold all of RocksDB. Gold links one in half the time of the default linker.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=gold SYNTROPY_HAS_GOLD)
+if(SYNTROPY_HAS_GOLD AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld")
+  target_link_options(syntropy_test_flags INTERFACE $<$<CONFIG:Release>:-fuse-ld=gold>)
+endif()
 syntropy_precompiled(
   precompiled_tests
   HEADERS <gmock/gmock.h> <gtest/gtest.h>
