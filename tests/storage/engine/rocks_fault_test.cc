@@ -343,7 +343,7 @@ TEST_F(RocksFaultPlain, RecoversFromAFullDiskWhateverItInterrupts) {
   open_small();
   SeededRandom random(61);
   uint64_t acknowledged = 0;
-  for (uint64_t round = 0; round < soak_rounds(kUsualRounds); ++round) {
+  for (uint64_t round = 0; round < testing::quick_share(soak_rounds(kUsualRounds)); ++round) {
     SCOPED_TRACE("round " + std::to_string(round));
     const FileKind kinds[] = {FileKind::kAny, FileKind::kLog, FileKind::kTable,
                               FileKind::kManifest};
@@ -491,7 +491,7 @@ TEST_F(RocksFaultPlain, AcknowledgedWritesSurviveTheEndOfTheProcess) {
   constexpr int kWriters = 4;
   SeededRandom random(62);
   open_small();
-  for (uint64_t round = 0; round < soak_rounds(kUsualRounds); ++round) {
+  for (uint64_t round = 0; round < testing::quick_share(soak_rounds(kUsualRounds)); ++round) {
     const std::string prefix = std::to_string(round) + ":";
     const auto key = [&](size_t writer, uint64_t number) {
       return prefix + std::to_string(writer) + ":" + std::to_string(number);

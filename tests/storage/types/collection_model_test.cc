@@ -15,6 +15,7 @@
 #include "storage/types/hash.h"
 #include "storage/types/set.h"
 #include "tests/storage/merge/merging_node.h"
+#include "tests/support/soak.h"
 
 namespace syntropy {
 namespace {
@@ -169,7 +170,7 @@ class ModelRun {
 };
 
 TEST(CollectionModel, TheNewestChangeOfEachElementCounts) {
-  const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 5000 : 300;
+  const uint64_t seeds = std::getenv("SYNTROPY_SOAK") != nullptr ? 5000 : testing::quick_share(300);
   for (uint64_t seed = 1; seed <= seeds && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     ModelRun run(seed);
