@@ -2,7 +2,7 @@
 // (which random bytes would never have), and as a value.
 //
 // Properties: decoding stays below its limit; a value that was decoded is encoded to a payload that
-// decodes to it; any value comes back from its dump.
+// decodes to it; its pieces add up to it; any value comes back from its dump.
 
 #include <cstdint>
 #include <string>
@@ -24,8 +24,22 @@ void check_value(std::string_view value) {
   SYNTROPY_CHECK(decoded.ok() && decoded->text == value);
 }
 
+size_t count_elements(const ValueContent& value) {
+  return value.elements.size() + value.stream.entries.size();
+}
+
+void check_pieces(std::string_view payload, const Result<ValueContent>& whole) {
+  size_t elements = 0;
+  const Result<ValueContent> last = decode_dump_pieces(
+      payload, kMaxBytes, [&](const ValueContent& piece) { elements += count_elements(piece); });
+  if (last.status().is(StatusCode::kIncomplete)) return;
+  SYNTROPY_CHECK(last.ok() == whole.ok());
+  SYNTROPY_CHECK(!last.ok() || elements + count_elements(*last) == count_elements(*whole));
+}
+
 void check_payload(std::string_view payload) {
   const Result<ValueContent> decoded = decode_dump_value(payload, kMaxBytes);
+  check_pieces(payload, decoded);
   if (!decoded.ok()) {
     SYNTROPY_CHECK(!decoded.status().message().empty());
     return;
