@@ -34,8 +34,8 @@ class LockedKeyTest : public ::testing::Test {
   }
 
   /// Renames a value of the command's type to "live", and returns the reply to the last request.
-  static std::string reply_after_rename(testing::SpoolingNode& node, std::string_view group,
-                                        const std::vector<Request>& requests) {
+  std::string reply_after_rename(testing::SpoolingNode& node, std::string_view group,
+                                 const std::vector<Request>& requests) {
     node.ask({"DEL", "live"});
     if (group == "stream") {
       for (int i = 1; i <= 20; ++i) node.ask({"XADD", "new", std::to_string(i), "f", "v"});
@@ -45,6 +45,7 @@ class LockedKeyTest : public ::testing::Test {
       node.fill({group == "hash" ? "HSET" : "ZADD", "new"}, 0, 20, 2);
     }
     EXPECT_EQ(node.ask({"RENAME", "new", "live"}), testing::kOk);
+    EXPECT_EQ(node.pending(), &node == &spooling_ ? 1U : 0U) << "only one node locks the key";
     std::string reply;
     for (const Request& words : requests) reply = node.ask(words);
     while (node.step()) {

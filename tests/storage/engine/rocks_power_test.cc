@@ -177,7 +177,7 @@ INSTANTIATE_TEST_SUITE_P(, RocksPower, ::testing::Values(Tail::kNone, Tail::kPre
 TEST(MemoryPower, LosesNothingThatWasSynced) {
   MemoryEngine engine;
   uint64_t first = 1;
-  for (uint64_t round = 0; round < testing::quick_share(soak_rounds(kUsualRounds)); ++round) {
+  for (uint64_t round = 0; round < soak_rounds(kUsualRounds); ++round) {
     Load load(engine, first);
     load.run(0, round, 50);
     const uint64_t durable = load.durable();
