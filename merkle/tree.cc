@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "merkle/slot_sums.h"
+#include "storage/base/prefetch.h"
 
 namespace syntropy {
 namespace {
@@ -123,14 +124,14 @@ void Tree::update(const RowMark& before, const RowMark& after) {
 
 void Tree::prefetch_slot(uint64_t position) const {
   const uint16_t slot = slot_of_position(position);
-  __builtin_prefetch(&slots_[slot]);
-  __builtin_prefetch(&levels_.back()[slot]);
+  prefetch_line(&slots_[slot]);
+  prefetch_line(&levels_.back()[slot]);
 }
 
 void Tree::prefetch_leaf(uint64_t position) const {
   const SlotLevels& levels = slots_[slot_of_position(position)];
   if (levels.depth == 0) return;
-  __builtin_prefetch(&levels.nodes[static_cast<ptrdiff_t>(leaf_offset(levels.depth, position))]);
+  prefetch_line(&levels.nodes[static_cast<ptrdiff_t>(leaf_offset(levels.depth, position))]);
 }
 
 void Tree::correct(uint64_t position, const Summary& difference) {

@@ -25,6 +25,7 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/row_digest.h"
 #include "storage/base/splice.h"
 
@@ -75,10 +76,10 @@ class RowBlock {
   /// Asks the processor for the first bytes, all at once: for who will jump around in them.
   void prefetch() const {
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
-    for (size_t at = 64; at < end; at += 64) __builtin_prefetch(bytes() + at);
+    for (size_t at = 64; at < end; at += 64) prefetch_line(bytes() + at);
   }
   /// The same for what a long row keeps beside its value: the digest, the memo and the tag.
-  void prefetch_trailer() const { __builtin_prefetch(at(footprint() - sizeof(Trailer))); }
+  void prefetch_trailer() const { prefetch_line(at(footprint() - sizeof(Trailer))); }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
     return is_partial() ? partial().footprint : footprint_of(key_bytes_, value_bytes_);

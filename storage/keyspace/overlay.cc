@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
+#include "storage/base/prefetch.h"
 
 namespace syntropy {
 namespace {
@@ -137,8 +138,8 @@ void Overlay::forget_marks() {
 
 void Overlay::prefetch() const {
   for (const Entry& entry : entries_) {
-    __builtin_prefetch(entry.base.get());
-    __builtin_prefetch(entry.current.get());
+    prefetch_line(entry.base.get());
+    prefetch_line(entry.current.get());
   }
 }
 

@@ -46,6 +46,7 @@
 #include <vector>
 
 #include "storage/base/coding.h"
+#include "storage/base/prefetch.h"
 #include "storage/base/status.h"
 #include "storage/row/row.h"
 #include "storage/row/version.h"
@@ -123,7 +124,7 @@ class ElementReader {
     constexpr size_t kLineBytes = 64;
     constexpr size_t kMaxBytes = size_t{16} << 10;  // more would push each other out
     for (size_t at = 0; at < rest_.size() && at < kMaxBytes; at += kLineBytes)
-      __builtin_prefetch(rest_.data() + at);
+      prefetch_line(rest_.data() + at);
   }
   /// The elements that next() hasn't given.
   std::string_view rest() const { return rest_; }

@@ -5,6 +5,7 @@
 #include <cassert>
 
 #include "storage/base/compare_short.h"
+#include "storage/base/prefetch.h"
 #include "storage/row/collection.h"
 
 namespace syntropy {
@@ -57,7 +58,7 @@ bool SkipPointers::is_worn(uint32_t count) const {
 size_t SkipPointers::start_for(std::string_view elements, std::string_view name) const {
   if (number_ == 0) return 0;
   assert(pointer(kSkipPointers - 1) <= elements.size());
-  for (size_t i = 0; i < kSkipPointers; ++i) __builtin_prefetch(elements.data() + pointer(i));
+  for (size_t i = 0; i < kSkipPointers; ++i) prefetch_line(elements.data() + pointer(i));
   size_t start = 0;
   size_t end = elements.size();
   for (size_t i = 0; i < kSkipPointers; ++i) {

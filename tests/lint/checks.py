@@ -153,6 +153,15 @@ def storage_insides(path, text):
             yield number, "this is private to storage/: add a narrow call to Keyspace or Tick"
 
 
+def bare_prefetches(path, text):
+    """The compiler drops many of them without a word."""
+    if not is_cpp(path) or path == "storage/base/prefetch.h":
+        return
+    for number, line in enumerate(blank(text).splitlines(), 1):
+        if "__builtin_prefetch" in line:
+            yield number, "the compiler may drop this: use storage/base/prefetch.h"
+
+
 def loose_ends(path, text):
     for number, line in enumerate(text.splitlines(), 1):
         if MACHINE_PATH.search(line):
@@ -223,5 +232,6 @@ def links(files):
                 yield path, f"a link to {target}, which does not exist"
 
 
-FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides)
+FILE_CHECKS = (includes, file_length, function_length, header_form, no_sleeps, storage_insides,
+               bare_prefetches)
 EVERY_CHECK = FILE_CHECKS + (loose_ends,)

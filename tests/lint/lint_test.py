@@ -147,6 +147,10 @@ class Rules(unittest.TestCase):
                 self.assert_bites("tests/a.cc", f"{call};\n", "no sleeps")
         self.assert_fine("tests/a.cc", "// never sleep_for(x)\n")
 
+    def test_prefetches_go_through_one_header(self):
+        self.assert_bites("storage/base/a.cc", "__builtin_prefetch(row);\n", "prefetch.h")
+        self.assert_fine("storage/base/a.cc", "prefetch_line(row);  // no __builtin_prefetch\n")
+
     def test_machine_paths(self):
         for name in ("work", "home", "root", "Users"):
             self.assert_bites("docs/a.md", "see /" + name + "/you/x\n", "machine")

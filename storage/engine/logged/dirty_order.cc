@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/prefetch.h"
 
 namespace syntropy {
 namespace {
@@ -92,7 +93,7 @@ void DirtyCursor::next() {
   Position& moved = heap_.back();
   if (++moved.at == moved.end) return heap_.pop_back();
   if (moved.end - moved.at > kEntryPrefetchDistance) {
-    __builtin_prefetch(moved.at[kEntryPrefetchDistance].entry);
+    prefetch_line(moved.at[kEntryPrefetchDistance].entry);
   }
   std::push_heap(heap_.begin(), heap_.end(), order);
 }

@@ -8,6 +8,8 @@
 #include <iterator>
 #include <utility>
 
+#include "storage/base/prefetch.h"
+
 namespace syntropy {
 namespace {
 
@@ -45,7 +47,7 @@ void DirtySet::View::read(std::span<DirtyRead> reads) const {
   std::unique_lock lock(set_.mutex_, std::defer_lock);
   if (std::ranges::count(reads, size_t{0}, &DirtyRead::layer) != 0)
     lock.lock();  // others are frozen
-  for (const DirtyRead& read : reads) __builtin_prefetch(read.entry->newest.row.get());
+  for (const DirtyRead& read : reads) prefetch_line(read.entry->newest.row.get());
   for (DirtyRead& read : reads) {
     if (const DirtyVersion* const version = read.entry->at(sequence_)) read.value = version->row;
   }
@@ -100,7 +102,7 @@ void DirtySet::stage(std::span<DirtyChange> changes) {
     for (const DirtyChange* change : group) table.prefetch_entry(change->block->hash());
     for (DirtyChange* change : group) {
       change->entry = &table.find_or_add(change->block->hash(), change->block->key());
-      __builtin_prefetch(change->entry->newest.row.get());
+      prefetch_line(change->entry->newest.row.get());
     }
   }
 }

@@ -8,6 +8,7 @@
 
 #include "storage/base/coding.h"
 #include "storage/base/compare_short.h"
+#include "storage/base/prefetch.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -47,9 +48,9 @@ void DirtyTable::destroy_entries(const Shard& shard) {
   const std::vector<Slot>& slots = shard.slots;
   const auto place_at = [&](size_t i) { return i < slots.size() ? slots[i].place : 0; };
   for (size_t i = 0; i < slots.size(); ++i) {
-    if (const uint32_t place = place_at(i + 2 * kAhead)) __builtin_prefetch(entry_at(place));
+    if (const uint32_t place = place_at(i + 2 * kAhead)) prefetch_line(entry_at(place));
     if (const uint32_t place = place_at(i + kAhead))
-      __builtin_prefetch(entry_at(place)->newest.row.get());
+      prefetch_line(entry_at(place)->newest.row.get());
     if (slots[i].place != 0) entry_at(slots[i].place)->~DirtyEntry();
   }
 }
@@ -85,8 +86,8 @@ void DirtyTable::prefetch_entry(uint64_t hash) const {
   for (size_t i = shard.home_of(hash); shard.slots[i].place != 0; i = shard.after(i)) {
     if (shard.slots[i].hash != hash >> 32) continue;
     const DirtyEntry* const entry = entry_at(shard.slots[i].place);
-    __builtin_prefetch(entry);
-    __builtin_prefetch(entry + 2);  // most keys end there
+    prefetch_line(entry);
+    prefetch_line(entry + 2);  // most keys end there
     return;
   }
 }

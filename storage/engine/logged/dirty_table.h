@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "storage/base/prefetch.h"
 #include "storage/engine/logged/dirty_entry.h"
 #include "storage/engine/logged/dirty_order.h"
 
@@ -42,7 +43,7 @@ class DirtyTable {
   // Ask the processor for the memory that a lookup reads: the slot, and some time later the entry.
   void prefetch_slot(uint64_t hash) const {
     const Shard& shard = shards_[shard_of(hash)];
-    __builtin_prefetch(&shard.slots[shard.home_of(hash)]);
+    prefetch_line(&shard.slots[shard.home_of(hash)]);
   }
   void prefetch_entry(uint64_t hash) const;
 

@@ -5,6 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "storage/base/prefetch.h"
+
 namespace syntropy {
 namespace {
 
@@ -49,10 +51,10 @@ bool SegmentKeys::apply(std::string_view changes) {
     if (!decode(&reader)) return false;
   }
   for (size_t i = 0; i < changes_.size(); ++i) {
-    __builtin_prefetch(named_by(i + 2 * kReplayAhead));
+    prefetch_line(named_by(i + 2 * kReplayAhead));
     if (const Key* const key = named_by(i + kReplayAhead)) {
       const char* const block = reinterpret_cast<const char*>(key->row.get());
-      for (const size_t offset : {0U, 64U, 128U}) __builtin_prefetch(block + offset);
+      for (const size_t offset : {0U, 64U, 128U}) prefetch_line(block + offset);
     }
     if (!apply(changes_[i])) return false;
   }
@@ -113,7 +115,7 @@ void SegmentKeys::move_to(DirtyTable& table, uint64_t sequence) {
   for (size_t i = 0; i < keys_.size(); ++i) {
     const std::span<const Key> ahead = std::span(keys_).subspan(i);
     if (ahead.size() > 3 * kReplayAhead) {
-      __builtin_prefetch(ahead[3 * kReplayAhead].row.get());
+      prefetch_line(ahead[3 * kReplayAhead].row.get());
       table.prefetch_slot(ahead[2 * kReplayAhead].row->hash());
       table.prefetch_entry(ahead[kReplayAhead].row->hash());
     }

@@ -5,6 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "storage/base/prefetch.h"
+
 namespace syntropy {
 
 WriteBack::WriteBack(Engine& tables, const PurgeFilter* purge, std::shared_ptr<DirtyTable> table,
@@ -54,8 +56,8 @@ void WriteBack::fill_batch(size_t bytes) {
     for (const DirtyEntry* entry : std::span(group).first(size)) {
       const char* const block = reinterpret_cast<const char*>(entry->newest.row.get());
       if (block == nullptr) continue;
-      __builtin_prefetch(block);
-      __builtin_prefetch(block + 64);
+      prefetch_line(block);
+      prefetch_line(block + 64);
     }
     for (const DirtyEntry* entry : std::span(group).first(size)) add_to_batch(*entry);
   }

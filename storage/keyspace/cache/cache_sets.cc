@@ -5,6 +5,8 @@
 #include <new>
 #include <utility>
 
+#include "storage/base/prefetch.h"
+
 namespace syntropy {
 
 CacheSets::CacheSets() {
@@ -37,7 +39,7 @@ void CacheSets::split_some() {
   assert(end <= 2 * half);
   for (size_t index = first; index < end; ++index) {
     for (const CacheWay& way : (*this)[index - half].ways) {
-      if (!way.empty()) __builtin_prefetch(way.block());
+      if (!way.empty()) prefetch_line(way.block());
     }
   }
   for (size_t index = first; index < end; ++index) {

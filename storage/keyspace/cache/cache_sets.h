@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/row_block.h"
 
 namespace syntropy {
@@ -46,7 +47,7 @@ class CacheWay {
   void prefetch() const {
     const char* const bytes = reinterpret_cast<const char*>(block());
     const size_t lines = (word_ & kLinePairs) + 2;
-    for (size_t line = 0; line < lines; ++line) __builtin_prefetch(bytes + line * kLine);
+    for (size_t line = 0; line < lines; ++line) prefetch_line(bytes + line * kLine);
   }
 
   /// Whether prefetch() may not reach the block's end.
@@ -91,7 +92,7 @@ class CacheSets {
   Set& set_of(uint64_t hash) { return *address_of(index_of(hash)); }
   /// Asks the processor for that way's line. During a split it may be the wrong one, which does no harm.
   void prefetch(uint64_t hash, size_t way = 0) const {
-    __builtin_prefetch(&address_of(index_of(hash))->ways[way]);
+    prefetch_line(&address_of(index_of(hash))->ways[way]);
   }
 
   /// Before a row is added to so many. Adds kSplitsPerStep sets, or none. Ways may move.

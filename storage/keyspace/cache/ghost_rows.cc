@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "storage/base/prefetch.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/row.h"
 
@@ -162,7 +163,7 @@ uint64_t GhostRows::fingerprint_of(std::string_view row_key) const {
 const GhostRows::Ghost* GhostRows::search(uint64_t hash, std::string_view row_key) const {
   if (size_ == 0 || !may_have_ghost(row_key)) return nullptr;
   const Group& group = groups_[group_of(hash)];
-  for (size_t i = 0; i < group.size(); i += 2) __builtin_prefetch(&group[i]);
+  for (size_t i = 0; i < group.size(); i += 2) prefetch_line(&group[i]);
   const uint64_t fingerprint = fingerprint_of(row_key);
   for (const Ghost& ghost : group) {
     if (ghost.fingerprint == fingerprint) return &ghost;

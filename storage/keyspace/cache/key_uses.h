@@ -16,6 +16,8 @@
 #include <cstdint>
 #include <memory>
 
+#include "storage/base/prefetch.h"
+
 namespace syntropy {
 
 class KeyUses {
@@ -38,7 +40,7 @@ class KeyUses {
 
   // `hash` is that of the key's first row key. Times are Unix time.
 
-  void prefetch(uint64_t hash) const { __builtin_prefetch(set_of(hash)); }
+  void prefetch(uint64_t hash) const { prefetch_line(set_of(hash)); }
   void touch(uint64_t hash, uint64_t now_ms);
   void forget(uint64_t hash);
   /// False: a write needs neither touch() nor forget(), because its row tells all.

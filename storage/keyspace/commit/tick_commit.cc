@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/prefetch.h"
 #include "storage/base/stop_point.h"
 #include "storage/keyspace/commit/database_order.h"
 #include "storage/keyspace/commit/size_changes.h"
@@ -309,7 +310,7 @@ void TickCommit::show_rows() {
   for_each_cached([&](Overlay::Entry& entry) {
     if (entry.is_in_place) return;
     cache.prefetch_place(entry.current->hash(), !entry.base);
-    __builtin_prefetch(entry.base.get(), 1);
+    prefetch_line_to_write(entry.base.get());
   });
   for_each_cached([&](Overlay::Entry& entry) {
     if (entry.is_in_place) {
