@@ -72,9 +72,9 @@ void append_rdb_stream(std::string* out, const StreamContent& stream);
 
 /// Errors as read_rdb_value() (rdb_value.h). `max_bytes` bounds the unpacked names and values.
 Result<StreamContent> read_rdb_stream(uint8_t type, std::string_view body, size_t max_bytes);
-/// The same, but once the stream is known to be sound, `take` gets its entries in pieces. Twins stay
-/// together. The result has only the last piece.
 using StreamPieceTaker = std::function<void(std::vector<StreamContent::Entry> entries)>;
+/// As read_rdb_stream(), but once the stream is known to be sound, `take` gets its entries in pieces.
+/// Twins stay together. The result has only the last piece.
 Result<StreamContent> read_rdb_stream_pieces(uint8_t type, std::string_view body, size_t max_bytes,
                                              const StreamPieceTaker& take);
 /// As read_rdb_stream(), of nodes alone, behind their number: a stream that has only these entries.
