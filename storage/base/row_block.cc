@@ -26,36 +26,51 @@ void swap_bytes(char* a, char* b, size_t bytes) {
 
 }  // namespace
 
-RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes) {
-  void* memory = ::operator new(footprint_of(key.size(), value_bytes));
-  auto* block = new (memory) RowBlock(hash, key.size(), value_bytes);
+RowBlock* RowBlock::make_in(size_t footprint, size_t front_bytes, uint64_t hash,
+                            std::string_view key, size_t value_bytes) {
+  static_assert(__STDCPP_DEFAULT_NEW_ALIGNMENT__ >= kAlignment);
+  char* const address = static_cast<char*>(::operator new(footprint)) + front_bytes;
+  if (front_bytes != 0) {
+    auto* const annex = new (address - sizeof(Annex)) Annex;
+    annex->memo_room = static_cast<uint16_t>(front_bytes - sizeof(Annex));
+  }
+  auto* const block = new (address) RowBlock(hash, key.size(), value_bytes);
   ByteWriter(block->at(sizeof(RowBlock))).write_bytes(key);
-  return RowRef::adopt(block);
+  return block;
 }
 
-RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value) {
-  RowRef row = make_draft(hash, key, value.size());
+RowRef RowBlock::make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
+                            size_t memo_room) {
+  assert(memo_room <= kMaxMemoBytes);
+  const size_t front = front_bytes_of(value_bytes, memo_room);
+  const size_t footprint = footprint_of(front + key.size() + value_bytes);
+  return RowRef::adopt(make_in(footprint, front, hash, key, value_bytes));
+}
+
+RowRef RowBlock::make(uint64_t hash, std::string_view key, std::string_view value,
+                      size_t memo_room) {
+  RowRef row = make_draft(hash, key, value.size(), memo_room);
   ByteWriter(row->draft()).write_bytes(value);
   return row;
 }
 
-RowRef RowBlock::make_spliced(Splices splices) const {
-  RowRef row = make_draft(hash_, key(), spliced_bytes(value_bytes_, splices));
+RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
+  RowRef row = make_draft(hash_, key(), spliced_bytes(value_bytes_, splices), memo.room);
   write_spliced(value(), splices, {row->draft(), row->value_bytes()});
+  row->set_memo(memo.bytes);
   return row;
 }
 
-RowRef RowBlock::make_partial(Splices splices) const {
+RowRef RowBlock::make_partial(Splices splices, NewMemo memo) const {
   assert(!splices.empty());
+  const bool copies_memo = memo.bytes.data() != this->memo().data();
   const size_t splices_offset = partial_offset(key_bytes_) + sizeof(Partial);
   const size_t added_offset = splices_offset + splices.size_bytes();
-  size_t footprint = added_offset;
+  size_t footprint = added_offset + (copies_memo ? memo.bytes.size() : 0);
   for (const Splice& splice : splices) footprint += splice.added.size();
 
-  auto* const block = new (::operator new(footprint))
-      RowBlock(hash_, key_bytes_, spliced_bytes(value_bytes_, splices));
+  RowBlock* const block = make_in(footprint, 0, hash_, key(), spliced_bytes(value_bytes_, splices));
   block->set(kPartial, true);
-  ByteWriter(block->at(sizeof(RowBlock))).write_bytes(key());
   write_spliced(value(), splices, {block->draft(), block->leading_bytes().size()});
   auto* const copies = reinterpret_cast<Splice*>(block->at(splices_offset));
   ByteWriter added(block->at(added_offset));
@@ -64,7 +79,9 @@ RowRef RowBlock::make_partial(Splices splices) const {
     new (copies + i) Splice{splice.offset, splice.dropped, {added.end(), splice.added.size()}};
     added.write_bytes(splice.added);
   }
-  new (block->at(partial_offset(key_bytes_))) Partial{this, {copies, splices.size()}, footprint, 0};
+  if (copies_memo) memo.bytes = {added.end(), memo.bytes.copy(added.end(), memo.bytes.size())};
+  new (block->at(partial_offset(key_bytes_)))
+      Partial{this, {copies, splices.size()}, footprint, memo};
   return RowRef::adopt(block);
 }
 
@@ -85,52 +102,59 @@ RowBlock::Original RowBlock::original() const {
 }
 
 RowRef RowBlock::make_whole() const {
-  RowRef row = partial().base->make_spliced(splices());
+  RowRef row = partial().base->make_spliced(splices(), partial().memo);
   row->set(kChecked, was_checked());
-  row->set_memo(memo());
   return row;
 }
 
-RowBlock::Trailer* RowBlock::trailer() const {
-  assert(value_bytes_ >= kLongValue && !is_partial());
-  return reinterpret_cast<Trailer*>(at(footprint() - sizeof(Trailer)));
-}
-
 std::optional<RowDigest> RowBlock::kept_digest() const {
-  return has(kHasDigest) ? std::optional(trailer()->digest) : std::nullopt;
+  return has(kHasDigest) ? std::optional(annex().digest) : std::nullopt;
 }
 
 RowDigest RowBlock::digest() const {
   if (is_partial()) return digest_row(hash_, make_whole()->value());
   if (is_ghost()) return original().digest;
-  if (value_bytes_ < kLongValue) return digest_row(hash_, value());
+  if (!has_annex()) return digest_row(hash_, value());
   if (!has(kHasDigest)) {
-    trailer()->digest = digest_row(hash_, value());
+    annex().digest = digest_row(hash_, value());
     set(kHasDigest, true);
   }
-  return trailer()->digest;
+  return annex().digest;
 }
 
-std::atomic_ref<uint64_t> RowBlock::memo_place() const {
-  return std::atomic_ref(is_partial() ? partial().memo : trailer()->memo);
+void RowBlock::extend_memo(size_t known_bytes, std::string_view added) const {
+  assert(!is_partial());
+  if (added.empty() || known_bytes + added.size() > memo_room()) return;
+  auto expected = static_cast<uint16_t>(known_bytes);
+  const auto growing = static_cast<uint16_t>(known_bytes | kMemoGrows);
+  if (!annex().memo_bytes.compare_exchange_strong(expected, growing)) return;
+  write_memo(known_bytes, added);
 }
 
-std::optional<uint64_t> RowBlock::memo() const {
-  if (!has(kHasMemo)) return std::nullopt;
-  return memo_place().load(std::memory_order_relaxed);
+// Nobody else sees the block.
+void RowBlock::set_memo(std::string_view memo) const {
+  if (has_annex()) write_memo(0, memo.size() <= memo_room() ? memo : std::string_view());
 }
 
-void RowBlock::set_memo(std::optional<uint64_t> number) const {
-  if (!number || value_bytes_ < kLongValue) return;
-  memo_place().store(*number, std::memory_order_relaxed);
-  set(kHasMemo, true);
+// The caller is the only writer, and nobody reads beyond `offset`.
+void RowBlock::write_memo(size_t offset, std::string_view bytes) const {
+  char* const place = memory() + offset;
+  if (bytes.data() != place) bytes.copy(place, bytes.size());
+  annex().memo_bytes.store(static_cast<uint16_t>(offset + bytes.size()), std::memory_order_release);
 }
 
-uint64_t RowBlock::tag() const { return has(kHasTag) ? trailer()->tag : 0; }
+uint8_t RowBlock::count_scan() const {
+  if (!has_annex()) return 0;
+  uint8_t scans = annex().scans.load(std::memory_order_relaxed);
+  if (scans != UINT8_MAX) annex().scans.store(++scans, std::memory_order_relaxed);
+  return scans;
+}
+
+uint64_t RowBlock::tag() const { return has(kHasTag) ? annex().tag : 0; }
 
 void RowBlock::set_tag(uint64_t tag) const {
-  assert(value_bytes_ >= kMinPartialBytes);
-  trailer()->tag = tag;
+  assert(value_bytes_ >= kMinPartialBytes && !is_partial());
+  annex().tag = tag;
   set(kHasTag, true);
 }
 
@@ -145,34 +169,35 @@ void RowBlock::set_log_place(uint64_t sequence, uint32_t number) const {
 void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> digest) const {
   value_bytes_ = static_cast<uint32_t>(value_bytes);
   set(kHasDigest, digest.has_value());
-  set(kHasMemo, false);
-  // A short value may cover the trailer.
   if (value_bytes < kMinPartialBytes) set(kHasTag, false);
-  if (digest) trailer()->digest = *digest;
+  if (!has_annex()) return;
+  if (digest) annex().digest = *digest;
+  annex().memo_bytes.store(0, std::memory_order_relaxed);
+  annex().scans.store(0, std::memory_order_relaxed);
 }
 
 void RowBlock::take_value_of(const RowBlock& other) const {
   assert(fits(other));
   set(kChecked, other.was_checked());
-  const std::optional<uint64_t> new_memo = other.memo();
   if (other.is_partial()) {
     assert(other.partial().base == this);
     splice_in_place(draft(), value_bytes_, other.splices());
     set_value_bytes(other.value_bytes_, std::nullopt);
-    return set_memo(new_memo);
+    return set_memo(other.memo());
   }
   const size_t old_bytes = value_bytes_;
   const std::optional<RowDigest> old_digest = kept_digest();
   const std::optional<RowDigest> new_digest = other.kept_digest();
   swap_bytes(draft(), other.draft(), std::max(value_bytes_, other.value_bytes_));
   set_value_bytes(other.value_bytes_, new_digest);
-  set_memo(new_memo);
+  set_memo(other.memo());
   other.set_value_bytes(old_bytes, old_digest);
 }
 
 void RowRef::destroy() {
+  char* const memory = block_->memory();
   block_->~RowBlock();
-  ::operator delete(block_);
+  ::operator delete(memory);
 }
 
 }  // namespace syntropy

@@ -12,6 +12,11 @@
 // (storage/keyspace/cache/ghost_rows.h). Its value is a string with that row's expiry and a payload that
 // means nothing. It lives within one tick too.
 //
+// The memory of a block with a long value begins with what is derived from that value, so that the
+// processor can fetch all of it together with the key:
+//
+//   memo | Annex | RowBlock | key | value
+//
 // Thread safety: a committed block may be read, and its references copied, from any thread. Functions
 // that need more say so.
 #pragma once
@@ -33,6 +38,12 @@ namespace syntropy {
 
 class RowRef;
 
+/// What a new block gets as its RowBlock::memo(). Bytes that exceed the room are left out altogether.
+struct NewMemo {
+  std::string_view bytes;
+  size_t room = 0;
+};
+
 /// An encoded row with its encoded key, counted by reference, in one allocation.
 class RowBlock {
  public:
@@ -40,14 +51,24 @@ class RowBlock {
   static constexpr size_t kMinPartialBytes = 2048;
   /// A partial block holds so many of its value's first bytes. They tell the row's life (life.h).
   static constexpr size_t kLeadingBytes = 64;
+  /// A shorter value keeps neither its digest nor a memo. From here on XXH3 takes several times as long
+  /// to begin.
+  static constexpr size_t kMinAnnexedBytes = 241;
+  static constexpr size_t kMaxMemoBytes = size_t{8} << 10;
+  static constexpr size_t kAlignment = 16;
 
-  static RowRef make(uint64_t hash, std::string_view key, std::string_view value);
+  /// `memo_room`, here and below: the new block's memo may take at least so many bytes, unless its value
+  /// is short. At most kMaxMemoBytes.
+  static RowRef make(uint64_t hash, std::string_view key, std::string_view value,
+                     size_t memo_room = 0);
   /// The same with a value of so many bytes, which the caller writes to draft().
-  static RowRef make_draft(uint64_t hash, std::string_view key, size_t value_bytes);
+  static RowRef make_draft(uint64_t hash, std::string_view key, size_t value_bytes,
+                           size_t memo_room = 0);
   /// A block of this key, with this value after the splices.
-  RowRef make_spliced(Splices splices) const;
-  /// The same as a partial block, which copies the added bytes. This block must outlive it.
-  RowRef make_partial(Splices splices) const;
+  RowRef make_spliced(Splices splices, NewMemo memo = {}) const;
+  /// The same as a partial block, which copies the added bytes. It copies the memo too, unless that is
+  /// the beginning of this block's own. This block must outlive it.
+  RowRef make_partial(Splices splices, NewMemo memo = {}) const;
 
   /// What a ghost knows of its row's value.
   struct Original {
@@ -78,12 +99,13 @@ class RowBlock {
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
     for (size_t at = 64; at < end; at += 64) prefetch_line(bytes() + at);
   }
-  /// The same for what a long row keeps beside its value: the digest, the memo and the tag.
-  void prefetch_trailer() const { prefetch_line(at(footprint() - sizeof(Trailer))); }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
-    return is_partial() ? partial().footprint : footprint_of(key_bytes_, value_bytes_);
+    return is_partial() ? partial().footprint
+                        : footprint_of(front_bytes() + key_bytes_ + value_bytes_);
   }
+  /// The part of the footprint that lies before the block's address.
+  size_t front_bytes() const { return has_annex() ? sizeof(Annex) + annex().memo_room : 0; }
 
   bool is_partial() const { return has(kPartial); }
   // Of a partial block.
@@ -104,12 +126,23 @@ class RowBlock {
   /// Whether somebody has found that the payload is well-formed.
   bool was_checked() const { return has(kChecked); }
   void note_checked() const { set(kChecked, true); }
-  /// A number that readers compute from the value, such as a HyperLogLog's estimate. nullopt: nobody
-  /// has stored it since the value changed. A short value keeps none. The memo of a partial block is
-  /// of the whole value, and goes with it into the block that takes that value.
-  std::optional<uint64_t> memo() const;
-  /// nullopt changes nothing.
-  void set_memo(std::optional<uint64_t> number) const;
+  /// Bytes that readers compute from the value (storage/keyspace/row_memo.h). Empty: nobody has stored
+  /// any since the value changed. The view is valid as long as the value is. The memo of a partial block
+  /// is of the whole value, and goes with it into the block that takes that value.
+  std::string_view memo() const {
+    if (!has_annex()) return is_partial() ? partial().memo.bytes : std::string_view();
+    return {memory(), annex().memo_bytes.load(std::memory_order_acquire) & kMemoSizeMask};
+  }
+  size_t memo_room() const {
+    if (!has_annex()) return is_partial() ? partial().memo.room : 0;
+    return annex().memo_room;
+  }
+  /// Appends to a memo of `known_bytes`. Nothing happens if the memo has another size, if another thread
+  /// is appending, or if the room is too small. The block must not be partial.
+  void extend_memo(size_t known_bytes, std::string_view added) const;
+  /// Notes that a reader has gone through all of the value, and returns how many have since it changed.
+  /// The count stops at 255, and is 0 in a short value. Readers at the same moment may count as one.
+  uint8_t count_scan() const;
 
   // --- for the trees -------------------------------------------------------------------------------
 
@@ -143,7 +176,8 @@ class RowBlock {
 
   /// Whether `other` needs as much memory as this block, so that this block can take its value.
   bool fits(const RowBlock& other) const {
-    return footprint() == footprint_of(key_bytes_, other.value_bytes_);
+    return front_bytes() == front_bytes_of(other.value_bytes_, other.memo_room()) &&
+           footprint() == footprint_of(front_bytes() + key_bytes_ + other.value_bytes_);
   }
   /// Whether only the engine, the row cache and one tick hold the block, and the cache hides it. The
   /// caller knows that those three hold it, and keeps the engine's readers away.
@@ -161,25 +195,25 @@ class RowBlock {
     kPartial = 1,
     kChecked = 2,
     kHasDigest = 4,
-    kHasMemo = 8,
-    kHasTag = 16,
-    kGhost = 32,
+    kHasTag = 8,
+    kGhost = 16,
   };
-  // At the end of the memory of a block with a long value. The flags say which fields are set.
-  struct Trailer {
-    RowDigest digest;
-    uint64_t memo;
-    uint64_t tag;
+  struct alignas(kAlignment) Annex {
+    RowDigest digest;  // with kHasDigest
+    uint64_t tag = 0;  // with kHasTag
+    uint16_t memo_room = 0;
+    std::atomic<uint16_t> memo_bytes{0};  // with kMemoGrows while a thread appends
+    std::atomic<uint8_t> scans{0};
   };
-  // Behind the leading bytes of a partial block. Its splices and their added bytes follow.
+  static constexpr size_t kMemoGrows = 0x8000;
+  static constexpr size_t kMemoSizeMask = kMemoGrows - 1;
+  // Behind the leading bytes of a partial block. Its splices, their added bytes and its memo follow.
   struct Partial {
     const RowBlock* base;
     Splices splices;
     size_t footprint;
-    mutable uint64_t memo;
+    NewMemo memo;
   };
-  // From here on XXH3 takes several times as long to begin.
-  static constexpr size_t kLongValue = 241;
 
   RowBlock(uint64_t hash, size_t key_bytes, size_t value_bytes)
       : hash_(hash),
@@ -189,9 +223,16 @@ class RowBlock {
   static constexpr size_t round_up(size_t bytes, size_t step) {
     return (bytes + step - 1) & ~(step - 1);
   }
-  static constexpr size_t footprint_of(size_t key_bytes, size_t value_bytes) {
-    const size_t bytes = sizeof(RowBlock) + key_bytes + value_bytes +
-                         (value_bytes >= kLongValue ? sizeof(Trailer) : 0);
+  // A memo gets whole lines of the processor's cache, so that a growing one seldom needs a new block.
+  static constexpr size_t front_bytes_of(size_t value_bytes, size_t memo_room) {
+    const size_t step = memo_room <= kAlignment ? kAlignment : kCacheLineBytes;
+    return value_bytes < kMinAnnexedBytes ? 0 : sizeof(Annex) + round_up(memo_room, step);
+  }
+  static RowBlock* make_in(size_t footprint, size_t front_bytes, uint64_t hash,
+                           std::string_view key, size_t value_bytes);
+  // `other_bytes`: all but the RowBlock itself.
+  static constexpr size_t footprint_of(size_t other_bytes) {
+    const size_t bytes = sizeof(RowBlock) + other_bytes;
     return round_up(bytes, std::max<size_t>(16, std::bit_floor(bytes - 1) / 4));
   }
   static constexpr size_t partial_offset(size_t key_bytes) {
@@ -206,8 +247,11 @@ class RowBlock {
     assert(is_partial());
     return *reinterpret_cast<const Partial*>(at(partial_offset(key_bytes_)));
   }
-  Trailer* trailer() const;
-  std::atomic_ref<uint64_t> memo_place() const;
+  char* memory() const { return at(0) - front_bytes(); }
+  bool has_annex() const { return value_bytes_ >= kMinAnnexedBytes && !is_partial(); }
+  Annex& annex() const { return *reinterpret_cast<Annex*>(at(0) - sizeof(Annex)); }
+  void set_memo(std::string_view memo) const;
+  void write_memo(size_t offset, std::string_view bytes) const;
   std::optional<RowDigest> kept_digest() const;
   void set_value_bytes(size_t value_bytes, std::optional<RowDigest> digest) const;
   bool has(Flag flag) const { return (flags_.load(std::memory_order_acquire) & flag) != 0; }

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/kept_skip_pointers.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/row_memo.h"
 
 namespace syntropy {
 
@@ -38,16 +38,16 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   terms_.settled = store_.purge_floor(at_);
   terms_.unheard = store_.shared().unheard_up_to();
   const std::optional<RowView> present = continued_row();
-  SkipPointers pointers;
+  ElementIndex index;
   if (present) {
     if (const Status checked = check_payload(*at_.row.get(), *present); !checked.ok()) {
       store_.rows().fail_at(owner_.key, checked);
       return 0;
     }
     if (is_spread(*present)) return change_parts(*present, changes);
-    if (present->payload.size() >= SkipPointers::kMinBytes) {
+    if (present->payload.size() >= ElementIndex::kMinBytes) {
       const CollectionView view = *parse_collection(*present);
-      pointers = kept_skip_pointers(at_.row.get(), view.elements, view.count);
+      index = kept_index(at_.row.get(), view.elements, view.count);
     }
     const HlcStamp flushed = store_.databases().flush_stamp(at_.db);
     if (flushed != 0) terms_.cleared = all_up_to(flushed);
@@ -64,18 +64,31 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
     } else if (!fits_row(bytes, edited.count)) {
       return false;
     } else if (present) {
-      store_.splice_row(at_, splices, pointers.after(splices).number());
+      splice(splices, bytes, edited.count, index);
     } else {
-      RowRef block = RowBlock::make_draft(at_.hash, at_.row_key, bytes);
+      RowRef block = RowBlock::make_draft(
+          at_.hash, at_.row_key, bytes, memo_room_of_collection(owner_.kind, bytes, edited.count));
       write_spliced({}, splices, {block->draft(), bytes});
       store_.write_block(at_, std::move(block));
     }
     return true;
   };
   const EditedCollection edited =
-      edit_collection(owner_.kind, present, changes, terms_, std::cref(take), pointers);
+      edit_collection(owner_.kind, present, changes, terms_, std::cref(take), index);
   if (!edited.row.empty()) spread(*decode_row(edited.row));
   return edited.changed;
+}
+
+// The new row has `bytes` and `count` elements. `index` is of the old row, or none.
+void CollectionWriter::splice(Splices splices, size_t bytes, uint32_t count,
+                              const ElementIndex& index) {
+  // A block can be changed in place only while its room stays the same.
+  const size_t needed = memo_room_of_collection(owner_.kind, bytes, count);
+  const size_t room = at_.row->memo_room();
+  const bool keeps_room = needed <= room && room <= 2 * needed;
+  ElementIndex::Buffer buffer;
+  const std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
+  store_.splice_row(at_, splices, {memo, keeps_room ? room : needed});
 }
 
 size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementChange> changes) {

@@ -33,6 +33,7 @@ class CollectionWriter {
  private:
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
+  void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
   bool fits_row(size_t bytes, uint32_t elements) const;
   void spread(RowView row);
 

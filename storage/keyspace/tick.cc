@@ -288,7 +288,7 @@ std::optional<RowView> Tick::get_once(uint16_t db, std::string_view key) {
     rows_.fail_at(key, row.status());
     return std::nullopt;
   }
-  if (is_collection(row->kind)) at.row->prefetch();
+  if (is_collection(row->kind) && at.row->memo_room() == 0) at.row->prefetch();
   if (lock_ == Lock::kNone && has_parts(*row) && !rows_.is_frozen()) {
     begin_shared();  // a head and its parts must be of one moment
     return get_once(db, key);

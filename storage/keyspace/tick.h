@@ -340,7 +340,7 @@ class Tick {
   DatabaseCounts counts_of(uint16_t db);
   void write_key(RowPlace& at, const RowView& row);
   void replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept,
-                         std::optional<uint64_t> memo);
+                         std::string_view memo);
   void bury_unheard(RowPlace& at);
   void note_expired(const RowPlace& at, const RowView& row);
   void note_use(const RowPlace& at, bool is_live);

@@ -7,6 +7,7 @@
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/base/stop_point.h"
+#include "storage/keyspace/row_memo.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {
@@ -28,7 +29,7 @@ RowRef TickRows::load(uint64_t hash, std::string_view row_key, ReadTier tier, bo
   if (cached.row || cached.absent) return std::move(cached.row);
   const Status read = engine_.get(row_key, tier, &scratch_);
   if (read.ok()) {
-    RowRef row = RowBlock::make(hash, row_key, scratch_);
+    RowRef row = make_block(hash, row_key, scratch_);
     pass_stop_point(StopPoint::kRowRead);
     cache_.fill(row, cached.generation);
     return row;
@@ -197,7 +198,7 @@ void TickRows::fail_at(std::string_view key, const Status& error) {
 
 void TickRows::set(RowPlace& at, Overlay::Entry fresh, std::string_view value,
                    HlcStamp removed_up_to) {
-  set_block(at, std::move(fresh), RowBlock::make(at.hash, at.row_key, value), removed_up_to);
+  set_block(at, std::move(fresh), make_block(at.hash, at.row_key, value), removed_up_to);
 }
 
 void TickRows::set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to) {

@@ -7,6 +7,7 @@
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/row_memo.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -231,20 +232,23 @@ Overlay::Entry TickStore::entry_over(const RowPlace& replaced) {
 }
 
 void TickStore::write_row(RowPlace& at, const RowView& row) {
-  RowRef block = RowBlock::make_draft(at.hash, at.row_key, encoded_bytes(row));
+  RowRef block = RowBlock::make_draft(at.hash, at.row_key, encoded_bytes(row), memo_room_of(row));
   ByteWriter writer(block->draft());
   syntropy::write_row(&writer, row);
   write_block(at, std::move(block));
 }
 
-void TickStore::splice_row(RowPlace& at, Splices splices, std::optional<uint64_t> memo) {
+void TickStore::splice_row(RowPlace& at, Splices splices) {
+  splice_row(at, splices, {{}, at.row->memo_room()});
+}
+
+void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   const RowBlock& row = *at.row.get();
   // The replication log needs the whole row anyway.
   const bool is_whole =
       at.written || shared_.has_copies() || row.value_bytes() < RowBlock::kMinPartialBytes;
-  RowRef block = is_whole ? row.make_spliced(splices) : row.make_partial(splices);
+  RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
-  block->set_memo(memo);
   write_block(at, std::move(block));
 }
 
@@ -257,7 +261,7 @@ bool TickStore::may_stay_partial(const RowPlace& at, const RowBlock& partial) co
 }
 
 void TickStore::write_encoded(RowPlace& at, std::string_view row) {
-  write_block(at, RowBlock::make(at.hash, at.row_key, row));
+  write_block(at, make_block(at.hash, at.row_key, row));
 }
 
 void TickStore::write_block(RowPlace& at, RowRef block) {

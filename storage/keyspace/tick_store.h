@@ -89,8 +89,10 @@ class TickStore {
   /// write_encoded() without a copy. `block` has the hash and the key of the place.
   void write_block(RowPlace& at, RowRef block);
   /// write_encoded() of the place's row after the splices. A long row is not copied, and the place is
-  /// not known afterwards. `memo`: RowBlock::memo() of the new row, if the caller knows it.
-  void splice_row(RowPlace& at, Splices splices, std::optional<uint64_t> memo = std::nullopt);
+  /// not known afterwards. The new row has no memo, but as much room for one as the old row.
+  void splice_row(RowPlace& at, Splices splices);
+  /// splice_row() for a caller that knows the new row's memo, or the room that it needs.
+  void splice_row(RowPlace& at, Splices splices, NewMemo memo);
   /// write_encoded(), where no part lives or dies by the change.
   void write_head(RowPlace& at, std::string_view row);
   /// Leaves no tombstone. Nothing in the row is newer than `up_to`, which isn't 0.

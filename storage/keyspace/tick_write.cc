@@ -21,12 +21,12 @@ void Tick::write_key(RowPlace& at, const RowView& row) {
   store_to_write().write_row(at, row);
 }
 
-// `kept` is the end of the place's row. `memo`: as in TickStore::splice_row().
+// `kept` is the end of the place's row. `memo`: RowBlock::memo() of the new row, or empty.
 void Tick::replace_beginning(RowPlace& at, std::string_view beginning, std::string_view kept,
-                             std::optional<uint64_t> memo) {
+                             std::string_view memo) {
   ++key_changes_;
   const Splice splice{0, at.row->value_bytes() - kept.size(), beginning};
-  store_to_write().splice_row(at, {&splice, 1}, memo);
+  store_to_write().splice_row(at, {&splice, 1}, {memo, at.row->memo_room()});
 }
 
 void Tick::prepare_put(uint16_t db, std::string_view key) {
@@ -110,7 +110,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   RowPlace& at = rows_.located();
   if (is_collection(row->kind)) {
     const ExpiringHead changed = expire_head(*row, version, expires_at_ms, shared_.has_copies());
-    // All elements stay, and so do their skip pointers.
+    // All elements stay, and so does their index.
     replace_beginning(at, changed.head, changed.elements, at.row->memo());
     return true;
   }
@@ -127,7 +127,7 @@ bool Tick::set_expiry(uint16_t db, std::string_view key, uint64_t expires_at_ms)
   const std::string_view kept = std::exchange(row->payload, {});
   buffer_.clear();
   encode_row(*row, &buffer_);
-  replace_beginning(at, buffer_, kept, std::nullopt);
+  replace_beginning(at, buffer_, kept, {});
   return true;
 }
 

@@ -10,7 +10,6 @@ syntropy_library(
           part.cc
           part_records.cc
           row.cc
-          skip_pointers.cc
           stream_elements.cc
           joinable.cc
           kinds.cc
@@ -19,6 +18,7 @@ syntropy_library(
           sites/collection_delta.cc
           sites/site_list.cc
           counter.cc
+          element_index.cc
   LINK syntropy_storage_base
   PRECOMPILED precompiled_hot)
 # With all files in one lump, GCC 12 wrongly warns of an array's bounds in encode_delivery().

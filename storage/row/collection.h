@@ -121,9 +121,8 @@ class ElementReader {
   std::optional<std::string_view> find(std::string_view name);
   /// Asks the processor for the elements ahead, all at once: for who will pass over most of them.
   void prefetch() const {
-    constexpr size_t kLineBytes = 64;
     constexpr size_t kMaxBytes = size_t{16} << 10;  // more would push each other out
-    for (size_t at = 0; at < rest_.size() && at < kMaxBytes; at += kLineBytes)
+    for (size_t at = 0; at < rest_.size() && at < kMaxBytes; at += kCacheLineBytes)
       prefetch_line(rest_.data() + at);
   }
   /// The elements that next() hasn't given.

@@ -267,7 +267,7 @@ class Edit {
     tally_.count = view.count;
   }
 
-  void run(std::span<ElementChange> changes, SkipPointers pointers) {
+  void run(std::span<ElementChange> changes, const ElementIndex& index) {
     constexpr size_t kElementBytes = 40;  // around its name and value
     size_t new_bytes = 0;
     for (const ElementChange& change : changes)
@@ -276,15 +276,16 @@ class Edit {
 
     const std::vector<uint32_t> sorted = order_by_name(changes);
     const auto change_at = [&](size_t i) { return &changes[sorted.empty() ? i : sorted[i]]; };
-    const size_t start =
-        changes.empty() ? 0 : pointers.start_for(old_elements_, change_at(0)->name);
-    keep(old_elements_.substr(0, start));
-    ElementReader reader(old_elements_.substr(start));
-    // Otherwise only the elements up to the changed one are read.
-    if (terms_.has_copies || changes.size() > 1) reader.prefetch();
+    constexpr size_t kStepsPerSearch = 8;  // of a walk cost as much as a search by the index
+    const bool searches = index && changes.size() * kStepsPerSearch <= index.count();
+    ElementReader reader(old_elements_);
+    // Otherwise most elements are neither walked nor copied.
+    if (terms_.has_copies || (changes.size() > 1 && !searches)) reader.prefetch();
     for (size_t i = 0; i < changes.size();) {
       const std::string_view name = change_at(i)->name;
       const std::string_view ahead = reader.rest();
+      if (searches)
+        reader = ElementReader(old_elements_.substr(index.offset(index.lower_bound(name))));
       const std::optional<std::string_view> present = reader.find(name);
       const size_t passed = ahead.size() - reader.rest().size();
       keep(ahead.substr(0, passed - (present ? element_bytes(name, *present) : 0)));
@@ -394,10 +395,10 @@ class Edit {
                                                   const std::optional<RowView>& present,
                                                   std::span<ElementChange> changes,
                                                   const EditTerms& terms, const RowTaker& take,
-                                                  SkipPointers pointers) {
+                                                  const ElementIndex& index) {
   Result<CollectionView> view = present ? parse_collection(*present) : CollectionView();
   Edit edit(*view, terms);
-  edit.run(changes, pointers);
+  edit.run(changes, index);
   return edit.finish(kind, present, take);
 }
 

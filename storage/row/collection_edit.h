@@ -13,8 +13,8 @@
 #include "storage/base/splice.h"
 #include "storage/base/status.h"
 #include "storage/row/collection.h"
+#include "storage/row/element_index.h"
 #include "storage/row/row.h"
-#include "storage/row/skip_pointers.h"
 
 namespace syntropy {
 
@@ -64,10 +64,10 @@ struct EditedCollection {
 using RowTaker = std::function<bool(size_t bytes, const EditedCollection& edited, Splices splices)>;
 
 /// Applies the changes in their order. `present`: a checked row of that kind; nullopt: there is none,
-/// or what is there says nothing of the new one. `pointers`: those of `present`, or none.
+/// or what is there says nothing of the new one. `index`: that of `present`, or none.
 EditedCollection edit_collection(RowKind kind, const std::optional<RowView>& present,
                                  std::span<ElementChange> changes, const EditTerms& terms,
-                                 const RowTaker& take = {}, SkipPointers pointers = {});
+                                 const RowTaker& take = {}, const ElementIndex& index = {});
 
 /// Applies a change to an element of a spread collection with that head. `present`: its checked row, if
 /// it has one that is newer than `head.cleared`. Returns the new row, which is empty if none is to

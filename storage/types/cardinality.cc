@@ -31,7 +31,8 @@ void raise_dense_row(Tick& tick, uint16_t db, std::string_view key, Joinable ske
     splices[1].offset += splices[0].dropped;
     return store.splice_row(at, splices);
   }
-  RowRef block = RowBlock::make_draft(at.hash, at.row_key, head.size() + registers.size());
+  RowRef block = RowBlock::make_draft(at.hash, at.row_key, head.size() + registers.size(),
+                                      at.row->memo_room());
   ByteWriter writer(block->draft());
   writer.write_bytes(head);
   writer.write_bytes(registers);
@@ -70,9 +71,12 @@ Result<uint64_t> estimate_elements(Tick& tick, uint16_t db, std::string_view key
   if (!value) return uint64_t{0};
   if (value->row.kind == RowKind::kSketch) {
     const RowBlock& block = *tick.store().rows().located().row.get();
-    if (const std::optional<uint64_t> known = block.memo()) return *known;
+    if (const std::string_view known = block.memo(); !known.empty())
+      return load_le<uint64_t>(known.data());
     const uint64_t estimate = HyperLogLog::estimate_of(parse_joinable(value->row)->state);
-    block.set_memo(estimate);
+    std::array<char, sizeof(uint64_t)> memo{};
+    store_le<uint64_t>(memo.data(), estimate);
+    block.extend_memo(0, {memo.data(), memo.size()});
     return estimate;
   }
   StringReader string(tick, *value);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "storage/keyspace/kept_skip_pointers.h"
+#include "storage/keyspace/row_memo.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {
@@ -69,9 +69,12 @@ std::optional<RowView> CollectionReader::find(std::string_view name) const {
     const RowView row = element.row();
     if (is_alive(row)) found = row;
   };
+  if (const ElementIndex index = kept_index(block_, view_.elements, view_.count)) {
+    if (const std::optional<uint32_t> number = index.find(name)) take(index.at(*number));
+    return found;
+  }
   if (looks_++ < kLooksWithoutIndex) {
-    const SkipPointers pointers = kept_skip_pointers(block_, view_.elements, view_.count);
-    ElementReader reader(view_.elements.substr(pointers.start_for(view_.elements, name)));
+    ElementReader reader(view_.elements);
     if (const std::optional<std::string_view> row = reader.find(name)) take({name, *row});
     return found;
   }
@@ -94,6 +97,7 @@ bool CollectionReader::contains(std::string_view name) const {
 void CollectionReader::for_each(const Visitor& visit) const {
   if (spread() != nullptr) return spread_->for_each(visit);
   ElementReader reader(view_.elements);
+  reader.prefetch();
   for (ElementView element; reader.next(&element);) {
     const RowView row = element.row();
     if (is_alive(row)) visit(element.name, row);

@@ -6,22 +6,12 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
-#include "storage/keyspace/kept_skip_pointers.h"
-#include "storage/row/score.h"
+#include "storage/keyspace/row_memo.h"
+#include "storage/types/ordered_element.h"
+#include "storage/types/score_ranks.h"
 
 namespace syntropy {
 namespace {
-
-// The living elements of sorted sets and lists don't expire (is_element_of()).
-std::string_view ordered_payload(std::string_view element_row) {
-  const bool is_counted = element_row[1] == static_cast<char>(RowKind::kScoreCounter);
-  element_row.remove_prefix(encoded_bytes(RowView{}));
-  return is_counted ? element_row.substr(0, kScoreBytes) : element_row;
-}
-
-uint64_t score_number(const ElementView& member) {
-  return load_be<uint64_t>(ordered_payload(member.value).data());
-}
 
 // The members at one end of a sorted set, found in one pass.
 class EndMembers {
@@ -81,10 +71,14 @@ class EndMembers {
 }  // namespace
 
 std::optional<std::string_view> RowOrder::find(std::string_view name) const {
-  const SkipPointers pointers = kept_skip_pointers(block_, elements_, count_);
-  ElementReader reader(elements_.substr(pointers.start_for(elements_, name)));
-  if (!pointers.number()) reader.prefetch();
-  const std::optional<std::string_view> row = reader.find(name);
+  std::optional<std::string_view> row;
+  if (const ElementIndex index = kept_index(block_, elements_, count_)) {
+    if (const std::optional<uint32_t> number = index.find(name)) row = index.at(*number).value;
+  } else {
+    ElementReader reader(elements_);
+    reader.prefetch();
+    row = reader.find(name);
+  }
   if (!row || ElementView{name, *row}.is_tombstone()) return std::nullopt;
   return ordered_payload(*row);
 }
@@ -92,8 +86,10 @@ std::optional<std::string_view> RowOrder::find(std::string_view name) const {
 uint64_t RowOrder::rank(std::string_view key) const {
   const uint64_t score = has_scores_ ? load_be<uint64_t>(key.data()) : 0;
   const std::string_view name = key.substr(has_scores_ ? kScoreBytes : 0);
+  if (const std::optional<ScoreRanks> ranks = kept_ranks()) return ranks->rank(score, name);
   uint64_t below = 0;
   ElementReader reader(elements_);
+  reader.prefetch();
   for (ElementView element; reader.next(&element);) {
     if (element.is_tombstone()) continue;
     const uint64_t its_score = has_scores_ ? score_number(element) : 0;
@@ -106,31 +102,41 @@ uint64_t RowOrder::rank(std::string_view key) const {
 void RowOrder::walk(uint64_t from, uint64_t to, bool backwards, const Visitor& visit) const {
   if (from >= to) return;
   assert(to <= size_);
-  if (!has_scores_ && (!backwards || from + 1 == to)) {
-    ElementReader reader(elements_);
-    uint64_t rank = 0;
-    for (ElementView element; rank < to && reader.next(&element);) {
-      if (element.is_tombstone() || rank++ < from) continue;
+  if (!has_scores_ && (!backwards || from + 1 == to)) return walk_list(from, to, visit);
+  const auto visit_each = [&](const auto& element_at) {
+    for (uint64_t i = 0; i < to - from; ++i) {
+      const ElementView element = element_at(backwards ? to - 1 - i : from + i);
       if (!visit(element.name, ordered_payload(element.value))) return;
     }
-    return;
+  };
+  if (const std::optional<ScoreRanks> ranks = kept_ranks()) {
+    ranks->prefetch(from, to);
+    return visit_each([&](uint64_t rank) { return ranks->at(rank); });
   }
   const uint64_t from_end = std::min(to, size_ - from);
   if (has_scores_ && !is_sorted_ && from_end <= EndMembers::kMax) {
     const bool highest = from_end != to;
     const EndMembers members(elements_, from_end, highest);
-    for (uint64_t i = 0; i < to - from; ++i) {
-      const uint64_t rank = backwards ? to - 1 - i : from + i;
-      const ElementView member = members.at(highest ? size_ - 1 - rank : rank);
-      if (!visit(member.name, ordered_payload(member.value))) return;
-    }
-    return;
+    return visit_each([&](uint64_t rank) { return members.at(highest ? size_ - 1 - rank : rank); });
   }
   put_in_order();
-  for (uint64_t i = 0; i < to - from; ++i) {
-    const ElementView element = entries_[backwards ? to - 1 - i : from + i].element;
+  visit_each([&](uint64_t rank) { return entries_[rank].element; });
+}
+
+void RowOrder::walk_list(uint64_t from, uint64_t to, const Visitor& visit) const {
+  // Without tombstones, an element's number is its rank.
+  const ElementIndex index =
+      size_ == count_ && from != 0 ? kept_index(block_, elements_, count_) : ElementIndex();
+  uint64_t rank = index ? from : 0;
+  ElementReader reader(elements_.substr(index ? index.offset(static_cast<uint32_t>(from)) : 0));
+  for (ElementView element; rank < to && reader.next(&element);) {
+    if (element.is_tombstone() || rank++ < from) continue;
     if (!visit(element.name, ordered_payload(element.value))) return;
   }
+}
+
+std::optional<ScoreRanks> RowOrder::kept_ranks() const {
+  return has_scores_ ? ScoreRanks::kept(block_, elements_, count_) : std::nullopt;
 }
 
 void RowOrder::put_in_order() const {

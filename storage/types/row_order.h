@@ -1,7 +1,8 @@
 // RowOrder: the living elements of a sorted set or list that lies in one row, by rank.
 //
 // The row has them in the order of their names. That is the order of a list. Of a sorted set only as
-// much is sorted as a read needs: nothing for a rank, and one end for a short range there.
+// much is sorted as a read needs: nothing for a rank, and one end for a short range there. A sorted
+// set that is read more often than it changes keeps its order (score_ranks.h).
 //
 // Thread safety: one thread.
 #pragma once
@@ -14,6 +15,7 @@
 
 #include "storage/base/row_block.h"
 #include "storage/row/collection.h"
+#include "storage/types/score_ranks.h"
 
 namespace syntropy {
 
@@ -52,6 +54,8 @@ class RowOrder {
     }
   };
 
+  void walk_list(uint64_t from, uint64_t to, const Visitor& visit) const;
+  std::optional<ScoreRanks> kept_ranks() const;
   void put_in_order() const;
 
   bool has_scores_ = false;

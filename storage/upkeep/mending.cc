@@ -11,6 +11,7 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/row_memo.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/tick.h"
@@ -86,7 +87,7 @@ Status mend_row(Keyspace& keyspace, const std::string& row_key,
   if (!written.ok()) {
     shared.cache.abort_commit(hash, row_key);
   } else if (value) {
-    shared.cache.end_commit(RowBlock::make(hash, row_key, *value), RowRef());
+    shared.cache.end_commit(make_block(hash, row_key, *value), RowRef());
   } else {
     shared.cache.end_removal(hash, row_key);
   }

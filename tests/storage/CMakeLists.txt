@@ -37,7 +37,7 @@ syntropy_test(
           engine/rocks_salvage_test.cc
           keyspace/row_cache_test.cc
           row/row_test.cc
-          row/skip_pointers_test.cc
+          row/element_index_test.cc
           merge/stream_merge_test.cc
           keyspace/sync_order_test.cc
           engine/table_blocks_test.cc

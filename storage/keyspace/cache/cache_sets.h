@@ -26,8 +26,13 @@ class CacheWay {
  public:
   CacheWay() = default;
   CacheWay(uint64_t hash, RowRef row) : word_(hash & kTag) {
-    const size_t end = reinterpret_cast<uintptr_t>(row.get()) % kLine + row->footprint();
-    word_ |= std::min<size_t>((end - 1) / (2 * kLine), kLinePairs >> 1) << 1;
+    // A reader of a row with a memo needs the memo, and at first little of the value.
+    const size_t start = reinterpret_cast<uintptr_t>(row.get()) % kLine;
+    const bool has_memo = row->memo_room() != 0;
+    const size_t bytes =
+        has_memo ? row->memo_room() : start + row->footprint() - row->front_bytes();
+    word_ |= std::min<size_t>((bytes - 1) / (2 * kLine), kLinePairs >> 1) << 1;
+    set(kHasMemo, has_memo);
     row->set_cached(RowBlock::Cached::kShown);
     word_ |= reinterpret_cast<uintptr_t>(row.detach());
   }
@@ -45,25 +50,30 @@ class CacheWay {
   }
 
   void prefetch() const {
-    const char* const bytes = reinterpret_cast<const char*>(block());
     const size_t lines = (word_ & kLinePairs) + 2;
-    for (size_t line = 0; line < lines; ++line) prefetch_line(bytes + line * kLine);
+    const bool has_memo = (word_ & kHasMemo) != 0;
+    const uintptr_t address = word_ & kAddress;
+    const uintptr_t end = address + (has_memo ? kLinesBehindMemo : lines) * kLine;
+    for (uintptr_t at = address - (has_memo ? lines * kLine : 0); at < end; at += kLine) {
+      // NOLINTNEXTLINE(performance-no-int-to-ptr): the first line may lie before the block's memory
+      prefetch_line(reinterpret_cast<const void*>(at));
+    }
   }
-
-  /// Whether prefetch() may not reach the block's end.
-  bool is_long() const { return (word_ & kLinePairs) == kLinePairs; }
 
   bool used() const { return (word_ & kUsed) != 0; }  // since the hand last came by
   void set_used(bool used) { set(kUsed, used); }
 
  private:
-  static constexpr size_t kLine = 64;  // of the processor's caches
-  // Addresses have 48 bits, and blocks are aligned to 8 bytes.
+  static constexpr size_t kLine = kCacheLineBytes;
+  static constexpr size_t kLinesBehindMemo = 3;  // hold the block, a short key and the value's head
+  // Addresses have 48 bits, and blocks are aligned to 16 bytes.
   static constexpr uint64_t kTag = uint64_t{0xffff} << 48;
   static constexpr uint64_t kUsed = 1;
-  static constexpr uint64_t kLinePairs = 6;  // how many the block has beyond its first, up to three
-  static constexpr uint64_t kAddress = ~(kTag | kUsed | kLinePairs);
-  static_assert(alignof(RowBlock) >= 8);
+  // How many pairs of lines the block has beyond its first, up to three. With kHasMemo: its memo.
+  static constexpr uint64_t kLinePairs = 6;
+  static constexpr uint64_t kHasMemo = 8;
+  static constexpr uint64_t kAddress = ~(kTag | kUsed | kLinePairs | kHasMemo);
+  static_assert(RowBlock::kAlignment >= 16);
 
   void set(uint64_t flag, bool on) { word_ = on ? word_ | flag : word_ & ~flag; }
 

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/container/static_vector.hpp>
 #include <cassert>
 
 #include "storage/engine/bulk_work.h"
 #include "storage/engine/recent_evictions.h"
 #include "storage/keyspace/cache/cache_sets.h"
 #include "storage/keyspace/cache/uncached_keys.h"
+#include "storage/keyspace/row_memo.h"
 
 namespace syntropy {
 namespace {
@@ -21,7 +21,6 @@ using Way = CacheWay;
 
 constexpr size_t kWays = CacheSets::kWays;
 constexpr uint32_t kMostAdmissions = 1 << 16;
-constexpr size_t kMaxPrefetchedTrailers = 256;
 constexpr size_t kUncachedShare = 8;  // of the capacity: so much may UncachedKeys take
 
 size_t max_ghost_bytes(size_t capacity) { return capacity / 3 * 2; }
@@ -70,12 +69,11 @@ struct alignas(64) RowCache::Shard {
     return nullptr;
   }
 
-  // Takes the lock. Visits the first way that may hold the row, if any.
-  template <class Visit>
-  void with_likely_way(uint64_t hash, const Visit& visit) {
+  // Takes the lock. Asks for the block of the first way that may hold the row, if any.
+  void prefetch_row(uint64_t hash) {
     const std::lock_guard lock(mutex);
     for (const Way& way : sets.set_of(hash).ways) {
-      if (way.may_hold(hash)) return visit(way);
+      if (way.may_hold(hash)) return way.prefetch();
     }
   }
 
@@ -276,19 +274,7 @@ void RowCache::begin_empty() {
 
 void RowCache::prefetch(std::span<const uint64_t> hashes) {
   for (const uint64_t hash : hashes) shard_of(hash).sets.prefetch(hash);
-  boost::container::static_vector<uint64_t, kMaxPrefetchedTrailers> long_rows;
-  for (const uint64_t hash : hashes) {
-    shard_of(hash).with_likely_way(hash, [&](const Way& way) {
-      way.prefetch();
-      if (way.is_long() && long_rows.size() < long_rows.capacity()) long_rows.push_back(hash);
-    });
-  }
-  // Only a block's beginning says where it ends. Without a reference, a commit might be changing that.
-  for (const uint64_t hash : long_rows) {
-    shard_of(hash).with_likely_way(hash, [](const Way& way) {
-      if (const RowRef row = way.block()->share_if_shown()) row->prefetch_trailer();
-    });
-  }
+  for (const uint64_t hash : hashes) shard_of(hash).prefetch_row(hash);
 }
 
 void RowCache::prefetch_place(uint64_t hash, bool is_new) const {
@@ -324,7 +310,7 @@ RowCache::Generations RowCache::generations() const {
 void RowCache::offer(std::string_view key, std::string_view value, const Generations& before,
                      Keep keep) {
   const uint64_t hash = XXH3_64bits(key.data(), key.size());
-  const RowRef row = keep == Keep::kRow ? RowBlock::make(hash, key, value) : RowRef();
+  const RowRef row = keep == Keep::kRow ? make_block(hash, key, value) : RowRef();
   Shard& shard = shard_of(hash);
   const std::lock_guard lock(shard.mutex);
   const Stripe& stripe = shard.stripe_of(hash);

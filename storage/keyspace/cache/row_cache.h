@@ -37,7 +37,7 @@
 // 2/3 of the capacity.
 //
 // Shape: 64 shards of sets of 16 ways. A way is one word: the block's address, 16 bits of the hash to
-// tell most others by, and three flags; so that a lookup nearly always touches one line of the set and
+// tell most others by, and four more bits; so that a lookup nearly always touches one line of the set and
 // then the block. A shard doubles its sets as they fill.
 //
 // Bounded: the bytes of rows held stay below the capacity; a hand goes round over the ways and

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "storage/base/stop_point.h"
+#include "storage/keyspace/row_memo.h"
 
 namespace syntropy {
 namespace {
@@ -18,7 +19,7 @@ Status fetch_row(Engine& engine, uint64_t hash, std::string_view row_key, RowCac
   const Status read = engine.get(row_key, ReadTier::kDisk, value);
   if (!read.ok()) return read.is(StatusCode::kNotFound) ? Status() : read;
   pass_stop_point(StopPoint::kRowRead);
-  cache.fill(RowBlock::make(hash, row_key, *value), cached.generation);
+  cache.fill(make_block(hash, row_key, *value), cached.generation);
   return {};
 }
 

@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "storage/base/random.h"
@@ -83,22 +84,26 @@ TEST(Splice, PartialBlockStandsForTheNewValue) {
   });
 }
 
+constexpr size_t kRoom = 8;  // for a memo
+
 TEST(Splice, BlockThatTakesAValueKeepsNothingOfItsOldOne) {
   int taken = 0;
   for_each_splice_case([&](const SpliceCase& one) {
     for (const bool is_partial : {false, true}) {
-      const RowRef base = RowBlock::make(1, "key", one.before);
-      const RowRef other =
-          is_partial ? base->make_partial(one.splices) : base->make_spliced(one.splices);
+      const RowRef base = RowBlock::make(1, "key", one.before, kRoom);
+      const RowRef other = is_partial ? base->make_partial(one.splices, {{}, kRoom})
+                                      : base->make_spliced(one.splices, {{}, kRoom});
       if (!base->fits(*other.get())) continue;
       (void)base->digest();
-      base->set_memo(5);
+      base->extend_memo(0, "old");
+      base->count_scan();
       if (!is_partial && one.splices.size() % 2 == 0) (void)other->digest();
       base->take_value_of(*other.get());
       ++taken;
       EXPECT_EQ(base->value(), one.after);
       EXPECT_EQ(base->digest().high, digest_row(1, one.after).high);
-      EXPECT_EQ(base->memo(), std::nullopt);
+      EXPECT_EQ(base->memo(), "");
+      EXPECT_LE(base->count_scan(), 1);
       if (is_partial) continue;
       EXPECT_EQ(other->value(), one.before);
       EXPECT_EQ(other->digest().high, digest_row(1, one.before).high);
@@ -110,16 +115,72 @@ TEST(Splice, BlockThatTakesAValueKeepsNothingOfItsOldOne) {
 TEST(Splice, MemoGoesWithTheValueAndTagStaysWithTheBlock) {
   const Splice splice{10, 1, "new"};
   for (const bool is_partial : {false, true}) {
-    const RowRef base = RowBlock::make(1, "key", std::string(3000, 'v'));
-    base->set_memo(5);
+    const RowRef base = RowBlock::make(1, "key", std::string(3000, 'v'), kRoom);
+    base->extend_memo(0, "old");
     base->set_tag(9);
-    RowRef other = base->make_partial({&splice, 1});
-    other->set_memo(6);
+    RowRef other = base->make_partial({&splice, 1}, {"new", kRoom});
     if (!is_partial) other = other->make_whole();
     EXPECT_EQ(other->tag(), 0U);
     base->take_value_of(*other.get());
-    EXPECT_EQ(base->memo(), 6U);
+    EXPECT_EQ(base->memo(), "new");
+    EXPECT_EQ(other->memo(), is_partial ? "new" : "");  // a whole one has the old value now
     EXPECT_EQ(base->tag(), 9U);
+  }
+}
+
+TEST(Splice, PartialBlockKeepsTheBeginningOfAMemoWithoutACopy) {
+  const Splice splice{10, 1, "n"};
+  const RowRef base = RowBlock::make(1, "key", std::string(3000, 'v'), kRoom);
+  base->extend_memo(0, "one, two");
+  const RowRef other = base->make_partial({&splice, 1}, {base->memo().substr(0, 3), kRoom});
+  EXPECT_EQ(other->footprint(), base->make_partial({&splice, 1})->footprint());
+  EXPECT_EQ(other->make_whole()->memo(), "one");
+  base->take_value_of(*other.get());
+  EXPECT_EQ(base->memo(), "one");
+}
+
+TEST(Splice, BlockTakesNoValueThatNeedsOtherRoom) {
+  const Splice splice{10, 1, "n"};
+  const RowRef base = RowBlock::make(1, "key", std::string(4500, 'v'), 64);
+  EXPECT_TRUE(base->fits(*base->make_partial({&splice, 1}, {{}, 64}).get()));
+  EXPECT_FALSE(base->fits(*base->make_partial({&splice, 1}, {{}, 128}).get()));
+  // Both values need as much memory, but only the longer one has an annex.
+  const std::string key(2100, 'k');
+  const RowRef bare = RowBlock::make(1, key, std::string(RowBlock::kMinAnnexedBytes - 1, 'v'));
+  const RowRef annexed = RowBlock::make(1, key, std::string(RowBlock::kMinAnnexedBytes, 'v'));
+  ASSERT_EQ(bare->footprint(), annexed->footprint());
+  EXPECT_FALSE(bare->fits(*annexed.get()));
+  EXPECT_FALSE(annexed->fits(*bare.get()));
+}
+
+TEST(RowBlock, MemoGrowsOnlyAtItsEndAndWithinItsRoom) {
+  const RowRef block = RowBlock::make(1, "key", std::string(300, 'v'), kRoom);
+  block->extend_memo(0, "one");
+  block->extend_memo(0, "two");
+  block->extend_memo(3, std::string(block->memo_room() - 2, 'x'));
+  EXPECT_EQ(block->memo(), "one");
+  block->extend_memo(3, "two");
+  EXPECT_EQ(block->memo(), "onetwo");
+  const RowRef short_row = RowBlock::make(1, "key", "value", kRoom);
+  short_row->extend_memo(0, "one");
+  EXPECT_EQ(short_row->memo(), "");
+}
+
+TEST(RowBlock, ReadersThatExtendAMemoAtOnceSeeWholePieces) {
+  constexpr size_t kPieceBytes = 64;
+  constexpr size_t kMemoBytes = 64 * kPieceBytes;
+  for (int round = 0; round < 50; ++round) {
+    const RowRef block = RowBlock::make(1, "key", std::string(300, 'v'), kMemoBytes);
+    const auto extend = [&](char letter) {
+      for (std::string_view memo; memo.size() < kMemoBytes; std::this_thread::yield()) {
+        block->extend_memo(memo.size(), std::string(kPieceBytes, letter));
+        memo = block->memo();
+        for (size_t at = 0; at < memo.size(); at += kPieceBytes)
+          ASSERT_EQ(memo.substr(at, kPieceBytes), std::string(kPieceBytes, memo[at]));
+      }
+    };
+    const std::jthread other(extend, 'a');
+    extend('b');
   }
 }
 

@@ -15,10 +15,12 @@
 #include "storage/keyspace/tick.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
+#include "storage/row/score.h"
 #include "storage/types/cardinality.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
 #include "storage/types/list.h"
+#include "storage/types/ordered_reader.h"
 #include "storage/types/string_reader.h"
 #include "tests/support/engine_helpers.h"
 #include "tests/support/manual_clock.h"
@@ -30,15 +32,16 @@ namespace {
 
 using TickBody = std::function<void(Tick&)>;
 
-// A keyspace of a standalone node.
+// A keyspace of a standalone node. A longer list or sorted set than `ordered_elements` is spread.
 class InPlaceStore {
  public:
-  InPlaceStore(Engine& engine, Clock& clock, size_t cache_bytes) : clock_(clock) {
+  InPlaceStore(Engine& engine, Clock& clock, size_t cache_bytes, size_t ordered_elements = 4)
+      : clock_(clock) {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = 7;
     options.row_cache_bytes = cache_bytes;
-    options.part_limits.ordered_elements = 4;
+    options.part_limits.ordered_elements = ordered_elements;
     options.part_limits.elements = 60;
     keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
   }
@@ -81,7 +84,10 @@ testing::Pairs data_of(Engine& engine, const EngineSnapshot* snapshot = nullptr)
 
 class InPlaceModel {
  public:
-  explicit InPlaceModel(uint64_t seed) : random_(seed), disk_(seed, nullptr) { reopen(); }
+  InPlaceModel(uint64_t seed, size_t ordered_elements)
+      : random_(seed), ordered_elements_(ordered_elements), disk_(seed, nullptr) {
+    reopen();
+  }
 
   void step() {
     clock_.advance_ms(random_.below(3));
@@ -114,8 +120,9 @@ class InPlaceModel {
     disk_.options().buffer_bytes = uint64_t{1} << (18 + random_.below(4));
     ASSERT_TRUE(disk_.open().ok());
     // The smaller cache keeps evicting.
-    fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20);
-    plain_.emplace(plain_engine_, clock_, 0);
+    fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20,
+                  ordered_elements_);
+    plain_.emplace(plain_engine_, clock_, 0, ordered_elements_);
     compare();
   }
 
@@ -157,6 +164,29 @@ class InPlaceModel {
     };
   }
 
+  // The members' names are long, so that the row has an index.
+  Command use_of_sorted_set() {
+    const auto member = [&] { return std::to_string(random_.below(55)) + std::string(40, 'm'); };
+    std::vector<std::string> members(random_.one_in(8) ? 30 : 1);
+    std::ranges::generate(members, member);
+    const std::string score = encode_score(static_cast<double>(random_.below(30)));
+    if (random_.one_in(4)) {
+      return [=, removes = members.size() == 1 && random_.one_in(3)](Tick& tick, std::string*) {
+        using What = ElementChange::What;
+        std::vector<ElementChange> changes;
+        for (const std::string& name : members)
+          changes.push_back({name, removes ? What::kRemove : What::kPut, score});
+        tick.change_elements(0, "z0", RowKind::kSortedSet, changes);
+      };
+    }
+    return [=, from = random_.below(50)](Tick& tick, std::string* answer) {
+      const OrderedReader set(tick, 0, "z0", RowKind::kSortedSet);
+      answer->append(set.find(members.front()).value_or("none"));
+      answer->append(std::to_string(set.rank(score + members.front())));
+      for (const std::string& name : set.names(set.all().part(from, 5))) answer->append(name);
+    };
+  }
+
   Command change_of_sketch() {
     std::vector<std::string> elements(random_.one_in(12) ? 3000 : 1);
     for (std::string& element : elements) element = std::to_string(random_.next());
@@ -169,8 +199,9 @@ class InPlaceModel {
   }
 
   Command any_command() {
-    const uint64_t draw = random_.below(200);
-    const std::string key = any_key("hsblcp"[random_.below(6)]);
+    const uint64_t draw = random_.below(240);
+    const std::string key = any_key("hsblcpz"[random_.below(7)]);
+    if (draw >= 200) return use_of_sorted_set();
     if (draw < 60) return change_of_hash();
     if (draw < 100) return change_of_list();
     if (draw < 115) return change_of_sketch();
@@ -272,6 +303,7 @@ class InPlaceModel {
   }
 
   SeededRandom random_;
+  const size_t ordered_elements_;
   testing::ManualClock clock_;
   testing::MemoryDisk disk_;
   MemoryEngine plain_engine_;
@@ -289,7 +321,17 @@ class InPlaceModel {
 TEST(InPlaceModel, StoresTheSameBytesAsThePlainPath) {
   for (uint64_t seed = 1; seed <= testing::soak_rounds(12) && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    InPlaceModel model(seed);
+    InPlaceModel model(seed, /*ordered_elements=*/4);
+    for (int i = 0; i < 1500 && !HasFailure(); ++i) model.step();
+    model.compare();
+  }
+}
+
+// The plain path has a new block for each command, so it never keeps ranks.
+TEST(InPlaceModel, KeptRanksGiveTheAnswersOfThePlainPath) {
+  for (uint64_t seed = 1; seed <= testing::soak_rounds(3) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    InPlaceModel model(seed, /*ordered_elements=*/60);
     for (int i = 0; i < 1500 && !HasFailure(); ++i) model.step();
     model.compare();
   }
@@ -341,6 +383,28 @@ TEST_F(InPlaceTest, SmallChangeCopiesNoRowAndLogsLittle) {
     EXPECT_EQ(address_of(key), address) << key;
     EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 200U) << key;
   }
+}
+
+TEST_F(InPlaceTest, RowKeepsItsIndexWhileItGrowsAndGetsOneAfterARead) {
+  const auto indexed_elements = [&] {
+    Tick tick(store_->keyspace());
+    store_->begin(tick);
+    EXPECT_TRUE(tick.get(0, "hash"));
+    return tick.store().rows().located().row->memo().size() / ElementIndex::kBytesPerElement;
+  };
+  for (size_t count = 51; count <= 60; ++count) {
+    write([&](Tick& tick) { put_field(tick, "hash", std::to_string(count), "new"); });
+    EXPECT_EQ(indexed_elements(), count);
+  }
+  write([&](Tick& tick) { tick.set_expiry(0, "hash", clock_.wall_ms() + 60'000); });
+  EXPECT_EQ(indexed_elements(), 60U);
+
+  store_->keyspace().set_row_cache_bytes(0);
+  store_->keyspace().set_row_cache_bytes(size_t{128} << 20);
+  EXPECT_EQ(indexed_elements(), 0U);
+  write(
+      [](Tick& tick) { EXPECT_TRUE(CollectionReader(tick, 0, "hash", RowKind::kHash).find("7")); });
+  EXPECT_EQ(indexed_elements(), 60U);
 }
 
 TEST_F(InPlaceTest, LongReadSharesCachedRowsThatAreAsOldAsItsSnapshot) {

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "storage/keyspace/row_memo.h"
 #include "storage/merge/purge_scan.h"
 #include "storage/row/joinable.h"
 #include "storage/types/cardinality.h"
@@ -201,12 +202,14 @@ using OrderKeys = std::vector<std::pair<std::string, std::string>>;  // score, i
 // A row with tombstones and equal scores. Adds its living elements to `keys`, sorted.
 std::string random_ordered_row(RowKind kind, Random& random, OrderKeys* keys) {
   std::set<std::string> names;
-  for (uint64_t left = random.below(60); left > 0; --left)
-    names.insert(std::to_string(random.below(200)));
+  // The longer rows have an index, and the longest ones too many elements for ScoreRanks.
+  for (uint64_t left = random.below(random.one_in(2) ? 60 : 600); left > 0; --left)
+    names.insert(std::to_string(random.below(400)));
+  const bool has_dead = random.one_in(2);
   CollectionBuilder builder;
   for (const std::string& name : names) {
     const std::string score = encode_score(static_cast<double>(random.below(20)) - 10);
-    const bool is_dead = random.one_in(5);
+    const bool is_dead = has_dead && random.one_in(5);
     const std::string payload = has_scores(kind) ? score : name + "!";
     const RowView element = is_dead ? RowView{RowKind::kTombstone, {1, 1}, 0, {}}
                                     : RowView{RowKind::kString, {1, 1}, 0, payload};
@@ -223,15 +226,18 @@ std::string random_ordered_row(RowKind kind, Random& random, OrderKeys* keys) {
 
 TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
   SeededRandom random(1);
+  int ranked = 0;
   for (int round = 0; round < 600; ++round) {
     const RowKind kind = round % 3 == 0 ? RowKind::kList : RowKind::kSortedSet;
     OrderKeys keys;
     const std::string row = random_ordered_row(kind, random, &keys);
-    const RowOrder order(kind, *parse_collection(*decode_row(row)));
+    const RowRef block = RowBlock::make(1, "key", row, memo_room_of(*decode_row(row)));
+    const CollectionView view = *parse_collection(*decode_row(block->value()));
+    const RowOrder order(kind, view, random.one_in(4) ? nullptr : block.get());
     ASSERT_EQ(order.size(), keys.size());
-    for (int read = 0; read < 3; ++read) {
+    for (int read = 0; read < 8; ++read) {
       const RankRange ranks = RankRange{0, keys.size()}.part(
-          random.below(random.one_in(2) ? 3 : 60), random.below(20), random.one_in(2));
+          random.below(random.one_in(2) ? 3 : keys.size() + 1), random.below(20), random.one_in(2));
       const bool backwards = random.one_in(2);
       OrderKeys seen;
       order.walk(ranks.from, ranks.to, backwards,
@@ -243,15 +249,20 @@ TEST(RowOrder, GivesWhatASortOfTheWholeRowGives) {
       if (backwards) std::reverse(seen.begin(), seen.end());
       ASSERT_EQ(seen, OrderKeys(keys.begin() + static_cast<ptrdiff_t>(ranks.from),
                                 keys.begin() + static_cast<ptrdiff_t>(ranks.to)));
+      if (!seen.empty()) {
+        ASSERT_EQ(order.rank(seen.front().first + seen.front().second), ranks.from);
+      }
       const OrderKeys::value_type key(
           has_scores(kind) ? encode_score(static_cast<double>(random.below(20)) - 10) : "",
-          std::to_string(random.below(200)));
+          std::to_string(random.below(400)));
       ASSERT_EQ(order.rank(key.first + key.second),
                 static_cast<uint64_t>(std::ranges::lower_bound(keys, key) - keys.begin()));
       ASSERT_EQ(order.find(key.second).has_value(),
                 std::ranges::count(keys, key.second, &OrderKeys::value_type::second) != 0);
     }
+    ranked += block->memo().size() > view.count * ElementIndex::kBytesPerElement;
   }
+  EXPECT_GT(ranked, 30);
 }
 
 TEST(List, StaysOneRowForLongerWhereNoReplicaGetsItsRows) {

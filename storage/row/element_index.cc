@@ -1,0 +1,153 @@
+#include "storage/row/element_index.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cassert>
+#include <ranges>
+
+#include "storage/base/compare_short.h"
+#include "storage/base/prefetch.h"
+
+namespace syntropy {
+namespace {
+
+char fingerprint_of(std::string_view name) {
+  return static_cast<char>(XXH3_64bits(name.data(), name.size()));
+}
+
+// Writes an index of `count` elements, from the first one on.
+class IndexWriter {
+ public:
+  IndexWriter(uint32_t count, ElementIndex::Buffer* out) : index_(out->data()), count_(count) {}
+
+  /// Adds encoded elements, which begin at `offset` among all.
+  void add(std::string_view elements, size_t offset) {
+    ElementReader reader(elements);
+    size_t begin = 0;
+    for (ElementView element; reader.next(&element); ++written_) {
+      assert(written_ < count_);
+      index_[written_] = fingerprint_of(element.name);
+      store_le<uint16_t>(next_offset(), static_cast<uint16_t>(offset + begin));
+      begin = elements.size() - reader.rest().size();
+    }
+  }
+
+  /// Adds entries of another index, whose elements have moved by `shift`, modulo 2^16.
+  void copy(std::string_view fingerprints, const char* offsets, uint16_t shift) {
+    assert(written_ + fingerprints.size() <= count_);
+    fingerprints.copy(index_ + written_, fingerprints.size());
+    char* const moved = next_offset();
+    for (size_t at = 0; at < fingerprints.size() * sizeof(uint16_t); at += sizeof(uint16_t))
+      store_le<uint16_t>(moved + at,
+                         static_cast<uint16_t>(load_le<uint16_t>(offsets + at) + shift));
+    written_ += fingerprints.size();
+  }
+
+  std::string_view finish() const {
+    assert(written_ == count_);
+    return {index_, count_ * ElementIndex::kBytesPerElement};
+  }
+
+ private:
+  char* next_offset() const { return index_ + count_ + written_ * sizeof(uint16_t); }
+
+  char* const index_;
+  const size_t count_;
+  size_t written_ = 0;
+};
+
+}  // namespace
+
+std::string_view ElementIndex::build(std::string_view elements, uint32_t count, Buffer* out) {
+  assert(suits(elements.size(), count));
+  ElementReader(elements).prefetch();
+  IndexWriter writer(count, out);
+  writer.add(elements, 0);
+  return writer.finish();
+}
+
+ElementView ElementIndex::at(uint32_t number) const {
+  ElementView element;
+  ElementReader(elements_.substr(offset(number))).next(&element);
+  return element;
+}
+
+void ElementIndex::prefetch(uint32_t number) const {
+  const size_t begin = offset(number);
+  const std::string_view element = elements_.substr(begin, offset(number + 1) - begin);
+  ElementReader(element).prefetch();
+  prefetch_line(&element.back());
+}
+
+std::optional<uint32_t> ElementIndex::find(std::string_view name) const {
+  const std::string_view fingerprints(index_, count_);
+  const char wanted = fingerprint_of(name);
+  for (size_t match = fingerprints.find(wanted); match != std::string_view::npos;
+       match = fingerprints.find(wanted, match + 1)) {
+    const auto number = static_cast<uint32_t>(match);
+    prefetch(number);
+    if (equal_short(at(number).name, name)) return number;
+  }
+  return std::nullopt;
+}
+
+// Each round probes several elements, so that the waits for their memory overlap.
+uint32_t ElementIndex::lower_bound(std::string_view name) const {
+  if (const std::optional<uint32_t> found = find(name)) return *found;
+  constexpr uint32_t kSections = 6;
+  uint32_t low = 0;
+  for (uint32_t high = count_; low < high;) {
+    const uint32_t step = (high - low + kSections - 1) / kSections;
+    for (uint32_t probe = low + step - 1; probe < high; probe += step)
+      prefetch_line(elements_.data() + offset(probe));
+    while (low + step <= high && compare_short(at(low + step - 1).name, name) < 0) low += step;
+    high = std::min(high, low + step - 1);
+  }
+  return low;
+}
+
+// The number of the element that begins at `begin`, which is `from` or a later one; or count_.
+uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
+  const auto numbers = std::views::iota(from, count_ + 1);
+  return *std::ranges::partition_point(numbers,
+                                       [&](uint32_t number) { return offset(number) < begin; });
+}
+
+// Whether the splice, at `begin` among the elements, replaces one element by one of its name and size.
+bool ElementIndex::keeps_layout(size_t begin, const Splice& splice) const {
+  if (splice.added.size() != splice.dropped) return false;
+  ElementReader old_reader(elements_.substr(begin, splice.dropped));
+  ElementReader new_reader(splice.added);
+  ElementView old_element;
+  ElementView new_element;
+  return old_reader.next(&old_element) && new_reader.next(&new_element) &&
+         old_reader.rest().empty() && new_reader.rest().empty() &&
+         equal_short(old_element.name, new_element.name);
+}
+
+std::string_view ElementIndex::after(Splices splices, uint32_t count, Buffer* out) const {
+  const size_t head_bytes = splices.front().dropped;
+  splices = splices.subspan(1);
+  if (splices.size() == 1 && keeps_layout(splices.front().offset - head_bytes, splices.front()))
+    return {index_, count_ * kBytesPerElement};
+  if (!suits(spliced_bytes(head_bytes + elements_.size(), splices) - head_bytes, count)) return {};
+  IndexWriter writer(count, out);
+  uint32_t next = 0;  // the first old element that is neither copied nor dropped yet
+  size_t shift = 0;   // wraps around if the elements move to the front
+  const auto copy_up_to = [&](uint32_t end) {
+    writer.copy({index_ + next, end - next}, offset_bytes(next), static_cast<uint16_t>(shift));
+    next = end;
+  };
+  for (const Splice& splice : splices) {
+    const size_t begin = splice.offset - head_bytes;
+    copy_up_to(number_at(begin, next));
+    writer.add(splice.added, begin + shift);
+    while (offset(next) < begin + splice.dropped) ++next;
+    shift += splice.added.size() - splice.dropped;
+  }
+  copy_up_to(count_);
+  return writer.finish();
+}
+
+}  // namespace syntropy

@@ -1,0 +1,80 @@
+// ElementIndex: where each element of a collection's row begins, and one byte of the hash of its name.
+// A search reads the index and about one element. A walk through the row would mostly wait for memory.
+//
+//   index := fingerprint:u8*count offset:u16*count        in the order of the row      (little-endian)
+//
+// An index is derived, and never stored or sent. The row's block keeps it (storage/keyspace/row_memo.h).
+// An edit makes the new row's index from the old one, without reading the other elements.
+//
+// Thread safety: a value.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "storage/base/splice.h"
+#include "storage/row/collection.h"
+
+namespace syntropy {
+
+class ElementIndex {
+ public:
+  // Of a row's elements. A shorter row is walked quickly enough.
+  static constexpr size_t kMinBytes = 2048;
+  static constexpr size_t kMaxBytes = UINT16_MAX;
+  static constexpr uint32_t kMinElements = 16;
+  static constexpr uint32_t kMaxElements = 1024;
+  static constexpr size_t kBytesPerElement = 3;
+  using Buffer = std::array<char, kMaxElements * kBytesPerElement>;
+
+  /// Whether `count` elements, tombstones included, of so many bytes get an index.
+  static bool suits(size_t bytes, uint32_t count) {
+    return bytes >= kMinBytes && bytes <= kMaxBytes && count >= kMinElements &&
+           count <= kMaxElements;
+  }
+  /// Writes the index of the `count` elements of a checked row that suits(), and returns it.
+  static std::string_view build(std::string_view elements, uint32_t count, Buffer* out);
+
+  /// No index. Only the conversion to bool may be used.
+  ElementIndex() = default;
+  /// `index` is from build() or after(), for these elements. Both must outlive this.
+  ElementIndex(std::string_view elements, std::string_view index)
+      : elements_(elements),
+        index_(index.data()),
+        count_(static_cast<uint32_t>(index.size() / kBytesPerElement)) {}
+
+  explicit operator bool() const { return count_ != 0; }
+  uint32_t count() const { return count_; }
+
+  // Elements are numbered from 0 on, in the order of the row.
+  /// The number of the element with that name, which may be a tombstone. nullopt: there is none.
+  std::optional<uint32_t> find(std::string_view name) const;
+  /// The number of the first element whose name is not below `name`; count() if there is none.
+  uint32_t lower_bound(std::string_view name) const;
+  /// Where an element begins among the elements. For count(), that is their end.
+  size_t offset(uint32_t number) const {
+    return number == count_ ? elements_.size() : load_le<uint16_t>(offset_bytes(number));
+  }
+  ElementView at(uint32_t number) const;
+  /// Asks the processor for all of an element.
+  void prefetch(uint32_t number) const;
+
+  /// The index of the row after an edit: the bytes of this one, or new ones in `out`. Empty: the new row
+  /// doesn't suit. The splices are those of a RowTaker (collection_edit.h), and leave `count` elements.
+  std::string_view after(Splices splices, uint32_t count, Buffer* out) const;
+
+ private:
+  const char* offset_bytes(uint32_t number) const {
+    return index_ + count_ + number * sizeof(uint16_t);
+  }
+  bool keeps_layout(size_t begin, const Splice& splice) const;
+  uint32_t number_at(size_t begin, uint32_t from) const;
+
+  std::string_view elements_;
+  const char* index_ = nullptr;
+  uint32_t count_ = 0;
+};
+
+}  // namespace syntropy
