@@ -96,8 +96,8 @@ bool CollectionReader::contains(std::string_view name) const {
 
 void CollectionReader::for_each(const Visitor& visit) const {
   if (spread() != nullptr) return spread_->for_each(visit);
+  if (block_ != nullptr) block_->prefetch();  // Tick::get() leaves that out for an indexed row
   ElementReader reader(view_.elements);
-  reader.prefetch();
   for (ElementView element; reader.next(&element);) {
     const RowView row = element.row();
     if (is_alive(row)) visit(element.name, row);

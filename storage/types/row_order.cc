@@ -127,6 +127,7 @@ void RowOrder::walk_list(uint64_t from, uint64_t to, const Visitor& visit) const
   // Without tombstones, an element's number is its rank.
   const ElementIndex index =
       size_ == count_ && from != 0 ? kept_index(block_, elements_, count_) : ElementIndex();
+  if (!index && block_ != nullptr) block_->prefetch();
   uint64_t rank = index ? from : 0;
   ElementReader reader(elements_.substr(index ? index.offset(static_cast<uint32_t>(from)) : 0));
   for (ElementView element; rank < to && reader.next(&element);) {
