@@ -2,7 +2,7 @@
 //
 // The row has them in the order of their names. That is the order of a list. Of a sorted set only as
 // much is sorted as a read needs: nothing for a rank, and one end for a short range there. A sorted
-// set that is read more often than it changes keeps its order (score_ranks.h).
+// set that several reads have scanned since its last change keeps its order (score_ranks.h).
 //
 // Thread safety: one thread.
 #pragma once

@@ -199,8 +199,10 @@ class InPlaceModel {
   }
 
   Command any_command() {
-    const uint64_t draw = random_.below(240);
-    const std::string key = any_key("hsblcpz"[random_.below(7)]);
+    // Only a sorted set in one row keeps ranks. A model that spreads them early has none.
+    const bool has_sorted_set = ordered_elements_ >= ElementIndex::kMinElements;
+    const uint64_t draw = random_.below(has_sorted_set ? 240 : 200);
+    const std::string key = any_key("hsblcpz"[random_.below(has_sorted_set ? 7 : 6)]);
     if (draw >= 200) return use_of_sorted_set();
     if (draw < 60) return change_of_hash();
     if (draw < 100) return change_of_list();
