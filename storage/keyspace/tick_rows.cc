@@ -100,7 +100,7 @@ RowRef TickRows::load_frozen(uint64_t hash, std::string_view key, bool* known) {
   const Status read = engine_.get_at(*snapshot_, key, &scratch_);
   *known = read.ok() || read.is(StatusCode::kNotFound);
   if (!*known) error_ = read;
-  return read.ok() ? RowBlock::make(hash, key, scratch_) : RowRef();
+  return read.ok() ? make_block(hash, key, scratch_) : RowRef();
 }
 
 RowRef TickRows::record(std::string_view key) {
