@@ -1,6 +1,7 @@
 syntropy_library(
   syntropy_storage_base
-  SOURCES clock.cc
+  SOURCES changed_ranges.cc
+          clock.cc
           hlc.cc
           lineage_id.cc
           random.cc

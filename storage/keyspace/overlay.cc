@@ -41,33 +41,84 @@ Overlay::Entry* Overlay::find(uint64_t hash, std::string_view row_key) {
 
 void Overlay::make_whole(Entry& entry) {
   if (!entry.current || !entry.current->is_partial()) return;
-  bytes_ -= std::min(bytes_, entry.current->footprint());
-  entry.make_whole();
+  const RowRef partial = std::move(entry.current);
+  uncount(partial);
+  RowRef copy;
+  if (partial->spliced_block()->value_bytes() >= RowBlock::kMinPartialBytes) {
+    WorkingCopy& working = working_copy_of(entry);
+    if (partial->spliced_block() == entry.base.get()) working.ranges.emplace();
+    if (working.ranges && !working.ranges->add(partial->splices())) working.ranges.reset();
+    copy = std::move(working.spliced);
+  }
+  if (copy) uncount(copy);
+  if (copy && copy->has_one_reference() && copy->fits(*partial.get())) {
+    copy->take_value_of(*partial.get());
+    entry.current = std::move(copy);
+  } else {
+    entry.current = partial->make_whole();
+  }
   bytes_ += entry.current->footprint();
 }
 
 void Overlay::make_whole() {
-  for (const uint32_t number : partial_) make_whole(entries_[number]);
+  for (const uint32_t number : partial_) {
+    make_whole(entries_[number]);
+    entries_[number].is_listed = false;
+  }
   partial_.clear();
+}
+
+void Overlay::join_splices() {
+  for (WorkingCopy& working : working_copies_) {
+    Entry& entry = entries_[working.entry];
+    if (working.spliced) make_whole(entry);
+    if (!working.ranges) continue;
+    const RowRef copy = entry.current;
+    ChangedRanges::Buffer buffer;
+    RowRef partial = entry.base->make_partial(working.ranges->splices_to(copy->value(), &buffer),
+                                              {copy->memo(), copy->memo_room()});
+    if (copy->was_checked()) partial->note_checked();
+    working.ranges.reset();
+    uncount(copy);
+    set_current(entry, std::move(partial), entry.removed_up_to);
+  }
+}
+
+Overlay::WorkingCopy& Overlay::working_copy_of(Entry& entry) {
+  if (entry.working_copy == 0) {
+    working_copies_.emplace_back().entry = number_of(entry);
+    entry.working_copy = static_cast<uint32_t>(working_copies_.size());
+  }
+  return working_copies_[entry.working_copy - 1];
+}
+
+// The entry changes in another way than by a partial block.
+void Overlay::forget_working_copy(const Entry& entry) {
+  if (entry.working_copy == 0) return;
+  WorkingCopy& working = working_copies_[entry.working_copy - 1];
+  if (working.spliced) uncount(std::exchange(working.spliced, {}));
+  working.ranges.reset();
+}
+
+void Overlay::set_current(Entry& entry, RowRef current, HlcStamp removed_up_to) {
+  if (current->is_partial() && !std::exchange(entry.is_listed, true))
+    partial_.push_back(number_of(entry));
+  bytes_ += current->footprint();
+  entry.current = std::move(current);
+  entry.removed_up_to = removed_up_to;
 }
 
 Overlay::Entry& Overlay::set(Entry fresh, RowRef current, HlcStamp removed_up_to) {
   if (table_.size() < 2 * (entries_.size() + 1)) grow();
   const size_t slot = slot_of(current->hash(), current->key());
-  bytes_ += current->footprint();
-  if (current->is_partial()) {
-    const uint32_t taken = table_[slot].entry;
-    partial_.push_back(taken != 0 ? taken - 1 : static_cast<uint32_t>(entries_.size()));
-  }
   if (table_[slot].entry == 0) {
-    entries_.push_back(std::move(fresh));
+    Entry& entry = entries_.emplace_back(std::move(fresh));
     table_[slot] = {static_cast<uint32_t>(current->hash()), static_cast<uint32_t>(entries_.size())};
-    entries_.back().current = std::move(current);
-    entries_.back().removed_up_to = removed_up_to;
+    set_current(entry, std::move(current), removed_up_to);
     undo_.push_back({table_[slot].entry - 1, RowRef(), 0});
-    entries_.back().saved_at = undo_.size();
+    entry.saved_at = undo_.size();
     ++live_;
-    return entries_.back();
+    return entry;
   }
   const uint32_t index = table_[slot].entry - 1;
   if (index < tracked_) {
@@ -75,28 +126,37 @@ Overlay::Entry& Overlay::set(Entry fresh, RowRef current, HlcStamp removed_up_to
     if (set_again_.size() > entries_.size()) stop_tracking();
   }
   Entry& entry = entries_[index];
-  assert(!entry.current || !current->is_partial());
   make_whole(entry);
+  if (entry.current && current->is_partial()) {
+    assert(current->spliced_block() == entry.current.get());
+    assert(entry.current->value_bytes() >= RowBlock::kMinPartialBytes);
+    working_copy_of(entry).spliced = entry.current;
+    bytes_ += entry.current->footprint();
+  } else {
+    forget_working_copy(entry);
+  }
   if (!entry.current) {  // an undone entry comes to life again
+    fresh.working_copy = entry.working_copy;
+    fresh.is_listed = entry.is_listed;
     entry = std::move(fresh);
     ++live_;
     undo_.push_back({index, RowRef(), 0});
     entry.saved_at = undo_.size();
   } else if (is_saved(index)) {
-    bytes_ -= std::min(bytes_, entry.current->footprint());
+    uncount(entry.current);
   } else {
     undo_.push_back({index, entry.current, entry.removed_up_to});
     entry.saved_at = undo_.size();
   }
-  entry.current = std::move(current);
-  entry.removed_up_to = removed_up_to;
+  set_current(entry, std::move(current), removed_up_to);
   return entry;
 }
 
 void Overlay::patch(Entry& entry, size_t offset, std::string_view bytes) {
   const std::string_view value = entry.current->value();
   assert(bytes.size() <= kMostPatchBytes && offset + bytes.size() <= value.size());
-  if (!is_saved(static_cast<uint32_t>(&entry - entries_.data()))) {
+  forget_working_copy(entry);
+  if (!is_saved(number_of(entry))) {
     undo_.push_back({kPatch, entry.current, 0, static_cast<uint32_t>(offset),
                      static_cast<uint32_t>(bytes.size())});
     value.copy(undo_.back().bytes.data(), bytes.size(), offset);
@@ -120,7 +180,8 @@ void Overlay::undo_to(size_t mark) {
       continue;
     }
     Entry& entry = entries_[last.entry];
-    bytes_ -= std::min(bytes_, entry.current->footprint());
+    uncount(entry.current);
+    forget_working_copy(entry);
     if (!last.previous) --live_;
     entry.current = std::move(last.previous);
     entry.removed_up_to = last.previous_removed_up_to;
@@ -129,8 +190,7 @@ void Overlay::undo_to(size_t mark) {
 
 void Overlay::forget_marks() {
   for (const Undo& undo : undo_) {
-    if (undo.previous && undo.entry != kPatch)
-      bytes_ -= std::min(bytes_, undo.previous->footprint());
+    if (undo.previous && undo.entry != kPatch) uncount(undo.previous);
   }
   undo_.clear();
   marked_ = 0;
@@ -172,6 +232,7 @@ void Overlay::clear() {
   const bool is_sparse = table_.size() > std::max(kInitialSlots, 32 * entries_.size());
   entries_.clear();
   partial_.clear();
+  working_copies_.clear();
   by_key_.clear();
   ordered_ = 0;
   undo_.clear();

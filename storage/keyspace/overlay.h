@@ -7,19 +7,24 @@
 // A script may write millions of rows in one tick. So no command may loop over all entries: it uses
 // by_key() or for_each_changed(). A tick that calls neither pays nothing for them.
 //
-// A tick's first change of a long row may be a partial block (row_block.h). It is made whole when
-// anybody looks at the entry, except through the functions that say otherwise.
+// A change of a long row may be a partial block (row_block.h). It is made whole when anybody looks at
+// the entry, except through the functions that say otherwise. The first time, that copies the row. This
+// *working copy* then takes later partial blocks in place, unless somebody else still holds it. For the
+// commit, all changes of the row become one partial block again.
 //
 // Thread safety: one thread.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "storage/base/changed_ranges.h"
 #include "storage/base/hlc.h"
 #include "storage/keyspace/cache/row_cache.h"
 #include "storage/engine/engine.h"
@@ -38,7 +43,10 @@ class Overlay {
     int8_t keys_delta = 0;       // by which the tick changes the count, when it is measured
     int8_t expiring_delta = 0;   // the same for the count of keys with an expiry
     uint64_t base_expires_at_ms = 0;
-    size_t saved_at = 0;  // how many undos there were once what it was last was saved
+    // For the overlay itself.
+    size_t saved_at = 0;        // how many undos there were once what it was last was saved
+    uint32_t working_copy = 0;  // its number + 1; 0: the entry has never had one
+    bool is_listed = false;     // among those that may be partial
 
     bool removed() const { return removed_up_to != 0; }
     /// The row stays as it is; only what it counts for may change.
@@ -53,7 +61,8 @@ class Overlay {
   Entry* find(uint64_t hash, std::string_view row_key);
 
   /// Sets the current row of an entry, which is made like `fresh` if there is none. The reference
-  /// is valid until the next call. `removed_up_to` as in Entry.
+  /// is valid until the next call. `removed_up_to` as in Entry. If `current` is partial, it splices the
+  /// row that find() gives now, or else `fresh.base`.
   Entry& set(Entry fresh, RowRef current, HlcStamp removed_up_to = 0);
 
   static constexpr size_t kMostPatchBytes = 12;
@@ -88,6 +97,9 @@ class Overlay {
 
   /// Leaves no block partial.
   void make_whole();
+  /// Before the commit: leaves only partial blocks that splice their entry's base. A working copy that
+  /// has had only partial changes becomes such a block, so that nobody has to compare it with the base.
+  void join_splices();
 
   /// Row keys, with the numbers of their entries. An entry that was undone has no `current`.
   using KeyOrder = std::map<std::string, uint32_t, std::less<>>;
@@ -122,10 +134,22 @@ class Overlay {
     std::array<char, kMostPatchBytes> bytes = {};
   };
   static constexpr uint32_t kPatch = UINT32_MAX;
+  struct WorkingCopy {
+    uint32_t entry = 0;
+    RowRef spliced;  // the copy, while the entry's current block is a partial block over it
+    std::optional<ChangedRanges> ranges;  // where the copy differs from the base; empty: unknown
+  };
 
   size_t slot_of(uint64_t hash, std::string_view row_key) const;
   bool is_saved(uint32_t index) const;
+  uint32_t number_of(const Entry& entry) const {
+    return static_cast<uint32_t>(&entry - entries_.data());
+  }
+  void set_current(Entry& entry, RowRef current, HlcStamp removed_up_to);
   void make_whole(Entry& entry);
+  WorkingCopy& working_copy_of(Entry& entry);
+  void forget_working_copy(const Entry& entry);
+  void uncount(const RowRef& row) { bytes_ -= std::min(bytes_, row->footprint()); }
   void grow();
   void stop_tracking();
 
@@ -133,6 +157,7 @@ class Overlay {
   std::vector<Slot> table_;  // open addressing
   std::vector<Undo> undo_;
   std::vector<uint32_t> partial_;  // the entries that may be partial
+  std::vector<WorkingCopy> working_copies_;
   size_t marked_ = 0;
   size_t live_ = 0;
   size_t bytes_ = 0;

@@ -244,9 +244,9 @@ void TickStore::splice_row(RowPlace& at, Splices splices) {
 
 void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   const RowBlock& row = *at.row.get();
-  // The replication log needs the whole row anyway.
+  // The replication log needs the whole row, so the first change makes the working copy at once.
   const bool is_whole =
-      at.written || shared_.has_copies() || row.value_bytes() < RowBlock::kMinPartialBytes;
+      (shared_.has_copies() && !at.written) || row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
   write_block(at, std::move(block));

@@ -76,8 +76,14 @@ void TickCommit::drop_transient_writes() {
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   rows_.release_rows();
-  // Events are derived from the rows before and after, once these are written.
-  if (shared_.interest.in_events != 0) rows_.overlay().make_whole();
+  // Events are derived from the rows before and after, once these are written. The replication log
+  // holds whole rows.
+  if (shared_.interest.in_events != 0 || shared_.has_copies()) {
+    rows_.overlay().make_whole();
+  } else {
+    rows_.overlay().join_splices();
+  }
+  rows_.records().join_splices();
   index_field_expiry(store_);
   counts_.measure();
   ReplicationLog* const log = shared_.log.load();

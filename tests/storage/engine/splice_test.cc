@@ -3,45 +3,22 @@
 
 #include <gtest/gtest.h>
 
-#include <deque>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "storage/base/changed_ranges.h"
 #include "storage/base/random.h"
 #include "storage/base/row_block.h"
 #include "storage/engine/logged/value_patch.h"
 #include "tests/support/apply_patch.h"
 #include "tests/support/soak.h"
+#include "tests/support/splice_case.h"
 
 namespace syntropy {
 namespace {
 
-// A value, some splices, and the value after them.
-struct SpliceCase {
-  explicit SpliceCase(Random& random) : before(text(random, random.below(400))), after(before) {
-    for (size_t at = 0; splices.empty() || !random.one_in(5);) {
-      at += random.below(std::min<size_t>(before.size() - at, 150) + 1);
-      const size_t dropped = random.below(std::min<size_t>(before.size() - at, 40) + 1);
-      added.push_back(text(random, random.one_in(3) ? dropped : random.below(40)));
-      splices.push_back({at, dropped, added.back()});
-      at += dropped;
-    }
-    for (auto splice = splices.rbegin(); splice != splices.rend(); ++splice)
-      after.replace(splice->offset, splice->dropped, splice->added);
-  }
-
-  static std::string text(Random& random, size_t bytes) {
-    std::string letters(bytes, '\0');
-    for (char& letter : letters) letter = static_cast<char>('a' + random.below(3));
-    return letters;
-  }
-
-  std::string before;
-  std::string after;
-  std::deque<std::string> added;
-  std::vector<Splice> splices;
-};
+using testing::SpliceCase;
 
 template <class Check>
 void for_each_splice_case(const Check& check) {
@@ -82,6 +59,39 @@ TEST(Splice, PartialBlockStandsForTheNewValue) {
     EXPECT_EQ(partial->make_whole()->value(), one.after);
     EXPECT_EQ(partial->digest().low, digest_row(1, one.after).low);
   });
+}
+
+TEST(Splice, ChangedRangesJoinManyListsIntoOne) {
+  SeededRandom random(1);
+  for (uint64_t i = 0; i < testing::soak_rounds(2000) && !HasFailure(); ++i) {
+    const std::string original = SpliceCase::text(random, random.below(1000));
+    std::string value = original;
+    size_t added_bytes = 0;
+    ChangedRanges ranges;
+    for (int change = 0; change < 6; ++change) {
+      const SpliceCase one(random, value);
+      if (!ranges.add(one.splices)) break;
+      value = one.after;
+      for (const Splice& splice : one.splices) added_bytes += splice.added.size();
+      ChangedRanges::Buffer buffer;
+      const Splices joined = ranges.splices_to(value, &buffer);
+      ASSERT_EQ(RowBlock::make(1, "key", original)->make_spliced(joined)->value(), value);
+      size_t joined_bytes = 0;
+      for (const Splice& splice : joined) joined_bytes += splice.added.size();
+      EXPECT_LE(joined_bytes, added_bytes);
+    }
+  }
+}
+
+TEST(Splice, OnlyRangesThatLieApartCountTowardsTheLimit) {
+  ChangedRanges ranges;
+  const auto add_at = [&](size_t offset) {
+    const Splice splice{offset, 1, "x"};
+    return ranges.add({&splice, 1});
+  };
+  for (size_t i = 0; i < ChangedRanges::kMaxRanges; ++i) EXPECT_TRUE(add_at(10 * i));
+  for (const size_t touching : {size_t{0}, size_t{9}, size_t{11}}) EXPECT_TRUE(add_at(touching));
+  EXPECT_FALSE(add_at(5));
 }
 
 constexpr size_t kRoom = 8;  // for a memo

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -13,6 +14,7 @@
 
 #include "storage/keyspace/commit/commit_view.h"
 #include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
 #include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 #include "storage/row/score.h"
@@ -47,6 +49,11 @@ class InPlaceStore {
   }
 
   Keyspace& keyspace() { return *keyspace_; }
+  /// Makes it the primary of a shard.
+  void lead(const LineageId& lineage) {
+    ASSERT_TRUE(keyspace_->start_replication({}, lineage).ok());
+    ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
+  }
   bool write(const TickBody& body) {
     Tick tick(*keyspace_);
     begin(tick);
@@ -84,8 +91,13 @@ testing::Pairs data_of(Engine& engine, const EngineSnapshot* snapshot = nullptr)
 
 class InPlaceModel {
  public:
-  InPlaceModel(uint64_t seed, size_t ordered_elements)
-      : random_(seed), ordered_elements_(ordered_elements), disk_(seed, nullptr) {
+  struct Shape {
+    size_t ordered_elements = 4;
+    bool has_long_ticks = false;  // so that a tick changes one row many times
+    bool has_copies = false;
+  };
+
+  InPlaceModel(uint64_t seed, Shape shape) : random_(seed), shape_(shape), disk_(seed, nullptr) {
     reopen();
   }
 
@@ -121,8 +133,13 @@ class InPlaceModel {
     ASSERT_TRUE(disk_.open().ok());
     // The smaller cache keeps evicting.
     fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20,
-                  ordered_elements_);
-    plain_.emplace(plain_engine_, clock_, 0, ordered_elements_);
+                  shape_.ordered_elements);
+    plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements);
+    if (shape_.has_copies) {
+      const LineageId lineage = LineageId::random(random_);
+      fast_->lead(lineage);
+      plain_->lead(lineage);
+    }
     compare();
   }
 
@@ -200,7 +217,7 @@ class InPlaceModel {
 
   Command any_command() {
     // Only a sorted set in one row keeps ranks. A model that spreads them early has none.
-    const bool has_sorted_set = ordered_elements_ >= ElementIndex::kMinElements;
+    const bool has_sorted_set = shape_.ordered_elements >= ElementIndex::kMinElements;
     const uint64_t draw = random_.below(has_sorted_set ? 240 : 200);
     const std::string key = any_key("hsblcpz"[random_.below(has_sorted_set ? 7 : 6)]);
     if (draw >= 200) return use_of_sorted_set();
@@ -237,7 +254,8 @@ class InPlaceModel {
   }
 
   void run_tick() {
-    std::vector<std::pair<Command, bool>> commands(1 + random_.below(4));
+    std::vector<std::pair<Command, bool>> commands(1 +
+                                                   random_.below(shape_.has_long_ticks ? 40 : 4));
     for (auto& command : commands) command = {any_command(), random_.one_in(10)};
     const auto run_on = [&](InPlaceStore& store) {
       std::string answer;
@@ -247,6 +265,8 @@ class InPlaceModel {
           command(tick, &answer);
           EXPECT_TRUE(tick.error().ok()) << tick.error().message();
           if (is_rolled_back) tick.rollback_command();
+          // The savepoints of the plain path hold each of its rows, so these never change.
+          if (&store == &*fast_) tick.release_savepoints();
         }
       }));
       return answer;
@@ -305,7 +325,7 @@ class InPlaceModel {
   }
 
   SeededRandom random_;
-  const size_t ordered_elements_;
+  const Shape shape_;
   testing::ManualClock clock_;
   testing::MemoryDisk disk_;
   MemoryEngine plain_engine_;
@@ -320,23 +340,30 @@ class InPlaceModel {
   testing::Pairs data_then_;
 };
 
-TEST(InPlaceModel, StoresTheSameBytesAsThePlainPath) {
-  for (uint64_t seed = 1; seed <= testing::soak_rounds(12) && !HasFailure(); ++seed) {
+void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
+  for (uint64_t seed = 1; seed <= testing::soak_rounds(seeds); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    InPlaceModel model(seed, /*ordered_elements=*/4);
-    for (int i = 0; i < 1500 && !HasFailure(); ++i) model.step();
+    InPlaceModel model(seed, shape);
+    for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
+    if (::testing::Test::HasFailure()) return;
   }
 }
 
+TEST(InPlaceModel, StoresTheSameBytesAsThePlainPath) { run_model({}, 12, 1500); }
+
 // The plain path has a new block for each command, so it never keeps ranks.
 TEST(InPlaceModel, KeptRanksGiveTheAnswersOfThePlainPath) {
-  for (uint64_t seed = 1; seed <= testing::soak_rounds(3) && !HasFailure(); ++seed) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    InPlaceModel model(seed, /*ordered_elements=*/60);
-    for (int i = 0; i < 1500 && !HasFailure(); ++i) model.step();
-    model.compare();
-  }
+  run_model({.ordered_elements = 60}, 3, 1500);
+}
+
+TEST(InPlaceModel, WorkingCopiesGiveTheBytesOfThePlainPath) {
+  run_model({.has_long_ticks = true}, 2, 400);
+  run_model({.ordered_elements = 60, .has_long_ticks = true}, 2, 400);
+}
+
+TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
+  run_model({.ordered_elements = 60, .has_long_ticks = true, .has_copies = true}, 2, 400);
 }
 
 class InPlaceTest : public ::testing::Test {
@@ -385,6 +412,32 @@ TEST_F(InPlaceTest, SmallChangeCopiesNoRowAndLogsLittle) {
     EXPECT_EQ(address_of(key), address) << key;
     EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 200U) << key;
   }
+}
+
+TEST_F(InPlaceTest, ManyChangesInOneTickCopyTheRowOnceAndLogLittle) {
+  const void* const address = address_of("hash");
+  const uint64_t logged_bytes = disk_.log().appended_bytes();
+  write([&](Tick& tick) {
+    std::set<const void*> copies;
+    for (const char letter : std::string_view("bcdefghijk")) {
+      put_field(tick, "hash", letter % 2 == 0 ? "1" : "48", std::string(100, letter));
+      tick.release_savepoints();
+      store_->begin(tick);
+      copies.insert(tick.get(0, "hash")->payload.end());
+      EXPECT_LT(tick.pending_bytes(), 10'000U) << "the tick has two copies of the row";
+    }
+    EXPECT_EQ(copies.size(), 1U);
+  });
+  EXPECT_EQ(address_of("hash"), address);
+  EXPECT_LT(disk_.log().appended_bytes() - logged_bytes, 400U);
+}
+
+TEST_F(InPlaceTest, RowOfASnapshotGetsAnIndex) {
+  const std::unique_ptr<Tick> reader = store_->begin_long_read();
+  write([](Tick& tick) { put_field(tick, "hash", "7", "new"); });
+  EXPECT_TRUE(CollectionReader(*reader, 0, "hash", RowKind::kHash).find("7"));
+  EXPECT_EQ(reader->store().rows().located().row->memo().size(),
+            50 * ElementIndex::kBytesPerElement);
 }
 
 TEST_F(InPlaceTest, RowKeepsItsIndexWhileItGrowsAndGetsOneAfterARead) {
