@@ -96,6 +96,7 @@ Result<std::string> ReplicationLog::read(uint64_t offset, size_t max_bytes) cons
   auto at = std::upper_bound(backlog_.begin(), backlog_.end(), offset,
                              [](uint64_t value, const Segment& s) { return value < s.end(); });
   std::string bytes;
+  bytes.reserve(std::min<uint64_t>(max_bytes, position_.offset - offset));
   for (; at != backlog_.end() && bytes.size() < max_bytes; ++at) {
     const size_t skip = offset > at->begin ? offset - at->begin : 0;
     bytes.append(at->bytes, skip, max_bytes - bytes.size());
@@ -156,7 +157,7 @@ void ReplicationLog::stage_records(std::string records, EngineBatch& batch) {
   staged_.records = std::move(records);
 }
 
-Status ReplicationLog::stage(const LogChange* change, uint64_t generation, EngineBatch& batch) {
+Status ReplicationLog::stage(LogChange* change, uint64_t generation, EngineBatch& batch) {
   staged_ = {};
   if (change == nullptr) {
     const Status role = check_writer(generation);
@@ -183,7 +184,7 @@ Status ReplicationLog::stage(const LogChange* change, uint64_t generation, Engin
       return Status::invalid_argument("the records begin at " + std::to_string(change->offset) +
                                       ", the log ends at " + std::to_string(position_.offset));
     }
-    stage_records(change->records, batch);
+    stage_records(std::move(change->records), batch);
     return {};
   }
   if (change->kind == LogChange::Kind::kNone) return {};

@@ -132,10 +132,11 @@ class ReplicationLog {
   /// judged before the fence.
   Status check_writer(uint64_t generation = UINT64_MAX) const;
   /// Puts into `batch` what the log has to remember: of `change`, or, if that is null, of the
-  /// record in builder(). publish() follows when the batch is written; else nothing does.
+  /// record in builder(). It takes the records of `change`. publish() follows when the batch is
+  /// written; else nothing does.
   /// kUnavailable: `change` is not for the role that this node has now; kInvalidArgument: the
   /// records don't begin where the log ends, or are too large.
-  Status stage(const LogChange* change, uint64_t generation, EngineBatch& batch);
+  Status stage(LogChange* change, uint64_t generation, EngineBatch& batch);
   void publish();
 
  private:

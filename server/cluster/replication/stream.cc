@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <utility>
 
 #include "storage/log/log_record.h"
 
@@ -15,12 +16,14 @@ size_t StreamSender::room() const {
 
 void StreamSender::push(std::string bytes) {
   assert(!bytes.empty() && !finished_);
-  for (size_t at = 0; at < bytes.size(); at += options_.piece_bytes) {
-    StreamPiece piece{next_, bytes.substr(at, options_.piece_bytes), false};
-    next_ += piece.bytes.size();
-    in_flight_ += piece.bytes.size();
-    unacknowledged_.push_back(std::move(piece));
-  }
+  const auto add = [this](std::string piece) {
+    const uint64_t offset = std::exchange(next_, next_ + piece.size());
+    in_flight_ += piece.size();
+    unacknowledged_.push_back({offset, std::move(piece), false});
+  };
+  if (bytes.size() <= options_.piece_bytes) return add(std::move(bytes));
+  for (size_t at = 0; at < bytes.size(); at += options_.piece_bytes)
+    add(bytes.substr(at, options_.piece_bytes));
 }
 
 void StreamSender::finish() {
@@ -60,12 +63,12 @@ Status RecordReceiver::accept(const StreamPiece& piece) {
   if (end > expected_) {
     buffer_.append(piece.bytes, expected_ - piece.offset);
     expected_ = end;
-    Result<size_t> more = whole_log_records(std::string_view(buffer_).substr(whole_));
+    Result<size_t> more = whole_log_records(untaken().substr(whole_));
     if (!more.ok()) return more.status();
     whole_ += *more;
   }
   if (piece.last && end == expected_) {
-    if (whole_ != buffer_.size()) return Status::corruption("a stream of records is cut off");
+    if (whole_ != untaken().size()) return Status::corruption("a stream of records is cut off");
     finished_ = true;
   }
   return {};
@@ -75,13 +78,15 @@ std::string RecordReceiver::take(size_t max_bytes, uint64_t end) {
   assert(has_records());
   size_t size = 0;
   while (size < whole_) {
-    const Result<size_t> next = log_record_size(std::string_view(buffer_).substr(size));
+    const Result<size_t> next = log_record_size(untaken().substr(size));
     assert(next.ok() && *next > 0);  // accept() has seen to it
     if (size > 0 && (size + *next > max_bytes || taken_ + size >= end)) break;
     size += *next;
   }
-  std::string records = buffer_.substr(0, size);
-  buffer_.erase(0, size);
+  std::string records(untaken().substr(0, size));
+  skipped_ += size;
+  // A replica that lags has a full window here. It must not move all of that for each commit.
+  if (skipped_ >= untaken().size()) buffer_.erase(0, std::exchange(skipped_, 0));
   whole_ -= size;
   taken_ += size;
   return records;

@@ -74,15 +74,19 @@ class RecordReceiver {
   /// Where in the stream that which was taken ends.
   uint64_t taken() const { return taken_; }
   /// The end has come, and all is taken.
-  bool done() const { return finished_ && buffer_.empty(); }
+  bool done() const { return finished_ && untaken().empty(); }
   /// What to acknowledge.
   uint64_t received() const;
 
  private:
-  uint64_t expected_;   // offset of the next new byte
-  uint64_t taken_;      // offset of buffer_'s first
-  std::string buffer_;  // whole records, and then perhaps a part of one
-  size_t whole_ = 0;    // bytes of whole records in it
+  // Whole records, and then perhaps a part of one.
+  std::string_view untaken() const { return std::string_view(buffer_).substr(skipped_); }
+
+  uint64_t expected_;  // offset of the next new byte
+  uint64_t taken_;     // offset of the first untaken() byte
+  std::string buffer_;
+  size_t skipped_ = 0;  // bytes at the buffer's beginning that were taken
+  size_t whole_ = 0;    // bytes of whole records behind them
   bool finished_ = false;
 };
 
