@@ -5,11 +5,12 @@
 #include <cstdint>
 #include <cstring>
 
+#include "storage/base/equal_bytes.h"
+
 namespace syntropy {
 namespace {
 
 constexpr size_t kWordBytes = sizeof(uint64_t);
-constexpr size_t kCompareBlockBytes = 256;
 constexpr size_t kMaxSpliceOverhead = 3 * kMaxVarint64Bytes;
 constexpr uint64_t kSpliceIsLast = 1;
 constexpr uint64_t kSpliceResizes = 2;
@@ -23,43 +24,6 @@ constexpr size_t kLongMatchBytes = 32;
 constexpr size_t kMaxInStepBytes = 256;
 // A thorough search looks so far ahead in the old value.
 constexpr size_t kSearchWindowBytes = 4096;
-
-// How many bytes are equal from the beginnings on.
-size_t equal_prefix(std::string_view a, std::string_view b) {
-  const size_t size = std::min(a.size(), b.size());
-  size_t at = 0;
-  while (size - at >= kCompareBlockBytes &&
-         std::memcmp(a.data() + at, b.data() + at, kCompareBlockBytes) == 0) {
-    at += kCompareBlockBytes;
-  }
-  for (; size - at >= kWordBytes; at += kWordBytes) {
-    const uint64_t differs = load_le<uint64_t>(a.data() + at) ^ load_le<uint64_t>(b.data() + at);
-    if (differs != 0) return at + static_cast<size_t>(std::countr_zero(differs)) / 8;
-  }
-  while (at < size && a[at] == b[at]) ++at;
-  return at;
-}
-
-// How many bytes are equal from the ends back.
-size_t equal_suffix(std::string_view a, std::string_view b) {
-  const size_t size = std::min(a.size(), b.size());
-  const auto before = [](std::string_view text, size_t bytes) {
-    return text.data() + text.size() - bytes;
-  };
-  size_t at = 0;
-  while (size - at >= kCompareBlockBytes &&
-         std::memcmp(before(a, at + kCompareBlockBytes), before(b, at + kCompareBlockBytes),
-                     kCompareBlockBytes) == 0) {
-    at += kCompareBlockBytes;
-  }
-  for (; size - at >= kWordBytes; at += kWordBytes) {
-    const uint64_t differs = load_le<uint64_t>(before(a, at + kWordBytes)) ^
-                             load_le<uint64_t>(before(b, at + kWordBytes));
-    if (differs != 0) return at + static_cast<size_t>(std::countl_zero(differs)) / 8;
-  }
-  while (at < size && *before(a, at + 1) == *before(b, at + 1)) ++at;
-  return at;
-}
 
 // A stretch in which the values differ.
 struct Difference {
