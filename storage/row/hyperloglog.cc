@@ -4,9 +4,11 @@
 #include <bit>
 #include <cmath>
 #include <numbers>
+#include <optional>
 #include <utility>
 
 #include "storage/base/coding.h"
+#include "storage/base/equal_bytes.h"
 #include "storage/row/kinds.h"
 
 namespace syntropy {
@@ -424,11 +426,73 @@ void HyperLogLog::encode_sparse(std::string* out) const {
 
 namespace {
 
+bool is_too_full_to_be_sparse(const char* dense) {
+  constexpr uint64_t kEachByte = 0x0101010101010101;
+  size_t used = 0;
+  for (size_t at = 0; at < kDenseBytes && used <= kMostSparseRegisters; at += 6) {
+    const uint64_t eight =
+        unpack_eight(load_le<uint64_t>(dense + kSketchHeaderBytes - 2 + at) >> 16);
+    used += ((eight + 0x3F * kEachByte) >> 6 & kEachByte) * kEachByte >> 56;
+  }
+  return used > kMostSparseRegisters;
+}
+
+// Looks only at the registers whose bytes differ.
+std::string join_dense(std::string_view a, std::string_view b) {
+  std::string joined(a);
+  for (size_t at = kSketchHeaderBytes;;) {
+    at += equal_prefix(a.substr(at), b.substr(at));
+    if (at == a.size()) return joined;
+    const size_t first = (at - kSketchHeaderBytes) / 3 * 4;
+    for (size_t index = first; index < first + 4; ++index)
+      raise_dense(joined.data(), {index, dense_register(b.data(), index)});
+    at = kSketchHeaderBytes + (first / 4 + 1) * 3;
+  }
+}
+
+// Whether encode() gives these bytes, and they are sparse.
+bool is_canonical_sparse(std::string_view state) {
+  if (!state.starts_with(canonical_header(false))) return false;
+  size_t registers = 0;
+  size_t used = 0;
+  RegisterRun last{.value = SIZE_MAX};
+  for (size_t at = kSketchHeaderBytes; at < state.size();) {
+    const bool is_long = (state[at] & 0xC0) == 0x40;
+    if (is_long && at + 1 == state.size()) return false;
+    const RegisterRun run = read_run(state, &at);
+    if (is_long && run.length <= 0x40) return false;
+    if (run.value == last.value && (run.value == 0 || last.length != 4)) return false;
+    registers += run.length;
+    used += run.value != 0 ? run.length : 0;
+    last = run;
+  }
+  return registers == kRegisters && used <= kMostSparseRegisters;
+}
+
+// Goes through the runs of both. nullopt: the union is dense.
+std::optional<std::string> join_sparse(std::string_view a, std::string_view b) {
+  std::string joined = canonical_header(false);
+  size_t used = 0;
+  RegisterRun left, right, last;
+  for (size_t in_a = kSketchHeaderBytes, in_b = in_a; in_a < a.size() || left.length != 0;) {
+    if (left.length == 0) left = read_run(a, &in_a);
+    if (right.length == 0) right = read_run(b, &in_b);
+    const RegisterRun run{std::max(left.value, right.value), std::min(left.length, right.length)};
+    left.length -= run.length;
+    right.length -= run.length;
+    used += run.value != 0 ? run.length : 0;
+    if (run.value != last.value) append_run(std::exchange(last, {run.value, 0}), &joined);
+    last.length += run.length;
+  }
+  append_run(last, &joined);
+  return used <= kMostSparseRegisters ? std::optional(std::move(joined)) : std::nullopt;
+}
+
 Status check_registers(std::string_view state) {
+  if (is_canonical_sparse(state)) return {};
   // Any bytes are registers here, so a dense one that is too full to be sparse needs no decoding.
   if (state.size() == kSketchHeaderBytes + kDenseBytes &&
-      state.starts_with(canonical_header(true)) &&
-      kRegisters - count_dense(state.data())[0] > kMostSparseRegisters) {
+      state.starts_with(canonical_header(true)) && is_too_full_to_be_sparse(state.data())) {
     return {};
   }
   HyperLogLog registers;
@@ -437,6 +501,10 @@ Status check_registers(std::string_view state) {
 }
 
 std::string join_registers(std::string_view a, std::string_view b) {
+  if (HyperLogLog::is_dense(a) && HyperLogLog::is_dense(b)) return join_dense(a, b);
+  if (!HyperLogLog::is_dense(a) && !HyperLogLog::is_dense(b)) {
+    if (std::optional<std::string> joined = join_sparse(a, b)) return *std::move(joined);
+  }
   HyperLogLog registers;
   (void)registers.unite(a);
   (void)registers.unite(b);

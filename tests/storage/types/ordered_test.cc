@@ -316,6 +316,70 @@ TEST(HyperLogLog, AddingToTheEncodedFormGivesTheBytesOfThePlainWay) {
   }
 }
 
+TEST(HyperLogLog, JoinHasTheHigherOfEachRegister) {
+  SeededRandom random(1);
+  for (int round = 0; round < 150; ++round) {
+    HyperLogLog left;
+    for (uint64_t i = random.below(3000); i > 0; --i) left.add(std::to_string(random.next()));
+    HyperLogLog right = left;
+    HyperLogLog both = left;
+    constexpr uint64_t kMaxAdded[] = {10, 1500, 30'000};
+    for (uint64_t i = random.below(kMaxAdded[round % 3]); i > 0; --i) {
+      const std::string element = std::to_string(random.next());
+      (random.one_in(2) ? left : right).add(element);
+      both.add(element);
+    }
+    ASSERT_TRUE(kHyperLogLogRules.join(left.encode(), right.encode()) == both.encode());
+  }
+}
+
+TEST(HyperLogLog, OnlyTheCanonicalCodesOfASparseOneAreSound) {
+  const std::string header = HyperLogLog().encode().substr(0, 16);
+  const auto is_canonical = [](const std::string& state) {
+    HyperLogLog registers;
+    return registers.unite(state).ok() && registers.encode() == state;
+  };
+  // Each code with the number of its registers. A long run of zeros fills up the rest.
+  const std::pair<std::string, size_t> codes[] = {{{'\x00'}, 1},    {"\x3F", 64}, {"\x40\x3F", 64},
+                                                  {"\x40\x40", 65}, {"\x80", 1},  {"\x83", 4},
+                                                  {"\x87", 4},      {"\x84", 1},  {"\x40", 0}};
+  SeededRandom random(1);
+  int sound = 0;
+  for (int round = 0; round < 2000; ++round) {
+    std::string state = header;
+    size_t rest = HyperLogLog::kRegisters - (random.one_in(10) ? 0 : 1);
+    for (uint64_t i = random.below(5); i > 0; --i) {
+      const auto& [code, registers] = codes[random.below(std::size(codes))];
+      state += code;
+      rest -= registers;
+    }
+    state.insert(random.one_in(2) ? header.size() : state.size(),
+                 {static_cast<char>(0x40 | rest >> 8), static_cast<char>(rest)});
+    ASSERT_EQ(kHyperLogLogRules.check(state).ok(), is_canonical(state)) << round;
+    sound += is_canonical(state);
+  }
+  EXPECT_GT(sound, 200);
+}
+
+TEST(HyperLogLog, TheNumberOfUsedRegistersDecidesTheEncoding) {
+  std::string dense = HyperLogLog().encode().substr(0, 16) + std::string(12'288, '\0');
+  dense[4] = 0;
+  // Each step sets one more register, from the last one back.
+  for (size_t used = 1; used <= 1501; ++used) {
+    const size_t bit = 6 * (HyperLogLog::kRegisters - used) + used % 5;
+    dense[16 + bit / 8] = static_cast<char>(dense[16 + bit / 8] | 1 << bit % 8);
+    if (used < 1500) continue;
+    EXPECT_EQ(kHyperLogLogRules.check(dense).ok(), used > 1500);
+    // Runs of four registers, of the values 1 and 2 by turns, and then zeros.
+    std::string sparse = HyperLogLog().encode().substr(0, 16);
+    for (size_t i = 0; i < 1500; i += 4) sparse += i % 8 == 0 ? '\x83' : '\x87';
+    if (used > 1500) sparse += '\x88';
+    const size_t rest = HyperLogLog::kRegisters - used - 1;
+    sparse += {static_cast<char>(0x40 | rest >> 8), static_cast<char>(rest)};
+    EXPECT_EQ(kHyperLogLogRules.check(sparse).ok(), used == 1500);
+  }
+}
+
 TEST(HyperLogLog, AStoredOneHasTheRegistersOfAllItsElements) {
   MergingNode node(1);
   SeededRandom random(1);
