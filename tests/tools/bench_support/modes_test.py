@@ -107,7 +107,7 @@ class Modes(unittest.TestCase):
         cls.large = [pool.submit(bench, "--large-values", "--filter", ",".join(cls.CASES[at::2]))
                      for at in range(2)]
         cls.runs = {name: pool.submit(bench, *arguments) for name, arguments in {
-            "replica": ("--replica", "--filter", "p16,fill"),
+            "replica": ("--replica", "--filter", "p16,hset-10,fill"),
             "disk": ("--larger-than-memory", "--memory-limit", "0"),
             "sizes": ("--sizes", "--filter", "hash"),
             "recovery": ("--recovery", "--filter", "hset-100", "--seconds", "0.2"),
@@ -134,7 +134,7 @@ class Modes(unittest.TestCase):
             self.assertGreater(row["syntropy"][0]["longest"], 0)
 
     def test_a_replica_follows_and_is_filled(self):
-        self.assertEqual(list(self.rows("replica")), ["set p16", "fill"])
+        self.assertEqual(list(self.rows("replica")), ["set p16", "hset-10 p16", "fill"])
 
     def test_a_store_is_loaded_overwritten_and_read(self):
         rows = self.rows("disk")

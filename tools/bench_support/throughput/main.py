@@ -37,7 +37,7 @@ MODES = {
     "--larger-than-memory": Mode(larger_than_memory.measure, (KVROCKS,),
                                  "load, overwrite and get four million values of 1 KiB (as root)"),
     "--sizes": Mode(sizes.measure, (VALKEY, KVROCKS), "an element's bytes on disk and in memory"),
-    "--replica": Mode(replica.measure, (VALKEY, KVROCKS), "set with a replica; fill an empty one"),
+    "--replica": Mode(replica.measure, (VALKEY, KVROCKS), "write with a replica; fill a new one"),
     "--large-values": Mode(large_values.measure, (REDIS,),
                            "single commands on a large value, and how long other clients wait"),
     "--recovery": Mode(recovery.measure, tuple(PEERS),

@@ -1,11 +1,11 @@
-"""tools/bench --replica: SET on a primary with one replica, and the filling of an empty replica.
+"""tools/bench --replica: writes on a primary with one replica, and the filling of an empty replica.
 
 Syntropy's two nodes form a cluster. The peers' replicas are told SLAVEOF.
 """
 
 import contextlib
 import time
-from typing import Any
+from typing import Any, Callable
 
 from bench_support.shared import report
 from bench_support.shared.cluster import HOST, SETTLE_S, free_port_pair
@@ -14,16 +14,19 @@ from bench_support.shared.load import Sample
 from bench_support.shared.program import BenchError
 from bench_support.shared.repeats import in_turn
 from bench_support.shared.servers import Server
-from bench_support.throughput import tables
+from bench_support.throughput import in_memory, tables
 from bench_support.throughput.contenders import BUILDS, KVROCKS, VALKEY, Contender, write_back
 from bench_support.throughput.turns import (Bench, Measurement, Measurements, on_all, take_turn,
                                             take_turns)
-from bench_support.throughput.workloads import matches
+from bench_support.throughput.workloads import WORKLOADS, Case, matches
 from harness.server import wait_until
 
 SET = "SET k:{k} {v}"
 SET_KEYS, FILL_KEYS = 1_000_000, 2_000_000
 CATCH_UP_S = 900
+# Workloads of workloads.py. They run at pipeline 16, and --filter chooses them by their names.
+COLLECTION_WRITES = ("hset-10", "hset-100", "hincrby", "sadd-srem", "zadd-100", "rpush-lpop",
+                     "pfadd")
 
 
 def node_of(bench: Bench, contender: Contender) -> Server:
@@ -36,21 +39,29 @@ def node_of(bench: Bench, contender: Contender) -> Server:
     return server
 
 
-def start_primaries(bench: Bench, stack: contextlib.ExitStack, keys: int) -> list[Server]:
-    """One for each contender, with so many keys. `stack` ends them."""
-    def fill(server: Server) -> None:
+def start_primaries(bench: Bench, stack: contextlib.ExitStack,
+                    fill: Callable[[Server], None]) -> list[Server]:
+    """One for each contender, with the data that `fill` writes. `stack` ends them."""
+    def prepare(server: Server) -> None:
         if server.name in BUILDS:
             server.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
             wait_until(lambda: b"cluster_state:ok" in server.ask("CLUSTER", "INFO"), SETTLE_S,
                        "the primary serves")
-        bench.generator.run(server, once_each(SET, keys))
-        write_back(server)
+        fill(server)
         server.sync_files()
 
-    report.progress(f"filling the primaries with {keys:,} keys")
+    report.progress("filling the primaries")
     primaries = [stack.enter_context(node_of(bench, one)) for one in bench.contenders]
-    on_all(primaries, fill)
+    on_all(primaries, prepare)
     return primaries
+
+
+def strings_of(bench: Bench, keys: int) -> Callable[[Server], None]:
+    def fill(server: Server) -> None:
+        bench.generator.run(server, once_each(SET, keys))
+        write_back(server)
+
+    return fill
 
 
 def introduce(primary: Server, replica: Server) -> tuple[object, ...]:
@@ -80,31 +91,60 @@ def catch_up(primary: Server, replica: Server) -> None:
     wait_until(has_all, CATCH_UP_S, f"the replica of {primary.name} has all keys")
 
 
-def measure_sets(bench: Bench, pipelines: list[int]) -> list[dict[str, Any]]:
+def add_replicas(bench: Bench, stack: contextlib.ExitStack,
+                 primaries: list[Server]) -> list[tuple[Server, Server]]:
+    """Each primary with a new replica that has all its keys. `stack` ends the replicas."""
+    teams = [(primary, stack.enter_context(node_of(bench, one)))
+             for primary, one in zip(primaries, bench.contenders)]
+    for primary, replica in teams:
+        replica.ask(*introduce(primary, replica))
+    for primary, replica in teams:
+        catch_up(primary, replica)
+        write_back(replica)
+    return teams
+
+
+def measure_writes(bench: Bench, label: str, teams: list[tuple[Server, Server]], load: Load,
+                   before_turn: Callable[[Server], None] = lambda _: None) -> Measurements:
     """A turn lasts until the replica has its last write. Both nodes' work is counted."""
+    def turn(primary: Server, repeat: int) -> Sample:
+        before_turn(primary)
+        sample = bench.generator.run(primary, bench.turn_of(load, repeat))
+        began = time.monotonic()
+        catch_up(*next(team for team in teams if team[0] is primary))
+        seconds = sample["seconds"] + time.monotonic() - began
+        return {**sample, "seconds": seconds, "rps": sample["requests"] / seconds}
+
+    return take_turns(label, teams, bench.options.repeats, turn)
+
+
+def measure_sets(bench: Bench, pipelines: list[int]) -> list[dict[str, Any]]:
     keys = bench.scaled(SET_KEYS)
     table = tables.RateTable([one.name for one in bench.contenders], in_memory=VALKEY)
     with contextlib.ExitStack() as stack:
-        primaries = start_primaries(bench, stack, keys)
-        replicas = {one.name: stack.enter_context(node_of(bench, one)) for one in bench.contenders}
-        teams = [(primary, replicas[primary.name]) for primary in primaries]
-        for primary, replica in teams:
-            replica.ask(*introduce(primary, replica))
-        for primary, replica in teams:
-            catch_up(primary, replica)
-            write_back(replica)
+        teams = add_replicas(bench, stack, start_primaries(bench, stack, strings_of(bench, keys)))
         for pipeline in pipelines:
-            def turn(primary: Server, repeat: int) -> Sample:
-                load = Load((SET,), keys, pipeline=pipeline)
-                sample = bench.generator.run(primary, bench.turn_of(load, repeat))
-                began = time.monotonic()
-                catch_up(primary, replicas[primary.name])
-                seconds = sample["seconds"] + time.monotonic() - began
-                return {**sample, "seconds": seconds, "rps": sample["requests"] / seconds}
-
             label = f"set p{pipeline}"
-            table.add(label, take_turns(label, teams, bench.options.repeats, turn),
-                      tables.REPLICA_GOALS)
+            load = Load((SET,), keys, pipeline=pipeline)
+            table.add(label, measure_writes(bench, label, teams, load), tables.REPLICA_GOALS)
+    return table.finish(bench.options.paired)
+
+
+def measure_collection(bench: Bench, case: Case) -> Measurements:
+    data = in_memory.scaled_data(bench, case.data)
+    with contextlib.ExitStack() as stack:
+        primaries = start_primaries(bench, stack, lambda one: in_memory.fill(bench, one, data))
+        teams = add_replicas(bench, stack, primaries)
+        return measure_writes(
+            bench, case.label, teams, in_memory.load_of(bench, case),
+            lambda primary: in_memory.send_to_each_key(bench, primary, data, case.workload.reset))
+
+
+def measure_collections(bench: Bench, tests: list[str]) -> list[dict[str, Any]]:
+    table = tables.RateTable([one.name for one in bench.contenders], in_memory=VALKEY)
+    for test in tests:
+        case = Case("everysec", test, WORKLOADS[test].data.value_bytes, 16)
+        table.add(case.label, measure_collection(bench, case), tables.NO_GOALS)
     return table.finish(bench.options.paired)
 
 
@@ -137,7 +177,7 @@ def measure_filling(bench: Bench) -> list[dict[str, Any]]:
                              ("seconds", "a second", "us a request", "bytes a request"), VALKEY)
     measured: Measurements = {one.name: Measurement() for one in bench.contenders}
     with contextlib.ExitStack() as stack:
-        primaries = start_primaries(bench, stack, bench.scaled(FILL_KEYS))
+        primaries = start_primaries(bench, stack, strings_of(bench, bench.scaled(FILL_KEYS)))
         for repeat in range(bench.options.repeats):
             report.progress(f"fill: round {repeat + 1} of {bench.options.repeats}")
             for contender, primary in in_turn(list(zip(bench.contenders, primaries)), repeat):
@@ -150,6 +190,9 @@ def measure(bench: Bench) -> dict[str, Any]:
     """Prints the tables. Returns all samples."""
     pipelines = [n for n in (1, 16) if matches({"set", f"p{n}"}, bench.options.filter)]
     rows = measure_sets(bench, pipelines) if pipelines else []
+    tests = [test for test in COLLECTION_WRITES
+             if matches({test, *test.split("-"), "collections"}, bench.options.filter)]
+    rows += measure_collections(bench, tests) if tests else []
     rows += measure_filling(bench) if matches({"fill"}, bench.options.filter) else []
     if not rows:
         raise BenchError("no row is left by --filter")
