@@ -18,16 +18,9 @@ size_t spliced_bytes(size_t bytes, Splices splices) {
 }
 
 void write_spliced(std::string_view before, Splices splices, std::span<char> room) {
-  const auto write = [&room](std::string_view bytes) {
+  for_each_stretch(before, splices, [&room](std::string_view bytes) {
     room = room.subspan(bytes.copy(room.data(), room.size()));
-  };
-  size_t from = 0;
-  for (const Splice& splice : splices) {
-    write(before.substr(from, splice.offset - from));
-    write(splice.added);
-    from = splice.offset + splice.dropped;
-  }
-  write(before.substr(from));
+  });
   assert(room.empty());
 }
 

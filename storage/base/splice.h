@@ -22,6 +22,18 @@ using Splices = std::span<const Splice>;
 /// How long a value of `bytes` is after the splices.
 size_t spliced_bytes(size_t bytes, Splices splices);
 
+/// Shows the new value to `visit`, stretch by stretch.
+template <class Visit>
+void for_each_stretch(std::string_view before, Splices splices, const Visit& visit) {
+  size_t from = 0;
+  for (const Splice& splice : splices) {
+    visit(before.substr(from, splice.offset - from));
+    visit(splice.added);
+    from = splice.offset + splice.dropped;
+  }
+  visit(before.substr(from));
+}
+
 /// Fills `room` with the first bytes of the new value, which has at least so many.
 void write_spliced(std::string_view before, Splices splices, std::span<char> room);
 

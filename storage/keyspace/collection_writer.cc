@@ -61,7 +61,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
     if (edited.living == 0 && !terms_.has_copies) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-    } else if (!fits_row(bytes, edited.count)) {
+    } else if (!fits_row(bytes, edited.count) || resends_too_much(bytes, splices)) {
       return false;
     } else if (present) {
       splice(splices, bytes, edited.count, index);
@@ -82,13 +82,10 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
 // The new row has `bytes` and `count` elements. `index` is of the old row, or none.
 void CollectionWriter::splice(Splices splices, size_t bytes, uint32_t count,
                               const ElementIndex& index) {
-  // A block can be changed in place only while its room stays the same.
-  const size_t needed = memo_room_of_collection(owner_.kind, bytes, count);
-  const size_t room = at_.row->memo_room();
-  const bool keeps_room = needed <= room && room <= 2 * needed;
+  const size_t room = memo_room_after(*at_.row.get(), owner_.kind, bytes, count);
   ElementIndex::Buffer buffer;
   const std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
-  store_.splice_row(at_, splices, {memo, keeps_room ? room : needed});
+  store_.splice_row(at_, splices, {memo, room});
 }
 
 size_t CollectionWriter::change_parts(const RowView& present, std::span<ElementChange> changes) {
@@ -187,6 +184,15 @@ Version CollectionWriter::renew_head() {
 
 bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
   return store_.shared().part_limits.fits_row(owner_.kind, elements, bytes, terms_.has_copies);
+}
+
+// The row has `bytes` after the splices.
+bool CollectionWriter::resends_too_much(size_t bytes, Splices splices) const {
+  if (!terms_.has_copies || !at_.row) return false;
+  for (const Splice& splice : splices) bytes -= splice.added.size();
+  const PartLimits& limits = store_.shared().part_limits;
+  return bytes > limits.replicated_unchanged_bytes &&
+         at_.row->times_spliced() >= limits.replicated_changes;
 }
 
 void CollectionWriter::spread(RowView row) {

@@ -24,6 +24,15 @@ inline size_t memo_room_of_collection(RowKind kind, size_t row_bytes, uint32_t c
   return count * (ElementIndex::kBytesPerElement + (has_scores(kind) ? 1 : 0));
 }
 
+/// The same for the row of `block` after a change. A block can be changed in place only while its room
+/// stays the same.
+inline size_t memo_room_after(const RowBlock& block, RowKind kind, size_t row_bytes,
+                              uint32_t count) {
+  const size_t needed = memo_room_of_collection(kind, row_bytes, count);
+  const size_t room = block.memo_room();
+  return needed <= room && room <= 2 * needed ? room : needed;
+}
+
 /// The room for a row, which need not be checked.
 inline size_t memo_room_of(const RowView& row) {
   if (row.kind == RowKind::kSketch) return sizeof(uint64_t);

@@ -88,6 +88,11 @@ struct PartLimits {
   size_t replicated_elements = 128;
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
+  /// There a change also spreads a collection if it leaves more bytes of the row as they were. From here
+  /// on, sending and merging those bytes takes longer than a change of parts...
+  size_t replicated_unchanged_bytes = size_t{4} << 10;
+  /// ...but only after so many changes of the cached row. They have then cost as much as spreading does.
+  size_t replicated_changes = 16;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.

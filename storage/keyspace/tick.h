@@ -311,7 +311,7 @@ class Tick {
   /// listener has to hear of that, nothing will be written. fingerprint() doesn't show those keys then.
   void drop_transient_writes() { commit_.drop_transient_writes(); }
   /// Bytes of rows waiting for commit(): the caller commits early when they grow large.
-  size_t pending_bytes() const { return rows_.overlay().bytes() + rows_.records().bytes(); }
+  size_t pending_bytes() const { return rows_.pending_bytes(); }
 
   /// Becomes CommitView::key_changes(). Commands add their events if wants_events(); a rollback takes them back.
   KeyChanges& key_changes() { return store_.changes(); }

@@ -223,6 +223,7 @@ void TickRows::release_rows() {
 void TickRows::clear() {
   overlay_.clear();
   records_.clear();
+  logged_bytes_ = 0;
   follows_log_ = false;
   forget_located();
   located_.row = RowRef();

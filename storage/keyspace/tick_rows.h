@@ -74,6 +74,9 @@ class TickRows {
   void set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
+  /// Notes bytes that the commit will have to hold, though no overlay has them. They count until clear().
+  void add_logged_bytes(size_t bytes) { logged_bytes_ += bytes; }
+  size_t pending_bytes() const { return overlay_.bytes() + records_.bytes() + logged_bytes_; }
 
   // Part records (storage/row/part_records.h) are cached, committed and rolled back as rows are.
   /// Empty: there is none.
@@ -153,6 +156,7 @@ class TickRows {
   RowCache& cache_;
   Overlay overlay_;
   Overlay records_;
+  size_t logged_bytes_ = 0;
   const EngineSnapshot* snapshot_ = nullptr;
   FrozenReads frozen_reads_ = FrozenReads::kStored;
   bool follows_log_ = false;

@@ -244,11 +244,12 @@ void TickStore::splice_row(RowPlace& at, Splices splices) {
 
 void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   const RowBlock& row = *at.row.get();
-  // The replication log needs the whole row, so the first change makes the working copy at once.
-  const bool is_whole =
-      (shared_.has_copies() && !at.written) || row.value_bytes() < RowBlock::kMinPartialBytes;
+  const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
+  // The replication log gets the whole row.
+  if (block->is_partial() && !at.written && shared_.has_copies())
+    rows_.add_logged_bytes(block->value_bytes());
   write_block(at, std::move(block));
 }
 

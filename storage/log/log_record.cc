@@ -25,18 +25,28 @@ void LogRecordBuilder::begin() {
   record_.push_back(static_cast<char>(kLogRecordFormat));
 }
 
-void LogRecordBuilder::add_key_and_value(uint8_t item, std::string_view key,
-                                         std::string_view value) {
+void LogRecordBuilder::begin_item(uint8_t item, std::string_view key, size_t value_bytes) {
   begin();
   record_.push_back(static_cast<char>(item));
   put_varint32(&record_, static_cast<uint32_t>(key.size()));
   record_.append(key);
-  put_varint32(&record_, static_cast<uint32_t>(value.size()));
+  put_varint32(&record_, static_cast<uint32_t>(value_bytes));
+}
+
+void LogRecordBuilder::add_key_and_value(uint8_t item, std::string_view key,
+                                         std::string_view value) {
+  begin_item(item, key, value.size());
   record_.append(value);
 }
 
 void LogRecordBuilder::add_row(std::string_view row_key, std::string_view row_value) {
   add_key_and_value(kRowItem, row_key, row_value);
+}
+
+void LogRecordBuilder::add_spliced_row(std::string_view row_key, std::string_view before,
+                                       Splices splices) {
+  begin_item(kRowItem, row_key, spliced_bytes(before.size(), splices));
+  for_each_stretch(before, splices, [this](std::string_view bytes) { record_.append(bytes); });
 }
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {

@@ -34,6 +34,7 @@
 #include <string_view>
 
 #include "storage/base/coding.h"
+#include "storage/base/splice.h"
 #include "storage/base/status.h"
 #include "storage/row/version.h"
 
@@ -50,6 +51,8 @@ class LogRecordBuilder {
   /// Room for items of so many bytes altogether, if the caller can tell.
   void reserve(size_t bytes) { record_.reserve(kLogRecordHeaderBytes + 1 + bytes); }
   void add_row(std::string_view row_key, std::string_view row_value);
+  /// add_row() of the value `before` after the splices.
+  void add_spliced_row(std::string_view row_key, std::string_view before, Splices splices);
   void add_flush(uint16_t physical_db, HlcStamp stamp);
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
@@ -64,6 +67,7 @@ class LogRecordBuilder {
 
  private:
   void begin();
+  void begin_item(uint8_t item, std::string_view key, size_t value_bytes);
   void add_key_and_value(uint8_t item, std::string_view key, std::string_view value);
 
   std::string record_;

@@ -6,9 +6,11 @@
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/checked_row.h"
+#include "storage/keyspace/row_memo.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
+#include "storage/merge/successor.h"
 #include "storage/row/collection.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"
@@ -96,6 +98,10 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   if (!key.ok()) return key.status();
   Result<RowView> row = decode_row(row_value);
   if (!row.ok()) return row.status();
+  if (take_successor(row_key, row_value, *row)) {
+    if (!rows_.ok()) return rows_.outcome();
+    return true;
+  }
   Status checked = check_row(*key, *row);
   if (checked.ok()) checked = check_stamp(*newest_stamp_of(*row), "row");
   if (checked.ok() && is_library_row(row_key)) checked = check_library_row(row_key, *row);
@@ -143,6 +149,29 @@ Result<bool> RowMerger::merge_news(std::string_view row_key, std::string_view ro
   }
   if (!rows_.ok()) return rows_.outcome();
   return changed;
+}
+
+// `row` is `row_value` decoded. False: nothing is written, and the full merge has to decide.
+bool RowMerger::take_successor(std::string_view row_key, std::string_view row_value,
+                               const RowView& row) {
+  if (!is_collection(row.kind) || is_spread(row) || has_subkey(row_key)) return false;
+  const Result<RowPlace*> place = store_.locate_given(row_key);
+  if (!place.ok() || !(*place)->row || !check_stamp(row.version.stamp, "row").ok()) return false;
+  RowPlace& at = **place;
+  const RowBlock& stored = *at.row.get();
+  const HlcStamp flushed = databases_.flush_stamp(at.db);
+  if (row.version.stamp <= flushed || has_older_elements(row, flushed)) return false;
+  const Result<RowView> present = decode_row(stored.value());
+  if (!present.ok() || present->kind != row.kind || !check_payload(stored, *present).ok())
+    return false;
+  if (stored.value() == row_value) return false;
+
+  const std::optional<Succession> found = find_succession(stored.value(), row_value);
+  if (!found) return false;
+  follow_clocks_of(row);
+  store_.splice_row(at, {found->splices.data(), found->splices.size()},
+                    {{}, memo_room_after(stored, row.kind, row_value.size(), found->count)});
+  return true;
 }
 
 // Elements of a collection that a flush has killed go as well. The result may point into `buffer`.

@@ -58,6 +58,7 @@ class RowMerger {
  private:
   Result<bool> merge_news(std::string_view row_key, std::string_view row_value, Deletions deletions,
                           HlcStamp purged);
+  bool take_successor(std::string_view row_key, std::string_view row_value, const RowView& row);
   std::string_view without_flushed(std::string_view row, uint16_t physical_db,
                                    std::string* buffer) const;
   void follow_clocks_of(const RowView& row);

@@ -63,38 +63,6 @@ std::string without_dead_parts(const RowView& element, Counter counter, const Co
   return row;
 }
 
-// An element that both have.
-void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
-                   const CollectionHead& right, std::string* out) {
-  if (a.version != b.version) {
-    // What the other side has seen, it has replaced: the other one counts, though it may have a lower
-    // version, as a counter has that begins where a forgotten tombstone was.
-    const bool a_is_replaced = right.has_seen(a);
-    const bool b_is_replaced = left.has_seen(b);
-    if (a_is_replaced == b_is_replaced) return merge(a, b, out);
-    return encode_row(a_is_replaced ? b : a, out);
-  }
-  if (!is_counter(a.kind) || a.kind != b.kind) return merge(a, b, out);
-  const Result<Counter> ours = parse_counter(a);
-  const Result<Counter> theirs = parse_counter(b);
-  if (!ours.ok() || !theirs.ok() || ours->base != theirs->base) return merge(a, b, out);
-  const std::string l = without_dead_parts(a, *ours, right, *theirs);
-  const std::string r = without_dead_parts(b, *theirs, left, *ours);
-  merge(*decode_row(l), *decode_row(r), out);
-}
-
-CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
-  CollectionHead joined = a;
-  joined.cleared = std::max(a.cleared, b.cleared);
-  if (std::pair(b.expiry_version, b.expires_at_ms) > std::pair(a.expiry_version, a.expires_at_ms)) {
-    joined.expiry_version = b.expiry_version;
-    joined.expires_at_ms = b.expires_at_ms;
-  }
-  joined.purged = std::max(a.purged, b.purged);
-  for (const Version& version : b.seen) joined.see(version);
-  return joined;
-}
-
 void join(const RowView& a, const CollectionView& left, const RowView& b,
           const CollectionView& right, std::string* out) {
   CollectionHead head = join_heads(left.head, right.head);
@@ -119,7 +87,9 @@ void join(const RowView& a, const CollectionView& left, const RowView& b,
     const int order = !has_right ? -1 : !has_left ? 1 : l.name.compare(r.name);
     if (order < 0) keep_news(l, right.head);
     if (order > 0) keep_news(r, left.head);
-    if (order == 0) {
+    if (order == 0 && l.value == r.value) {
+      add_unless_cleared(l, head.cleared, &builder);
+    } else if (order == 0) {
       merged.clear();
       join_elements(l.row(), left.head, r.row(), right.head, &merged);
       add_unless_cleared({l.name, merged}, head.cleared, &builder);
@@ -236,6 +206,23 @@ Result<CollectionView> parse_collection(const RowView& row) {
   return view;
 }
 
+Result<RowView> check_element(const RowView& row, const CollectionHead& head,
+                              const ElementView& element) {
+  Result<RowView> value = decode_row(element.value);
+  if (!value.ok()) return value.status();
+  if (!is_element(value->kind)) {
+    return ill_formed("an element is neither a string nor a counter");
+  }
+  if (!is_element_of(row.kind, *value)) {
+    return ill_formed("an element is not of its type");
+  }
+  const Result<HlcStamp> newest = newest_stamp_of(*value);
+  if (!newest.ok()) return newest.status();
+  if (*newest > row.version.stamp) return ill_formed("an element is newer than its row");
+  if (value->version <= head.cleared) return ill_formed("an element that was cleared");
+  return value;
+}
+
 Status check_collection(const RowView& row) {
   const Result<CollectionView> view = parse_collection(row);
   if (!view.ok()) return view.status();
@@ -249,18 +236,8 @@ Status check_collection(const RowView& row) {
     if (!reader.next(&element)) return ill_formed("an element is truncated");
     if (last && *last >= element.name) return ill_formed("elements out of order");
     last = element.name;
-    const Result<RowView> value = decode_row(element.value);
+    const Result<RowView> value = check_element(row, view->head, element);
     if (!value.ok()) return value.status();
-    if (!is_element(value->kind)) {
-      return ill_formed("an element is neither a string nor a counter");
-    }
-    if (!is_element_of(row.kind, *value)) {
-      return ill_formed("an element is not of its type");
-    }
-    const Result<HlcStamp> newest = newest_stamp_of(*value);
-    if (!newest.ok()) return newest.status();
-    if (*newest > row.version.stamp) return ill_formed("an element is newer than its row");
-    if (value->version <= view->head.cleared) return ill_formed("an element that was cleared");
     again.add(element.name, element.value, *value);
   }
   // One form only per meaning, so that rows that say the same are equal byte for byte.
@@ -433,6 +410,37 @@ void drop_purged(const RowView& row, HlcStamp purged, std::string* out) {
     head.purged = 0;
   }
   builder.finish(row.kind, row.version, std::move(head), out);
+}
+
+void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
+                   const CollectionHead& right, std::string* out) {
+  if (a.version != b.version) {
+    // What the other side has seen, it has replaced: the other one counts, though it may have a lower
+    // version, as a counter has that begins where a forgotten tombstone was.
+    const bool a_is_replaced = right.has_seen(a);
+    const bool b_is_replaced = left.has_seen(b);
+    if (a_is_replaced == b_is_replaced) return merge(a, b, out);
+    return encode_row(a_is_replaced ? b : a, out);
+  }
+  if (!is_counter(a.kind) || a.kind != b.kind) return merge(a, b, out);
+  const Result<Counter> ours = parse_counter(a);
+  const Result<Counter> theirs = parse_counter(b);
+  if (!ours.ok() || !theirs.ok() || ours->base != theirs->base) return merge(a, b, out);
+  const std::string l = without_dead_parts(a, *ours, right, *theirs);
+  const std::string r = without_dead_parts(b, *theirs, left, *ours);
+  merge(*decode_row(l), *decode_row(r), out);
+}
+
+CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b) {
+  CollectionHead joined = a;
+  joined.cleared = std::max(a.cleared, b.cleared);
+  if (std::pair(b.expiry_version, b.expires_at_ms) > std::pair(a.expiry_version, a.expires_at_ms)) {
+    joined.expiry_version = b.expiry_version;
+    joined.expires_at_ms = b.expires_at_ms;
+  }
+  joined.purged = std::max(a.purged, b.purged);
+  for (const Version& version : b.seen) joined.see(version);
+  return joined;
 }
 
 void merge_collections(const RowView& a, const RowView& b, std::string* out) {

@@ -172,6 +172,9 @@ Result<CollectionView> parse_collection(const RowView& row);
 
 /// Looks at every element as well.
 Status check_collection(const RowView& row);
+/// What check_collection() asks of each element by itself. `head` is that of `row`. Gives it decoded.
+Result<RowView> check_element(const RowView& row, const CollectionHead& head,
+                              const ElementView& element);
 
 /// Whether the collection has an element that is no tombstone and newer than the flush of its
 /// database with that stamp. Expiry apart. True of a spread one: only its parts can tell.
@@ -232,6 +235,11 @@ std::optional<std::string> outlast_clearing(const RowView& element, Version clea
 
 /// merge() where one of the rows, or both, is_collection().
 void merge_collections(const RowView& a, const RowView& b, std::string* out);
+/// Its steps for two rows of one kind: their heads, without `spread`...
+CollectionHead join_heads(const CollectionHead& a, const CollectionHead& b);
+/// ...and an element that both have. Appends it to `out`. `left` is the head of the row that has `a`.
+void join_elements(const RowView& a, const CollectionHead& left, const RowView& b,
+                   const CollectionHead& right, std::string* out);
 
 /// Appends the row to `out`, without what is as old as `cleared`.
 void clear_collection(const RowView& row, Version cleared, std::string* out);

@@ -271,8 +271,9 @@ void Clients::change_element(Tick& tick, const std::string& key, Write* write) {
     return;
   }
   const uint64_t number = 1 + world_.random().below(60);
-  const std::string value =
-      kind == RowKind::kHash ? std::string(number, 'v') : encode_score(static_cast<double>(number));
+  const size_t padding = world_.options().long_rows ? 900 : 0;
+  const std::string value = kind == RowKind::kHash ? std::string(padding + number, 'v')
+                                                   : encode_score(static_cast<double>(number));
   ElementChange change;
   change.name = name;
   const bool is_set = kind == RowKind::kSet;

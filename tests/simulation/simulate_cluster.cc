@@ -35,6 +35,7 @@ struct Arguments {
   bool moves = false;
   bool disks = false;
   bool long_writes = false;
+  bool long_rows = false;
   bool few_primaries = false;
   bool strict = false;
   bool set = false;
@@ -48,6 +49,7 @@ bool parse(int count, char** words, Arguments* arguments) {
                        : word == "--moves"         ? &arguments->moves
                        : word == "--disks"         ? &arguments->disks
                        : word == "--long-writes"   ? &arguments->long_writes
+                       : word == "--long-rows"     ? &arguments->long_rows
                        : word == "--few-primaries" ? &arguments->few_primaries
                        : word == "--strict"        ? &arguments->strict
                        : word == "--set"           ? &arguments->set
@@ -114,8 +116,8 @@ int main(int count, char** words) {
     std::fprintf(
         stderr,
         "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
-        " [--keep-going] [--moves] [--disks] [--long-writes] [--few-primaries] [--strict]"
-        " [--set]\n");
+        " [--keep-going] [--moves] [--disks] [--long-writes] [--long-rows] [--few-primaries]"
+        " [--strict] [--set]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -131,6 +133,7 @@ int main(int count, char** words) {
     options.moves = arguments.moves;
     options.disks = arguments.disks;
     options.long_writes = arguments.long_writes;
+    options.long_rows = arguments.long_rows;
     options.few_primaries = arguments.few_primaries;
     options.strict = arguments.strict;
     Simulation simulation(arguments.set ? as_replica_set(options) : options);

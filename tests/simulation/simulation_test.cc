@@ -67,6 +67,13 @@ TEST_F(ClusterSimulation, LongWritesStayWhole) {
   }
 }
 
+TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
+  for (uint64_t seed = 1; seed <= quick_share(6); ++seed) {
+    Simulation simulation({.seed = seed, .long_rows = true});
+    ASSERT_EQ(simulation.run(), "") << "replay: simulate_cluster --long-rows --seed " << seed;
+  }
+}
+
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   uint64_t ordered = 0;
   for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {

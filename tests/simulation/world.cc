@@ -41,6 +41,11 @@ World::World(const SimulationOptions& options)
   settings_.backlog_bytes = random_.one_in(2) ? 32 * 1024 : 4 * 1024;
   // In two runs of three, collections are spread: at once, or when they have some elements.
   if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
+  if (options.long_rows) {
+    settings_.part_limits = {};
+    if (options.seed % 3 != 0) settings_.part_limits.replicated_unchanged_bytes = SIZE_MAX;
+    settings_.backlog_bytes *= 8;
+  }
   if (options.long_writes) {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
     settings_.spool_step_ms = 20 + 40 * (options.seed % 4);

@@ -52,7 +52,7 @@ void write_database_order(TickStore& store) {
 
 Status apply_database_order(TickStore& store) {
   const Overlay::Entry* changed = nullptr;
-  store.rows().overlay().for_each([&](const Overlay::Entry& entry) {
+  store.rows().overlay().for_each_as_written([&](const Overlay::Entry& entry) {
     if (entry.db == kLibraryDb && entry.current->key() == database_order_row_key())
       changed = &entry;
   });

@@ -50,6 +50,21 @@ void put_entry(EngineBatch& batch, Overlay::Entry& entry, PriorValue prior) {
   batch.replace_block(&entry, prior);
 }
 
+// About what the written rows take in a record of the replication log.
+template <class Rows>
+size_t log_item_bytes(const Rows& rows) {
+  constexpr size_t kItemOverhead = 16;
+  size_t bytes = 0;
+  for (const auto& [position, entry] : rows)
+    bytes += kItemOverhead + entry->current->key().size() + entry->current->value_bytes();
+  return bytes;
+}
+
+void log_row(LogRecordBuilder& record, const RowBlock& row) {
+  if (!row.is_partial()) return record.add_row(row.key(), row.value());
+  record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
+}
+
 }  // namespace
 
 void TickCommit::change_log(LogChange change) {
@@ -76,9 +91,8 @@ void TickCommit::drop_transient_writes() {
 Result<bool> TickCommit::write() {
   rows_.overlay().prefetch();
   rows_.release_rows();
-  // Events are derived from the rows before and after, once these are written. The replication log
-  // holds whole rows.
-  if (shared_.interest.in_events != 0 || shared_.has_copies()) {
+  // Events are derived from the rows before and after, once these are written.
+  if (shared_.interest.in_events != 0) {
     rows_.overlay().make_whole();
   } else {
     rows_.overlay().join_splices();
@@ -238,7 +252,7 @@ Status TickCommit::stage_log(ReplicationLog& log) {
   if (!log_change_) {
     LogRecordBuilder& record = log.builder();
     record.clear();
-    record.reserve(rows_.overlay().bytes());
+    record.reserve(log_item_bytes(sorted_));
     for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
       const HlcStamp stamp = databases_.changes().flush_stamp[db];
       if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
@@ -249,7 +263,7 @@ Status TickCommit::stage_log(ReplicationLog& log) {
       if (entry->removed()) {
         record.add_purge(entry->removed_up_to, entry->current->key());
       } else if (!entry->unchanged()) {
-        record.add_row(entry->current->key(), entry->current->value());
+        log_row(record, *entry->current.get());
       }
     }
     for (const RowBlock* const spooled : spool_records_)

@@ -45,6 +45,7 @@ class InPlaceStore {
     options.row_cache_bytes = cache_bytes;
     options.part_limits.ordered_elements = ordered_elements;
     options.part_limits.elements = 60;
+    options.part_limits.replicated_unchanged_bytes = SIZE_MAX;
     keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
   }
 
@@ -271,8 +272,21 @@ class InPlaceModel {
       }));
       return answer;
     };
+    const ReplicationLog* const log = fast_->keyspace().replication_log();
+    const uint64_t offset = log != nullptr ? log->offset() : 0;
     EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
+    if (log != nullptr) check_logged_rows(*log->read(offset, SIZE_MAX));
     EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
+  }
+
+  void check_logged_rows(const std::string& record) {
+    LogRecordReader reader(record);
+    for (LogItem item; *reader.next(&item);) {
+      if (item.kind != LogItem::Kind::kRow) continue;
+      std::string stored;
+      EXPECT_TRUE(plain_engine_.get(item.row_key, ReadTier::kDisk, &stored).ok());
+      EXPECT_TRUE(item.row_value == stored) << "the log has another row than the store";
+    }
   }
 
   void hold_row() {
