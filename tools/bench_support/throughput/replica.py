@@ -135,9 +135,10 @@ def measure_collection(bench: Bench, case: Case) -> Measurements:
     with contextlib.ExitStack() as stack:
         primaries = start_primaries(bench, stack, lambda one: in_memory.fill(bench, one, data))
         teams = add_replicas(bench, stack, primaries)
-        return measure_writes(
+        measured = measure_writes(
             bench, case.label, teams, in_memory.load_of(bench, case),
             lambda primary: in_memory.send_to_each_key(bench, primary, data, case.workload.reset))
+    return measured
 
 
 def measure_collections(bench: Bench, tests: list[str]) -> list[dict[str, Any]]:
