@@ -146,6 +146,7 @@ Tick::Savepoint Tick::savepoint() {
   Savepoint now;
   now.rows = rows_.overlay().mark();
   now.records = rows_.records().mark();
+  now.logged_bytes = rows_.logged_bytes();
   now.events = key_changes().events.size();
   if (databases_.changed())
     now.databases = std::make_shared<TickDatabases::Changes>(databases_.changes());
@@ -155,6 +156,7 @@ Tick::Savepoint Tick::savepoint() {
 void Tick::rollback_to(const Savepoint& savepoint) {
   rows_.overlay().undo_to(savepoint.rows);
   rows_.records().undo_to(savepoint.records);
+  rows_.set_logged_bytes(savepoint.logged_bytes);
   key_changes().events.resize(std::min(key_changes().events.size(), savepoint.events));
   rows_.forget_located();
   databases_.restore(savepoint.databases ? *savepoint.databases : TickDatabases::Changes{});

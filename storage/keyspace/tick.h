@@ -108,6 +108,7 @@ class Tick {
   struct Savepoint {
     size_t rows = 0;
     size_t records = 0;
+    size_t logged_bytes = 0;
     size_t events = 0;
     std::shared_ptr<const TickDatabases::Changes> databases;  // null: unchanged
   };

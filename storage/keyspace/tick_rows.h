@@ -74,8 +74,9 @@ class TickRows {
   void set_block(RowPlace& at, Overlay::Entry fresh, RowRef row, HlcStamp removed_up_to = 0);
   Overlay& overlay() { return overlay_; }
   const Overlay& overlay() const { return overlay_; }
-  /// Notes bytes that the commit will have to hold, though no overlay has them. They count until clear().
-  void add_logged_bytes(size_t bytes) { logged_bytes_ += bytes; }
+  /// Bytes that the commit will put into the replication log, though no overlay has them.
+  size_t logged_bytes() const { return logged_bytes_; }
+  void set_logged_bytes(size_t bytes) { logged_bytes_ = bytes; }
   size_t pending_bytes() const { return overlay_.bytes() + records_.bytes() + logged_bytes_; }
 
   // Part records (storage/row/part_records.h) are cached, committed and rolled back as rows are.

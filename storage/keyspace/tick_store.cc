@@ -249,7 +249,7 @@ void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
   // The replication log gets the whole row.
   if (block->is_partial() && !at.written && shared_.has_copies())
-    rows_.add_logged_bytes(block->value_bytes());
+    rows_.set_logged_bytes(rows_.logged_bytes() + block->value_bytes());
   write_block(at, std::move(block));
 }
 

@@ -53,7 +53,7 @@ void put_entry(EngineBatch& batch, Overlay::Entry& entry, PriorValue prior) {
 // About what the written rows take in a record of the replication log.
 template <class Rows>
 size_t log_item_bytes(const Rows& rows) {
-  constexpr size_t kItemOverhead = 16;
+  constexpr size_t kItemOverhead = 48;  // with a share of the unit record
   size_t bytes = 0;
   for (const auto& [position, entry] : rows)
     bytes += kItemOverhead + entry->current->key().size() + entry->current->value_bytes();

@@ -184,6 +184,16 @@ TEST_F(ReplicatedHash, ReplicaSplicesItsRow) {
   EXPECT_EQ(replica_.rows(), primary_.rows());
 }
 
+TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
+  write(25);
+  primary_.run([](Tick& tick) {
+    const std::string_view pair[] = {"0", "value"};
+    set_fields(tick, 0, "hash", pair);
+    tick.rollback_command();
+    EXPECT_EQ(tick.pending_bytes(), 0U);
+  });
+}
+
 TEST_F(ReplicatedHash, LongRowIsSpreadOnlyByASmallChangeAfterManyOthers) {
   const size_t many = PartLimits().replicated_changes;
   for (size_t turn = 0; turn <= many + 1; ++turn) {
