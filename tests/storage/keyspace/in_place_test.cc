@@ -546,6 +546,40 @@ TEST_F(InPlaceTest, LongReadsBesideAWriterSeeOneMoment) {
   writer.join();
 }
 
+// Each commit moves the first member to the end, so the members stay in a ring.
+TEST_F(InPlaceTest, ReadersThatRankOneSetAtOnceSeeItsOrder) {
+  static constexpr int kMembers = 50;
+  store_.emplace(disk_.engine(), clock_, size_t{128} << 20, /*ordered_elements=*/60);
+  const auto name_of = [](int number) {
+    return std::to_string(number % kMembers) + std::string(40, 'm');
+  };
+  const auto put_last = [&](int number) {
+    const std::string name = name_of(number);
+    const std::string score = encode_score(number);
+    ElementChange change{name, ElementChange::What::kPut, score};
+    write([&](Tick& tick) { tick.change_elements(0, "ring", RowKind::kSortedSet, {&change, 1}); });
+  };
+  for (int number = 0; number < kMembers; ++number) put_last(number);
+  std::atomic<int> reads{0};
+  std::atomic<int> faults{0};
+  const auto read = [&] {
+    for (Tick tick(store_->keyspace()); reads++ < 20'000;) {
+      store_->begin(tick);
+      const OrderedReader ring(tick, 0, "ring", RowKind::kSortedSet);
+      const std::vector<std::string> names = ring.names(ring.all().part(20, 2));
+      faults += names.at(1) != name_of(std::stoi(names.at(0)) + 1);
+    }
+  };
+  std::thread one(read);
+  std::thread two(read);
+  for (int number = kMembers; reads < 20'000; std::this_thread::yield()) {
+    if (reads > 20 * (number - kMembers)) put_last(number++);
+  }
+  one.join();
+  two.join();
+  EXPECT_EQ(faults, 0);
+}
+
 // Each commit gives the first and the last field one number, a greater one each time.
 TEST_F(InPlaceTest, ReadersWithoutTheLockSeeWholeCommitsInTheirOrder) {
   const auto write_number = [&](int number) {
