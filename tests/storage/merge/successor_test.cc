@@ -5,6 +5,7 @@
 
 #include <array>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/base/random.h"
@@ -41,7 +42,7 @@ ElementChange any_change(Random& random) {
   return change;
 }
 
-// Every state of a hash that three nodes edit, clear and exchange.
+// Every state of a hash that three nodes edit, clear, purge and exchange.
 std::vector<std::string> states_of_a_hash(Random& random) {
   std::vector<std::string> states;
   std::array<std::string, 3> rows;
@@ -55,6 +56,10 @@ std::vector<std::string> states_of_a_hash(Random& random) {
     if (random.one_in(40)) terms.cleared = all_up_to(stamp - 3);
     if (!other.empty() && random.one_in(4)) {
       row = row.empty() ? other : merged_rows(row, other);
+    } else if (!row.empty() && random.one_in(20)) {
+      // Its head then says no more what it has seen.
+      const std::string whole = std::exchange(row, {});
+      drop_purged(*decode_row(whole), stamp - 10, &row);
     } else if (!row.empty() && random.one_in(15)) {
       row = expire_collection(*decode_row(row), terms.version, random.below(2) * 9000, true);
     } else {
