@@ -104,7 +104,7 @@ void SimNode::start() {
   }
   KeyspaceOptions options;
   options.databases = 1;
-  options.row_cache_bytes = 64 * 1024;
+  options.row_cache_bytes = settings_.row_cache_bytes;
   options.new_writer_id = random_.next() | 1;
   options.replicated = true;
   options.part_limits = settings_.part_limits;

@@ -30,6 +30,7 @@ struct SimSettings {
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
   PartLimits part_limits;
+  size_t row_cache_bytes = size_t{64} << 10;
   TimeMs spool_step_ms = 0;    // between two steps of the SpoolApplier; 0: there are none
   bool syncs_lie = false;      // nothing is ever durable but by the store of the cluster's state
   bool purge = false;          // compactions drop what is dead

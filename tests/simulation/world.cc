@@ -45,6 +45,7 @@ World::World(const SimulationOptions& options)
     settings_.part_limits = {};
     if (options.seed % 3 != 0) settings_.part_limits.replicated_unchanged_bytes = SIZE_MAX;
     settings_.backlog_bytes *= 8;
+    settings_.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
   }
   if (options.long_writes) {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
