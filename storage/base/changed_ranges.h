@@ -15,7 +15,7 @@ namespace syntropy {
 
 class ChangedRanges {
  public:
-  /// Each change goes through the ranges. With so many, one comparison of the values costs about as much.
+  /// Each change goes through the ranges. So their number is limited.
   static constexpr size_t kMaxRanges = 32;
   using Buffer = std::array<Splice, kMaxRanges>;
 

@@ -187,7 +187,7 @@ class RowBlock {
   bool is_private() const { return cached() == Cached::kHidden && refs_.load() == 3; }
   bool has_one_reference() const { return refs_.load() == 1; }
   /// Takes the value of `other`, which fits and which nobody else holds. Unless `other` is partial, it
-  /// gets this block's old value. This block must be private.
+  /// gets this block's old value. This block must be private, or have only the caller's reference.
   void take_value_of(const RowBlock& other) const;
 
  private:

@@ -91,7 +91,7 @@ struct PartLimits {
   /// There a change also spreads a collection if it leaves more bytes of the row as they were. From here
   /// on, sending and merging those bytes takes longer than a change of parts...
   size_t replicated_unchanged_bytes = size_t{4} << 10;
-  /// ...but only after so many changes of the cached row. They have then cost as much as spreading does.
+  /// ...but only after so many changes of the cached row. To spread it writes each element.
   size_t replicated_changes = 16;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;

@@ -267,7 +267,7 @@ class InPlaceModel {
           EXPECT_TRUE(tick.error().ok()) << tick.error().message();
           if (is_rolled_back) tick.rollback_command();
           // The savepoints of the plain path hold each of its rows, so these never change.
-          if (&store == &*fast_) tick.release_savepoints();
+          if (shape_.has_long_ticks && &store == &*fast_) tick.release_savepoints();
         }
       }));
       return answer;
