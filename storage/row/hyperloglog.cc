@@ -455,18 +455,22 @@ bool is_canonical_sparse(std::string_view state) {
   if (!state.starts_with(canonical_header(false))) return false;
   size_t registers = 0;
   size_t used = 0;
+  size_t split_runs = 0;  // that one code could have held
   RegisterRun last{.value = SIZE_MAX};
   for (size_t at = kSketchHeaderBytes; at < state.size();) {
     const bool is_long = (state[at] & 0xC0) == 0x40;
     if (is_long && at + 1 == state.size()) return false;
     const RegisterRun run = read_run(state, &at);
     if (is_long && run.length <= 0x40) return false;
-    if (run.value == last.value && (run.value == 0 || last.length != 4)) return false;
+    // Without a branch, as in read_run().
+    const auto has_value = static_cast<size_t>(run.value != 0);
+    const size_t may_repeat = has_value & static_cast<size_t>(last.length == 4);
+    split_runs += static_cast<size_t>(run.value == last.value) & (may_repeat ^ 1);
     registers += run.length;
-    used += run.value != 0 ? run.length : 0;
+    used += has_value * run.length;
     last = run;
   }
-  return registers == kRegisters && used <= kMostSparseRegisters;
+  return split_runs == 0 && registers == kRegisters && used <= kMostSparseRegisters;
 }
 
 // Goes through the runs of both. nullopt: the union is dense.
