@@ -10,5 +10,6 @@ syntropy_library(
           sketch.cc
           slot_sums.cc
           tree.cc
+          walk_plan.cc
   LINK syntropy_storage_base syntropy::xxhash)
 syntropy_lump(syntropy_merkle 12)

@@ -109,7 +109,7 @@ Status Reconciler::hear(const Asked&, const OpenReply& reply) {
   const Summary mine = store_.tree().root(options_.slots);
   check_left_ = mine.check ^ reply.check;
   if (options_.pull && mine.rows == 0) {
-    walk_from_ = 0;
+    walk_.begin(reply.rows);
     return {};
   }
   if (options_.push && reply.rows == 0) {
@@ -471,19 +471,22 @@ Status Reconciler::push_row(const OwnRow& row, const TheirRow* theirs) {
 }
 
 Status Reconciler::hear(const Asked& asked, const WalkReply& reply) {
-  if (reply.next <= asked.positions.front()) {
+  if (reply.next <= asked.stretch.from) {
     return Status::corruption("a reconcile walk that doesn't get on");
   }
+  size_t taken = 0;
   for (const ReconcileRow& row : reply.rows) {
     const Result<RowMark> mark = store_.mark(row.key, row.value);
     if (!mark.ok()) return mark.status();
+    if (position_of(mark->element) >= asked.stretch.end) break;
+    ++taken;
     check_left_ ^= mark->check;
     if (listener_ != nullptr) listener_->on_difference(DifferenceKind::kMissingHere, row.key);
   }
-  summary_.missing_here += reply.rows.size();
-  summary_.rows_pulled += reply.rows.size();
-  walk_from_ = reply.next;
-  return store_.merge(reply.rows);
+  summary_.missing_here += taken;
+  summary_.rows_pulled += taken;
+  walk_.heard(asked.stretch, taken, reply.next, options_.slots);
+  return store_.merge(std::span(reply.rows).first(taken));
 }
 
 // Fills the next push with rows that the peer, which has none, lacks.
@@ -566,7 +569,7 @@ void Reconciler::ask_hidden() {
 }
 
 Status Reconciler::finish_if_idle() {
-  const bool idle = !identifying() && asked_.empty() && walk_from_ == kPositions &&
+  const bool idle = !identifying() && asked_.empty() && !walk_.has_next() &&
                     own_walk_from_ == kPositions && fetch_.items.empty() && push_.empty();
   if (!idle) return {};
   summary_.proven = check_left_ == 0;

@@ -16,7 +16,7 @@
 // All nodes of a level go through the rounds side by side, so the number of round trips doesn't
 // grow with the number of differences; a window bounds how many. No step scans data, but for lists.
 //
-// One side empty: all rows of the other are walked, in order.
+// One side empty: all rows of the other are walked (walk_plan.h).
 //
 // What the census missed. Once every node in sight is decoded, the elements found are taken off the
 // sums of the root: what remains there are the elements that were hidden, and if they are too many
@@ -48,6 +48,7 @@
 
 #include "merkle/census.h"
 #include "merkle/reconcile_store.h"
+#include "merkle/walk_plan.h"
 
 namespace syntropy {
 
@@ -128,6 +129,7 @@ class Reconciler {
     size_t first = 0;
     size_t words = 0;
     bool counted = false;
+    WalkPlan::Stretch stretch = {};
     size_t kind = 0;  // which alternative of ReconcileRequest::what
   };
   // What waits to be asked for, with the round in which it will be.
@@ -234,8 +236,8 @@ class Reconciler {
   bool residual_decoded_ = false;
   // What looks alike in the census, as ranges of the frontier's level.
   std::deque<std::pair<uint64_t, uint64_t>> hidden_ranges_;
-  uint64_t walk_from_ = kPositions;      // the peer's rows: where to go on
-  uint64_t own_walk_from_ = kPositions;  // ours
+  WalkPlan walk_;                        // over the peer's rows
+  uint64_t own_walk_from_ = kPositions;  // where the walk over ours goes on
 
   std::map<SumsKind, Waiting> sums_;
   std::map<unsigned, Waiting> lists_;  // by level

@@ -75,10 +75,10 @@ bool Reconciler::ask_push(std::vector<std::string>* requests) {
 
 bool Reconciler::ask_fetch(std::vector<std::string>* requests) {
   if (fetch_.items.empty()) {
-    if (walk_from_ == kPositions) return false;
+    if (!walk_.has_next()) return false;
     Asked asked{round_ + 1};
-    asked.positions = {std::exchange(walk_from_, kPositions)};
-    send({0, WalkRequest{asked.positions.front()}}, asked, requests);
+    asked.stretch = walk_.take_next();
+    send({0, WalkRequest{asked.stretch.from}}, asked, requests);
     return true;
   }
   const size_t count = std::min(fetch_.items.size(), options_.window_positions);

@@ -1,8 +1,10 @@
 // Replies that are full: what didn't fit comes with the next ones.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "merkle/reconcile_message.h"
 #include "merkle/reconciler.h"
@@ -35,6 +37,45 @@ TEST(ReconcileLimits, AWalkKeepsTheRowsOfAPositionTogether) {
   const WalkReply last = next();
   ASSERT_EQ(last.rows.size(), 1u);
   EXPECT_EQ(last.rows.front().key, MemoryRows::key_of(9, "c"));
+}
+
+// Pulls into an empty side, in replies of about ten rows. Returns the most requests that were under way.
+size_t walk_in_small_replies(MemoryRows* theirs, const SlotRanges& slots, uint64_t wanted_rows) {
+  MemoryRows mine;
+  ReconcileOptions options;
+  options.pull = true;
+  options.slots = slots;
+  Reconciler reconciler(&mine, options, nullptr);
+  Responder responder(theirs);
+  size_t most = 0;
+  while (!reconciler.done()) {
+    const std::vector<std::string> requests = reconciler.take_requests();
+    most = std::max(most, requests.size());
+    for (const std::string& request : requests) {
+      ReconcileReply reply = *decode_reply(responder.answer(request));
+      if (auto* walk = std::get_if<WalkReply>(&reply); walk != nullptr && walk->rows.size() > 10) {
+        walk->next = position_of(theirs->mark(walk->rows[10].key, walk->rows[10].value)->element);
+        walk->rows.resize(10);
+      }
+      EXPECT_TRUE(reconciler.receive(encode_reply(reply)).ok());
+    }
+  }
+  EXPECT_TRUE(reconciler.summary().proven);
+  EXPECT_EQ(reconciler.summary().passes, 1U);
+  EXPECT_EQ(reconciler.summary().rows_pulled, wanted_rows);
+  EXPECT_EQ(mine.rows().size(), wanted_rows);
+  return most;
+}
+
+TEST(ReconcileLimits, ALongWalkHasSeveralRequestsUnderWayAndTakesEachRowOnce) {
+  MemoryRows rows;
+  for (uint64_t slot = 0; slot < 1000; ++slot) rows.put(first_position(kSlotLevel, slot), "k", "v");
+  EXPECT_EQ(walk_in_small_replies(&rows, {{0, 999}}, 1000), WalkPlan::kStretches);
+  EXPECT_EQ(walk_in_small_replies(&rows, {{3, 3}, {100, 399}, {700, 999}}, 601),
+            WalkPlan::kStretches);
+  EXPECT_EQ(walk_in_small_replies(&rows, SlotRanges::all(), 1000), WalkPlan::kStretches)
+      << "two stretches are empty";
+  EXPECT_EQ(walk_in_small_replies(&rows, {{0, 99}}, 100), 1U);
 }
 
 // As if each node had so many rows that one fills a reply.

@@ -22,6 +22,8 @@ namespace {
 
 // Of rows that are pushed here: clients wait for a commit to end.
 constexpr size_t kRowsPerCommit = 64;
+// Of rows that are pulled. The rows of such a commit stay in the processor's caches until it ends.
+constexpr size_t kPulledBytesPerCommit = size_t{64} << 10;
 // They come in a steady stream instead of bursts that keep clients waiting on either side.
 constexpr size_t kPushBytes = size_t{32} << 10;
 constexpr size_t kPushesOutstanding = 2;
@@ -169,11 +171,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     Result<std::string> flushes = flushes_of(frozen->rows.coverage);
     if (!flushes.ok()) return flushes.status();
     rows_.emplace(sessions_.keyspace_, sessions_.trees_, std::move(*frozen),
-                  [this](std::span<const ReconcileRow> rows) {
-                    for (const ReconcileRow& row : rows)
-                      (row.key == site_marks_row_key() ? site_marks_ : merged_).add_row(row.key, row.value);
-                    return Status();
-                  });
+                  [this](std::span<const ReconcileRow> rows) { return keep(rows); });
     reconciler_.emplace(&*rows_, options_, static_cast<DifferenceListener*>(this));
     Result<RowStep> step = next(source, /*may_defer=*/false);
     if (step.ok()) step->flushes = std::move(*flushes);
@@ -230,6 +228,16 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   }
   // As the summary does: what was moved stays counted, and what was only told is found again.
   void on_begin_anew() override { foreign_told_ = 0; }
+
+  // For store().
+  Status keep(std::span<const ReconcileRow> rows) {
+    for (const ReconcileRow& row : rows) {
+      if (merged_.empty() || merged_.back().bytes() >= kPulledBytesPerCommit)
+        merged_.emplace_back();
+      (row.key == site_marks_row_key() ? site_marks_ : merged_.back()).add_row(row.key, row.value);
+    }
+    return {};
+  }
 
   Status clear_way(const StoreMarks& theirs) {
     Keyspace& keyspace = sessions_.keyspace_;
@@ -307,11 +315,12 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
     return step;
   }
 
-  // What came with the replies, in one commit.
+  // What came with the replies.
   Status store(const LogPoint& source, bool done) {
     if (flow_ == RowFlow::kDiscard) return discard();
-    if (!merged_.empty()) {
-      Result<std::string> record = merged_.take();
+    for (LogRecordBuilder& rows : std::exchange(merged_, {})) {
+      if (rows.empty()) continue;
+      Result<std::string> record = rows.take();
       if (!record.ok()) return record.status();
       const Status merged = sessions_.applier_.merge(*record, source);
       if (!merged.ok()) return merged;
@@ -344,7 +353,7 @@ class TreeSessions::Questions final : public RowQuestions, private DifferenceLis
   SlotRanges foreign_;                // of the other side, in a pull
   HlcStamp told_ = 0;                 // in a push, what this side has purged for sure
   LogRecordBuilder purges_;           // rows that the other side has, and this one may have purged
-  LogRecordBuilder merged_;           // rows that came and aren't merged yet
+  std::vector<LogRecordBuilder> merged_;  // rows that came and aren't merged yet, by commits
   LogRecordBuilder site_marks_;       // they wait until all rows are here
   std::vector<std::string> lacking_;  // rows that the other side hasn't got
   std::vector<std::string> discarded_;  // rows that differ, and aren't removed yet
