@@ -12,30 +12,10 @@ from harness.case import E2ETest, main, wait_until
 from harness.cli import CLI, cli, node as address
 from harness.cluster import SETTLE_TIMEOUT_S, SLOTS, Cluster
 from harness.quick import heavy
-from harness.resp import Connection
+from harness.table_files import await_compactions, damage_largest_table, tables
 
 KEYS = 8000
 BATCH = 500
-
-
-def tables(server):
-    return sorted(glob.glob(os.path.join(server.directory, "*.sst")), key=os.path.getsize)
-
-
-def await_compactions(server):
-    """Before a kill. At the end of a compaction, files are left that the store no longer needs."""
-    with Connection(server.port) as connection:
-        wait_until(lambda: "rocksdb_running_compactions:0" in connection.text("INFO", "storage"),
-                   SETTLE_TIMEOUT_S, "no compaction runs")
-
-
-def damage_largest_table(server, part=2):
-    """A block in the middle of its rows, or elsewhere. The path."""
-    path = tables(server)[-1]
-    with open(path, "r+b") as file:
-        file.seek(os.path.getsize(path) // part)
-        file.write(b"damaged" * 9)
-    return path
 
 
 def contents(path):
