@@ -38,6 +38,7 @@ void LinkSender::begin_round(TimeMs now) {
   ReplicationLog& log = context_.log();
   // An edge needs little of the log, so it is better off with a comparison.
   const bool resumes = follow_.from && log.position().contains(*follow_.from) &&
+                       !log.has_patch_from(follow_.from->offset) &&
                        (terms_.peer.is_edge() ? log.covers(follow_.from->offset)
                                               : context_.spill.covers(follow_.from->offset));
   if (!resumes && !terms_.outgoing.slots.empty()) return freeze();

@@ -18,9 +18,11 @@ enum class FormatLevel : uint32_t {
   /// and a consumer's active time.
   kTerms = 4,
   kSites = 5,  // the rows of a linked site, counters whose entries have `since`, counted scores
+  /// Patches in the replication log, and replies of a comparison in LZ4. No store holds this level.
+  kPatches = 6,
 };
 
 /// What this version reads.
-inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kSites;
+inline constexpr FormatLevel kNewestFormatLevel = FormatLevel::kPatches;
 
 }  // namespace syntropy

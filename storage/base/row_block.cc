@@ -58,7 +58,6 @@ RowRef RowBlock::make_spliced(Splices splices, NewMemo memo) const {
   RowRef row = make_draft(hash_, key(), spliced_bytes(value_bytes_, splices), memo.room);
   write_spliced(value(), splices, {row->draft(), row->value_bytes()});
   row->set_memo(memo.bytes);
-  row->set_times_spliced(times_spliced() + 1);
   return row;
 }
 
@@ -151,10 +150,6 @@ uint8_t RowBlock::count_scan() const {
   return scans;
 }
 
-void RowBlock::set_times_spliced(size_t times) const {
-  if (has_annex()) annex().times_spliced = static_cast<uint8_t>(std::min<size_t>(times, UINT8_MAX));
-}
-
 uint64_t RowBlock::tag() const { return has(kHasTag) ? annex().tag : 0; }
 
 void RowBlock::set_tag(uint64_t tag) const {
@@ -184,7 +179,6 @@ void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> dige
 void RowBlock::take_value_of(const RowBlock& other) const {
   assert(fits(other));
   set(kChecked, other.was_checked());
-  set_times_spliced(other.is_partial() ? times_spliced() + 1 : other.times_spliced());
   if (other.is_partial()) {
     assert(other.partial().base == this);
     splice_in_place(draft(), value_bytes_, other.splices());

@@ -143,9 +143,6 @@ class RowBlock {
   /// Notes that a reader has gone through all of the value, and returns how many have since it changed.
   /// The count stops at 255, and is 0 in a short value. Readers at the same moment may count as one.
   uint8_t count_scan() const;
-  /// How many lists of splices have led to this value, since it was written whole or read from the disk.
-  /// The count stops at 255, and is 0 in a short value. For who holds the keyspace's lock exclusively.
-  uint8_t times_spliced() const { return has_annex() ? annex().times_spliced : 0; }
 
   // --- for the trees -------------------------------------------------------------------------------
 
@@ -207,7 +204,6 @@ class RowBlock {
     uint16_t memo_room = 0;
     std::atomic<uint16_t> memo_bytes{0};  // with kMemoGrows while a thread appends
     std::atomic<uint8_t> scans{0};
-    uint8_t times_spliced = 0;
   };
   static constexpr size_t kMemoGrows = 0x8000;
   static constexpr size_t kMemoSizeMask = kMemoGrows - 1;
@@ -254,7 +250,6 @@ class RowBlock {
   char* memory() const { return at(0) - front_bytes(); }
   bool has_annex() const { return value_bytes_ >= kMinAnnexedBytes && !is_partial(); }
   Annex& annex() const { return *reinterpret_cast<Annex*>(at(0) - sizeof(Annex)); }
-  void set_times_spliced(size_t times) const;
   void set_memo(std::string_view memo) const;
   void write_memo(size_t offset, std::string_view bytes) const;
   std::optional<RowDigest> kept_digest() const;

@@ -36,6 +36,7 @@ syntropy_library(
           commit/derived_events.cc
           commit/keyspace_lock.cc
           commit/row_changes.cc
+          commit/row_logger.cc
           commit/size_changes.cc
           format_gate.cc
           keyspace.cc

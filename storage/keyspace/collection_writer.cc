@@ -61,7 +61,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
     if (edited.living == 0 && !terms_.has_copies) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-    } else if (!fits_row(bytes, edited.count) || resends_too_much(bytes, splices)) {
+    } else if (!fits_row(bytes, edited.count)) {
       return false;
     } else if (present) {
       splice(splices, bytes, edited.count, index);
@@ -183,16 +183,8 @@ Version CollectionWriter::renew_head() {
 }
 
 bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
-  return store_.shared().part_limits.fits_row(owner_.kind, elements, bytes, terms_.has_copies);
-}
-
-// The row has `bytes` after the splices.
-bool CollectionWriter::resends_too_much(size_t bytes, Splices splices) const {
-  if (!terms_.has_copies || !at_.row) return false;
-  for (const Splice& splice : splices) bytes -= splice.added.size();
-  const PartLimits& limits = store_.shared().part_limits;
-  return bytes > limits.replicated_unchanged_bytes &&
-         at_.row->times_spliced() >= limits.replicated_changes;
+  const SharedState& shared = store_.shared();
+  return shared.part_limits.fits_row(owner_.kind, elements, bytes, shared.sends_whole_rows());
 }
 
 void CollectionWriter::spread(RowView row) {

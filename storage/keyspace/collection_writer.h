@@ -35,7 +35,6 @@ class CollectionWriter {
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
   void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
   bool fits_row(size_t bytes, uint32_t elements) const;
-  bool resends_too_much(size_t bytes, Splices splices) const;
   void spread(RowView row);
 
   TickStore& store_;

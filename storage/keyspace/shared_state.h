@@ -84,15 +84,10 @@ struct PartLimits {
   /// A sorted set or list sooner: a read of a range sorts a sorted set, and a queue is changed often.
   size_t ordered_elements = 128;
   size_t ordered_bytes = size_t{8} << 10;
-  /// In a replicated store sooner still, because each change sends the whole row to the replicas.
+  /// Sooner still in a store that sends the whole row with each change: SharedState::sends_whole_rows().
   size_t replicated_elements = 128;
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
-  /// There a change also spreads a collection if it leaves more bytes of the row as they were. From here
-  /// on, sending and merging those bytes takes longer than a change of parts...
-  size_t replicated_unchanged_bytes = size_t{4} << 10;
-  /// ...but only after so many changes of the cached row. To spread it writes each element.
-  size_t replicated_changes = 16;
   /// A longer string, once some of its bytes are changed...
   size_t changed_string_bytes = size_t{8} << 10;
   /// ...and one that is written as a whole. Up to here one row is quicker to write and to read.
@@ -111,14 +106,14 @@ struct PartLimits {
     return changes <= tick_changes && bytes <= tick_bytes;
   }
   /// Whether a collection of that kind may be one row of so many elements and bytes.
-  bool fits_row(RowKind kind, size_t count, size_t bytes, bool has_copies) const {
+  bool fits_row(RowKind kind, size_t count, size_t bytes, bool is_sent_whole) const {
     const auto fits = [&](size_t max_count, size_t max_bytes) {
       return count <= max_count && bytes <= max_bytes;
     };
     if (kind_entry(kind).is_always_spread || !fits(elements, collection_bytes)) return false;
-    if (!is_ordered(kind)) return !has_copies || count <= replicated_elements;
+    if (!is_ordered(kind)) return !is_sent_whole || count <= replicated_elements;
     return fits(ordered_elements, ordered_bytes) &&
-           (!has_copies || fits(replicated_ordered_elements, replicated_ordered_bytes));
+           (!is_sent_whole || fits(replicated_ordered_elements, replicated_ordered_bytes));
   }
 };
 
@@ -141,6 +136,10 @@ struct SharedState {
   bool has_copies() const { return log.load(std::memory_order_acquire) != nullptr; }
   /// Whether a string's expiry gets a version of its own, so that it undoes no write of another node.
   bool has_expiry_versions() const { return has_copies() && formats.allows(FormatLevel::kTerms); }
+  /// Whether the log can have no patches, because an older node or another site reads it.
+  bool sends_whole_rows() const {
+    return has_copies() && (site.is_linked() || !formats.allows(FormatLevel::kPatches));
+  }
   /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
   HlcStamp unheard_up_to() const {
     return site.is_linked() ? UINT64_MAX : versions.unheard_up_to();

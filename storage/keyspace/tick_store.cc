@@ -247,8 +247,7 @@ void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
-  // The replication log gets the whole row.
-  if (block->is_partial() && !at.written && shared_.has_copies())
+  if (block->is_partial() && !at.written && shared_.has_copies() && !may_log_patches())
     rows_.set_logged_bytes(rows_.logged_bytes() + block->value_bytes());
   write_block(at, std::move(block));
 }

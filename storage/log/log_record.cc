@@ -12,6 +12,11 @@ constexpr uint8_t kPurgeWatermarkItem = 3;
 constexpr uint8_t kPurgeItem = 4;
 constexpr uint8_t kSpoolRecordItem = 5;
 constexpr uint8_t kUnitRecordItem = 6;
+constexpr uint8_t kPatchItem = 7;
+
+uint8_t format_of(std::string_view record) {
+  return static_cast<uint8_t>(record[kLogRecordHeaderBytes]);
+}
 
 Status ill_formed(const char* what) {
   return Status::corruption(std::string("log record: ") + what);
@@ -47,6 +52,12 @@ void LogRecordBuilder::add_spliced_row(std::string_view row_key, std::string_vie
                                        Splices splices) {
   begin_item(kRowItem, row_key, spliced_bytes(before.size(), splices));
   for_each_stretch(before, splices, [this](std::string_view bytes) { record_.append(bytes); });
+}
+
+void LogRecordBuilder::add_patch(std::string_view row_key, std::string_view patch, uint64_t base) {
+  add_key_and_value(kPatchItem, row_key, patch);
+  put_fixed64_le(&record_, base);
+  record_[kLogRecordHeaderBytes] = static_cast<char>(kLogRecordFormatWithPatch);
 }
 
 void LogRecordBuilder::add_spool_record(std::string_view key, std::string_view value) {
@@ -93,8 +104,8 @@ Result<size_t> log_record_size(std::string_view bytes) {
   if (bytes.size() < kLogRecordHeaderBytes) return size_t{0};
   const uint32_t body = load_le<uint32_t>(bytes.data());
   if (body < 2 || body > kMaxLogRecordBody) return ill_formed("invalid size");
-  if (bytes.size() > kLogRecordHeaderBytes &&
-      static_cast<uint8_t>(bytes[kLogRecordHeaderBytes]) != kLogRecordFormat) {
+  if (bytes.size() > kLogRecordHeaderBytes && format_of(bytes) != kLogRecordFormat &&
+      format_of(bytes) != kLogRecordFormatWithPatch) {
     return ill_formed("unknown format; was it written by a newer version?");
   }
   const size_t size = kLogRecordHeaderBytes + body;
@@ -111,11 +122,20 @@ Result<size_t> whole_log_records(std::string_view bytes) {
   }
 }
 
+bool has_patch(std::string_view records) {
+  for (; !records.empty(); records.remove_prefix(*log_record_size(records))) {
+    if (format_of(records) == kLogRecordFormatWithPatch) return true;
+  }
+  return false;
+}
+
 Status LogRecordReader::open_record() {
   Result<size_t> size = log_record_size(rest_);
   if (!size.ok()) return size.status();
   if (*size == 0) return ill_formed("cut off");
   constexpr size_t kBegin = kLogRecordHeaderBytes + 1;
+  announces_patch_ = format_of(rest_) == kLogRecordFormatWithPatch;
+  has_patch_ = false;
   body_ = ByteReader(rest_.substr(kBegin, *size - kBegin));
   rest_.remove_prefix(*size);
   return {};
@@ -135,12 +155,17 @@ Result<bool> LogRecordReader::next(LogItem* item) {
     case kRowItem:
     case kSpoolRecordItem:
     case kUnitRecordItem:
+    case kPatchItem:
       if (kind == kSpoolRecordItem) item->kind = LogItem::Kind::kSpoolRecord;
       if (kind == kUnitRecordItem) item->kind = LogItem::Kind::kUnitRecord;
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_key);
       body_.read_varint32(&bytes);
       body_.read_bytes(bytes, &item->row_value);
+      if (kind != kPatchItem) break;
+      has_patch_ = true;
+      item->kind = LogItem::Kind::kPatch;
+      body_.read_fixed64_le(&item->base);
       break;
     case kFlushItem:
       item->kind = LogItem::Kind::kFlush;
@@ -161,6 +186,8 @@ Result<bool> LogRecordReader::next(LogItem* item) {
       return ill_formed("unknown item; was it written by a newer version?");
   }
   if (!body_.ok()) return ill_formed("cut off");
+  if ((has_patch_ || body_.at_end()) && has_patch_ != announces_patch_)
+    return ill_formed("its format doesn't say whether it has a patch");
   return true;
 }
 

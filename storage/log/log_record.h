@@ -1,13 +1,18 @@
 // Log records: the bytes of the replication log, one record for each tick that changed rows.
 //
 //   record := body_bytes:u32 body                                            (little-endian)
-//   body   := format:u8 item+                                                format: 1
+//   body   := format:u8 item+                                                2 with a patch, else 1
 //   item   := 01 key_bytes:varint32 row_key value_bytes:varint32 row_value   (storage/row/row.h)
 //           | 02 db:u16 stamp:u64                                            a flush (FLUSHDB)
 //           | 03 stamp:u64                                                   a purge watermark
 //           | 04 stamp:u64 key_bytes:varint32 row_key                        a purge
 //           | 05 key_bytes:varint32 key value_bytes:varint32 value           a spool record
 //           | 06 key_bytes:varint32 key value_bytes:varint32 value           a unit record
+//           | 07 key_bytes:varint32 row_key patch_bytes:varint32 patch base:u64
+//
+// A patch (storage/engine/logged/value_patch.h) stands for the row that it makes of its *base*: of the
+// row that the writer had before. `base` names that row (patch_base.h). Only a node that has the base can
+// read a patch. It needs format level 6.
 //
 // A spool record (storage/row/spool_records.h) is stored as it is, or erased if its value is empty. Only
 // a node that follows the log takes it. It needs format level 3. So it is with a unit record
@@ -23,7 +28,9 @@
 // database 1 at stamp 2 alone is
 //   0C000000 01 02 0100 0200000000000000;
 // the watermark 5 with the purge of a row with the key FF (which is none) up to stamp 4 is
-//   15000000 01 03 0500000000000000 04 0400000000000000 01 FF.
+//   15000000 01 03 0500000000000000 04 0400000000000000 01 FF;
+// the patch that makes the third byte of that row an X, if the row is named 9, is
+//   10000000 02 07 01 FF 03 020558 0900000000000000.
 //
 // Thread safety: a builder or a reader belongs to one thread.
 #pragma once
@@ -41,6 +48,7 @@
 namespace syntropy {
 
 inline constexpr uint8_t kLogRecordFormat = 1;
+inline constexpr uint8_t kLogRecordFormatWithPatch = 2;
 inline constexpr size_t kLogRecordHeaderBytes = sizeof(uint32_t);
 /// More is refused: twice a row of the greatest size, and what a tick may gather beside it.
 inline constexpr uint32_t kMaxLogRecordBody = uint32_t{1} << 31;
@@ -53,6 +61,7 @@ class LogRecordBuilder {
   void add_row(std::string_view row_key, std::string_view row_value);
   /// add_row() of the value `before` after the splices.
   void add_spliced_row(std::string_view row_key, std::string_view before, Splices splices);
+  void add_patch(std::string_view row_key, std::string_view patch, uint64_t base);
   void add_flush(uint16_t physical_db, HlcStamp stamp);
   void add_purge_watermark(HlcStamp stamp);
   void add_purge(HlcStamp stamp, std::string_view row_key);
@@ -74,12 +83,13 @@ class LogRecordBuilder {
 };
 
 struct LogItem {
-  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord };
+  enum class Kind { kRow, kFlush, kPurgeWatermark, kPurge, kSpoolRecord, kUnitRecord, kPatch };
   Kind kind = Kind::kRow;
   std::string_view row_key;    // unless it is a flush or a watermark; points into the record
-  std::string_view row_value;  // of a row, a spool or a unit record; points into the record
+  std::string_view row_value;  // a row, a patch, a spool or a unit record; points into the record
   uint16_t db = 0;             // of a flush; physical
   HlcStamp stamp = 0;          // of a flush, a purge watermark or a purge
+  uint64_t base = 0;           // of a patch
 };
 
 /// Where the first record of `bytes` ends. 0: more bytes are needed to tell, or for it to be whole.
@@ -88,6 +98,9 @@ Result<size_t> log_record_size(std::string_view bytes);
 
 /// How many of `bytes` are whole records; kCorruption as above.
 Result<size_t> whole_log_records(std::string_view bytes);
+
+/// Whether one of these whole records has a patch. It reads only their first bytes.
+bool has_patch(std::string_view records);
 
 /// Walks the items of whole records. Rows are not looked into: merging them does.
 class LogRecordReader {
@@ -101,6 +114,9 @@ class LogRecordReader {
   Status open_record();
 
   std::string_view rest_;
+  // Of the record that is open.
+  bool announces_patch_ = false;
+  bool has_patch_ = false;  // so far
   ByteReader body_{std::string_view()};
 };
 

@@ -104,6 +104,11 @@ Result<std::string> ReplicationLog::read(uint64_t offset, size_t max_bytes) cons
   return bytes;
 }
 
+bool ReplicationLog::has_patch_from(uint64_t offset) const {
+  const std::lock_guard lock(mutex_);
+  return offset < patches_end_;
+}
+
 void ReplicationLog::set_backlog_bytes(uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   options_.backlog_bytes = bytes;
@@ -201,6 +206,7 @@ void ReplicationLog::publish() {
   const std::lock_guard lock(mutex_);
   if (staged.moves) {
     cut(*staged.position);
+    patches_end_ = std::min(patches_end_, staged.position->offset);
     if (staged.writer) slot_offsets_.reset(staged.position->offset);
     writer_.store(staged.writer, std::memory_order_release);
     paused_.store(false, std::memory_order_release);
@@ -210,6 +216,7 @@ void ReplicationLog::publish() {
   position_.offset += staged.records.size();
   if (staged.position) position_ = std::move(*staged.position);
   if (!staged.records.empty()) {
+    if (has_patch(staged.records)) patches_end_ = position_.offset;
     held_bytes_ += staged.records.size();
     backlog_.push_back({begin, std::move(staged.records)});
   }

@@ -14,6 +14,10 @@
 // lost, it falls back with them. The bytes themselves are not stored. A restart has an empty
 // backlog, and continues those alone who are where it is.
 //
+// Patches. A record may have a patch in place of a row. A follower can read that only if it has exactly
+// the rows that the log before it accounts for. Any other reader needs whole rows: it asks
+// has_patch_from() for the past, and holds a WholeRows for the future.
+//
 // Roles. A *writer* appends what its ticks change; a follower appends records as they come from its
 // primary, byte for byte, so that its log is the primary's and whoever is promoted can continue the
 // others. Ticks that change rows while this node isn't the writer are refused at their commit: the
@@ -58,6 +62,7 @@ namespace syntropy {
 struct ReplicationLogOptions {
   uint64_t backlog_bytes = uint64_t{1} << 20;  // repl-backlog-size
   uint64_t reader_bytes = uint64_t{256} << 20;
+  size_t min_patch_saving = 256;  // bytes by which a patch must be shorter than its row; not 0
 };
 
 /// What a tick's commit does to the log, other than appending what it changes itself.
@@ -101,6 +106,12 @@ class ReplicationLog {
   /// kNotFound when the backlog doesn't cover the offset.
   Result<std::string> read(uint64_t offset, size_t max_bytes) const;
 
+  /// False: no record of the backlog from `offset` on has a patch.
+  bool has_patch_from(uint64_t offset) const;
+  /// Whether a WholeRows exists.
+  bool needs_whole_rows() const { return whole_rows_.load() != 0; }
+  size_t min_patch_saving() const { return options_.min_patch_saving; }
+
   void set_backlog_bytes(uint64_t bytes);
   uint64_t backlog_bytes() const;
   /// Bytes held in memory.
@@ -141,6 +152,7 @@ class ReplicationLog {
 
  private:
   friend class LogReader;
+  friend class WholeRows;
 
   struct Segment {
     uint64_t begin;
@@ -165,6 +177,7 @@ class ReplicationLog {
   std::atomic<bool> paused_{false};
   std::atomic<bool> only_judged_{false};
   std::atomic<uint64_t> fence_{0};
+  std::atomic<uint32_t> whole_rows_{0};
 
   SlotOffsets slot_offsets_;
 
@@ -177,9 +190,23 @@ class ReplicationLog {
   LogPosition position_;
   std::deque<Segment> backlog_;  // adjacent; the last ends at position_.offset
   uint64_t held_bytes_ = 0;
+  uint64_t patches_end_ = 0;              // no record from this offset on has a patch
   std::multiset<uint64_t> readers_;       // where each LogReader stands
   std::multiset<uint64_t> near_readers_;  // and each that is of this site
   std::multiset<uint64_t> applied_;       // what those have told of their replicas
+};
+
+/// While it exists, the writer logs no patches. A commit that is under way when it is made may still do
+/// so. Any thread. Must be gone before its log.
+class WholeRows {
+ public:
+  explicit WholeRows(ReplicationLog& log) : log_(log) { ++log_.whole_rows_; }
+  ~WholeRows() { --log_.whole_rows_; }
+  WholeRows(const WholeRows&) = delete;
+  WholeRows& operator=(const WholeRows&) = delete;
+
+ private:
+  ReplicationLog& log_;
 };
 
 /// Reads the log on and on, and holds it back from dropping what it has yet to read, within bounds.

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <cassert>
+#include <vector>
 
 #include "storage/base/hlc.h"
 #include "storage/base/last_stamp.h"
+#include "storage/engine/logged/value_patch.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/row_memo.h"
 #include "storage/keyspace/tick_scan.h"
+#include "storage/log/patch_base.h"
 #include "storage/merge/row_purger.h"
 #include "storage/merge/stream_merge.h"
 #include "storage/merge/successor.h"
@@ -48,6 +51,58 @@ Status check_library_row(std::string_view row_key, const RowView& row) {
 Result<bool> RowMerger::merge_row(std::string_view row_key, std::string_view row_value,
                                   Deletions deletions) {
   return merge_news(row_key, row_value, deletions, 0);
+}
+
+Result<bool> RowMerger::merge_patch(std::string_view row_key, std::string_view patch,
+                                    uint64_t base) {
+  const Result<RowPlace*> place = store_.locate_given(row_key);
+  if (!place.ok()) return place.status();
+  RowPlace& at = **place;
+  if (!at.row || patch_base_of(*at.row.get()) != base) {
+    rows_.fail_at(decode_row_key(row_key)->key,
+                  Status::not_found("the log changes a row that differs here, or can't be read"));
+    return rows_.outcome();
+  }
+  std::vector<Splice> splices;
+  ByteReader reader(patch);
+  if (!read_patch(&reader, &splices) || !reader.at_end() ||
+      !fits_value(splices, at.row->value_bytes())) {
+    return Status::corruption("log record: a patch is ill-formed");
+  }
+  const std::string_view stored = at.row->value();
+  const size_t bytes = spliced_bytes(stored.size(), splices);
+  std::string row(std::min(bytes, RowBlock::kLeadingBytes), '\0');
+  write_spliced(stored, splices, row);
+  // Any bytes are a string, so its header says all.
+  const Result<RowView> header = decode_row(row);
+  bool is_spliced = header.ok() && header->kind == RowKind::kString && take_splices(at, splices, row);
+  if (!is_spliced) {
+    row.clear();
+    row.reserve(bytes);
+    for_each_stretch(stored, splices, [&](std::string_view stretch) { row.append(stretch); });
+    is_spliced = take_splices(at, splices, row);
+  }
+  if (!is_spliced) return merge_row(row_key, row);
+  if (!rows_.ok()) return rows_.outcome();
+  return true;
+}
+
+// The writer has made `row_value` of the stored row, so a merge would add nothing to it.
+// False: nothing is written, because the row may affect parts, or because the merge has to refuse it.
+bool RowMerger::take_splices(RowPlace& at, Splices splices, std::string_view row_value) {
+  if (has_subkey(at.row_key) || at.db == kLibraryDb) return false;
+  const Result<RowView> row = decode_row(row_value);
+  if (!row.ok() || (row->kind != RowKind::kString && layout_of(row->kind) != Layout::kJoinable))
+    return false;
+  const Result<RowView> present = decode_row(at.row->value());
+  if (!present.ok() || present->kind != row->kind || row->version < present->version) return false;
+  if (row->version.stamp <= databases_.flush_stamp(at.db) || !check_layout(*row).ok() ||
+      !check_stamp(*newest_stamp_of(*row), "row").ok()) {
+    return false;
+  }
+  follow_clocks_of(*row);
+  store_.splice_row(at, splices);
+  return true;
 }
 
 Result<bool> RowMerger::merge_from_owner(std::string_view row_key, std::string_view row_value) {

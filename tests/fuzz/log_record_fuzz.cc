@@ -20,6 +20,8 @@ void add(LogRecordBuilder& builder, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
       return builder.add_row(item.row_key, item.row_value);
+    case LogItem::Kind::kPatch:
+      return builder.add_patch(item.row_key, item.row_value, item.base);
     case LogItem::Kind::kFlush:
       return builder.add_flush(item.db, item.stamp);
     case LogItem::Kind::kPurgeWatermark:

@@ -109,6 +109,7 @@ void SimNode::start() {
   options.replicated = true;
   options.part_limits = settings_.part_limits;
   options.log.backlog_bytes = settings_.backlog_bytes;
+  options.log.min_patch_saving = settings_.min_patch_saving;
   options.log.reader_bytes = 4 * settings_.backlog_bytes;
   Result<std::unique_ptr<Keyspace>> keyspace = Keyspace::open(engine(), clock_, purge_, options);
   Result<StateStore::Stored> identity = ClusterNode::identity(engine(), random_);

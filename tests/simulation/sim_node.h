@@ -29,6 +29,7 @@ struct SimSettings {
   TimeMs node_timeout = 1000;
   SyncPolicy sync = SyncPolicy::kEverySecond;
   uint64_t backlog_bytes = 16 * 1024;
+  size_t min_patch_saving = ReplicationLogOptions().min_patch_saving;
   PartLimits part_limits;
   size_t row_cache_bytes = size_t{64} << 10;
   TimeMs spool_step_ms = 0;    // between two steps of the SpoolApplier; 0: there are none

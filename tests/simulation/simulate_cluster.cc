@@ -36,6 +36,7 @@ struct Arguments {
   bool disks = false;
   bool long_writes = false;
   bool long_rows = false;
+  bool patches = false;
   bool few_primaries = false;
   bool strict = false;
   bool set = false;
@@ -50,6 +51,7 @@ bool parse(int count, char** words, Arguments* arguments) {
                        : word == "--disks"         ? &arguments->disks
                        : word == "--long-writes"   ? &arguments->long_writes
                        : word == "--long-rows"     ? &arguments->long_rows
+                       : word == "--patches"       ? &arguments->patches
                        : word == "--few-primaries" ? &arguments->few_primaries
                        : word == "--strict"        ? &arguments->strict
                        : word == "--set"           ? &arguments->set
@@ -117,7 +119,7 @@ int main(int count, char** words) {
         stderr,
         "usage: simulate_cluster [--seed N [--key KEY] | --seeds N [--from N]]"
         " [--keep-going] [--moves] [--disks] [--long-writes] [--long-rows] [--few-primaries]"
-        " [--strict] [--set]\n");
+        " [--patches] [--strict] [--set]\n");
     return 2;
   }
   if (!arguments.one) spdlog::set_level(spdlog::level::off);
@@ -134,6 +136,7 @@ int main(int count, char** words) {
     options.disks = arguments.disks;
     options.long_writes = arguments.long_writes;
     options.long_rows = arguments.long_rows;
+    options.patches = arguments.patches;
     options.few_primaries = arguments.few_primaries;
     options.strict = arguments.strict;
     Simulation simulation(arguments.set ? as_replica_set(options) : options);

@@ -99,6 +99,8 @@ void Simulation::look_at_comparisons(SimNode& node) {
   });
   if (replication.mended_rows > 0 && !returned)
     world_.fail("a replica of " + node.name() + " had other rows");
+  if (replication.missed_patches > 0 && !returned)
+    world_.fail(node.name() + " lacked the base of a patch");
   for (const auto& replica : replication.replicas)
     world_.figures().compared += replica.equal_ms < kLookMs;
 }

@@ -74,6 +74,15 @@ TEST_F(ClusterSimulation, LongRowsChangeInPlace) {
   }
 }
 
+TEST_F(ClusterSimulation, ReplicasHaveTheBasesOfAllPatches) {
+  for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {
+    const bool strict = seed % 4 == 0;
+    Simulation simulation({.seed = seed, .patches = true, .strict = strict});
+    ASSERT_EQ(simulation.run(), "")
+        << "replay: simulate_cluster --patches " << (strict ? "--strict " : "") << "--seed " << seed;
+  }
+}
+
 TEST_F(ClusterSimulation, ShardsElectByThemselves) {
   uint64_t ordered = 0;
   for (uint64_t seed = 1; seed <= quick_share(12); ++seed) {

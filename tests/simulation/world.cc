@@ -43,10 +43,11 @@ World::World(const SimulationOptions& options)
   if (options.seed % 3 != 0) settings_.part_limits.elements = options.seed / 3 % 7;
   if (options.long_rows) {
     settings_.part_limits = {};
-    if (options.seed % 3 != 0) settings_.part_limits.replicated_unchanged_bytes = SIZE_MAX;
+    if (options.seed % 3 == 0) settings_.part_limits.elements = 4;
     settings_.backlog_bytes *= 8;
     settings_.row_cache_bytes = size_t{16} << 20;  // only a cached row changes in place
   }
+  if (options.patches) settings_.min_patch_saving = 1;
   if (options.long_writes) {
     settings_.part_limits.tick_changes = settings_.part_limits.chunk_changes = 2;
     settings_.spool_step_ms = 20 + 40 * (options.seed % 4);

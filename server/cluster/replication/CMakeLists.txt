@@ -11,5 +11,5 @@ syntropy_library(
           tree_sessions.cc
           unit_copy.cc
   LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
-       syntropy::lzf)
+       syntropy::lz4 syntropy::lzf)
 syntropy_lump(syntropy_replication 12)

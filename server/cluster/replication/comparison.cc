@@ -1,8 +1,10 @@
 #include "server/cluster/replication/comparison.h"
 
+#include <lz4.h>
 #include <lzf.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "storage/base/coding.h"
@@ -12,7 +14,7 @@ namespace syntropy {
 namespace {
 
 constexpr TimeMs kFreezeRetryMs = 500;  // trees that are being made take seconds
-// A step takes replies until it has so many bytes. Their rows are stored in one commit.
+// A step takes replies until it has so many bytes.
 constexpr size_t kStepReplyBytes = size_t{64} << 10;
 
 enum What : uint8_t { kFlushes = 1, kRequest, kEnd, kMissed, kPurges };
@@ -31,39 +33,60 @@ std::string_view body_of(std::string_view record) {
 }
 
 constexpr size_t kCompressedFrom = 512;   // bytes of a reply
-constexpr uint64_t kMostExpansion = 100;  // of LZF: three bytes stand for 264 at most
+constexpr uint64_t kMostExpansion = 255;  // of LZ4; LZF expands less
 constexpr uint64_t kMostReplyBytes = uint64_t{1} << 31;  // of a compressed one
 
+// Both return how many bytes of `to` they have filled. 0: it is too short, or `from` is ill-formed.
+size_t compress(ReplyPacking packing, std::string_view from, std::span<char> to) {
+  if (packing == ReplyPacking::kLzf) {
+    return lzf_compress(from.data(), static_cast<unsigned>(from.size()), to.data(),
+                        static_cast<unsigned>(to.size()));
+  }
+  if (from.size() > LZ4_MAX_INPUT_SIZE) return 0;
+  return static_cast<size_t>(LZ4_compress_default(
+      from.data(), to.data(), static_cast<int>(from.size()), static_cast<int>(to.size())));
+}
+
+size_t decompress(ReplyPacking packing, std::string_view from, std::span<char> to) {
+  if (packing == ReplyPacking::kLzf) {
+    return lzf_decompress(from.data(), static_cast<unsigned>(from.size()), to.data(),
+                          static_cast<unsigned>(to.size()));
+  }
+  if (from.size() > LZ4_MAX_INPUT_SIZE || to.size() > LZ4_MAX_INPUT_SIZE) return 0;
+  const int bytes = LZ4_decompress_safe(from.data(), to.data(), static_cast<int>(from.size()),
+                                        static_cast<int>(to.size()));
+  return static_cast<size_t>(std::max(bytes, 0));
+}
+
 // What the record of a reply holds.
-std::string pack(const std::string& reply) {
-  if (reply.size() >= kCompressedFrom && reply.size() <= kMostReplyBytes) {
-    std::string packed(1, '\1');
+std::string pack(const std::string& reply, ReplyPacking packing) {
+  if (packing != ReplyPacking::kNone && reply.size() >= kCompressedFrom &&
+      reply.size() <= kMostReplyBytes) {
+    std::string packed(1, static_cast<char>(packing));
     put_varint64(&packed, reply.size());
     const size_t head = packed.size();
     packed.resize(reply.size());
-    packed.resize(head + lzf_compress(reply.data(), static_cast<unsigned>(reply.size()),
-                                      packed.data() + head,
-                                      static_cast<unsigned>(packed.size() - head)));
+    packed.resize(head + compress(packing, reply, std::span(packed).subspan(head)));
     if (packed.size() > head) return packed;
   }
-  return '\0' + reply;
+  return static_cast<char>(ReplyPacking::kNone) + reply;
 }
 
 Result<std::string> unpack(std::string_view body) {
   ByteReader in(body);
-  uint8_t packed = 0;
+  uint8_t number = 0;
   uint64_t bytes = 0;
-  if (!in.read_u8(&packed) || packed > 1)
+  if (!in.read_u8(&number) || number > static_cast<uint8_t>(ReplyPacking::kLz4))
     return Status::corruption("a reply has an unknown format");
-  if (packed == 0) return std::string(in.rest());
+  const auto packing = static_cast<ReplyPacking>(number);
+  if (packing == ReplyPacking::kNone) return std::string(in.rest());
   if (!in.read_varint64(&bytes) || bytes > kMostReplyBytes ||
       bytes > kMostExpansion * in.rest().size()) {
     return Status::corruption("a compressed reply has an invalid size");
   }
   std::string reply(bytes, '\0');
-  const unsigned got = lzf_decompress(in.rest().data(), static_cast<unsigned>(in.rest().size()),
-                                      reply.data(), static_cast<unsigned>(reply.size()));
-  if (got != bytes) return Status::corruption("a compressed reply that can't be read");
+  if (decompress(packing, in.rest(), reply) != bytes)
+    return Status::corruption("a compressed reply that can't be read");
   return reply;
 }
 
@@ -150,11 +173,12 @@ void ComparisonAsker::collect(ReplicationSessionId session, TimeMs now,
 
 ComparisonAnswerer::ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows,
                                        bool told_flushes, const CompareRate& rate,
-                                       const StreamOptions& options)
+                                       const StreamOptions& options, ReplyPacking packing)
     : round_(round),
       rows_(std::move(rows)),
       replies_(0, options),
       rate_(rate),
+      packing_(packing),
       freeze_at_(told_flushes ? UINT64_MAX : 0) {}
 
 Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::string_view what) {
@@ -168,7 +192,7 @@ Result<std::optional<ComparisonAnswerer::Work>> ComparisonAnswerer::hear(std::st
   }
   if (frozen_ && (kind == kRequest || kind == kPurges)) {
     const auto work = kind == kRequest ? Work::Kind::kAnswer : Work::Kind::kPurge;
-    return std::optional(Work{rows_, work, std::string(in.rest())});
+    return std::optional(Work{rows_, work, std::string(in.rest()), packing_});
   }
   if (kind == kEnd || kind == kMissed) {
     end_.emplace(End()).missed = kind == kMissed;
@@ -251,7 +275,7 @@ TimeMs ComparisonAnswerer::next_deadline() const {
 
 Result<std::string> answer_work(const ComparisonAnswerer::Work& work) {
   using Kind = ComparisonAnswerer::Work::Kind;
-  if (work.kind == Kind::kAnswer) return pack(work.rows->answer(work.bytes));
+  if (work.kind == Kind::kAnswer) return pack(work.rows->answer(work.bytes), work.packing);
   const Status done =
       work.kind == Kind::kFreeze ? work.rows->freeze(work.bytes) : work.rows->purge(work.bytes);
   if (!done.ok()) return done;

@@ -16,6 +16,7 @@
 //                                      primary hasn't
 //   reply := body_bytes:u32 01 00 reply:rest
 //          | body_bytes:u32 01 01 reply_bytes:varint lzf:rest            if that is shorter
+//          | body_bytes:u32 01 02 reply_bytes:varint lz4:rest            the same, from format level 6
 //
 // Thread safety: one thread. No I/O: what takes time is handed out as work.
 #pragma once
@@ -99,6 +100,9 @@ class ComparisonAsker {
   uint64_t acked_ = 0;
 };
 
+/// How long replies are compressed. The numbers are on the wire. Every version reads LZF; LZ4 is quicker.
+enum class ReplyPacking : uint8_t { kNone = 0, kLzf = 1, kLz4 = 2 };
+
 class ComparisonAnswerer {
  public:
   struct Work {
@@ -106,6 +110,7 @@ class ComparisonAnswerer {
     std::shared_ptr<RowAnswers> rows;
     Kind kind = Kind::kAnswer;
     std::string bytes;  // the replica's flushes; a request; what it has purged
+    ReplyPacking packing = ReplyPacking::kNone;
   };
   struct End {
     bool missed = false;  // it could not be begun
@@ -115,7 +120,8 @@ class ComparisonAnswerer {
   /// `told_flushes`: rows are frozen once the replica has told its flush stamps; else at once.
   /// `rate`: of replies, packed as they may be.
   ComparisonAnswerer(uint64_t round, std::shared_ptr<RowAnswers> rows, bool told_flushes,
-                     const CompareRate& rate, const StreamOptions& options);
+                     const CompareRate& rate, const StreamOptions& options,
+                     ReplyPacking packing = ReplyPacking::kLzf);
 
   uint64_t round() const { return round_; }
   /// Null before they are frozen, and after the end.
@@ -141,6 +147,7 @@ class ComparisonAnswerer {
   StreamSender replies_;
   RecordReceiver asks_{0};
   const CompareRate rate_;
+  const ReplyPacking packing_;
   uint64_t rows_read_ = 0;  // for answers that were paid for
   TimeMs work_at_ = 0;      // when the last began
   TimeMs answer_at_ = 0;    // not before

@@ -16,6 +16,7 @@ void PrimarySession::close(std::string reason) {
   state_ = State::kClosed;
   closed_because_ = std::move(reason);
   reader_.reset();
+  whole_rows_.reset();
   log_out_.reset();
   answerer_.reset();
 }
@@ -47,6 +48,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
     return close(std::string(fits.message()));
   plan_ = message.strict ? plan_to_follow_strictly(position, message.position)
                          : plan_to_follow(position, message.position);
+  owes_rows_ = message.position.owed.has_value();
   if (message.strict) {
     sender_.slot_owner = RowSender::SlotOwner::kStrictShard;
   } else if (!is_of_shard(position, message.position)) {
@@ -117,11 +119,20 @@ void PrimarySession::begin() {
   begin_ = Begin{session_, {}, plan_.common, taken_, false, 0, {}};
   // The reader holds the backlog from here on, so look at what it covers afterwards.
   if (plan_.common) reader_ = std::make_unique<LogReader>(log_, *plan_.common);
-  if (reader_ && !compared && log_.covers(*plan_.common)) return begin_to_stream();
+  if (reader_ && !compared && can_read_backlog()) return begin_to_stream();
   reader_.reset();
+  whole_rows_.emplace(log_);  // before the rows are frozen
   state_ = State::kCopying;
+  const auto packing = rows_.allows(FormatLevel::kPatches) ? ReplyPacking::kLz4 : ReplyPacking::kLzf;
   answerer_.emplace(kCopyRound, rows_.answers(RowSender()), /*told_flushes=*/false,
-                    options_.compare_rate, options_.stream);
+                    options_.compare_rate, options_.stream, packing);
+}
+
+// What the replica owes or has handed over is in the log by now, so later patches find their bases.
+bool PrimarySession::can_read_backlog() const {
+  const bool reads_patches = !owes_rows_ && plan_.hand_over == FollowPlan::HandOver::kNothing &&
+                             rows_.allows(FormatLevel::kPatches);
+  return log_.covers(*plan_.common) && (reads_patches || !log_.has_patch_from(*plan_.common));
 }
 
 // They are frozen.
@@ -217,6 +228,7 @@ void PrimarySession::end_check(const ComparisonAnswerer::End& end, TimeMs now) {
     if (!answerer_->end()) answerer_.reset();  // its rows could not be frozen
     return;
   }
+  whole_rows_.reset();
   mended_rows_ += end.differences;
   if (end.differences == 0) proof_ = check_;
 }
@@ -243,7 +255,8 @@ void PrimarySession::on(const ReplicaAck& message, TimeMs now) {
   if (!ack_.following) return;
   reader_->note_applied(ack_.applied);
   state_ = State::kStreaming;
-  if (options_.check_interval_ms != 0 && check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
+  if (options_.check_interval_ms == 0) return whole_rows_.reset();
+  if (check_at_ == UINT64_MAX && check_ended_) check_at_ = now;
 }
 
 PrimarySession::Ready PrimarySession::take_ready(TimeMs now, uint64_t log_end) {

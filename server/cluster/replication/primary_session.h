@@ -8,6 +8,10 @@
 // longer has what it must send next, when the replica isn't heard for timeout_ms, or when this node
 // is no longer the writer of the lineage.
 //
+// Patches (storage/log/replication_log.h). A replica with rows that its offset doesn't account for is
+// sent none: if the backlog has some, rows are compared instead. During a copy the log gets none either.
+// That lasts until a check has ended, because a copy leaves rows that are newer than the primary's.
+//
 // If the lineage names a term (term_lineage.h), the shard is strict. The session then serves only a
 // replica that knows this, and whose log has no later term. That replica hands nothing over.
 //
@@ -119,6 +123,7 @@ class PrimarySession {
   void on(const ReplyAck& message, TimeMs now);
   Status check_mode(const Follow& message) const;
   void begin();
+  bool can_read_backlog() const;
   void begin_with_rows();
   void begin_to_stream();
   void work_on_comparison(TimeMs now, Ready* ready);
@@ -142,6 +147,7 @@ class PrimarySession {
   LineageId lineage_;  // that this node writes while the session lasts
   FollowPlan plan_;
   RowSender sender_;       // of the rows that the replica hands over
+  bool owes_rows_ = false;  // as the replica has said
   bool outdated_ = false;  // what it hands over may have been purged here meanwhile
   TimeMs last_heard_;
   TimeMs last_sent_ = 0;
@@ -157,6 +163,7 @@ class PrimarySession {
   std::optional<Begin> begin_;
   bool begun_ = false;  // the replica has got it
   std::unique_ptr<LogReader> reader_;
+  std::optional<WholeRows> whole_rows_;
   std::optional<StreamSender> log_out_;
   bool copied_ = false;
   ReplicaAck ack_;

@@ -19,7 +19,7 @@ bool same(const ReplicaAck& a, const ReplicaAck& b) {
 // would delete the key's elements by it (storage/merge/late_writes.h).
 bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
   constexpr uint64_t kMaxBytes = uint64_t{8} << 20;  // the cluster's loop reads them
-  if (!log.covers(from) || log.offset() - from > kMaxBytes) return false;
+  if (!log.covers(from) || log.offset() - from > kMaxBytes || log.has_patch_from(from)) return false;
   std::string records;
   for (LogReader tail(log, from); tail.offset() < log.offset();) {
     const Result<std::string> bytes = tail.read(kMaxBytes);

@@ -587,6 +587,10 @@ void ReplicationDriver::log_is_durable(uint64_t serial, ReplicationSessionId ses
 
 void ReplicationDriver::stored(uint64_t serial, const StoreOpResult& result) {
   if (upstream_.serial != serial || !upstream_.session) return;
+  if (result.status.is(StatusCode::kNotFound)) {
+    ++missed_patches_;
+    spdlog::warn("replication: {}; this replica compares its rows", result.status.message());
+  }
   upstream_.session->stored(result, transport_.now());
   pump(transport_.now());
   events_.pumped();

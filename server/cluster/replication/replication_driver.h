@@ -246,6 +246,7 @@ class ReplicationDriver final : private CommitListener {
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
     uint64_t mended_rows = 0;
+    uint64_t missed_patches = 0;
     uint64_t purged_rows = 0;
     uint64_t held_bytes = 0;
     uint64_t input_bytes = 0;
@@ -341,6 +342,7 @@ class ReplicationDriver final : private CommitListener {
   uint64_t full_syncs_ = 0;
   uint64_t partial_syncs_ = 0;
   uint64_t mended_rows_ = 0;
+  uint64_t missed_patches_ = 0;
   uint64_t input_bytes_ = 0;
   uint64_t output_bytes_ = 0;
 };

@@ -97,6 +97,7 @@ void ReplicationDriver::show() {
   shown_.full_syncs = full_syncs_;
   shown_.partial_syncs = partial_syncs_;
   shown_.mended_rows = mended_rows_;
+  shown_.missed_patches = missed_patches_;
   shown_.purged_rows = purger_.purged_rows();
   shown_.held_bytes = leads_ ? purger_.held_bytes() : 0;
   shown_.input_bytes = input_bytes_;
@@ -151,6 +152,7 @@ ReplicationStatus ReplicationDriver::status(TimeMs now) const {
   status.full_syncs = shown_.full_syncs;
   status.partial_syncs = shown_.partial_syncs;
   status.mended_rows = shown_.mended_rows;
+  status.missed_patches = shown_.missed_patches;
   status.purged_rows = shown_.purged_rows;
   status.held_bytes = shown_.held_bytes;
   status.input_bytes = shown_.input_bytes;

@@ -49,10 +49,11 @@ struct ReplicationStatus {
   uint64_t members = 0;    // of its shard, with this node; 0: it asks for a term
   uint64_t committed = 0;  // a majority of them has the log up to here
   // Since the start.
-  uint64_t full_syncs = 0;   // as primary
-  uint64_t purged_rows = 0;  // dead ones, removed for good
-  uint64_t held_bytes = 0;   // Purger::held_bytes()
-  uint64_t mended_rows = 0;  // in which replicas differed that follow by the log alone
+  uint64_t full_syncs = 0;      // as primary
+  uint64_t purged_rows = 0;     // dead ones, removed for good
+  uint64_t held_bytes = 0;      // Purger::held_bytes()
+  uint64_t mended_rows = 0;     // in which replicas differed that follow by the log alone
+  uint64_t missed_patches = 0;  // as replica: it lacked their bases
   uint64_t partial_syncs = 0;
   uint64_t partial_refusals = 0;  // asked to go on where the backlog doesn't reach
   uint64_t input_bytes = 0;       // of replication streams

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "server/cluster/replication/message.h"
+#include "storage/base/format_level.h"
 #include "storage/base/slot_ranges.h"
 #include "storage/base/status.h"
 #include "storage/log/lineage.h"
@@ -129,6 +130,8 @@ class RowSessions {
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.
   virtual HlcStamp purged_for_sure() const = 0;
+  /// Whether all nodes of the shard read that level.
+  virtual bool allows(FormatLevel level) const = 0;
   /// The slots of other shards, as StoreMarks::foreign.
   virtual SlotRanges foreign() const = 0;
 };

@@ -76,10 +76,13 @@ Status RecordReceiver::accept(const StreamPiece& piece) {
 
 std::string RecordReceiver::take(size_t max_bytes, uint64_t end) {
   assert(has_records());
+  constexpr size_t kMaxBytesWithPatch = size_t{16} << 10;
   size_t size = 0;
   while (size < whole_) {
     const Result<size_t> next = log_record_size(untaken().substr(size));
     assert(next.ok() && *next > 0);  // accept() has seen to it
+    if (has_patch(untaken().substr(size, *next)))
+      max_bytes = std::min(max_bytes, kMaxBytesWithPatch);
     if (size > 0 && (size + *next > max_bytes || taken_ + size >= end)) break;
     size += *next;
   }

@@ -50,21 +50,6 @@ void put_entry(EngineBatch& batch, Overlay::Entry& entry, PriorValue prior) {
   batch.replace_block(&entry, prior);
 }
 
-// About what the written rows take in a record of the replication log.
-template <class Rows>
-size_t log_item_bytes(const Rows& rows) {
-  constexpr size_t kItemOverhead = 48;  // with a share of the unit record
-  size_t bytes = 0;
-  for (const auto& [position, entry] : rows)
-    bytes += kItemOverhead + entry->current->key().size() + entry->current->value_bytes();
-  return bytes;
-}
-
-void log_row(LogRecordBuilder& record, const RowBlock& row) {
-  if (!row.is_partial()) return record.add_row(row.key(), row.value());
-  record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
-}
-
 }  // namespace
 
 void TickCommit::change_log(LogChange change) {
@@ -252,20 +237,13 @@ Status TickCommit::stage_log(ReplicationLog& log) {
   if (!log_change_) {
     LogRecordBuilder& record = log.builder();
     record.clear();
-    record.reserve(log_item_bytes(sorted_));
     for (uint32_t db = 0; db < databases_.changes().flush_stamp.size(); ++db) {
       const HlcStamp stamp = databases_.changes().flush_stamp[db];
       if (stamp != 0) record.add_flush(static_cast<uint16_t>(db), stamp);
     }
     if (databases_.changes().purged_up_to != 0)
       record.add_purge_watermark(databases_.changes().purged_up_to);
-    for (const auto& [position, entry] : sorted_) {
-      if (entry->removed()) {
-        record.add_purge(entry->removed_up_to, entry->current->key());
-      } else if (!entry->unchanged()) {
-        log_row(record, *entry->current.get());
-      }
-    }
+    logger_.add_rows(sorted_, record);
     for (const RowBlock* const spooled : spool_records_)
       record.add_spool_record(spooled->key(), spooled->value());
     if (record.empty()) return {};  // local records alone

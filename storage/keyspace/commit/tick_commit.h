@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "storage/keyspace/commit/commit_view.h"
+#include "storage/keyspace/commit/row_logger.h"
 #include "storage/keyspace/key_counts.h"
 #include "storage/keyspace/tick_store.h"
 #include "storage/log/replication_log.h"
@@ -66,6 +67,7 @@ class TickCommit {
   std::vector<UnitTable::Record> unit_records_;  // of the log that is appended
   KeyCounts counts_{store_};
   ChangeReport report_{store_, sorted_};
+  RowLogger logger_{store_};
   uint64_t generation_ = UINT64_MAX;
   std::optional<LogChange> log_change_;
   bool log_staged_ = false;

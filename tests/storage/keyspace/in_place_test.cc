@@ -45,7 +45,6 @@ class InPlaceStore {
     options.row_cache_bytes = cache_bytes;
     options.part_limits.ordered_elements = ordered_elements;
     options.part_limits.elements = 60;
-    options.part_limits.replicated_unchanged_bytes = SIZE_MAX;
     keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
   }
 
@@ -54,6 +53,22 @@ class InPlaceStore {
   void lead(const LineageId& lineage) {
     ASSERT_TRUE(keyspace_->start_replication({}, lineage).ok());
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
+  }
+  /// Makes it a replica of a primary whose log it has.
+  void follow(const LogPosition& primary) {
+    if (keyspace_->replication_log() == nullptr) lead(primary.history.back().id);
+    LogApplier applier(*keyspace_);
+    ASSERT_TRUE(applier.stop_writing().ok());
+    ASSERT_TRUE(applier.follow(primary.history, primary.offset, std::nullopt).ok());
+  }
+  /// A replica doesn't store what a commit both writes and flushes.
+  testing::Pairs unflushed_rows() {
+    testing::Pairs rows = testing::scan(keyspace_->engine(), {}, kRowKeysEnd);
+    const RowCoverage coverage = keyspace_->coverage();
+    std::erase_if(rows, [&](const auto& row) {
+      return !coverage.covers(*decode_row_key(row.first), *decode_row(row.second), row.first);
+    });
+    return rows;
   }
   bool write(const TickBody& body) {
     Tick tick(*keyspace_);
@@ -118,7 +133,12 @@ class InPlaceModel {
     EXPECT_TRUE(data_of(disk_.engine()) == data_of(plain_engine_));
     EXPECT_EQ(fast_->keyspace().key_count(0), plain_->keyspace().key_count(0));
     EXPECT_EQ(fast_->keyspace().expiring_count(0), plain_->keyspace().expiring_count(0));
+    if (!replica_) return;
+    append_to_replica();
+    EXPECT_TRUE(replica_->unflushed_rows() == plain_->unflushed_rows());
+    EXPECT_EQ(replica_->keyspace().key_count(0), plain_->keyspace().key_count(0));
   }
+  size_t patched_ticks() const { return patched_ticks_; }
 
  private:
   // A command, which may add what it has read to its answer.
@@ -140,6 +160,9 @@ class InPlaceModel {
       const LineageId lineage = LineageId::random(random_);
       fast_->lead(lineage);
       plain_->lead(lineage);
+      if (!replica_) replica_.emplace(replica_disk_.engine(), clock_, size_t{64} << 20);
+      append_to_replica();
+      replica_->follow(fast_->keyspace().replication_log()->position());
     }
     compare();
   }
@@ -272,11 +295,30 @@ class InPlaceModel {
       }));
       return answer;
     };
-    const ReplicationLog* const log = fast_->keyspace().replication_log();
+    ReplicationLog* const log = fast_->keyspace().replication_log();
     const uint64_t offset = log != nullptr ? log->offset() : 0;
+    std::optional<WholeRows> whole;
+    if (log != nullptr && ++ticks_ % 3 == 0) whole.emplace(*log);
     EXPECT_TRUE(run_on(*fast_) == run_on(*plain_));
-    if (log != nullptr) check_logged_rows(*log->read(offset, SIZE_MAX));
+    if (log != nullptr) replicate(*log->read(offset, SIZE_MAX), whole.has_value());
     EXPECT_TRUE(reader_ == nullptr || held_ == held_copy_) << "a row has changed under its reader";
+  }
+
+  // The replica takes several records in one commit, so it patches some rows twice.
+  void replicate(const std::string& record, bool has_whole_rows) {
+    check_logged_rows(record);
+    EXPECT_FALSE(has_whole_rows && has_patch(record));
+    patched_ticks_ += has_patch(record) ? 1 : 0;
+    unapplied_ += record;
+    if (ticks_ % 4 == 0) append_to_replica();
+  }
+
+  void append_to_replica() {
+    if (unapplied_.empty()) return;
+    Keyspace& replica = replica_->keyspace();
+    const Status appended = LogApplier(replica).append(replica.replication_log()->offset(),
+                                                       std::exchange(unapplied_, {}));
+    EXPECT_TRUE(appended.ok()) << appended.message();
   }
 
   void check_logged_rows(const std::string& record) {
@@ -345,6 +387,12 @@ class InPlaceModel {
   MemoryEngine plain_engine_;
   std::optional<InPlaceStore> fast_;
   std::optional<InPlaceStore> plain_;
+  // With Shape::has_copies.
+  testing::MemoryDisk replica_disk_{1, nullptr};
+  std::optional<InPlaceStore> replica_;
+  std::string unapplied_;  // records
+  size_t ticks_ = 0;
+  size_t patched_ticks_ = 0;
 
   std::unique_ptr<Tick> reader_;  // holds `held_`
   std::string_view held_;
@@ -360,6 +408,7 @@ void run_model(InPlaceModel::Shape shape, uint64_t seeds, int steps) {
     InPlaceModel model(seed, shape);
     for (int i = 0; i < steps && !::testing::Test::HasFailure(); ++i) model.step();
     model.compare();
+    EXPECT_EQ(model.patched_ticks() != 0, shape.has_copies);
     if (::testing::Test::HasFailure()) return;
   }
 }
@@ -378,6 +427,10 @@ TEST(InPlaceModel, WorkingCopiesGiveTheBytesOfThePlainPath) {
 
 TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
   run_model({.ordered_elements = 60, .has_long_ticks = true, .has_copies = true}, 2, 400);
+}
+
+TEST(InPlaceModel, PatchesGiveAReplicaTheBytesOfThePlainPath) {
+  run_model({.has_copies = true}, 2, 1000);
 }
 
 class InPlaceTest : public ::testing::Test {

@@ -155,19 +155,14 @@ TEST(Successor, JoinOfEqualElementsChangesNothing) {
 
 class ReplicatedHash : public ::testing::Test {
  protected:
-  // Gives so many fields a new value of 100 bytes.
-  testing::Change write(int fields) {
-    const std::string value(100, ++letter_);
+  // Gives so many fields a new value.
+  testing::Change write(int fields, size_t value_bytes = 100) {
+    const std::string value(value_bytes, ++letter_);
     std::vector<std::string> words;
     for (int i = 0; i < fields; ++i) words.insert(words.end(), {std::to_string(i), value});
     return primary_.run([&](Tick& tick) {
       set_fields(tick, 0, "hash", std::vector<std::string_view>(words.begin(), words.end()));
     });
-  }
-  static size_t bytes_of(const testing::Change& change) {
-    size_t bytes = 0;
-    for (const auto& [key, row] : change.rows) bytes += row.size();
-    return bytes;
   }
 
   testing::MergingNode primary_{1};
@@ -179,6 +174,7 @@ TEST_F(ReplicatedHash, ReplicaSplicesItsRow) {
   replica_.merge(write(25));
   const testing::Change change = write(1);
   ASSERT_EQ(change.rows.size(), 1U);
+  const WholeRows whole(*replica_.keyspace().replication_log());
   replica_.run([&](Tick& tick) {
     const auto& [key, row] = *change.rows.begin();
     EXPECT_TRUE(*RowMerger(tick).merge_row(key, row));
@@ -191,6 +187,7 @@ TEST_F(ReplicatedHash, ReplicaSplicesItsRow) {
 
 TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
   write(25);
+  const WholeRows whole(*primary_.keyspace().replication_log());
   primary_.run([](Tick& tick) {
     const std::string_view pair[] = {"0", "value"};
     set_fields(tick, 0, "hash", pair);
@@ -199,19 +196,11 @@ TEST_F(ReplicatedHash, ChangeThatIsRolledBackLeavesNoPendingBytes) {
   });
 }
 
-TEST_F(ReplicatedHash, LongRowIsSpreadOnlyByASmallChangeAfterManyOthers) {
-  const size_t many = PartLimits().replicated_changes;
-  for (size_t turn = 0; turn <= many + 1; ++turn) {
-    const testing::Change change = write(turn == 0 || turn > many ? 100 : 1);
-    ASSERT_EQ(change.rows.size(), 1U) << turn;
-    replica_.merge(change);
-  }
-  replica_.merge(write(1));
-  const testing::Change small = write(1);
-  EXPECT_LT(bytes_of(small), 300U);
-  replica_.merge(small);
-  EXPECT_EQ(replica_.rows(), primary_.rows());
-  replica_.check_derived();
+TEST_F(ReplicatedHash, IsSpreadSoonerWhileTheLogHasWholeRows) {
+  const int fields = static_cast<int>(PartLimits().replicated_elements) + 1;
+  EXPECT_EQ(write(fields, 1).rows.size(), 1U);
+  primary_.keyspace().formats().set_limit(FormatLevel::kSites, "an older node");
+  EXPECT_GT(write(1).rows.size(), 1U);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@ syntropy_test(
           follow_plan_test.cc
           foreign_rows_test.cc
           hand_over_test.cc
+          patch_test.cc
           proof_test.cc
           session_test.cc
           shard_checks.cc
@@ -14,6 +15,6 @@ syntropy_test(
           stream_test.cc
           unheard_rows_test.cc
     equal_rows_test.cc
-  LINK memory_engine syntropy_moves)
+  LINK memory_engine syntropy_moves syntropy_types)
 syntropy_lump_apart(follow_plan_test.cc)
 syntropy_lump_apart(hand_over_test.cc proof_test.cc session_test.cc shard_checks.cc)

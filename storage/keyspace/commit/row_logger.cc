@@ -1,0 +1,91 @@
+#include "storage/keyspace/commit/row_logger.h"
+
+#include <cassert>
+
+#include "storage/engine/logged/value_patch.h"
+#include "storage/log/patch_base.h"
+#include "storage/row/library_row.h"
+
+namespace syntropy {
+namespace {
+
+constexpr size_t kItemOverhead = 48;  // with a share of the unit record
+constexpr size_t kMaxKeptRoom = size_t{1} << 20;
+
+void add_whole_row(const RowBlock& row, LogRecordBuilder& record) {
+  if (!row.is_partial()) return record.add_row(row.key(), row.value());
+  record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
+}
+
+}  // namespace
+
+void RowLogger::add_rows(const SortedRows& rows, LogRecordBuilder& record) {
+  // The backlog keeps the record's memory, so its size is found first.
+  record.reserve(write_patches(rows));
+  auto patch = patches_.begin();
+  std::string_view patch_bytes = room_;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    const Overlay::Entry& entry = *rows[i].second;
+    if (patch != patches_.end() && patch->row == i) {
+      record.add_patch(entry.current->key(), patch_bytes.substr(0, patch->bytes),
+                       patch_base_of(*entry.base.get()));
+      patch_bytes.remove_prefix(patch++->bytes);
+    } else if (entry.removed()) {
+      record.add_purge(entry.removed_up_to, entry.current->key());
+    } else if (!entry.unchanged()) {
+      add_whole_row(*entry.current.get(), record);
+    }
+  }
+  if (room_.size() > kMaxKeptRoom) std::string().swap(room_);
+}
+
+// Returns about how many bytes the items of all rows will take.
+size_t RowLogger::write_patches(const SortedRows& rows) {
+  patches_.clear();
+  used_ = 0;
+  min_saving_ = store_.shared().log.load()->min_patch_saving();
+  // A replica changes the rows that survive a flush before it reads the patches of that record.
+  const bool patches = store_.may_log_patches() && store_.databases().changes().flush_stamp.empty();
+  size_t bytes = 0;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    const Overlay::Entry& entry = *rows[i].second;
+    const RowBlock& row = *entry.current.get();
+    const std::optional<size_t> patch =
+        patches && may_patch(entry) ? append_patch(*entry.base.get(), row) : std::nullopt;
+    if (patch) patches_.push_back({i, *patch});
+    bytes += kItemOverhead + row.key().size() + patch.value_or(row.value_bytes());
+  }
+  return bytes;
+}
+
+bool RowLogger::may_patch(const Overlay::Entry& entry) const {
+  if (entry.current->value_bytes() <= min_saving_ || !entry.base || entry.base->is_ghost() ||
+      entry.removed() || entry.unchanged() || entry.db == kLibraryDb) {
+    return false;
+  }
+  // Each node removes flushed rows when it likes.
+  const Result<RowView> base = decode_row(entry.base->value());
+  return base.ok() && base->version.stamp > store_.databases().flush_stamp(entry.db);
+}
+
+// Returns the size of the patch. nullopt: it would save too little.
+std::optional<size_t> RowLogger::append_patch(const RowBlock& base, const RowBlock& row) {
+  const size_t needed =
+      used_ + (row.is_partial() ? max_patch_bytes(row.splices()) : row.value_bytes());
+  if (room_.size() < needed) room_.resize(needed);
+  char* const room = room_.data() + used_;
+  std::optional<WrittenPatch> patch;
+  if (row.is_partial()) {
+    assert(row.spliced_block() == &base);
+    patch = write_patch(base.value(), row.splices(), room);
+  } else {
+    const bool moves_elements = is_collection(decode_row(row.value())->kind);
+    patch = write_patch(base.value(), row.value(),
+                        moves_elements ? PatchSearch::kThorough : PatchSearch::kQuick, room);
+  }
+  if (!patch || patch->bytes + min_saving_ > row.value_bytes()) return std::nullopt;
+  used_ += patch->bytes;
+  return patch->bytes;
+}
+
+}  // namespace syntropy

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""The replication log holds what a write changes of a long row (docs/replication.md, "Patches")."""
+
+import os
+import unittest
+
+from harness.case import E2ETest, main, wait_until
+from harness.cli import CLI, cli, node as address
+from harness.cluster import SETTLE_TIMEOUT_S, Cluster
+from harness.sites import Site, await_links, await_writes
+from harness.table_files import await_compactions, damage_largest_table
+
+FIELDS = [word for number in range(50) for word in (f"f{number}", os.urandom(50).hex())]
+
+
+def offset(node):
+    return int(node.fields("INFO", "replication")["master_repl_offset"])
+
+
+def logged(node, *command):
+    """By how many bytes the command makes the log grow."""
+    before = offset(node)
+    node.text(*command)
+    return offset(node) - before
+
+
+def wait_for_patches(primary):
+    """The log has whole rows until a new replica has passed its first check."""
+    primary.text("HSET", "probe", *FIELDS)
+    wait_until(lambda: logged(primary, "HINCRBY", "probe", "n", 1) < 300, SETTLE_TIMEOUT_S,
+               "the log has patches")
+
+
+@unittest.skipUnless(os.access(CLI, os.X_OK), "no command line tool: set SYNTROPY_E2E_TOOLS")
+class Shard(E2ETest):
+    def setUp(self):
+        self.cluster = Cluster(self, 2).create(1)
+        self.primary, self.replica = self.cluster.nodes
+
+    def wait_equal(self):
+        wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
+        sides = [address(node.server) for node in self.cluster.nodes]
+        wait_until(lambda: cli("compare", *sides)[0] == 0, SETTLE_TIMEOUT_S, "the rows are equal")
+
+    def test_a_write_costs_what_it_changes_and_survives_a_failover(self):
+        self.primary.text("HSET", "hash", *FIELDS)
+        self.primary.text("SET", "string", "x" * 100_000)
+        self.primary.text("ZADD", "board", *(word for n in range(100) for word in (n, f"m{n}")))
+        self.primary.text("PFADD", "visitors", *range(5000))
+        wait_for_patches(self.primary)
+        for command in (("HSET", "hash", "f25", "new"), ("HDEL", "hash", "f3"),
+                        ("EXPIRE", "string", 1000), ("ZADD", "board", 500, "m7"),
+                        ("PFADD", "visitors", "a", "b", "c")):
+            self.assertLess(logged(self.primary, *command), 300, command)
+        visitors = self.primary.text("PFCOUNT", "visitors")
+        self.wait_equal()
+        self.replica.text("CLUSTER", "FAILOVER")
+        wait_until(self.replica.is_primary, SETTLE_TIMEOUT_S, "the replica is promoted")
+        self.cluster.wait_ok()
+        self.assertEqual(self.replica.text("HGET", "hash", "f25"), "new")
+        self.assertEqual(int(self.replica.text("HLEN", "hash")), 49)
+        self.assertGreater(int(self.replica.text("TTL", "string")), 0)
+        self.assertEqual(int(self.replica.text("ZRANK", "board", "m7")), 99)
+        self.assertEqual(self.replica.text("PFCOUNT", "visitors"), visitors)
+        self.assertNotIn("compares its rows", self.replica.server.log_tail())
+
+    def test_a_replica_that_cannot_read_a_row_is_mended(self):
+        keys = [f"h{number}" for number in range(300)]
+        for key in keys:
+            self.primary.text("HSET", key, *FIELDS)
+        wait_for_patches(self.primary)
+        self.wait_equal()
+        self.replica.disconnect()
+        self.replica.server.restart()  # its rows are in a table file then, and its trees are saved
+        await_compactions(self.replica.server)
+        self.replica.server.stop()
+        damaged = damage_largest_table(self.replica.server)
+        for key in keys:
+            self.primary.text("HSET", key, "f7", "new")
+        self.replica.start()
+        wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "the file is replaced")
+        self.wait_equal()
+        self.assertIn("compares its rows", self.replica.server.log_tail())
+        self.assertEqual(self.replica.keys(), len(keys) + 1)
+        code, report, error = cli("verify", address(self.replica.server))
+        self.assertEqual(code, 0, report + error)
+
+
+class LinkedSites(E2ETest):
+    def test_their_logs_have_whole_rows(self):
+        eu, us = Site(self.new_server, "eu", nodes=3), Site(self.new_server, "us")
+        for site in (eu, us):
+            self.addCleanup(site.disconnect)
+            site.start()
+        primary = wait_until(eu.primaries, SETTLE_TIMEOUT_S, "the set has a primary")[0]
+        wait_for_patches(primary)
+        eu.text("HSET", "hash", *FIELDS)
+        eu.text("HSET", "hash", "f1", "before the link")
+        eu.create()
+        us.join(eu)
+        await_links(eu, us)
+        self.assertGreater(logged(primary, "HSET", "hash", "f2", "after the link"), 5000)
+        await_writes(eu, us)
+        self.assertEqual(us.text("HGET", "hash", "f1"), "before the link")
+        self.assertEqual(us.text("HGET", "hash", "f2"), "after the link")
+
+
+if __name__ == "__main__":
+    main()
