@@ -247,9 +247,24 @@ void TickStore::splice_row(RowPlace& at, Splices splices, NewMemo memo) {
   const bool is_whole = row.value_bytes() < RowBlock::kMinPartialBytes;
   RowRef block = is_whole ? row.make_spliced(splices, memo) : row.make_partial(splices, memo);
   if (!is_whole && !may_stay_partial(at, *block.get())) block = block->make_whole();
-  if (block->is_partial() && !at.written && shared_.has_copies() && !may_log_patches())
+  if (block->is_partial() && !at.written && shared_.has_copies() && !may_log_patch_of(row, at.db))
     rows_.set_logged_bytes(rows_.logged_bytes() + block->value_bytes());
   write_block(at, std::move(block));
+}
+
+bool TickStore::may_log_patch_of(const RowBlock& base, uint16_t physical_db) const {
+  // A replica may have handed foreign rows over, and then it lacks their bases.
+  if (shared_.sends_whole_rows() || takes_foreign_rows_) return false;
+  if (base.is_ghost() || physical_db == kLibraryDb) return false;
+  // A replica changes the rows that survive a flush before it reads the patches of that record. And
+  // each node removes flushed rows when it likes.
+  if (!databases_.changes().flush_stamp.empty()) return false;
+  const Result<RowView> row = decode_row(base.value());
+  if (!row.ok() || row->version.stamp <= databases_.flush_stamp(physical_db)) return false;
+  const HlcStamp whole_up_to = shared_.log.load()->whole_rows_up_to();
+  if (whole_up_to == 0) return true;
+  const Result<HlcStamp> newest = newest_stamp_of(*row);
+  return newest.ok() && *newest > whole_up_to;
 }
 
 // Whether the commit finds all that it needs in the leading bytes.

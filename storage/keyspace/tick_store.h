@@ -100,12 +100,8 @@ class TickStore {
 
   /// The tick writes what other nodes have decided, so an edge refuses none of its keys.
   void take_foreign_rows() { takes_foreign_rows_ = true; }
-  /// Whether the commit may log patches. Not of what other nodes have decided: a replica may have
-  /// handed those rows over, and so lack their bases.
-  bool may_log_patches() const {
-    return shared_.has_copies() && !shared_.sends_whole_rows() && !takes_foreign_rows_ &&
-           !shared_.log.load()->needs_whole_rows();
-  }
+  /// Whether the commit may log a patch of that committed row. The store is replicated.
+  bool may_log_patch_of(const RowBlock& base, uint16_t physical_db) const;
 
   /// Tells clients that wait for the key to look at it (KeyChanges::filled).
   void note_filled(std::string_view key);

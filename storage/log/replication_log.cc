@@ -251,6 +251,18 @@ void ReplicationLog::trim() {
   }
 }
 
+WholeRows::WholeRows(ReplicationLog& log, HlcStamp up_to) : log_(log), up_to_(up_to) {
+  const std::lock_guard lock(log_.mutex_);
+  log_.whole_rows_.insert(up_to_);
+  log_.whole_rows_up_to_ = *log_.whole_rows_.rbegin();
+}
+
+WholeRows::~WholeRows() {
+  const std::lock_guard lock(log_.mutex_);
+  log_.whole_rows_.erase(log_.whole_rows_.find(up_to_));
+  log_.whole_rows_up_to_ = log_.whole_rows_.empty() ? 0 : *log_.whole_rows_.rbegin();
+}
+
 LogReader::LogReader(ReplicationLog& log, uint64_t offset, For whom)
     : log_(log), offset_(offset), whom_(whom) {
   const std::lock_guard lock(log_.mutex_);

@@ -15,8 +15,8 @@
 // backlog, and continues those alone who are where it is.
 //
 // Patches. A record may have a patch in place of a row. A follower can read that only if it has exactly
-// the rows that the log before it accounts for. Any other reader needs whole rows: it asks
-// has_patch_from() for the past, and holds a WholeRows for the future.
+// the row that the writer had. A reader that may lack rows asks has_patch_from() for the past, and
+// holds a WholeRows for the future.
 //
 // Roles. A *writer* appends what its ticks change; a follower appends records as they come from its
 // primary, byte for byte, so that its log is the primary's and whoever is promoted can continue the
@@ -108,8 +108,8 @@ class ReplicationLog {
 
   /// False: no record of the backlog from `offset` on has a patch.
   bool has_patch_from(uint64_t offset) const;
-  /// Whether a WholeRows exists.
-  bool needs_whole_rows() const { return whole_rows_.load() != 0; }
+  /// A row with no greater stamp must not be the base of a patch. 0: there is no WholeRows.
+  HlcStamp whole_rows_up_to() const { return whole_rows_up_to_.load(); }
   size_t min_patch_saving() const { return options_.min_patch_saving; }
 
   void set_backlog_bytes(uint64_t bytes);
@@ -177,7 +177,7 @@ class ReplicationLog {
   std::atomic<bool> paused_{false};
   std::atomic<bool> only_judged_{false};
   std::atomic<uint64_t> fence_{0};
-  std::atomic<uint32_t> whole_rows_{0};
+  std::atomic<HlcStamp> whole_rows_up_to_{0};  // the greatest of whole_rows_
 
   SlotOffsets slot_offsets_;
 
@@ -194,19 +194,22 @@ class ReplicationLog {
   std::multiset<uint64_t> readers_;       // where each LogReader stands
   std::multiset<uint64_t> near_readers_;  // and each that is of this site
   std::multiset<uint64_t> applied_;       // what those have told of their replicas
+  std::multiset<HlcStamp> whole_rows_;    // the stamp of each WholeRows
 };
 
-/// While it exists, the writer logs no patches. A commit that is under way when it is made may still do
-/// so. Any thread. Must be gone before its log.
+/// While it exists, the writer logs a row whole if the row had no greater stamp than `up_to` before. With
+/// the store's latest stamp, that is the first change of each row. A commit that is under way when it is
+/// made may not heed it. Any thread. Must be gone before its log.
 class WholeRows {
  public:
-  explicit WholeRows(ReplicationLog& log) : log_(log) { ++log_.whole_rows_; }
-  ~WholeRows() { --log_.whole_rows_; }
+  explicit WholeRows(ReplicationLog& log, HlcStamp up_to = UINT64_MAX);
+  ~WholeRows();
   WholeRows(const WholeRows&) = delete;
   WholeRows& operator=(const WholeRows&) = delete;
 
  private:
   ReplicationLog& log_;
+  const HlcStamp up_to_;
 };
 
 /// Reads the log on and on, and holds it back from dropping what it has yet to read, within bounds.

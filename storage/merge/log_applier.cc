@@ -120,6 +120,8 @@ Status apply_item(Tick& tick, const LogItem& item) {
   switch (item.kind) {
     case LogItem::Kind::kRow:
       return RowMerger(tick).merge_row(item.row_key, item.row_value).status();
+    case LogItem::Kind::kPatch:
+      return RowMerger(tick).merge_patch(item.row_key, item.row_value, item.base).status();
     case LogItem::Kind::kFlush:
       return RowMerger(tick).merge_flush(item.db, item.stamp).status();
     case LogItem::Kind::kPurgeWatermark:
@@ -130,24 +132,8 @@ Status apply_item(Tick& tick, const LogItem& item) {
     case LogItem::Kind::kSpoolRecord:
     case LogItem::Kind::kUnitRecord:
       break;  // only the log that this node follows says which spools and units it has
-    case LogItem::Kind::kPatch:
-      return Status::corruption("log record: a patch came where whole rows are needed");
   }
   return {};
-}
-
-// Of the log that this node follows.
-Status append_item(Tick& tick, const LogItem& item) {
-  switch (item.kind) {
-    case LogItem::Kind::kPatch:
-      return RowMerger(tick).merge_patch(item.row_key, item.row_value, item.base).status();
-    case LogItem::Kind::kSpoolRecord:
-      return store_spool_record(tick, item);
-    case LogItem::Kind::kUnitRecord:
-      return store_unit_record(tick, item);
-    default:
-      return apply_item(tick, item);
-  }
 }
 
 // These speak of all rows, so they wait until a copy is complete. The node may be promoted before that.
@@ -208,6 +194,8 @@ Status merge_purged_deletions(std::string_view records, LateWrites& late) {
 }
 
 Status take_over_item(Tick& tick, const LogItem& item, const RowSender& sender, LateWrites& late) {
+  if (item.kind == LogItem::Kind::kPatch)
+    return Status::corruption("log record: a patch can't be handed over");
   const bool owns_slots = sender.slot_owner == RowSender::SlotOwner::kSender;
   if (item.kind == LogItem::Kind::kPurge && (owns_slots || sender.purged_further)) {
     return RowPurger(tick)
@@ -499,16 +487,14 @@ Status LogApplier::append(uint64_t offset, std::string_view records) {
   change.kind = LogChange::Kind::kAppend;
   change.offset = offset;
   change.records = records;
-  Status appended = commit(std::move(change), [&](Tick& tick) {
+  return commit(std::move(change), [&](Tick& tick) {
     keyspace_.shared().versions.note_handed_over();
-    return for_each_row(tick, records, [&](const LogItem& item) { return append_item(tick, item); });
+    return for_each_row(tick, records, [&](const LogItem& item) {
+      if (item.kind == LogItem::Kind::kUnitRecord) return store_unit_record(tick, item);
+      const bool is_spooled = item.kind == LogItem::Kind::kSpoolRecord;
+      return is_spooled ? store_spool_record(tick, item) : apply_item(tick, item);
+    });
   });
-  if (!appended.is(StatusCode::kNotFound)) return appended;
-  // No primary sends its patches to a node that owes rows. It compares instead.
-  const LogPosition position = log().position();
-  if (position.owed || position.history.empty()) return appended;
-  const Status owes = merge({}, {position.history.back().id, offset + records.size()});
-  return owes.ok() ? appended : owes;
 }
 
 Status LogApplier::merge(std::string_view records, const LogPoint& source) {

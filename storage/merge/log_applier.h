@@ -144,9 +144,8 @@ class LogApplier {
                 std::span<const std::string> discards = {}, std::string_view records = {});
   /// Merges whole records, which begin at `offset` in the log and are appended to it. Errors:
   /// kInvalidArgument when the log ends elsewhere, kUnavailable when this node is the writer,
-  /// kCorruption when they are no records; nothing has changed then. kNotFound: this node lacks the
-  /// base of a patch. No row has changed, but the node now owes rows.
-  /// No other function here takes records with patches.
+  /// kCorruption when they are no records, kNotFound when this node lacks the base of a patch;
+  /// nothing has changed then.
   Status append(uint64_t offset, std::string_view records);
   /// Merges whole records that are not the continuation of the log. The rows are owed until the log
   /// has come to `source`. What they purge is passed over: rows that were purged may yet come in

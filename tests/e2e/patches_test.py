@@ -24,18 +24,12 @@ def logged(node, *command):
     return offset(node) - before
 
 
-def wait_for_patches(primary):
-    """The log has whole rows until a new replica has passed its first check."""
-    primary.text("HSET", "probe", *FIELDS)
-    wait_until(lambda: logged(primary, "HINCRBY", "probe", "n", 1) < 300, SETTLE_TIMEOUT_S,
-               "the log has patches")
-
-
 @unittest.skipUnless(os.access(CLI, os.X_OK), "no command line tool: set SYNTROPY_E2E_TOOLS")
 class Shard(E2ETest):
     def setUp(self):
         self.cluster = Cluster(self, 2).create(1)
         self.primary, self.replica = self.cluster.nodes
+        wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
 
     def wait_equal(self):
         wait_until(self.replica.is_linked, SETTLE_TIMEOUT_S, "the replica follows")
@@ -47,7 +41,6 @@ class Shard(E2ETest):
         self.primary.text("SET", "string", "x" * 100_000)
         self.primary.text("ZADD", "board", *(word for n in range(100) for word in (n, f"m{n}")))
         self.primary.text("PFADD", "visitors", *range(5000))
-        wait_for_patches(self.primary)
         for command in (("HSET", "hash", "f25", "new"), ("HDEL", "hash", "f3"),
                         ("EXPIRE", "string", 1000), ("ZADD", "board", 500, "m7"),
                         ("PFADD", "visitors", "a", "b", "c")):
@@ -68,7 +61,6 @@ class Shard(E2ETest):
         keys = [f"h{number}" for number in range(300)]
         for key in keys:
             self.primary.text("HSET", key, *FIELDS)
-        wait_for_patches(self.primary)
         self.wait_equal()
         self.replica.disconnect()
         self.replica.server.restart()  # its rows are in a table file then, and its trees are saved
@@ -81,7 +73,7 @@ class Shard(E2ETest):
         wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "the file is replaced")
         self.wait_equal()
         self.assertIn("compares its rows", self.replica.server.log_tail())
-        self.assertEqual(self.replica.keys(), len(keys) + 1)
+        self.assertEqual(self.replica.keys(), len(keys))
         code, report, error = cli("verify", address(self.replica.server))
         self.assertEqual(code, 0, report + error)
 
@@ -93,8 +85,9 @@ class LinkedSites(E2ETest):
             self.addCleanup(site.disconnect)
             site.start()
         primary = wait_until(eu.primaries, SETTLE_TIMEOUT_S, "the set has a primary")[0]
-        wait_for_patches(primary)
         eu.text("HSET", "hash", *FIELDS)
+        wait_until(lambda: logged(primary, "HINCRBY", "hash", "n", 1) < 300, SETTLE_TIMEOUT_S,
+                   "the log has patches")
         eu.text("HSET", "hash", "f1", "before the link")
         eu.create()
         us.join(eu)

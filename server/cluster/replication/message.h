@@ -53,6 +53,7 @@ struct Follow {
   LogPosition position;
   HlcStamp purged = 0;  // RowSessions::purged_for_sure()
   bool strict = false;  // the replica has stored that its shard is strict
+  bool lacks_base = false;  // its last session ended at a patch that it couldn't apply
 };
 
 /// The rounds of comparisons that are part of the way to follow; later ones are checks.

@@ -49,6 +49,7 @@ void PrimarySession::on(const Follow& message, TimeMs now) {
   plan_ = message.strict ? plan_to_follow_strictly(position, message.position)
                          : plan_to_follow(position, message.position);
   owes_rows_ = message.position.owed.has_value();
+  lacks_base_ = message.lacks_base;
   if (message.strict) {
     sender_.slot_owner = RowSender::SlotOwner::kStrictShard;
   } else if (!is_of_shard(position, message.position)) {
@@ -121,7 +122,7 @@ void PrimarySession::begin() {
   if (plan_.common) reader_ = std::make_unique<LogReader>(log_, *plan_.common);
   if (reader_ && !compared && can_read_backlog()) return begin_to_stream();
   reader_.reset();
-  whole_rows_.emplace(log_);  // before the rows are frozen
+  whole_rows_ = std::make_unique<WholeRows>(log_);  // before the rows are frozen
   state_ = State::kCopying;
   const auto packing = rows_.allows(FormatLevel::kPatches) ? ReplyPacking::kLz4 : ReplyPacking::kLzf;
   answerer_.emplace(kCopyRound, rows_.answers(RowSender()), /*told_flushes=*/false,
@@ -130,7 +131,7 @@ void PrimarySession::begin() {
 
 // What the replica owes or has handed over is in the log by now, so later patches find their bases.
 bool PrimarySession::can_read_backlog() const {
-  const bool reads_patches = !owes_rows_ && plan_.hand_over == FollowPlan::HandOver::kNothing &&
+  const bool reads_patches = !owes_rows_ && !lacks_base_ && plan_.hand_over == FollowPlan::HandOver::kNothing &&
                              rows_.allows(FormatLevel::kPatches);
   return log_.covers(*plan_.common) && (reads_patches || !log_.has_patch_from(*plan_.common));
 }
@@ -140,6 +141,8 @@ void PrimarySession::begin_with_rows() {
   const RowAnswers& rows = *answerer_->rows();
   const History& history = rows.position().history;
   if (history.empty() || history.back().id != lineage_) return close("the roles have changed");
+  // A row with a greater stamp is written after the freeze, so the log brings it.
+  if (!lacks_base_) whole_rows_ = std::make_unique<WholeRows>(log_, rows_.latest_stamp());
   copied_ = begin_->copy = true;
   begin_->marks = rows.marks();
   reader_ = std::make_unique<LogReader>(log_, rows.position().offset);

@@ -9,8 +9,10 @@
 // is no longer the writer of the lineage.
 //
 // Patches (storage/log/replication_log.h). A replica with rows that its offset doesn't account for is
-// sent none: if the backlog has some, rows are compared instead. During a copy the log gets none either.
-// That lasts until a check has ended, because a copy leaves rows that are newer than the primary's.
+// sent none: if the backlog has some, rows are compared instead. During a copy, the first change of each
+// row is logged whole, so the replica has the base of the next one. For a replica that has lacked a base,
+// all changes are. Either lasts until a check has ended, because a copy leaves rows that are newer than
+// the primary's.
 //
 // If the lineage names a term (term_lineage.h), the shard is strict. The session then serves only a
 // replica that knows this, and whose log has no later term. That replica hands nothing over.
@@ -148,6 +150,7 @@ class PrimarySession {
   FollowPlan plan_;
   RowSender sender_;       // of the rows that the replica hands over
   bool owes_rows_ = false;  // as the replica has said
+  bool lacks_base_ = false;  // the same
   bool outdated_ = false;  // what it hands over may have been purged here meanwhile
   TimeMs last_heard_;
   TimeMs last_sent_ = 0;
@@ -163,7 +166,7 @@ class PrimarySession {
   std::optional<Begin> begin_;
   bool begun_ = false;  // the replica has got it
   std::unique_ptr<LogReader> reader_;
-  std::optional<WholeRows> whole_rows_;
+  std::unique_ptr<WholeRows> whole_rows_;
   std::optional<StreamSender> log_out_;
   bool copied_ = false;
   ReplicaAck ack_;

@@ -109,6 +109,7 @@ void ReplicaSession::connected(TimeMs now) {
   heard_since_ = now;
   ask_at_ = now;
   is_strict_ = wants_strict_;
+  lacks_base_ = std::exchange(has_missed_base_, false);
 }
 
 void ReplicaSession::set_strict(bool strict, TimeMs now) {
@@ -256,6 +257,7 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
       comparison_ && comparison_->purpose() == ComparisonAsker::Purpose::kCheck) {
     return comparison_->give_up();  // the trees are being made; it will be asked again
   }
+  has_missed_base_ = result.status.is(StatusCode::kNotFound);
   if (!result.status.ok()) return fail(std::string(result.status.message()), now);
   if (*kind == StoreOp::Kind::kCompare && comparison_) {
     pulled_rows_ = result.step.pulled;
@@ -370,7 +372,7 @@ std::optional<StoreOp> ReplicaSession::next_comparison_op() {
 void ReplicaSession::ask(TimeMs now, Ready* ready) {
   // A step on the store that an earlier session asked for may still move the log.
   if (now < ask_at_ || op_) return;
-  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure(), is_strict_});
+  ready->send.push_back(Follow{session_, log_.position(), rows_.purged_for_sure(), is_strict_, lacks_base_});
   ask_at_ = now + options_.stream.retry_ms;
 }
 

@@ -176,6 +176,8 @@ class ReplicaSession {
   TimeMs ask_at_ = UINT64_MAX;
   bool wants_strict_ = false;
   bool is_strict_ = false;
+  bool has_missed_base_ = false;  // the next session says so
+  bool lacks_base_ = false;       // this one does. Only one does, because older versions refuse it
 
   // Handing over from the log. By rows: comparison_.
   std::unique_ptr<LogReader> own_log_;

@@ -32,6 +32,10 @@ enum Type : uint8_t {
   kSlotGrant,
 };
 
+// Of Follow.
+constexpr uint8_t kStrictFlag = 1;
+constexpr uint8_t kLacksBaseFlag = 2;
+
 // --- writing -------------------------------------------------------------------------------------
 
 void put_optional(std::string* out, const std::optional<uint64_t>& offset) {
@@ -64,7 +68,8 @@ uint8_t put(std::string* out, const Follow& message) {
   put_point(out, message.position.owed);
   encode_history(message.position.history, out);
   put_fixed64_le(out, message.purged);
-  if (message.strict) out->push_back(1);
+  const int flags = (message.strict ? kStrictFlag : 0) | (message.lacks_base ? kLacksBaseFlag : 0);
+  if (flags != 0) out->push_back(static_cast<char>(flags));
   return kFollow;
 }
 
@@ -269,9 +274,16 @@ bool read_unless_zero(ByteReader* in, uint64_t* number) {
 }
 
 bool read(ByteReader* in, Follow* message) {
-  return in->read_varint64(&message->position.offset) && read_point(in, &message->position.owed) &&
-         read_history(in, &message->position.history) && in->read_fixed64_le(&message->purged) &&
-         (in->at_end() || (read_flag(in, &message->strict) && message->strict));
+  if (!in->read_varint64(&message->position.offset) || !read_point(in, &message->position.owed) ||
+      !read_history(in, &message->position.history) || !in->read_fixed64_le(&message->purged)) {
+    return false;
+  }
+  if (in->at_end()) return true;
+  uint8_t flags = 0;
+  in->read_u8(&flags);
+  message->strict = (flags & kStrictFlag) != 0;
+  message->lacks_base = (flags & kLacksBaseFlag) != 0;
+  return flags != 0 && flags <= (kStrictFlag | kLacksBaseFlag);
 }
 
 bool read(ByteReader* in, HandOverData* message) { return read_piece(in, &message->piece); }

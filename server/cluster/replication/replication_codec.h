@@ -1,7 +1,7 @@
 // The bytes of the messages between a primary and its replica (server/cluster/replication/message.h), as
 // frames of a stream of the bus. A frame's type says which message it is:
 //
-//   32 Follow        session position purged:u64 [01]           the shard is strict
+//   32 Follow        session position purged:u64 [flags:u8]     1: strict; 2: lacks a base
 //   33 HandOverData  session piece
 //   34 ReplicaAck    session following:u8 log:varint applied:varint acknowledged:varint
 //                    [term:varint recovering:u8 [synced:varint]]       neither number is 0

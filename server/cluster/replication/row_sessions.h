@@ -130,6 +130,8 @@ class RowSessions {
   /// This store's purge watermark, if its log accounts for all its rows; else 0: what it lacks it
   /// may never have had.
   virtual HlcStamp purged_for_sure() const = 0;
+  /// Keyspace::latest_stamp().
+  virtual HlcStamp latest_stamp() const = 0;
   /// Whether all nodes of the shard read that level.
   virtual bool allows(FormatLevel level) const = 0;
   /// The slots of other shards, as StoreMarks::foreign.

@@ -4,7 +4,6 @@
 
 #include "storage/engine/logged/value_patch.h"
 #include "storage/log/patch_base.h"
-#include "storage/row/library_row.h"
 
 namespace syntropy {
 namespace {
@@ -44,14 +43,12 @@ size_t RowLogger::write_patches(const SortedRows& rows) {
   patches_.clear();
   used_ = 0;
   min_saving_ = store_.shared().log.load()->min_patch_saving();
-  // A replica changes the rows that survive a flush before it reads the patches of that record.
-  const bool patches = store_.may_log_patches() && store_.databases().changes().flush_stamp.empty();
   size_t bytes = 0;
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
     const RowBlock& row = *entry.current.get();
     const std::optional<size_t> patch =
-        patches && may_patch(entry) ? append_patch(*entry.base.get(), row) : std::nullopt;
+        may_patch(entry) ? append_patch(*entry.base.get(), row) : std::nullopt;
     if (patch) patches_.push_back({i, *patch});
     bytes += kItemOverhead + row.key().size() + patch.value_or(row.value_bytes());
   }
@@ -59,13 +56,8 @@ size_t RowLogger::write_patches(const SortedRows& rows) {
 }
 
 bool RowLogger::may_patch(const Overlay::Entry& entry) const {
-  if (entry.current->value_bytes() <= min_saving_ || !entry.base || entry.base->is_ghost() ||
-      entry.removed() || entry.unchanged() || entry.db == kLibraryDb) {
-    return false;
-  }
-  // Each node removes flushed rows when it likes.
-  const Result<RowView> base = decode_row(entry.base->value());
-  return base.ok() && base->version.stamp > store_.databases().flush_stamp(entry.db);
+  return entry.current->value_bytes() > min_saving_ && entry.base && !entry.removed() &&
+         !entry.unchanged() && store_.may_log_patch_of(*entry.base.get(), entry.db);
 }
 
 // Returns the size of the patch. nullopt: it would save too little.

@@ -22,6 +22,7 @@ std::vector<ReplicaMessage> replica_messages() {
   follow.position.offset = 700;
   follow.position.owed = LogPoint{lineage(3), 1'000'000};
   return {Follow{1, {}, 0},
+          Follow{.session = 1, .position = {}, .lacks_base = true},
           follow,
           HandOverData{2, {300, "rows", true}},
           ReplicaAck{3, UINT64_MAX, true, 4, 3},

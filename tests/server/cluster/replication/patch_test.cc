@@ -86,26 +86,37 @@ TEST_F(Patches, AReplicaThatComesBackContinuesWithThem) {
   EXPECT_EQ(copied_, 0);
 }
 
-TEST_F(Patches, ThereAreNoneDuringACopy) {
+TEST_F(Patches, DuringACopyTheFirstChangeOfARowIsWhole) {
   disconnect();
   change(primary_);
   outrun_backlog();
-  int changes = 0;
-  meanwhile_ = [&] {
-    if (++changes <= 3) {
-      EXPECT_GT(change(primary_), kValueBytes);
-    }
-  };
-  expect_equal_without_a_miss();
-  EXPECT_GT(changes, 1);
+  while (replica_session_->state() != ReplicaSession::State::kCopying)
+    (void)(turn_replica() | turn_primary());
+  EXPECT_GT(change(primary_), kValueBytes);
   EXPECT_LT(change(primary_), 60U);
+  expect_equal_without_a_miss();
+  EXPECT_GT(copied_, 0);
+}
+
+TEST_F(Patches, ARowThatChangesJustBeforeTheFreezeIsNoBaseDuringTheCopy) {
+  disconnect();
+  outrun_backlog();
+  while (turn_replica()) {
+  }
+  const PrimarySession::Ready ready = primary_session_->take_ready(now_);
+  ASSERT_TRUE(ready.answer);
+  change(primary_);
+  const Result<std::string> frozen = answer_work(*ready.answer);
+  EXPECT_GT(change(primary_), kValueBytes);
+  primary_session_->answered(frozen, now_);
+  change(primary_);
+  expect_equal_without_a_miss();
 }
 
 TEST_F(Patches, ACopyThatBreaksOffLetsThemBeginAgain) {
   disconnect();
   outrun_backlog();
   while (copied_ == 0) (void)(turn_replica() | turn_primary());
-  EXPECT_GT(change(primary_), kValueBytes);
   primary_session_.reset();
   EXPECT_LT(change(primary_), 60U);
 }
@@ -208,7 +219,6 @@ TEST_F(Patches, APatchOfAnotherBaseChangesNoRowAndNoOffset) {
   EXPECT_TRUE(append_patch("\x64\x05x", /*base_error=*/1).is(StatusCode::kNotFound));
   EXPECT_EQ(replica_.rows(), primary_.rows());
   EXPECT_EQ(replica_.log().offset(), offset);
-  EXPECT_TRUE(replica_.log().position().owed);
 }
 
 TEST_F(Patches, IllFormedOnesAreRefused) {
@@ -223,11 +233,10 @@ TEST_F(Patches, IllFormedOnesAreRefused) {
   }
 }
 
-TEST_F(Patches, OnlyAnAppendTakesThem) {
+TEST_F(Patches, APrimaryTakesNoneOver) {
   const uint64_t before = primary_.log().offset();
   change(primary_);
   const std::string record = *primary_.log().read(before, SIZE_MAX);
-  EXPECT_TRUE(replica_.applier->merge(record, {id('a'), before}).is(StatusCode::kCorruption));
   EXPECT_TRUE(primary_.applier->take_over(record).status().is(StatusCode::kCorruption));
 }
 

@@ -76,6 +76,7 @@ class ShardSimulation {
       return fresh_.questions(flow, slots);
     }
     HlcStamp purged_for_sure() const override { return fresh_.purged_for_sure(); }
+    HlcStamp latest_stamp() const override { return fresh_.latest_stamp(); }
     bool allows(FormatLevel level) const override { return fresh_.allows(level); }
     SlotRanges foreign() const override { return fresh_.foreign(); }
 

@@ -41,6 +41,7 @@ class CountedRows final : public RowSessions {
     return std::make_shared<Questions>(rows, requests);
   }
   HlcStamp purged_for_sure() const override { return 0; }
+  HlcStamp latest_stamp() const override { return 0; }
   bool allows(FormatLevel) const override { return true; }
   SlotRanges foreign() const override { return {}; }
 
