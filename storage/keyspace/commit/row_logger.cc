@@ -1,9 +1,11 @@
 #include "storage/keyspace/commit/row_logger.h"
 
+#include <algorithm>
 #include <cassert>
 
 #include "storage/engine/logged/value_patch.h"
 #include "storage/log/patch_base.h"
+#include "storage/row/part.h"
 
 namespace syntropy {
 namespace {
@@ -14,6 +16,13 @@ constexpr size_t kMaxKeptRoom = size_t{1} << 20;
 void add_whole_row(const RowBlock& row, LogRecordBuilder& record) {
   if (!row.is_partial()) return record.add_row(row.key(), row.value());
   record.add_spliced_row(row.key(), row.spliced_block()->value(), row.splices());
+}
+
+// Whether the row has become a head, or is one no longer.
+bool changes_form(const SortedRows::value_type& row) {
+  const Overlay::Entry& entry = *row.second;
+  return entry.base && !has_subkey(entry.base->key()) &&
+         kind_of_parts(entry.base->value()) != kind_of_parts(entry.current->leading_bytes());
 }
 
 }  // namespace
@@ -43,12 +52,19 @@ size_t RowLogger::write_patches(const SortedRows& rows) {
   patches_.clear();
   used_ = 0;
   min_saving_ = store_.shared().log.load()->min_patch_saving();
+  // A replica that merges a head into a row of elements writes their parts itself.
+  std::optional<bool> rewrites_parts;
   size_t bytes = 0;
   for (size_t i = 0; i < rows.size(); ++i) {
     const Overlay::Entry& entry = *rows[i].second;
     const RowBlock& row = *entry.current.get();
+    bool patches = may_patch(entry);
+    if (patches && has_subkey(row.key())) {
+      if (!rewrites_parts) rewrites_parts = std::ranges::any_of(rows, changes_form);
+      patches = !*rewrites_parts;
+    }
     const std::optional<size_t> patch =
-        may_patch(entry) ? append_patch(*entry.base.get(), row) : std::nullopt;
+        patches ? append_patch(*entry.base.get(), row) : std::nullopt;
     if (patch) patches_.push_back({i, *patch});
     bytes += kItemOverhead + row.key().size() + patch.value_or(row.value_bytes());
   }

@@ -37,21 +37,23 @@ using TickBody = std::function<void(Tick&)>;
 // A keyspace of a standalone node. A longer list or sorted set than `ordered_elements` is spread.
 class InPlaceStore {
  public:
-  InPlaceStore(Engine& engine, Clock& clock, size_t cache_bytes, size_t ordered_elements = 4)
+  InPlaceStore(Engine& engine, Clock& clock, size_t cache_bytes, size_t ordered_elements = 4,
+               size_t elements = 60)
       : clock_(clock) {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = 7;
+    options.log = kLog;
     options.row_cache_bytes = cache_bytes;
     options.part_limits.ordered_elements = ordered_elements;
-    options.part_limits.elements = 60;
+    options.part_limits.elements = elements;
     keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
   }
 
   Keyspace& keyspace() { return *keyspace_; }
   /// Makes it the primary of a shard.
   void lead(const LineageId& lineage) {
-    ASSERT_TRUE(keyspace_->start_replication({}, lineage).ok());
+    ASSERT_TRUE(keyspace_->start_replication(kLog, lineage).ok());
     ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
   }
   /// Makes it a replica of a primary whose log it has.
@@ -88,6 +90,8 @@ class InPlaceStore {
   }
 
  private:
+  static constexpr ReplicationLogOptions kLog{.min_patch_saving = 1};
+
   Clock& clock_;
   PurgePolicy purge_{PurgePolicy::Mode::kNever};
   std::unique_ptr<Keyspace> keyspace_;
@@ -109,8 +113,10 @@ class InPlaceModel {
  public:
   struct Shape {
     size_t ordered_elements = 4;
+    size_t elements = 60;
     bool has_long_ticks = false;  // so that a tick changes one row many times
     bool has_copies = false;
+    bool deletes_often = false;  // so that collections are spread again, over their dead parts
   };
 
   InPlaceModel(uint64_t seed, Shape shape) : random_(seed), shape_(shape), disk_(seed, nullptr) {
@@ -154,8 +160,8 @@ class InPlaceModel {
     ASSERT_TRUE(disk_.open().ok());
     // The smaller cache keeps evicting.
     fast_.emplace(disk_.engine(), clock_, random_.one_in(4) ? size_t{2} << 20 : size_t{64} << 20,
-                  shape_.ordered_elements);
-    plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements);
+                  shape_.ordered_elements, shape_.elements);
+    plain_.emplace(plain_engine_, clock_, 0, shape_.ordered_elements, shape_.elements);
     if (shape_.has_copies) {
       const LineageId lineage = LineageId::random(random_);
       fast_->lead(lineage);
@@ -240,6 +246,9 @@ class InPlaceModel {
   }
 
   Command any_command() {
+    if (shape_.deletes_often && random_.one_in(15)) {
+      return [key = any_key('h')](Tick& tick, std::string*) { tick.erase(0, key); };
+    }
     // Only a sorted set in one row keeps ranks. A model that spreads them early has none.
     const bool has_sorted_set = shape_.ordered_elements >= ElementIndex::kMinElements;
     const uint64_t draw = random_.below(has_sorted_set ? 240 : 200);
@@ -431,6 +440,7 @@ TEST(InPlaceModel, WorkingCopiesOfAClusterNodeGiveTheBytesOfThePlainPath) {
 
 TEST(InPlaceModel, PatchesGiveAReplicaTheBytesOfThePlainPath) {
   run_model({.has_copies = true}, 2, 1000);
+  run_model({.elements = 6, .has_copies = true, .deletes_often = true}, 2, 1000);
 }
 
 class InPlaceTest : public ::testing::Test {
