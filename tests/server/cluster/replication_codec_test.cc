@@ -22,7 +22,6 @@ std::vector<ReplicaMessage> replica_messages() {
   follow.position.offset = 700;
   follow.position.owed = LogPoint{lineage(3), 1'000'000};
   return {Follow{1, {}, 0},
-          Follow{.session = 1, .position = {}, .lacks_base = true},
           follow,
           HandOverData{2, {300, "rows", true}},
           ReplicaAck{3, UINT64_MAX, true, 4, 3},
@@ -120,6 +119,17 @@ TEST(ReplicationCodec, AHeartbeatIsTheCheckVector) {
   const ReplicationFrame frame = encode_frame(PrimaryMessage(PrimaryHeartbeat{1, 300}));
   EXPECT_EQ(frame.type, 53);
   EXPECT_EQ(frame.payload, std::string("\x01\0\0\0\0\0\0\0\xAC\x02", 10));
+}
+
+TEST(ReplicationCodec, TheFlagsOfFollowKeepTheirValues) {
+  for (const bool strict : {false, true}) {
+    for (const bool lacks_base : {false, true}) {
+      const ReplicationFrame frame = encode_frame(ReplicaMessage(Follow{1, {}, 0, strict, lacks_base}));
+      const Follow follow = std::get<Follow>(*decode_replica_message(frame.type, frame.payload));
+      EXPECT_EQ(follow.strict, strict);
+      EXPECT_EQ(follow.lacks_base, lacks_base);
+    }
+  }
 }
 
 TEST(ReplicationCodec, WhatIsCutOrTooLongIsRefused) {
