@@ -1,8 +1,8 @@
 // WalkPlan: which of the peer's rows an empty side has yet to ask for (reconciler.h).
 //
 // Only a reply says where its walk goes on, so one walk has one request under way. A long walk is
-// therefore cut into *stretches* of positions, which are walked side by side. Then neither node waits
-// for the other. A request names no end, so a stretch's last reply has rows of the next stretch too.
+// therefore cut into *stretches* of positions, which are walked side by side.
+// A request names no end, so a stretch's last reply has rows of the next stretch too.
 //
 // Invariant: the stretches don't overlap, so no row is taken twice.
 //

@@ -100,7 +100,7 @@ class ComparisonAsker {
   uint64_t acked_ = 0;
 };
 
-/// How long replies are compressed. The numbers are on the wire. Every version reads LZF; LZ4 is quicker.
+/// The compression of a reply. The numbers are on the wire. LZ4 needs FormatLevel::kPatches.
 enum class ReplyPacking : uint8_t { kNone = 0, kLzf = 1, kLz4 = 2 };
 
 class ComparisonAnswerer {

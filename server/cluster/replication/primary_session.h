@@ -9,7 +9,7 @@
 // is no longer the writer of the lineage.
 //
 // Patches (storage/log/replication_log.h). A replica with rows that its offset doesn't account for is
-// sent none: if the backlog has some, rows are compared instead. During a copy, the first change of each
+// sent none of the backlog: if that has some, rows are compared instead. During a copy, the first change of each
 // row is logged whole, so the replica has the base of the next one. For a replica that has lacked a base,
 // all changes are. Either lasts until a check has ended, because a copy leaves rows that are newer than
 // the primary's.

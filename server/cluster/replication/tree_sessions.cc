@@ -22,7 +22,7 @@ namespace {
 
 // Of rows that are pushed here: clients wait for a commit to end.
 constexpr size_t kRowsPerCommit = 64;
-// Of rows that are pulled. The rows of such a commit stay in the processor's caches until it ends.
+// Of rows that are pulled. An estimate of what fits into the processor's caches.
 constexpr size_t kPulledBytesPerCommit = size_t{64} << 10;
 // They come in a steady stream instead of bursts that keep clients waiting on either side.
 constexpr size_t kPushBytes = size_t{32} << 10;
