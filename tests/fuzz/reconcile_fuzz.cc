@@ -3,7 +3,8 @@
 //
 // Properties: a message that is accepted has the bytes that encode_request() or encode_reply()
 // write; a request is answered by a reply that decodes; a session that hears anything ends or
-// waits, and rows that it was not given stay as they were.
+// waits, and rows that it was not given stay as they were. The whole input is also read as a packed
+// reply, and comes back as it was when it is packed itself.
 
 #include <cstdint>
 #include <map>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "merkle/reconciler.h"
+#include "merkle/reply_packing.h"
 #include "merkle/responder.h"
 #include "storage/base/coding.h"
 #include "tests/fuzz/check.h"
@@ -114,11 +116,22 @@ void play_the_asked(const std::vector<std::string_view>& messages, bool moves) {
   SYNTROPY_CHECK(rows.has_what_it_had());
 }
 
+void check_packing(const std::string& bytes) {
+  const Result<std::string> read = unpack_reply(bytes);
+  SYNTROPY_CHECK(read.ok() ? read->size() <= 255 * bytes.size()
+                           : read.status().is(StatusCode::kCorruption));
+  for (const ReplyPacking packing : {ReplyPacking::kLzf, ReplyPacking::kLz4}) {
+    const Result<std::string> again = unpack_reply(pack_reply(bytes, packing));
+    SYNTROPY_CHECK(again.ok() && *again == bytes);
+  }
+}
+
 }  // namespace
 }  // namespace syntropy
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
+  syntropy::check_packing({reinterpret_cast<const char*>(data), size});
   const auto messages = syntropy::cut({reinterpret_cast<const char*>(data) + 1, size - 1});
   if (data[0] % 2 == 0) {
     syntropy::play_the_asker(messages);

@@ -8,6 +8,7 @@ syntropy_test(
           reconcile_message_test.cc
           reconcile_proof_test.cc
           reconcile_test.cc
+          reply_packing_test.cc
           row_mark_test.cc
           sketch_test.cc
           tree_test.cc

@@ -10,6 +10,5 @@ syntropy_library(
           stream.cc
           tree_sessions.cc
           unit_copy.cc
-  LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees
-       syntropy::lz4 syntropy::lzf)
+  LINK syntropy_keyspace syntropy_membership syntropy_merkle syntropy_trees)
 syntropy_lump(syntropy_replication 12)

@@ -1,10 +1,6 @@
 #include "server/cluster/replication/comparison.h"
 
-#include <lz4.h>
-#include <lzf.h>
-
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "storage/base/coding.h"
@@ -30,64 +26,6 @@ std::string record_of(std::string_view head, std::string_view body) {
 
 std::string_view body_of(std::string_view record) {
   return record.substr(kLogRecordHeaderBytes + 1);
-}
-
-constexpr size_t kCompressedFrom = 512;   // bytes of a reply
-constexpr uint64_t kMostExpansion = 255;  // of LZ4; LZF expands less
-constexpr uint64_t kMostReplyBytes = uint64_t{1} << 31;  // of a compressed one
-
-// Both return how many bytes of `to` they have filled. 0: it is too short, or `from` is ill-formed.
-size_t compress(ReplyPacking packing, std::string_view from, std::span<char> to) {
-  if (packing == ReplyPacking::kLzf) {
-    return lzf_compress(from.data(), static_cast<unsigned>(from.size()), to.data(),
-                        static_cast<unsigned>(to.size()));
-  }
-  if (from.size() > LZ4_MAX_INPUT_SIZE) return 0;
-  return static_cast<size_t>(LZ4_compress_default(
-      from.data(), to.data(), static_cast<int>(from.size()), static_cast<int>(to.size())));
-}
-
-size_t decompress(ReplyPacking packing, std::string_view from, std::span<char> to) {
-  if (packing == ReplyPacking::kLzf) {
-    return lzf_decompress(from.data(), static_cast<unsigned>(from.size()), to.data(),
-                          static_cast<unsigned>(to.size()));
-  }
-  if (from.size() > LZ4_MAX_INPUT_SIZE || to.size() > LZ4_MAX_INPUT_SIZE) return 0;
-  const int bytes = LZ4_decompress_safe(from.data(), to.data(), static_cast<int>(from.size()),
-                                        static_cast<int>(to.size()));
-  return static_cast<size_t>(std::max(bytes, 0));
-}
-
-// What the record of a reply holds.
-std::string pack(const std::string& reply, ReplyPacking packing) {
-  if (packing != ReplyPacking::kNone && reply.size() >= kCompressedFrom &&
-      reply.size() <= kMostReplyBytes) {
-    std::string packed(1, static_cast<char>(packing));
-    put_varint64(&packed, reply.size());
-    const size_t head = packed.size();
-    packed.resize(reply.size());
-    packed.resize(head + compress(packing, reply, std::span(packed).subspan(head)));
-    if (packed.size() > head) return packed;
-  }
-  return static_cast<char>(ReplyPacking::kNone) + reply;
-}
-
-Result<std::string> unpack(std::string_view body) {
-  ByteReader in(body);
-  uint8_t number = 0;
-  uint64_t bytes = 0;
-  if (!in.read_u8(&number) || number > static_cast<uint8_t>(ReplyPacking::kLz4))
-    return Status::corruption("a reply has an unknown format");
-  const auto packing = static_cast<ReplyPacking>(number);
-  if (packing == ReplyPacking::kNone) return std::string(in.rest());
-  if (!in.read_varint64(&bytes) || bytes > kMostReplyBytes ||
-      bytes > kMostExpansion * in.rest().size()) {
-    return Status::corruption("a compressed reply has an invalid size");
-  }
-  std::string reply(bytes, '\0');
-  if (decompress(packing, in.rest(), reply) != bytes)
-    return Status::corruption("a compressed reply that can't be read");
-  return reply;
 }
 
 // Whether the other side has to be told of what `stream` has received.
@@ -275,7 +213,7 @@ TimeMs ComparisonAnswerer::next_deadline() const {
 
 Result<std::string> answer_work(const ComparisonAnswerer::Work& work) {
   using Kind = ComparisonAnswerer::Work::Kind;
-  if (work.kind == Kind::kAnswer) return pack(work.rows->answer(work.bytes), work.packing);
+  if (work.kind == Kind::kAnswer) return pack_reply(work.rows->answer(work.bytes), work.packing);
   const Status done =
       work.kind == Kind::kFreeze ? work.rows->freeze(work.bytes) : work.rows->purge(work.bytes);
   if (!done.ok()) return done;
@@ -286,7 +224,7 @@ Result<RowStep> ask_work(const ComparisonAsker::Work& work) {
   if (work.begin) return work.questions->begin(*work.begin, work.source);
   std::vector<std::string> replies;
   for (const std::string& body : work.replies) {
-    Result<std::string> reply = unpack(body);
+    Result<std::string> reply = unpack_reply(body);
     if (!reply.ok()) return reply.status();
     replies.push_back(std::move(*reply));
   }

@@ -14,9 +14,7 @@
 //          | 04                        the end: it could not be begun
 //          | 05 purges:rest            a log record of what the replica has purged, and the
 //                                      primary hasn't
-//   reply := body_bytes:u32 01 00 reply:rest
-//          | body_bytes:u32 01 01 reply_bytes:varint lzf:rest            if that is shorter
-//          | body_bytes:u32 01 02 reply_bytes:varint lz4:rest            the same, from format level 6
+//   reply := body_bytes:u32 01 packed:rest                              merkle/reply_packing.h
 //
 // Thread safety: one thread. No I/O: what takes time is handed out as work.
 #pragma once
@@ -28,6 +26,7 @@
 #include <vector>
 
 #include "membership/base/entry.h"
+#include "merkle/reply_packing.h"
 #include "server/cluster/replication/message.h"
 #include "server/cluster/replication/row_sessions.h"
 #include "server/cluster/replication/stream.h"
@@ -99,9 +98,6 @@ class ComparisonAsker {
   bool ack_due_ = false;
   uint64_t acked_ = 0;
 };
-
-/// The compression of a reply. The numbers are on the wire. LZ4 needs FormatLevel::kPatches.
-enum class ReplyPacking : uint8_t { kNone = 0, kLzf = 1, kLz4 = 2 };
 
 class ComparisonAnswerer {
  public:
