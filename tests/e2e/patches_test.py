@@ -17,6 +17,10 @@ def offset(node):
     return int(node.fields("INFO", "replication")["master_repl_offset"])
 
 
+def missed_patches(node):
+    return int(node.fields("INFO", "merkle")["merkle_missed_patches"])
+
+
 def logged(node, *command):
     """By how many bytes the command makes the log grow."""
     before = offset(node)
@@ -55,7 +59,7 @@ class Shard(E2ETest):
         self.assertGreater(int(self.replica.text("TTL", "string")), 0)
         self.assertEqual(int(self.replica.text("ZRANK", "board", "m7")), 99)
         self.assertEqual(self.replica.text("PFCOUNT", "visitors"), visitors)
-        self.assertNotIn("compares its rows", self.replica.server.log_tail())
+        self.assertEqual(missed_patches(self.replica), 0)
 
     def test_a_replica_that_cannot_read_a_row_is_mended(self):
         keys = [f"h{number}" for number in range(300)]
@@ -73,6 +77,7 @@ class Shard(E2ETest):
         wait_until(lambda: not os.path.exists(damaged), SETTLE_TIMEOUT_S, "the file is replaced")
         self.wait_equal()
         self.assertIn("compares its rows", self.replica.server.log_tail())
+        self.assertGreater(missed_patches(self.replica), 0)
         self.assertEqual(self.replica.keys(), len(keys))
         code, report, error = cli("verify", address(self.replica.server))
         self.assertEqual(code, 0, report + error)

@@ -36,6 +36,17 @@ bool can_hand_over_log(ReplicationLog& log, uint64_t from) {
   return true;
 }
 
+StoreOpResult result_of_records(const Status& applied) {
+  return {applied, {}, /*missed_patch=*/applied.is(StatusCode::kNotFound)};
+}
+
+// A patch stands for a long row, and a commit that patches a row twice has to copy that row. So a
+// commit takes fewer bytes of such records.
+size_t commit_weight(std::string_view record) {
+  constexpr size_t kPatchWeight = 8;
+  return record.size() * (has_patch(record) ? kPatchWeight : 1);
+}
+
 }  // namespace
 
 StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
@@ -47,9 +58,9 @@ StoreOpResult apply_store_op(LogApplier& applier, const StoreOp& op) {
     case StoreOp::Kind::kFollow:
       return {applier.follow(op.history, op.offset, op.owed, op.discards, op.records), {}};
     case StoreOp::Kind::kAppend:
-      return {applier.append(op.offset, op.records), {}};
+      return result_of_records(applier.append(op.offset, op.records));
     case StoreOp::Kind::kMerge:
-      return {applier.merge(op.records, op.source), {}};
+      return result_of_records(applier.merge(op.records, op.source));
     case StoreOp::Kind::kArrive: {
       const Status purged = op.records.empty() ? Status() : applier.purge_as_told(op.records);
       if (!purged.ok()) return {purged, {}};
@@ -257,7 +268,7 @@ void ReplicaSession::stored(const StoreOpResult& result, TimeMs now) {
       comparison_ && comparison_->purpose() == ComparisonAsker::Purpose::kCheck) {
     return comparison_->give_up();  // the trees are being made; it will be asked again
   }
-  has_missed_base_ = result.status.is(StatusCode::kNotFound);
+  has_missed_base_ = result.missed_patch;
   if (!result.status.ok()) return fail(std::string(result.status.message()), now);
   if (*kind == StoreOp::Kind::kCompare && comparison_) {
     pulled_rows_ = result.step.pulled;
@@ -341,7 +352,7 @@ std::optional<StoreOp> ReplicaSession::next_log_op() {
   if (comparison_) op.under_way = comparison_->under_way();
   if (state_ == State::kCopying) {
     op.kind = StoreOp::Kind::kMerge;
-    op.records = log_in_->take(options_.store_bytes);
+    op.records = log_in_->take(options_.store_bytes, UINT64_MAX, commit_weight);
     // Records that can't be read fail in the store.
     (void)LogApplier::add_purges(op.records, &purges_);
     op.source = {begin_->history.back().id, log_in_->taken()};
@@ -352,7 +363,7 @@ std::optional<StoreOp> ReplicaSession::next_log_op() {
   op.kind = StoreOp::Kind::kAppend;
   op.offset = log_in_->taken();
   if (op.offset >= end) return std::nullopt;
-  op.records = log_in_->take(options_.store_bytes, end);
+  op.records = log_in_->take(options_.store_bytes, end, commit_weight);
   return op;
 }
 

@@ -54,6 +54,7 @@ struct StoreOp {
 struct StoreOpResult {
   Status status;
   RowStep step;  // kCompare
+  bool missed_patch = false;  // kAppend, kMerge: it has failed because the store lacks a base
 };
 
 class LogApplier;

@@ -587,7 +587,7 @@ void ReplicationDriver::log_is_durable(uint64_t serial, ReplicationSessionId ses
 
 void ReplicationDriver::stored(uint64_t serial, const StoreOpResult& result) {
   if (upstream_.serial != serial || !upstream_.session) return;
-  if (result.status.is(StatusCode::kNotFound)) {
+  if (result.missed_patch) {
     ++missed_patches_;
     spdlog::warn("replication: {}; this replica compares its rows", result.status.message());
   }

@@ -74,16 +74,16 @@ Status RecordReceiver::accept(const StreamPiece& piece) {
   return {};
 }
 
-std::string RecordReceiver::take(size_t max_bytes, uint64_t end) {
+std::string RecordReceiver::take(size_t max_bytes, uint64_t end,
+                                 size_t (*weight)(std::string_view record)) {
   assert(has_records());
-  constexpr size_t kMaxBytesWithPatch = size_t{16} << 10;
   size_t size = 0;
+  size_t counted = 0;
   while (size < whole_) {
     const Result<size_t> next = log_record_size(untaken().substr(size));
     assert(next.ok() && *next > 0);  // accept() has seen to it
-    if (has_patch(untaken().substr(size, *next)))
-      max_bytes = std::min(max_bytes, kMaxBytesWithPatch);
-    if (size > 0 && (size + *next > max_bytes || taken_ + size >= end)) break;
+    counted += weight != nullptr ? weight(untaken().substr(size, *next)) : *next;
+    if (size > 0 && (counted > max_bytes || taken_ + size >= end)) break;
     size += *next;
   }
   std::string records(untaken().substr(0, size));

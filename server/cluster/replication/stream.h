@@ -69,9 +69,9 @@ class RecordReceiver {
 
   bool has_records() const { return whole_ > 0; }
   /// Whole records, about `max_bytes` of them, but always one; has_records() must be true. None
-  /// that begins at `end` or behind. If they have a patch, then at most about 16 KiB: a patch stands
-  /// for a long row, and a commit that patches a row twice has to copy it.
-  std::string take(size_t max_bytes, uint64_t end = UINT64_MAX);
+  /// that begins at `end` or behind. A record counts as many bytes as `weight` says; null: its size.
+  std::string take(size_t max_bytes, uint64_t end = UINT64_MAX,
+                   size_t (*weight)(std::string_view record) = nullptr);
   /// Where in the stream that which was taken ends.
   uint64_t taken() const { return taken_; }
   /// The end has come, and all is taken.

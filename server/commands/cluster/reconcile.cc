@@ -309,6 +309,7 @@ void info_trees(const Call& call, InfoSection& out) {
   const ReplicationStatus replication = call.server.cluster->replication();
   out.field("merkle_mended_rows", replication.mended_rows);
   out.field("merkle_purged_rows", replication.purged_rows);
+  out.field("merkle_missed_patches", replication.missed_patches);
   for (size_t i = 0; i < replication.replicas.size(); ++i) {
     const ReplicationStatus::Replica& replica = replication.replicas[i];
     const bool known = replica.equal_ms != UINT64_MAX;

@@ -74,6 +74,15 @@ TEST(RecordReceiver, TakesWholeRecordsAndNeverNone) {
   EXPECT_FALSE(receiver.has_records());
 }
 
+TEST(RecordReceiver, TakesFewerOfTheRecordsThatWeighMore) {
+  RecordReceiver receiver(0);
+  const std::string one = record(10);
+  ASSERT_TRUE(receiver.accept({0, one + one + one + one + one + one, false}).ok());
+  const auto twice = [](std::string_view bytes) { return 2 * bytes.size(); };
+  EXPECT_EQ(receiver.take(4 * one.size(), UINT64_MAX, twice), one + one);
+  EXPECT_EQ(receiver.take(4 * one.size()), one + one + one + one);
+}
+
 TEST(RecordReceiver, AcknowledgesWhatWasTakenAndPartsOfRecords) {
   RecordReceiver receiver(0);
   const std::string first = record(100);
