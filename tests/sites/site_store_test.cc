@@ -8,6 +8,7 @@
 #include <set>
 
 #include "server/sites/group/invitation.h"
+#include "server/sites/log_shipper.h"
 #include "storage/merge/log_applier.h"
 #include "storage/merge/site_rows.h"
 #include "storage/row/local_keys.h"
@@ -120,6 +121,36 @@ class SiteStoreTest : public ::testing::Test {
   LinkedStore eu_{clock_, 1};
   LinkedStore us_{clock_, 3};
 };
+
+TEST_F(SiteStoreTest, ALinkShipsNothingPastAPatchFromBeforeTheGroup) {
+  LoneStore lone(clock_, 5);
+  std::string value(1000, 'v');
+  const auto change = [&] {
+    ++value[500];
+    lone.run([&](Tick& tick) { tick.put(0, "key", RowKind::kString, value, 0); });
+  };
+  ReplicationLog& log = *lone.keyspace->shared().log.load();
+  change();
+  const uint64_t before_patch = log.offset();
+  change();
+  ASSERT_TRUE(log.has_patch_from(before_patch));
+  ASSERT_TRUE(lone.store->create(*found_group("site", "secret", {}, lone.random)).ok());
+  const uint64_t linked = log.offset();
+  change();
+
+  const EchoTable echoes;
+  const LinkTerms terms =
+      make_link_terms(lone.keyspace->site().list()->own(), {.id = 2, .databases = 1}, {},
+                      SlotRanges::all(), lone.store->reign().lineage);
+  const auto ship_from = [&](uint64_t offset) {
+    return LogShipper(log, offset, echoes, terms).next(log.offset(), SIZE_MAX, {});
+  };
+  EXPECT_TRUE(ship_from(before_patch).status().is(StatusCode::kUnavailable));
+  const Result<LogShipper::Batch> batch = ship_from(linked);
+  ASSERT_TRUE(batch.ok());
+  ASSERT_EQ(batch->rows.size(), 1U);
+  EXPECT_TRUE(batch->rows[0].value.ends_with(value));
+}
 
 TEST_F(SiteStoreTest, AnEmptyShardOfTheFounderLoadsFromAPeerIfThereIsOne) {
   SeededRandom random(1);
