@@ -221,6 +221,7 @@ Write Clients::write_at(SimNode& node, const std::string& key) {
 
 void Clients::execute(const Admitted& request, const std::string& key) {
   SimNode& node = *request.node;
+  world_.note_purges(node);  // the write would hide that its row was purged since the last look
   Write write = write_at(node, key);
   bool wrote = true;
   const Status done = execute_admitted(request, [&](Tick& tick) {
