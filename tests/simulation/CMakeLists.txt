@@ -15,6 +15,7 @@ syntropy_library(
           operator.cc
           process_trouble.cc
           request_path.cc
+          reshaping_clients.cc
           sim_node.cc
           simulation.cc
           stream_clients.cc

@@ -81,6 +81,7 @@ Clients::Clients(World& world)
                      [&world](std::string what) { world.fail(std::move(what)); }),
       streams_(world.options().seed),
       long_writes_(world.options().seed),
+      reshaping_(world),
       majorities_(world),
       banks_(world) {
   world.on_resume([this](SimNode& node) { ask_at_once(node); });
@@ -93,6 +94,7 @@ void Clients::begin(bool flushes) {
   client_of_banks();
   if (!world_.options().strict) client_of_majorities();
   if (world_.options().long_writes) client_of_long_writes();
+  if (world_.options().patches) client_of_reshaped_keys();
   if (flushes) flush_some();
 }
 
@@ -162,6 +164,12 @@ void Clients::client_of_long_writes() {
   const std::optional<Admitted> request = admit_anywhere(world_, key);
   if (!request || !long_writes_.request(*request, key)) return;
   world_.observer().served(*request->node, slot_of(key), world_.past().forced);
+}
+
+void Clients::client_of_reshaped_keys() {
+  if (!world_.troubled() || world_.over()) return;
+  world_.in(1 + world_.random().below(30), [this] { client_of_reshaped_keys(); });
+  reshaping_.request();
 }
 
 void Clients::client_of_majorities() {

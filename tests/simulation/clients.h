@@ -14,6 +14,7 @@
 #include "tests/simulation/long_writes.h"
 #include "tests/simulation/majority_clients.h"
 #include "tests/simulation/request_path.h"
+#include "tests/simulation/reshaping_clients.h"
 #include "tests/simulation/stream_clients.h"
 #include "tests/simulation/world.h"
 
@@ -23,7 +24,7 @@ class Clients {
  public:
   explicit Clients(World& world);
 
-  /// The slots of all keys that clients use, but for the streams and the long writes.
+  /// The slots of all keys that clients use, but for streams, long writes and reshaped keys.
   static const std::set<uint16_t>& slots();
 
   /// They send requests from now on, as long as the world is troubled.
@@ -38,6 +39,7 @@ class Clients {
   void client_of_expiring_keys();
   void client_of_streams();
   void client_of_long_writes();
+  void client_of_reshaped_keys();
   void client_of_majorities();
   void client_of_banks();
   void ask_at_once(SimNode& node);
@@ -59,6 +61,7 @@ class Clients {
   ExpiringKeys expiring_keys_;
   StreamClients streams_;
   LongWriteClients long_writes_;
+  ReshapingClients reshaping_;
   MajorityClients majorities_;
   BankClients banks_;
 };

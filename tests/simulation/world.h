@@ -42,7 +42,7 @@ struct SimulationOptions {
   bool disks = false;          // writes and syncs fail; else in every fifth run
   bool long_writes = false;    // some clients write through spools
   bool long_rows = false;      // the rows of hashes are long enough to change in place
-  bool patches = false;        // the log has patches of short rows too
+  bool patches = false;        // the log has patches of short rows too, and keys change shape
   bool few_primaries = false;  // one or two, whose shards elect by themselves
   bool strict = false;         // every shard has three nodes or more, and is strict
   bool set = false;            // a replica set that forms by its seeds
