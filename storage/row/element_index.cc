@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <ranges>
 
 #include "storage/base/compare_short.h"
 #include "storage/base/prefetch.h"
@@ -109,9 +108,15 @@ uint32_t ElementIndex::lower_bound(std::string_view name) const {
 
 // The number of the element that begins at `begin`, which is `from` or a later one; or count_.
 uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
-  const auto numbers = std::views::iota(from, count_ + 1);
-  return *std::ranges::partition_point(numbers,
-                                       [&](uint32_t number) { return offset(number) < begin; });
+  for (uint32_t end = count_; from < end;) {
+    const uint32_t middle = from + (end - from) / 2;
+    if (offset(middle) < begin) {
+      from = middle + 1;
+    } else {
+      end = middle;
+    }
+  }
+  return from;
 }
 
 // Whether the splice, at `begin` among the elements, replaces one element by one of its name and size.

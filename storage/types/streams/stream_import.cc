@@ -73,9 +73,10 @@ class ContentEncoder {
     const bool is_late = delivery.consumer == StreamContent::kLateConsumer && delivery.count == 0;
     const StreamSection section = is_late ? StreamSection::kLate : StreamSection::kPending;
     const std::string value = is_late ? "" : encode_delivery(delivery);
-    const auto twins = std::ranges::equal_range(entries, id, {}, &TaggedId::id);
-    if (twins.empty()) writer_.put(entry_name(section, group, {id}), value);
-    for (const TaggedId twin : twins) writer_.put(entry_name(section, group, twin), value);
+    auto twin = std::ranges::lower_bound(entries, id, {}, &TaggedId::id);
+    const auto end = std::ranges::upper_bound(entries, id, {}, &TaggedId::id);
+    if (twin == end) writer_.put(entry_name(section, group, {id}), value);
+    for (; twin != end; ++twin) writer_.put(entry_name(section, group, *twin), value);
   }
 
   Tick& tick_;

@@ -122,8 +122,7 @@ void Comparison::filter(std::vector<std::string>* keys) const {
                   [&](const std::string& key) { return !options_.slots.contains(slot_of(key)); });
   }
   std::ranges::sort(*keys);
-  const auto rest = std::ranges::unique(*keys);
-  keys->erase(rest.begin(), rest.end());
+  keys->erase(std::unique(keys->begin(), keys->end()), keys->end());
 }
 
 Status Comparison::run(Keys keys) {
