@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Long rows that change in place: readers see whole changes, and a crash loses none.
 
-The trees stay right too, though they hash such rows late. SYNTROPY_SOAK=1 runs 50 rounds.
+The trees stay right too, though they hash such rows late. So does a replica, which gets patches.
+SYNTROPY_SOAK=1 runs 50 rounds.
 """
 
 import contextlib
@@ -10,6 +11,7 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import E2ETest, main, wait_until
+from harness.cluster import Cluster
 from harness.resp import ConnectionClosed, is_error
 from harness.server import power_can_fail
 
@@ -118,6 +120,57 @@ class LongRows(E2ETest):
         server = self.start_server("--io-threads", "3", "--write-buffer-size", "1mb",
                                    appendfsync="always", environment=[power_can_fail()])
         self.run_rounds(server, server.cut_power)
+
+    def keep_reading_a_replica(self, client, values):
+        with contextlib.suppress(ConnectionClosed, ConnectionError):
+            seen = values.steps(client)
+            while True:
+                before, seen = seen, values.steps(client)
+                self.assertTrue(all(old <= new for old, new in zip(before, seen)), (before, seen))
+
+    def reader_of(self, replica):
+        client = self.connect(replica.server)
+        client.text("READONLY")
+        return client
+
+    def wait_until_caught_up(self, primary, replica):
+        def position(node):
+            fields = node.fields("INFO", "replication")
+            return fields["master_replid"], fields["master_repl_offset"]
+        wait_until(lambda: replica.is_linked() and position(replica) == position(primary),
+                   PATIENCE_S, "the replica has caught up")
+
+    def test_kills_of_a_primary_and_its_replica(self):
+        cluster = Cluster(self, 2, options=("--io-threads", "3", "--appendfsync", "always"))
+        primary, replica = cluster.create(1).nodes
+        writers = [Values(number) for number in range(WRITERS)]
+        for values in writers:
+            values.create(self.connect(primary.server))
+        self.wait_until_caught_up(primary, replica)
+
+        def kill_both():
+            missed = replica.fields("INFO", "merkle")["merkle_missed_patches"]
+            for node in random.sample(cluster.nodes, 2):
+                node.kill()
+            self.assertEqual(missed, "0")
+
+        for _ in range(ROUNDS):
+            with ThreadPoolExecutor(1) as pool:
+                reader = self.reader_of(replica)
+                reads = pool.submit(self.keep_reading_a_replica, reader, writers[0])
+                self.load_and_end(primary.server, writers, kill_both)
+                reads.result()
+            for node in cluster.nodes:
+                node.start()
+            cluster.wait_ok()
+            self.wait_until_caught_up(primary, replica)
+            clients = self.connect(primary.server), self.reader_of(replica)
+            for values in writers:
+                steps = values.steps(clients[0])
+                self.assertLessEqual(set(steps), {values.acknowledged, values.acknowledged + 1})
+                self.assertEqual(values.steps(clients[1]), steps)
+            for client in clients:
+                self.assert_trees_are_right(client)
 
 
 if __name__ == "__main__":
