@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Long rows that change in place: readers see whole changes, and a crash loses none.
 
-The trees stay right too, though they hash such rows late. So does a replica, which gets patches.
-SYNTROPY_SOAK=1 runs 50 rounds.
+The trees stay right too, though they hash such rows late. All this also holds on a replica,
+which gets patches. SYNTROPY_SOAK=1 runs 50 rounds.
 """
 
 import contextlib
@@ -149,10 +149,11 @@ class LongRows(E2ETest):
         self.wait_until_caught_up(primary, replica)
 
         def kill_both():
-            missed = replica.fields("INFO", "merkle")["merkle_missed_patches"]
-            for node in random.sample(cluster.nodes, 2):
-                node.kill()
-            self.assertEqual(missed, "0")
+            try:
+                self.assertEqual(replica.fields("INFO", "merkle")["merkle_missed_patches"], "0")
+            finally:  # only this ends the writers
+                for node in random.sample(cluster.nodes, 2):
+                    node.kill()
 
         for _ in range(ROUNDS):
             with ThreadPoolExecutor(1) as pool:

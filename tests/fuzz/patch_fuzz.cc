@@ -1,8 +1,8 @@
 // A patch of the replication log, applied to a row that is its base. Input: one byte that chooses the
 // row; then the patch.
 //
-// Properties: a refused patch changes no row. After an accepted one all rows are well-formed, the
-// keys are counted right, and the value can be read and written.
+// Properties: a refused patch leaves the cached row as it was. After an accepted one all rows are
+// well-formed, at most one key is counted, and the value can be read and written.
 
 #include <cstdint>
 #include <map>
@@ -115,6 +115,7 @@ void check_patch(RowKind kind, std::string_view patch) {
   SYNTROPY_CHECK(!patched.is(StatusCode::kNotFound));
   if (!patched.ok()) {
     SYNTROPY_CHECK(store.rows() == before);
+    SYNTROPY_CHECK((*store.keyspace().committed_row(row_key))->value() == before.at(row_key));
     return;
   }
   check_rows(store);

@@ -2,8 +2,8 @@
 // is spread, is deleted or expires, and begins again, as the same type or as another one. So a node
 // writes beside dead parts and over rows of other kinds.
 //
-// At each request: what the request has written reads back, and a value that it has begun has nothing
-// else. The simulation checks that replicas have the same rows, and the base of every patch.
+// At each request that adds elements: their names read back, and a collection that it has begun has no
+// others. The simulation checks that replicas have the same rows, and the base of every patch.
 //
 // Thread safety: none.
 #pragma once

@@ -1,6 +1,5 @@
 #include "server/cluster/replication/stream.h"
 
-#include <algorithm>
 #include <cassert>
 #include <utility>
 
