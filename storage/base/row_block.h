@@ -126,7 +126,7 @@ class RowBlock {
   /// Whether somebody has found that the payload is well-formed.
   bool was_checked() const { return has(kChecked); }
   void note_checked() const { set(kChecked, true); }
-  /// Bytes that readers compute from the value (storage/keyspace/row_memo.h). Empty: nobody has stored
+  /// Bytes that readers compute from the value (storage/keyspace/memo/row_memo.h). Empty: nobody has stored
   /// any since the value changed. The view is valid as long as the value is. The memo of a partial block
   /// is of the whole value, and goes with it into the block that takes that value.
   std::string_view memo() const {

@@ -41,6 +41,7 @@ syntropy_library(
           format_gate.cc
           keyspace.cc
           libraries.cc
+          memo/score_ranks.cc
           purge.cc
           shared_state.cc
           sites/site_state.cc

@@ -7,7 +7,7 @@
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/base/stop_point.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/row/local_keys.h"
 
 namespace syntropy {

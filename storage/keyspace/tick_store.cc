@@ -7,7 +7,7 @@
 #include "storage/base/compare_short.h"
 #include "storage/base/last_stamp.h"
 #include "storage/keyspace/large/parts.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/row/counter.h"
 #include "storage/row/library_row.h"

@@ -8,7 +8,7 @@
 #include "storage/base/last_stamp.h"
 #include "storage/engine/logged/value_patch.h"
 #include "storage/keyspace/checked_row.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/tick_scan.h"
 #include "storage/log/patch_base.h"
 #include "storage/merge/row_purger.h"

@@ -3,7 +3,7 @@
 //
 //   index := fingerprint:u8*count offset:u16*count        in the order of the row      (little-endian)
 //
-// An index is derived, and never stored or sent. The row's block keeps it (storage/keyspace/row_memo.h).
+// An index is derived, and never stored or sent. The row's block keeps it (storage/keyspace/memo/row_memo.h).
 // An edit makes the new row's index from the old one, without reading the other elements.
 //
 // Thread safety: a value.

@@ -26,7 +26,6 @@ syntropy_library(
           algebra/member_lookup.cc
           algebra/name_table.cc
           row_order.cc
-          score_ranks.cc
   LINK syntropy_upkeep
   PRECOMPILED precompiled_hot)
 syntropy_lump(syntropy_types 16)

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/types/spread_collection.h"
 
 namespace syntropy {

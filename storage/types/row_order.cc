@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
-#include "storage/keyspace/row_memo.h"
-#include "storage/types/ordered_element.h"
-#include "storage/types/score_ranks.h"
+#include "storage/keyspace/memo/row_memo.h"
+#include "storage/keyspace/memo/score_ranks.h"
+#include "storage/row/ordered_element.h"
 
 namespace syntropy {
 namespace {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "storage/base/row_block.h"
+#include "storage/keyspace/memo/score_ranks.h"
 #include "storage/row/collection.h"
-#include "storage/types/score_ranks.h"
 
 namespace syntropy {
 

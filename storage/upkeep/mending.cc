@@ -11,7 +11,7 @@
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/large/parts.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/size_ledger.h"
 #include "storage/keyspace/stored_records.h"
 #include "storage/keyspace/tick.h"

@@ -10,7 +10,7 @@
 #include "storage/engine/recent_evictions.h"
 #include "storage/keyspace/cache/cache_sets.h"
 #include "storage/keyspace/cache/uncached_keys.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 
 namespace syntropy {
 namespace {

@@ -6,7 +6,7 @@
 #include <array>
 
 #include "storage/base/stop_point.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 
 namespace syntropy {
 namespace {

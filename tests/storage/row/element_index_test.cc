@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "storage/base/random.h"
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/row/collection_edit.h"
 #include "tests/support/soak.h"
 

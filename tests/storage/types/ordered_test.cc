@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <set>
 
-#include "storage/keyspace/row_memo.h"
+#include "storage/keyspace/memo/row_memo.h"
 #include "storage/merge/purge_scan.h"
 #include "storage/row/joinable.h"
 #include "storage/types/cardinality.h"

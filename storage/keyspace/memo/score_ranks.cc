@@ -1,12 +1,12 @@
-#include "storage/types/score_ranks.h"
+#include "storage/keyspace/memo/score_ranks.h"
 
 #include <algorithm>
 #include <boost/container/static_vector.hpp>
 #include <utility>
 
 #include "storage/base/compare_short.h"
-#include "storage/keyspace/row_memo.h"
-#include "storage/types/ordered_element.h"
+#include "storage/keyspace/memo/row_memo.h"
+#include "storage/row/ordered_element.h"
 
 namespace syntropy {
 namespace {
