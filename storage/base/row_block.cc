@@ -176,14 +176,36 @@ void RowBlock::set_value_bytes(size_t value_bytes, std::optional<RowDigest> dige
   annex().scans.store(0, std::memory_order_relaxed);
 }
 
+// A value that has no room on one side goes to the middle, where it has some on both.
+size_t RowBlock::gap_after(Splices splices, size_t new_bytes) const {
+  if (!has_annex() || footprint() < kMinSlidingFootprint) return 0;
+  const size_t spare = footprint() - front_bytes() - sizeof(RowBlock) - key_bytes_ - new_bytes;
+  const auto most = static_cast<ptrdiff_t>(std::min<size_t>(spare, UINT16_MAX));
+  const ptrdiff_t wanted = static_cast<ptrdiff_t>(gap()) + cheapest_slide(value_bytes_, splices);
+  return static_cast<size_t>(wanted >= 0 && wanted <= most ? wanted : most / 2);
+}
+
+// The caller sets the new size.
+void RowBlock::splice_value(Splices splices, size_t new_gap) const {
+  const size_t old_gap = gap();
+  splice_in_place(draft(), value_bytes_, splices,
+                  static_cast<ptrdiff_t>(new_gap) - static_cast<ptrdiff_t>(old_gap));
+  if (new_gap == old_gap) return;
+  annex().gap = static_cast<uint16_t>(new_gap);
+  set(kHasGap, new_gap != 0);
+}
+
 void RowBlock::take_value_of(const RowBlock& other) const {
   assert(fits(other));
   set(kChecked, other.was_checked());
   if (other.is_partial()) {
     assert(other.partial().base == this);
-    splice_in_place(draft(), value_bytes_, other.splices());
+    splice_value(other.splices(), gap_after(other.splices(), other.value_bytes_));
     set_value_bytes(other.value_bytes_, std::nullopt);
     return set_memo(other.memo());
+  }
+  for (const RowBlock* block : {this, &other}) {
+    if (block->gap() != 0) block->splice_value({}, 0);
   }
   const size_t old_bytes = value_bytes_;
   const std::optional<RowDigest> old_digest = kept_digest();

@@ -15,7 +15,10 @@
 // The memory of a block with a long value begins with what is derived from that value, so that the
 // processor can fetch all of it together with the key:
 //
-//   memo | Annex | RowBlock | key | value
+//   memo | Annex | RowBlock | key | gap | value | spare bytes
+//
+// A new block has no gap. A change in place may slide a long value within the block, so that a push or a
+// pop at the front of a list moves only the bytes before it.
 //
 // Thread safety: a committed block may be read, and its references copied, from any thread. Functions
 // that need more say so.
@@ -55,6 +58,8 @@ class RowBlock {
   /// to begin.
   static constexpr size_t kMinAnnexedBytes = 241;
   static constexpr size_t kMaxMemoBytes = size_t{8} << 10;
+  /// In a smaller block the value stays behind its key, and the processor fetches both at once.
+  static constexpr size_t kMinSlidingFootprint = size_t{8} << 10;
   static constexpr size_t kAlignment = 16;
 
   /// `memo_room`, here and below: the new block's memo may take at least so many bytes, unless its value
@@ -93,11 +98,12 @@ class RowBlock {
   }
   /// The bytes of the value. For the tick that has made the block, until anybody else sees the block
   /// or its digest.
-  char* draft() const { return const_cast<char*>(bytes()) + key_bytes_; }
+  char* draft() const { return const_cast<char*>(bytes()) + key_bytes_ + gap(); }
   /// Asks the processor for the first bytes, all at once: for who will jump around in them.
   void prefetch() const {
+    const char* const first = bytes() + gap();
     const size_t end = std::min<size_t>(key_bytes_ + value_bytes_, 1024);
-    for (size_t at = 64; at < end; at += 64) prefetch_line(bytes() + at);
+    for (size_t at = 64; at < end; at += 64) prefetch_line(first + at);
   }
   /// What it takes of the heap: allocators round sizes up.
   size_t footprint() const {
@@ -197,12 +203,14 @@ class RowBlock {
     kHasDigest = 4,
     kHasTag = 8,
     kGhost = 16,
+    kHasGap = 32,  // changes only with the value
   };
   struct alignas(kAlignment) Annex {
     RowDigest digest;  // with kHasDigest
     uint64_t tag = 0;  // with kHasTag
     uint16_t memo_room = 0;
     std::atomic<uint16_t> memo_bytes{0};  // with kMemoGrows while a thread appends
+    uint16_t gap = 0;                     // with kHasGap
     std::atomic<uint8_t> scans{0};
   };
   static constexpr size_t kMemoGrows = 0x8000;
@@ -250,6 +258,9 @@ class RowBlock {
   char* memory() const { return at(0) - front_bytes(); }
   bool has_annex() const { return value_bytes_ >= kMinAnnexedBytes && !is_partial(); }
   Annex& annex() const { return *reinterpret_cast<Annex*>(at(0) - sizeof(Annex)); }
+  size_t gap() const { return has(kHasGap) ? annex().gap : 0; }
+  size_t gap_after(Splices splices, size_t new_bytes) const;
+  void splice_value(Splices splices, size_t new_gap) const;
   void set_memo(std::string_view memo) const;
   void write_memo(size_t offset, std::string_view bytes) const;
   std::optional<RowDigest> kept_digest() const;

@@ -37,8 +37,11 @@ void for_each_stretch(std::string_view before, Splices splices, const Visit& vis
 /// Fills `room` with the first bytes of the new value, which has at least so many.
 void write_spliced(std::string_view before, Splices splices, std::span<char> room);
 
-/// Changes the `bytes` at `value`. The memory there has room for the new value, and holds no added
-/// bytes. A byte that stays is moved only if its offset changes.
-void splice_in_place(char* value, size_t bytes, Splices splices);
+/// Changes the `bytes` at `value`. The new value begins at `value + slide`. The memory there has room for
+/// it, and holds no added bytes. A byte that stays is moved only if its address changes.
+void splice_in_place(char* value, size_t bytes, Splices splices, ptrdiff_t slide = 0);
+
+/// The slide with which splice_in_place() doesn't move the longest stretch that stays.
+ptrdiff_t cheapest_slide(size_t bytes, Splices splices);
 
 }  // namespace syntropy

@@ -39,6 +39,62 @@ TEST(Splice, InPlaceNeedsNoMoreRoomThanTheLongerValue) {
   });
 }
 
+TEST(Splice, InPlaceSlidesTheValueAndTouchesNothingAroundIt) {
+  constexpr size_t kMargin = 1000;
+  SeededRandom random(2);
+  for_each_splice_case([&](const SpliceCase& one) {
+    std::string memory = std::string(kMargin, '<') + one.before + std::string(2 * kMargin, '>');
+    const size_t begin = kMargin + random.below(81) - 40;
+    splice_in_place(&memory[kMargin], one.before.size(), one.splices,
+                    static_cast<ptrdiff_t>(begin - kMargin));
+    EXPECT_EQ(memory.substr(begin, one.after.size()), one.after);
+    EXPECT_GE(memory.find_first_not_of('<'), std::min(begin, kMargin));
+    EXPECT_LT(memory.find_last_not_of('>'),
+              std::max(begin + one.after.size(), kMargin + one.before.size()));
+  });
+}
+
+TEST(Splice, LongBlockTakesChangesAtAnyPlace) {
+  SeededRandom random(1);
+  std::string value = SpliceCase::text(random, RowBlock::kMinSlidingFootprint + 1000);
+  RowRef block = RowBlock::make(1, "key", value);
+  int slid = 0;
+  for (uint64_t i = 0; i < testing::soak_rounds(3000) && !HasFailure(); ++i) {
+    const SpliceCase one(random, value, random.one_in(2) ? 0 : random.below(value.size()));
+    const RowRef other =
+        random.one_in(20) ? block->make_spliced(one.splices) : block->make_partial(one.splices);
+    if (block->fits(*other.get())) {
+      block->take_value_of(*other.get());
+    } else {
+      block = block->make_spliced(one.splices);
+    }
+    value = one.after;
+    EXPECT_TRUE(block->value() == value && block->key() == "key");
+    const auto used = static_cast<size_t>(block->value().end() - block->key().begin());
+    EXPECT_LE(block->front_bytes() + sizeof(RowBlock) + used, block->footprint());
+    slid += block->value().begin() != block->key().end() ? 1 : 0;
+  }
+  EXPECT_GT(slid, 300);
+}
+
+TEST(Splice, QueueInALongBlockSeldomMovesItsMiddle) {
+  const std::string element(100, 'e');
+  for (const bool adds_at_front : {false, true}) {
+    const RowRef block = RowBlock::make(1, "key", std::string(25'000, 'v'));
+    int moves = 0;
+    for (int i = 0; i < 1000; ++i) {
+      const size_t last = block->value_bytes() - element.size();
+      const Splice splices[] = {
+          adds_at_front ? Splice{10, 0, element} : Splice{10, element.size()},
+          adds_at_front ? Splice{last, element.size()} : Splice{block->value_bytes(), 0, element}};
+      const char* const unmoved = block->value().data() + (adds_at_front ? -100 : 100);
+      block->take_value_of(*block->make_partial(splices).get());
+      moves += block->value().data() != unmoved ? 1 : 0;
+    }
+    EXPECT_LT(moves, 100);
+  }
+}
+
 TEST(Splice, PatchGivesTheNewValue) {
   for_each_splice_case([](const SpliceCase& one) {
     std::vector<char> room(max_patch_bytes(one.splices));
