@@ -284,8 +284,11 @@ class Edit {
     for (size_t i = 0; i < changes.size();) {
       const std::string_view name = change_at(i)->name;
       const std::string_view ahead = reader.rest();
-      if (searches)
-        reader = ElementReader(old_elements_.substr(index.offset(index.lower_bound(name))));
+      if (searches) {
+        const uint32_t number =
+            change_at(i)->is_unique ? index.place_of_new(name) : index.lower_bound(name);
+        reader = ElementReader(old_elements_.substr(index.offset(number)));
+      }
       const std::optional<std::string_view> present = reader.find(name);
       const size_t passed = ahead.size() - reader.rest().size();
       keep(ahead.substr(0, passed - (present ? element_bytes(name, *present) : 0)));

@@ -82,18 +82,34 @@ void ElementIndex::prefetch(uint32_t number) const {
 std::optional<uint32_t> ElementIndex::find(std::string_view name) const {
   const std::string_view fingerprints(index_, count_);
   const char wanted = fingerprint_of(name);
-  for (size_t match = fingerprints.find(wanted); match != std::string_view::npos;
-       match = fingerprints.find(wanted, match + 1)) {
-    const auto number = static_cast<uint32_t>(match);
-    prefetch(number);
-    if (equal_short(at(number).name, name)) return number;
+  // Among many elements several have the fingerprint. The waits for their memory overlap.
+  std::array<uint32_t, 8> candidates{};
+  const size_t most_at_once = count_ > UINT8_MAX ? candidates.size() : 1;
+  for (size_t from = 0; from < count_;) {
+    size_t found = 0;
+    while (found < most_at_once && (from = fingerprints.find(wanted, from)) < count_) {
+      candidates[found] = static_cast<uint32_t>(from++);
+      prefetch(candidates[found++]);
+    }
+    for (const uint32_t number : std::span(candidates).first(found)) {
+      if (equal_short(at(number).name, name)) return number;
+    }
   }
   return std::nullopt;
 }
 
-// Each round probes several elements, so that the waits for their memory overlap.
 uint32_t ElementIndex::lower_bound(std::string_view name) const {
-  if (const std::optional<uint32_t> found = find(name)) return *found;
+  const std::optional<uint32_t> found = find(name);
+  return found ? *found : search(name);
+}
+
+uint32_t ElementIndex::place_of_new(std::string_view name) const {
+  if (compare_short(name, at(0).name) < 0) return 0;
+  return compare_short(at(count_ - 1).name, name) < 0 ? count_ : search(name);
+}
+
+// Each round probes several elements, so that the waits for their memory overlap.
+uint32_t ElementIndex::search(std::string_view name) const {
   constexpr uint32_t kSections = 6;
   uint32_t low = 0;
   for (uint32_t high = count_; low < high;) {
@@ -106,7 +122,6 @@ uint32_t ElementIndex::lower_bound(std::string_view name) const {
   return low;
 }
 
-// The number of the element that begins at `begin`, which is `from` or a later one; or count_.
 uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
   for (uint32_t end = count_; from < end;) {
     const uint32_t middle = from + (end - from) / 2;
@@ -134,7 +149,10 @@ bool ElementIndex::keeps_layout(size_t begin, const Splice& splice) const {
 std::string_view ElementIndex::after(Splices splices, uint32_t count, Buffer* out) const {
   const size_t head_bytes = splices.front().dropped;
   splices = splices.subspan(1);
-  if (splices.size() == 1 && keeps_layout(splices.front().offset - head_bytes, splices.front()))
+  const auto keeps = [&](const Splice& splice) {
+    return keeps_layout(splice.offset - head_bytes, splice);
+  };
+  if (std::all_of(splices.begin(), splices.end(), keeps))
     return {index_, count_ * kBytesPerElement};
   if (!suits(spliced_bytes(head_bytes + elements_.size(), splices) - head_bytes, count)) return {};
   IndexWriter writer(count, out);

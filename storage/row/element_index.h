@@ -53,6 +53,10 @@ class ElementIndex {
   std::optional<uint32_t> find(std::string_view name) const;
   /// The number of the first element whose name is not below `name`; count() if there is none.
   uint32_t lower_bound(std::string_view name) const;
+  /// The same for a name that no element has. It is quickest at the two ends, where a list grows.
+  uint32_t place_of_new(std::string_view name) const;
+  /// The number of the element at the offset `begin`, which is `from` or a later one; or count().
+  uint32_t number_at(size_t begin, uint32_t from) const;
   /// Where an element begins among the elements. For count(), that is their end.
   size_t offset(uint32_t number) const {
     return number == count_ ? elements_.size() : load_le<uint16_t>(offset_bytes(number));
@@ -70,7 +74,7 @@ class ElementIndex {
     return index_ + count_ + number * sizeof(uint16_t);
   }
   bool keeps_layout(size_t begin, const Splice& splice) const;
-  uint32_t number_at(size_t begin, uint32_t from) const;
+  uint32_t search(std::string_view name) const;
 
   std::string_view elements_;
   const char* index_ = nullptr;

@@ -110,8 +110,10 @@ void CollectionReader::list_names(const Visitor& visit) const {
 
 void CollectionReader::for_each_name(const std::function<bool(std::string_view)>& visit) const {
   if (spread() != nullptr) return spread_->for_each_name(visit);
-  bool goes_on = true;
-  for_each([&](std::string_view name, const RowView&) { goes_on = goes_on && visit(name); });
+  ElementReader reader(view_.elements);
+  for (ElementView element; reader.next(&element);) {
+    if (is_alive(element.row()) && !visit(element.name)) return;
+  }
 }
 
 uint64_t CollectionReader::scan(uint64_t cursor, uint64_t count, const Visitor& visit) const {
@@ -138,23 +140,38 @@ std::vector<ElementView> CollectionReader::living_in_row() const {
   return living;
 }
 
+// Whether any() is the quicker way to so many elements.
+bool CollectionReader::draws_singly(uint64_t count) const {
+  if (count >= size() / kSparseSample) return false;
+  return spread() != nullptr || (!view_.may_expire && view_.living == view_.count &&
+                                 kept_index(block_, view_.elements, view_.count));
+}
+
+// Needs draws_singly(). nullopt: the command can't go on.
+std::optional<NamedValue> CollectionReader::any(Random& random) const {
+  if (spread() != nullptr) return spread_->any(random);
+  const auto number = static_cast<uint32_t>(random.below(view_.count));
+  const ElementView element = kept_index(block_, view_.elements, view_.count).at(number);
+  return copy_of(element.name, element.row());
+}
+
 std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random) const {
   std::vector<NamedValue> chosen;
+  if (draws_singly(count)) {
+    std::unordered_set<std::string> names;
+    while (chosen.size() < count) {
+      std::optional<NamedValue> one = any(random);
+      if (!one) break;
+      if (count == 1 || names.insert(one->name).second) chosen.push_back(*std::move(one));
+    }
+    return chosen;
+  }
   if (spread() == nullptr) {
     std::vector<ElementView> living = living_in_row();
     keep_random(count, random, &living);
     chosen.reserve(living.size());
     for (const ElementView& element : living)
       chosen.push_back(copy_of(element.name, element.row()));
-    return chosen;
-  }
-  if (count < size() / kSparseSample) {
-    std::unordered_set<std::string> names;
-    while (chosen.size() < count) {
-      std::optional<NamedValue> one = spread_->any(random);
-      if (!one) break;
-      if (names.insert(one->name).second) chosen.push_back(*std::move(one));
-    }
     return chosen;
   }
   chosen = all();
@@ -164,9 +181,9 @@ std::vector<NamedValue> CollectionReader::sample(uint64_t count, Random& random)
 
 void CollectionReader::draw(uint64_t count, Random& random,
                             const std::function<bool(const NamedValue&)>& take) const {
-  if (spread() != nullptr && count < size() / kSparseSample) {
+  if (draws_singly(count)) {
     for (; count > 0; --count) {
-      const std::optional<NamedValue> one = spread_->any(random);
+      const std::optional<NamedValue> one = any(random);
       if (!one || !take(*one)) return;
     }
     return;

@@ -76,6 +76,8 @@ class CollectionReader {
   void read(const StoredValue& value);
   std::vector<NamedValue> all() const;
   std::vector<ElementView> living_in_row() const;
+  bool draws_singly(uint64_t count) const;
+  std::optional<NamedValue> any(Random& random) const;
   bool is_alive(const RowView& row) const {
     return row.kind != RowKind::kTombstone && !row.expired(tick_->now_ms());
   }

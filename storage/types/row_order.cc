@@ -113,6 +113,8 @@ void RowOrder::walk(uint64_t from, uint64_t to, bool backwards, const Visitor& v
     ranks->prefetch(from, to);
     return visit_each([&](uint64_t rank) { return ranks->at(rank); });
   }
+  if (const ElementIndex index = has_scores_ ? ElementIndex() : index_by_rank())
+    return visit_each([&](uint64_t rank) { return index.at(static_cast<uint32_t>(rank)); });
   const uint64_t from_end = std::min(to, size_ - from);
   if (has_scores_ && !is_sorted_ && from_end <= EndMembers::kMax) {
     const bool highest = from_end != to;
@@ -123,11 +125,14 @@ void RowOrder::walk(uint64_t from, uint64_t to, bool backwards, const Visitor& v
   visit_each([&](uint64_t rank) { return entries_[rank].element; });
 }
 
+// In a list without tombstones, an element's number is its rank.
+ElementIndex RowOrder::index_by_rank() const {
+  return size_ == count_ ? kept_index(block_, elements_, count_) : ElementIndex();
+}
+
 void RowOrder::walk_list(uint64_t from, uint64_t to, const Visitor& visit) const {
-  // Without tombstones, an element's number is its rank.
-  const ElementIndex index =
-      size_ == count_ && from != 0 ? kept_index(block_, elements_, count_) : ElementIndex();
-  if (!index && block_ != nullptr) block_->prefetch();
+  const ElementIndex index = from != 0 ? index_by_rank() : ElementIndex();
+  if (!index && to > 1 && block_ != nullptr) block_->prefetch();
   uint64_t rank = index ? from : 0;
   ElementReader reader(elements_.substr(index ? index.offset(static_cast<uint32_t>(from)) : 0));
   for (ElementView element; rank < to && reader.next(&element);) {

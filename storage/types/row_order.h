@@ -2,7 +2,7 @@
 //
 // The row has them in the order of their names. That is the order of a list. Of a sorted set only as
 // much is sorted as a read needs: nothing for a rank, and one end for a short range there. A sorted
-// set that several reads have scanned since its last change keeps its order (score_ranks.h).
+// set whose order is often read keeps it (storage/keyspace/memo/score_ranks.h).
 //
 // Thread safety: one thread.
 #pragma once
@@ -54,6 +54,7 @@ class RowOrder {
     }
   };
 
+  ElementIndex index_by_rank() const;
   void walk_list(uint64_t from, uint64_t to, const Visitor& visit) const;
   std::optional<ScoreRanks> kept_ranks() const;
   void put_in_order() const;
