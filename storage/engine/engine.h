@@ -177,6 +177,9 @@ class Engine {
   virtual Status health() const = 0;
   /// Whether writes are being slowed down, or soon will be. Work that can wait should. Cheap.
   virtual bool is_behind() const { return false; }
+  /// Whether a small change of this long, stored row is costly now: the engine would write all of the row
+  /// once more, and such rows take much of its write buffer already.
+  virtual bool is_costly_to_change(const RowBlock& /*stored*/) const { return false; }
   /// Tries to leave the degraded state; ok at once when healthy.
   virtual Status recover() = 0;
   /// The last write of a clean stop: makes everything durable, so that the next start has nothing to

@@ -4,10 +4,12 @@
 #include <cassert>
 #include <string>
 
+#include "storage/base/random.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
 #include "storage/keyspace/memo/row_memo.h"
+#include "storage/keyspace/memo/score_ranks.h"
 
 namespace syntropy {
 
@@ -61,7 +63,8 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
     if (edited.living == 0 && !terms_.has_copies) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-    } else if (!fits_row(bytes, edited.count)) {
+    } else if (!fits_row(bytes, edited.count) &&
+               !(fits_wide_row(bytes, edited.count) && stays_wide(present))) {
       return false;
     } else if (present) {
       splice(splices, bytes, edited.count, index);
@@ -84,7 +87,12 @@ void CollectionWriter::splice(Splices splices, size_t bytes, uint32_t count,
                               const ElementIndex& index) {
   const size_t room = memo_room_after(*at_.row.get(), owner_.kind, bytes, count);
   ElementIndex::Buffer buffer;
-  const std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
+  std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
+  ScoreRanks::MemoBuffer with_ranks;
+  if (has_scores(owner_.kind) && !memo.empty()) {
+    if (const std::optional<ScoreRanks> ranks = ScoreRanks::in_memo(*at_.row.get(), index))
+      memo = ranks->memo_after(splices, memo, &with_ranks);
+  }
   store_.splice_row(at_, splices, {memo, room});
 }
 
@@ -146,7 +154,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
     made.row =
         expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
   }
-  if (fits_row(made.row.size(), made.count)) {
+  if (fits_row(made.row.size(), made.count) || fits_wide_row(made.row.size(), made.count)) {
     store_.write_encoded(at_, made.row);
   } else {
     spread(*decode_row(made.row));
@@ -185,6 +193,20 @@ Version CollectionWriter::renew_head() {
 bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
   const SharedState& shared = store_.shared();
   return shared.part_limits.fits_row(owner_.kind, elements, bytes, shared.sends_whole_rows());
+}
+
+bool CollectionWriter::fits_wide_row(size_t bytes, uint32_t elements) const {
+  return store_.shared().fits_wide_row(owner_.kind, elements, bytes);
+}
+
+// Whether the row is still cheaper to change than parts would be.
+bool CollectionWriter::stays_wide(const std::optional<RowView>& present) const {
+  if (!present) return true;
+  if (has_expiring_elements(*present)) return false;  // each change would decode all elements
+  if (at_.written || !store_.shared().engine.is_costly_to_change(*at_.row.get())) return true;
+  // To spread a row takes many times as long as to write it once more. So only some changes do that.
+  constexpr uint64_t kChangesPerSpreading = 4;
+  return !SeededRandom(at_.hash ^ terms_.version.stamp).one_in(kChangesPerSpreading);
 }
 
 void CollectionWriter::spread(RowView row) {

@@ -168,7 +168,8 @@ bool ElementMerger::must_spread(const ValueImage& image) const {
     if (kept != kept_.end()) bytes -= name.size() + kept->second.size();
   }
   const SharedState& shared = store_.shared();
-  return !shared.part_limits.fits_row(kind_, elements, bytes, shared.sends_whole_rows());
+  return !shared.part_limits.fits_row(kind_, elements, bytes, shared.sends_whole_rows()) &&
+         !shared.fits_wide_row(kind_, elements, bytes);
 }
 
 // Parts of an earlier value may be left, and must not join this one.

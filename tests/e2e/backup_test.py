@@ -50,8 +50,8 @@ def run(client, *commands):
 
 
 def write_all_types(client, with_library=True):
-    """In one row, in parts, and too large for one step of the restore."""
-    for size, width in ((3, 1), (300, 150), (600, 2000)):
+    """In one row, in a wide row, in parts, and too large for one step of the restore."""
+    for size, width in ((3, 1), (200, 100), (300, 250), (600, 2000)):
         names = [f"{i:0{width}}" for i in range(size)]
         pairs = [word for i, name in enumerate(names) for word in (i / 7, name)]
         run(client, ["HSET", f"hash{size}", *pairs], ["ZADD", f"zset{size}", "inf", "top", *pairs],

@@ -98,7 +98,7 @@ class KeySpace {
       : prefix_("r" + std::to_string(round) + ":c" + std::to_string(client) + ":") {}
   std::string unique(uint64_t sequence) const {
     // Long names let collections outgrow their row soon.
-    return prefix_ + std::string(sequence % 2 == 0 ? 2000 : 1, 'u') + std::to_string(sequence);
+    return prefix_ + std::string(sequence % 2 == 0 ? 8000 : 1, 'u') + std::to_string(sequence);
   }
   std::string part(uint64_t sequence, int part) const {
     return prefix_ + "g" + std::to_string(sequence) + ":" + std::to_string(part);

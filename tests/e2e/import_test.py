@@ -15,13 +15,13 @@ COLLECTIONS = (
     ("HSET", "small hash", "f", "v"),
     ("HSET", "large hash", *[f"{kind}{i}" for i in range(2000) for kind in "fv"]),
     ("SADD", "numbers", *range(-100, 100)),
-    ("SADD", "names", *[f"name {i}" for i in range(1000)]),
+    ("SADD", "names", *[f"name {i}" for i in range(1100)]),
     ("EXPIREAT", "names", FAR // 1000),
 )
 OTHERS = (
     ("RPUSH", "list", *["x" * 50] * 500),
     ("ZADD", "small sorted set", 1.5, "a"),
-    ("ZADD", "large sorted set", *[item for i in range(500) for item in (i, f"m{i}")]),
+    ("ZADD", "large sorted set", *[item for i in range(1100) for item in (i, f"m{i}")]),
     ("XADD", "stream", "1-1", "f", "v"),
     ("XGROUP", "CREATE", "stream", "group", 0),
     ("XREADGROUP", "GROUP", "group", "reader", "STREAMS", "stream", ">"),

@@ -33,7 +33,7 @@ def contents(connection):
 
 def any_command(draw):
     h, s, t, h2, s2, t2 = (kind + draw.choice("ab") for kind in "hsthst")
-    names = [f"n{draw.randrange(900)}" for _ in range(draw.choice([1, 3, 300]))]
+    names = [f"n{draw.randrange(1600)}" for _ in range(draw.choice([1, 3, 300]))]
     # Around the borders of pieces.
     at, to = (max(0, draw.randrange(90) * 3840 + draw.randint(-9, 9)) for _ in range(2))
     bit = at * 8 + draw.randrange(8)

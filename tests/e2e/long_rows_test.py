@@ -28,13 +28,16 @@ class Values:
     def __init__(self, name):
         self.hash, self.string, self.list, self.zset, self.expiring = (
             f"{kind}:{name}" for kind in ("hash", "string", "list", "zset", "expiring"))
+        self.queue, self.ranking = f"queue:{name}", f"ranking:{name}"  # wide rows on one node
         self.acknowledged = 0
 
     def create(self, client):
         client.text("HSET", self.hash, *(word for i in range(60) for word in (f"f{i}", FILLER)))
         client.text("SET", self.string, FILLER * 100)
-        client.text("RPUSH", self.list, *[FILLER] * 200)
-        client.text("ZADD", self.zset, *(word for i in range(1000) for word in (i, f"m{i}")))
+        client.text("RPUSH", self.list, *[FILLER] * 600)
+        client.text("RPUSH", self.queue, *[FILLER] * 200)
+        client.text("ZADD", self.ranking, *(word for i in range(500) for word in (i, f"m{i}")))
+        client.text("ZADD", self.zset, *(word for i in range(1100) for word in (i, f"m{i}")))
         client.text("SET", self.expiring, FILLER * 100)
         self.write(client, 0)
 
@@ -45,6 +48,9 @@ class Values:
             ("SETRANGE", self.string, 5000, f"{step:010}"),
             ("LSET", self.list, 100, padded),
             ("ZADD", self.zset, step, "step"),
+            ("LPUSH", self.queue, padded),
+            ("LTRIM", self.queue, 0, 199),
+            ("ZADD", self.ranking, step, "step"),
             ("PEXPIREAT", self.expiring, FAR_MS + step)])
         assert not any(map(is_error, replies)), replies
         self.acknowledged = step
@@ -54,7 +60,11 @@ class Values:
         assert first == last and filler[1] == FILLER.encode(), (first, last, filler)
         string = client.text("GET", self.string)
         assert string[:5000] + string[5010:] == "x" * 9990, string
-        return [int(first[1]), int(string[5000:5010]), client.integer("LINDEX", self.list, 100),
+        rank, score = (int(part[1]) for part in client.call(
+            "ZRANK", self.ranking, "step", "WITHSCORE")[1])
+        assert rank == min(score + 1, 500), (rank, score)
+        return [score, client.integer("LINDEX", self.queue, 0),
+                int(first[1]), int(string[5000:5010]), client.integer("LINDEX", self.list, 100),
                 client.integer("ZSCORE", self.zset, "step"),
                 client.integer("PEXPIRETIME", self.expiring) - FAR_MS]
 

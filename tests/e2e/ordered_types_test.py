@@ -67,7 +67,9 @@ class BesideRedis(CompareCase):
         self.assertEqual(len(differences), 0, "\n".join(differences.values()))
 
     def test_random_commands_have_the_same_replies(self):
-        for protocol in (2, 3):
+        # A small cache allows no wide rows, so more values are spread.
+        for protocol, cache_size in ((2, "auto"), (3, "4mb")):
+            self.ours.text("CONFIG", "SET", "row-cache-size", cache_size)
             for connection in self.both:
                 connection.call("HELLO", protocol)
             # In a transaction nothing waits.

@@ -89,7 +89,7 @@ class RepairCase(CompareCase):
 class SeparateHistories(RepairCase):
     def test_a_flush_of_the_target_takes_nothing_from_the_source(self):
         a, b = self.start_server(), self.start_server()
-        fill_all_types(a.port, many=200)
+        fill_all_types(a.port, many=1100)
         self.connect(a).text("HSET", "h", "old", 1)
         self.connect(b).text("FLUSHALL")
         self.connect(a).text("HSET", "h", "new", 2)
@@ -102,7 +102,7 @@ class SeparateHistories(RepairCase):
 
     def test_a_flushed_node_is_repaired_from_its_snapshot(self):
         server = self.start_server()
-        fill_all_types(server.port, many=200)
+        fill_all_types(server.port, many=1100)
         before = read_contents(server.port)
         snapshot = self.snapshot(server)
         files = files_of(snapshot)

@@ -1,5 +1,6 @@
 #include "storage/engine/logged/commit_encoder.h"
 
+#include "storage/row/local_keys.h"
 #include "storage/row/part_records.h"
 
 namespace syntropy {
@@ -16,6 +17,11 @@ constexpr size_t kCompressedPageShare = 8;
 
 const RowBlock& block_of(const DirtyChange& change) {
   return *(change.replacement != nullptr ? change.replacement->current : change.block).get();
+}
+
+bool rewrites_long_row(const DirtyChange& change) {
+  return change.block->value_bytes() >= RowBlock::kMinPartialBytes &&
+         change.prior == PriorValue::kSimilar && is_row_key(change.block->key());
 }
 
 }  // namespace
@@ -55,6 +61,7 @@ void CommitEncoder::encode(const DirtyChange& change) {
   entry.is_staged = 1;
   if (entry.newest.sequence == 0 && !is_repeated) {
     replay_work_ += kReplayWorkPerKey;
+    if (rewrites_long_row(change)) rewritten_bytes_ += value.size();
     entry.was_absent = change.prior == PriorValue::kAbsent ? 1 : 0;
     change.erases ? commit_.erase_new(entry.key()) : commit_.put_new(entry.key(), value);
   } else if (change.erases) {

@@ -30,11 +30,13 @@ class CommitEncoder {
   void shrink() { commit_.shrink(); }
 
   /// The next commits go to a new segment.
-  void begin_segment() { replay_work_ = saved_bytes_ = 0; }
+  void begin_segment() { replay_work_ = saved_bytes_ = rewritten_bytes_ = 0; }
   /// 1: a replay of the segment takes about a second.
   double replay_share() const;
   /// By how many bytes compression has shortened the segment.
   uint64_t saved_bytes() const { return saved_bytes_; }
+  /// Of the long rows that the segment has whole, though only some of their bytes were changed.
+  uint64_t rewritten_bytes() const { return rewritten_bytes_; }
 
  private:
   void encode(const DirtyChange& change);
@@ -44,6 +46,7 @@ class CommitEncoder {
   CommitBuilder commit_;
   uint64_t replay_work_ = 0;  // of the segment, in bytes that could be copied in that time
   uint64_t saved_bytes_ = 0;
+  uint64_t rewritten_bytes_ = 0;
 };
 
 }  // namespace syntropy

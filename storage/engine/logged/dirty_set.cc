@@ -64,6 +64,12 @@ std::optional<RowRef> DirtySet::find(std::string_view key) const {
   return value_in_tables(tables_, hash, key, sequence_);
 }
 
+bool DirtySet::is_active(const RowBlock& block) const {
+  const std::lock_guard lock(mutex_);
+  return block.log_sequence() > active_since_ ||
+         tables_.front()->find(block.hash(), block.key()) != nullptr;
+}
+
 std::shared_ptr<const DirtySet::View> DirtySet::view(const std::function<void()>& at_that_moment) {
   const std::lock_guard lock(mutex_);
   at_that_moment();

@@ -81,6 +81,8 @@ class DirtySet {
 
   /// nullopt: the key is not dirty, so the tables have its value. An empty reference: it is erased.
   std::optional<RowRef> find(std::string_view key) const;
+  /// Whether the active table has the block's key.
+  bool is_active(const RowBlock& block) const;
   /// No table leaves the stack while `at_that_moment` runs: it may take a snapshot of the tables that
   /// fits the view. The view must be gone before this set is.
   std::shared_ptr<const View> view(const std::function<void()>& at_that_moment);

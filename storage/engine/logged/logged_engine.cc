@@ -348,6 +348,7 @@ void LoggedEngine::note_appended(size_t bytes) {
   encoder_.shrink();
   segment_bytes_ += bytes;
   logged_bytes_ += bytes;
+  rewritten_bytes_.store(encoder_.rewritten_bytes(), std::memory_order_relaxed);
   const auto share = [](uint64_t part, uint64_t whole) {
     return static_cast<double>(part) / static_cast<double>(whole);
   };
@@ -507,6 +508,7 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
   dirty_.push(active_, log_->sequence());
   encoder_.begin_segment();
   segment_bytes_ = 0;
+  rewritten_bytes_ = 0;
   const std::lock_guard lock(wake_mutex_);
   fill_ = 0;
   has_frozen_ = true;

@@ -92,7 +92,7 @@ struct alignas(64) RowCache::Shard {
   size_t all_bytes() const { return bytes + uncached.bytes() + ghosts.bytes(); }
   bool is_overfull() const { return rows != 0 && all_bytes() > capacity; }
 
-  bool fits(const RowRef& row) const { return row->footprint() <= capacity / 8; }
+  bool fits(const RowRef& row) const { return row->footprint() <= capacity / kRowsPerShard; }
 
   void insert(const RowRef& row) {
     if (fits(row)) sets.grow_for(rows);

@@ -141,11 +141,14 @@ class RowCache {
 
   void set_capacity(size_t capacity_bytes);
   size_t capacity() const;
+  /// A row with a greater footprint is never held.
+  size_t max_row_bytes() const { return capacity() / kShards / kRowsPerShard; }
   RowCacheStats stats() const;
 
  private:
   struct Shard;
   static constexpr size_t kShards = 64;
+  static constexpr size_t kRowsPerShard = 8;  // of the longest
   static constexpr uint32_t kAdmissionsPerMiss = 8;
 
   Shard& shard_of(uint64_t hash) const;

@@ -1,7 +1,7 @@
 // What the memo of a row's block holds (RowBlock::memo()), and how much room a block gets for it.
 //
 //   hash, set, list   an ElementIndex
-//   sorted set        an ElementIndex, and maybe its ScoreRanks (storage/keyspace/memo/score_ranks.h)
+//   sorted set        an ElementIndex, and maybe its ScoreRanks (score_ranks.h)
 //   HyperLogLog       the estimate, as u64
 //
 // A memo only saves time. Each reader also works on a block without one, or without room for one.
@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "storage/base/row_block.h"
+#include "storage/keyspace/memo/score_ranks.h"
 #include "storage/row/element_index.h"
 #include "storage/row/local_keys.h"
 
@@ -21,7 +22,8 @@ namespace syntropy {
 /// The room for a collection of `count` elements, whose row has `row_bytes`.
 inline size_t memo_room_of_collection(RowKind kind, size_t row_bytes, uint32_t count) {
   if (!ElementIndex::suits(row_bytes, count)) return 0;
-  return count * (ElementIndex::kBytesPerElement + (has_scores(kind) ? 1 : 0));
+  return count *
+         (ElementIndex::kBytesPerElement + (has_scores(kind) ? ScoreRanks::kBytesPerMember : 0));
 }
 
 /// The same for the row of `block` after a change. A block can be changed in place only while its room

@@ -1,14 +1,15 @@
 // ScoreRanks: the living members of a sorted set in one row, in the order of their scores. With them,
 // a range reads only its own members, and a rank about one.
 //
-//   ranks := number:u8*living        numbers of the row's ElementIndex, from the lowest member on
+//   ranks := number:u16*living        numbers of the row's ElementIndex, from the lowest member on
 //
-// They follow that index in the memo of the row's block, until the row changes. Sorting costs as much
-// as a few scans of the row. So a row is sorted only after that many reads have scanned it unchanged.
+// They follow that index in the memo of the row's block. An edit makes the new row's ranks from the old
+// ones; a merge drops them. So a short row is sorted only after a few reads have scanned it unchanged.
 //
 // Thread safety: a value. Any thread may call kept().
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -20,12 +21,22 @@ namespace syntropy {
 
 class ScoreRanks {
  public:
+  static constexpr size_t kBytesPerMember = sizeof(uint16_t);
   static constexpr uint8_t kScansBeforeSorting = 3;
+  /// A row with more elements is sorted by its first read.
+  static constexpr uint32_t kMaxScannedElements = 128;
+  /// An edit that adds or changes more members drops the ranks.
+  static constexpr size_t kMaxAddedMembers = 64;
+  /// With room for one more element than a row can have.
+  using MemoBuffer = std::array<char, (ElementIndex::kMaxElements + 1) *
+                                          (ElementIndex::kBytesPerElement + kBytesPerMember)>;
 
   /// The ranks of the `count` elements of the checked sorted set in `block`, which must outlive the
   /// result. nullopt: the block is null or keeps none, and the caller scans the row.
   static std::optional<ScoreRanks> kept(const RowBlock* block, std::string_view elements,
                                         uint32_t count);
+  /// The same, but it never sorts. `index` is the block's kept_index().
+  static std::optional<ScoreRanks> in_memo(const RowBlock& block, const ElementIndex& index);
 
   /// The member at a rank that exists.
   ElementView at(uint64_t rank) const { return index_.at(number_at(rank)); }
@@ -34,10 +45,18 @@ class ScoreRanks {
   /// How many members sort below that score_number() and name.
   uint64_t rank(uint64_t score, std::string_view name) const;
 
+  /// The memo of the row after an edit: `new_index` from ElementIndex::after() of these splices, and then
+  /// the new ranks, in `out`. It is `new_index` alone if the edit drops them.
+  std::string_view memo_after(Splices splices, std::string_view new_index, MemoBuffer* out) const;
+
  private:
   ScoreRanks(ElementIndex index, std::string_view numbers) : index_(index), numbers_(numbers) {}
 
-  uint32_t number_at(uint64_t rank) const { return static_cast<uint8_t>(numbers_[rank]); }
+  size_t size() const { return numbers_.size() / kBytesPerMember; }
+  uint16_t number_at(uint64_t rank) const {
+    return load_le<uint16_t>(numbers_.data() + rank * kBytesPerMember);
+  }
+  uint64_t search(uint64_t score, std::string_view name) const;
 
   ElementIndex index_;
   std::string_view numbers_;

@@ -189,7 +189,7 @@ def _all_types(many):
         yield "PEXPIREAT", key, FAR_MS + 1000 * at
 
 
-def fill_all_types(port, databases=(0, 1, 9), many=600):
+def fill_all_types(port, databases=(0, 1, 9), many=1100):
     """Writes keys of all types, in small and large encodings, some of which expire in 2100; and
     expiring fields and functions if the server has them. `many`: elements of a large collection."""
     with Connection(port) as connection:

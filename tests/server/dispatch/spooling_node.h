@@ -22,6 +22,7 @@ class SpoolingNode : public TestNode {
       : TestNode(row_cache_bytes) {
     PartLimits& limits = keyspace->shared().part_limits;
     limits.elements = limits.ordered_elements = 4;
+    limits.wide_elements = 0;
     if (!spools) return;
     limits.tick_changes = 6;
     limits.chunk_changes = 3;

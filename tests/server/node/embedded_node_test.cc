@@ -64,18 +64,18 @@ class EmbeddedNodeTest : public ::testing::Test {
 TEST_F(EmbeddedNodeTest, LargeCollectionsAreReadInTheirOrder) {
   Node node = open();
   WriteBatch batch;
-  for (int i = 0; i < 200; ++i) {
+  for (int i = 0; i < 1200; ++i) {
     batch.push_back("l", std::to_string(i));
     batch.put_score("z", std::to_string(i), -i);
-    batch.add_member("s", std::to_string(i));
+    if (i < 200) batch.add_member("s", std::to_string(i));
   }
   batch.push_front("l", "first");
-  batch.erase_score("z", "199");
+  batch.erase_score("z", "1199");
   ASSERT_TRUE(node.write(batch).ok());
   EXPECT_EQ(*node.pop_front("l"), "first");
-  EXPECT_EQ(*node.pop_back("l"), "199");
-  EXPECT_EQ(*node.elements("l", -2), (std::vector<std::string>{"197", "198"}));
-  EXPECT_EQ(node.scores("z")->front().first, "198");
+  EXPECT_EQ(*node.pop_back("l"), "1199");
+  EXPECT_EQ(*node.elements("l", -2), (std::vector<std::string>{"1197", "1198"}));
+  EXPECT_EQ(node.scores("z")->front().first, "1198");
   EXPECT_EQ(*node.get_score("z", "7"), -7);
   EXPECT_TRUE(std::ranges::is_sorted(*node.members("s")));
   EXPECT_TRUE(node.pop_front("z").status().is(StatusCode::kInvalidArgument));

@@ -47,6 +47,7 @@ class InPlaceStore {
     options.row_cache_bytes = cache_bytes;
     options.part_limits.ordered_elements = ordered_elements;
     options.part_limits.elements = elements;
+    options.part_limits.wide_elements = 0;
     keyspace_ = std::move(*Keyspace::open(engine, clock, purge_, options));
   }
 

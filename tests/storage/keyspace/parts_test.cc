@@ -23,8 +23,11 @@ using testing::Change;
 using testing::MergingNode;
 using Fields = std::map<std::string, std::string>;
 
-constexpr PartLimits kTiny{
-    .elements = 3, .collection_bytes = 1000, .changed_string_bytes = 100, .string_bytes = 200};
+constexpr PartLimits kTiny{.elements = 3,
+                           .collection_bytes = 1000,
+                           .wide_elements = 0,
+                           .changed_string_bytes = 100,
+                           .string_bytes = 200};
 
 void put_fields(Tick& tick, int from, int to, uint64_t expires_at_ms = 0) {
   for (int i = from; i < to; ++i) {

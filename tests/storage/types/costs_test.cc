@@ -48,7 +48,7 @@ class CostsTest : public ::testing::Test {
  protected:
   CostsTest() {
     KeyspaceOptions options;
-    options.part_limits = {.elements = 128, .ordered_elements = 32};
+    options.part_limits = {.elements = 128, .ordered_elements = 32, .wide_elements = 0};
     options.databases = 3;
     options.new_writer_id = 1;
     keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));

@@ -202,7 +202,7 @@ using OrderKeys = std::vector<std::pair<std::string, std::string>>;  // score, i
 // A row with tombstones and equal scores. Adds its living elements to `keys`, sorted.
 std::string random_ordered_row(RowKind kind, Random& random, OrderKeys* keys) {
   std::set<std::string> names;
-  // The longer rows have an index, and the longest ones too many elements for ScoreRanks.
+  // The longer rows have an index, and the longest ones are sorted by their first read.
   for (uint64_t left = random.below(random.one_in(2) ? 60 : 600); left > 0; --left)
     names.insert(std::to_string(random.below(400)));
   const bool has_dead = random.one_in(2);
@@ -278,7 +278,9 @@ TEST(List, StaysOneRowForLongerWhereNoReplicaGetsItsWholeRows) {
     push(50);
     EXPECT_EQ(node.rows().size(), has_old_replica ? 51U : 1U);
     push(50);
-    EXPECT_EQ(node.rows().size(), 101U);
+    EXPECT_EQ(node.rows().size(), replicated ? 101U : 1U);
+    push(400);
+    EXPECT_EQ(node.rows().size(), 501U);
     node.check_derived();
   }
 }

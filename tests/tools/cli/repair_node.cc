@@ -71,6 +71,7 @@ RepairNode::RepairNode(ManualClock& clock, WriterId writer, bool replicated, uin
   options.new_writer_id = writer;
   options.replicated = replicated;
   options.part_limits.elements = options.part_limits.ordered_elements = kFewElements;
+  options.part_limits.wide_elements = 0;
   options.part_limits.string_bytes = options.part_limits.changed_string_bytes = kShortString;
   keyspace_ = std::move(*Keyspace::open(engine_, clock_, purge_, options));
   if (replicated) {

@@ -28,7 +28,7 @@ BUSY_SHARE = 0.2  # of a processor: more than the other client causes
 END = b"the replies end here"
 VALUE_BYTES = 20
 KEYS_SHARE = 20  # the cases with many keys have a key for so many elements
-SPREAD_FIELDS = 1000  # enough that a hash has a row for each
+SPREAD_FIELDS = 1100  # enough that a hash has a row for each
 BITS_PER_ELEMENT = 4295  # a million elements give the highest offset that SETBIT takes
 DELETING_SCRIPT = """local cursor = '0' repeat
   local page = redis.call('SCAN', cursor, 'MATCH', 'k:*', 'COUNT', 100) cursor = page[1]

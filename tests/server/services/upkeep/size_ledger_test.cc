@@ -12,7 +12,7 @@
 namespace syntropy::testing {
 namespace {
 
-constexpr PartLimits kSoonInParts{.elements = 3, .string_bytes = 4000};
+constexpr PartLimits kSoonInParts{.elements = 3, .wide_elements = 0, .string_bytes = 4000};
 
 SizeLedger& ledger_of(MergingNode& node) { return node.keyspace().sizes(); }
 

@@ -1,0 +1,270 @@
+// Wide rows (PartLimits) on a standalone node's own engine, against containers of the standard library.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "storage/keyspace/tick.h"
+#include "storage/merge/log_applier.h"
+#include "storage/row/score.h"
+#include "storage/types/collection_reader.h"
+#include "storage/types/hash.h"
+#include "storage/types/list.h"
+#include "storage/types/sorted_set.h"
+#include "tests/support/manual_clock.h"
+#include "tests/support/memory_disk.h"
+#include "tests/support/soak.h"
+
+namespace syntropy {
+namespace {
+
+class WideRowsTest : public ::testing::Test {
+ protected:
+  using Body = std::function<void(Tick&)>;
+  static constexpr size_t kFields = 800;
+
+  WideRowsTest() { restart(); }
+
+  void restart(uint64_t buffer_bytes = uint64_t{8} << 20) {
+    keyspace_.reset();
+    disk_.kill();
+    disk_.options().buffer_bytes = buffer_bytes;
+    ASSERT_TRUE(disk_.open().ok());
+    KeyspaceOptions options;
+    options.databases = 1;
+    options.new_writer_id = 7;
+    keyspace_ = std::move(*Keyspace::open(disk_.engine(), clock_, purge_, options));
+  }
+
+  // One tick with so many commands.
+  void run(const Body& body, uint64_t commands = 1) {
+    Tick tick(*keyspace_);
+    for (; commands > 0; --commands) {
+      tick.begin_command(clock_.wall_ms(), ReadTier::kDisk);
+      tick.begin_write();
+      body(tick);
+      ASSERT_TRUE(tick.error().ok()) << tick.error().message();
+      tick.release_savepoints();
+    }
+    ASSERT_TRUE(tick.commit().ok());
+  }
+
+  bool is_in_parts(const std::string& key) {
+    bool is_head = false;
+    run([&](Tick& tick) { is_head = is_spread(tick.get(0, key).value()); });
+    return is_head;
+  }
+
+  void fill_hash(const std::string& key, size_t fields = kFields, size_t value_bytes = 20) {
+    std::vector<std::string> words;
+    for (size_t i = 0; i < fields; ++i)
+      words.insert(words.end(), {std::to_string(i), std::string(value_bytes, 'v')});
+    const std::vector<std::string_view> pairs(words.begin(), words.end());
+    run([&](Tick& tick) { set_fields(tick, 0, key, pairs); });
+  }
+
+  void set_field(const std::string& key, const std::string& field, const std::string& value) {
+    const std::string_view pair[] = {field, value};
+    run([&](Tick& tick) { set_fields(tick, 0, key, pair); });
+  }
+
+  SeededRandom random_{1};
+  testing::ManualClock clock_;
+  testing::MemoryDisk disk_{1, nullptr};
+  PurgePolicy purge_{PurgePolicy::Mode::kNever};
+  std::unique_ptr<Keyspace> keyspace_;
+};
+
+TEST_F(WideRowsTest, CollectionIsSpreadBeyondTheWideLimits) {
+  fill_hash("many", PartLimits().wide_elements);
+  EXPECT_FALSE(is_in_parts("many"));
+  set_field("many", "one more", "v");
+  EXPECT_TRUE(is_in_parts("many"));
+
+  fill_hash("long", 60, 1000);
+  EXPECT_FALSE(is_in_parts("long"));
+  set_field("long", "one more", std::string(5000, 'v'));
+  EXPECT_TRUE(is_in_parts("long"));
+}
+
+TEST_F(WideRowsTest, NextChangeSpreadsARowThatTheCacheCannotHold) {
+  fill_hash("hash");
+  keyspace_->set_row_cache_bytes(size_t{8} << 20);
+  set_field("hash", "7", "new");
+  EXPECT_TRUE(is_in_parts("hash"));
+}
+
+TEST_F(WideRowsTest, NextChangeSpreadsTheRowOfAStoreThatHasJoinedACluster) {
+  fill_hash("hash");
+  const LineageId lineage = LineageId::random(random_);
+  ASSERT_TRUE(keyspace_->start_replication({}, lineage).ok());
+  ASSERT_TRUE(LogApplier(*keyspace_).begin_lineage(lineage).ok());
+  EXPECT_FALSE(is_in_parts("hash"));
+  set_field("hash", "7", "new");
+  EXPECT_TRUE(is_in_parts("hash"));
+}
+
+TEST_F(WideRowsTest, NextChangeSpreadsAHashWhoseFieldsExpire) {
+  fill_hash("hash");
+  ElementChange change{"7", ElementChange::What::kExpire, {}, clock_.wall_ms() + 60'000};
+  run([&](Tick& tick) { tick.change_elements(0, "hash", RowKind::kHash, {&change, 1}); });
+  set_field("hash", "8", "new");
+  EXPECT_TRUE(is_in_parts("hash"));
+}
+
+TEST_F(WideRowsTest, RowsThatCrowdTheWriteBufferAreSpreadAndOftenChangedOnesStay) {
+  constexpr uint64_t kKeys = 120;  // twice the buffer
+  restart(uint64_t{2} << 20);
+  fill_hash("hot");
+  for (uint64_t key = 0; key < kKeys; ++key) fill_hash(std::to_string(key));
+  const auto logged_bytes_per_change = [&](uint64_t changes) {
+    const uint64_t before = disk_.log().appended_bytes();
+    for (uint64_t i = 0; i < changes; ++i) {
+      const std::string key = i % 2 == 0 ? "hot" : std::to_string(random_.below(kKeys));
+      set_field(key, std::to_string(random_.below(kFields)), std::string(20, 'a' + i % 26));
+    }
+    return (disk_.log().appended_bytes() - before) / changes;
+  };
+  const uint64_t at_first = logged_bytes_per_change(2000);
+  (void)logged_bytes_per_change(14'000);
+  EXPECT_LT(logged_bytes_per_change(10'000), at_first / 10);
+  EXPECT_FALSE(is_in_parts("hot"));
+}
+
+TEST_F(WideRowsTest, RowsThatFitIntoTheWriteBufferStay) {
+  constexpr int kKeys = 20;
+  restart(uint64_t{2} << 20);
+  for (int key = 0; key < kKeys; ++key) fill_hash(std::to_string(key));
+  for (int round = 0; round < 10; ++round) {
+    ASSERT_TRUE(disk_.engine().flush().ok());
+    for (int key = 0; key < kKeys; ++key) set_field(std::to_string(key), "7", "new");
+  }
+  for (int key = 0; key < kKeys; ++key) EXPECT_FALSE(is_in_parts(std::to_string(key)));
+}
+
+TEST_F(WideRowsTest, EachElementIsDrawnAboutAsOften) {
+  fill_hash("hash");
+  std::map<std::string, int> draws;
+  run(
+      [&](Tick& tick) {
+        const CollectionReader hash(tick, 0, "hash", RowKind::kHash);
+        std::set<std::string> names;
+        for (const NamedValue& field : hash.sample(50, random_)) names.insert(field.name);
+        EXPECT_EQ(names.size(), 50U);
+        for (const std::string& name : names) ++draws[name];
+      },
+      1600);
+  EXPECT_EQ(draws.size(), kFields);
+  for (const auto& [name, count] : draws) EXPECT_NEAR(count, 100, 50) << name;
+}
+
+TEST_F(WideRowsTest, ListIsADequeThroughKills) {
+  std::deque<std::string> model;
+  const Body command = [&](Tick& tick) {
+    List list(tick, 0, "list");
+    ASSERT_EQ(list.size(), model.size());
+    const bool is_left = random_.one_in(2);
+    const std::string value = std::to_string(random_.next()) + std::string(random_.below(80), 'v');
+    if (random_.below(1000) >= model.size()) {
+      const std::string_view pushed = value;
+      list.push(is_left ? ListEnd::kLeft : ListEnd::kRight, {&pushed, 1});
+      model.insert(is_left ? model.begin() : model.end(), value);
+    } else if (random_.one_in(10)) {
+      const uint64_t rank = random_.below(model.size());
+      list.insert(rank, value);
+      model.insert(model.begin() + static_cast<ptrdiff_t>(rank), value);
+    } else {
+      for (const NamedValue& popped : list.pop(1 + random_.below(2), !is_left)) {
+        ASSERT_EQ(popped.value, is_left ? model.front() : model.back());
+        is_left ? model.pop_front() : model.pop_back();
+      }
+    }
+  };
+  for (uint64_t i = 1; i <= testing::soak_rounds(4000) && !HasFailure(); ++i) {
+    run(command, 1 + random_.below(4));
+    if (i % 500 == 0) restart();
+    if (i % 50 != 0) continue;
+    run([&](Tick& tick) {
+      const List list(tick, 0, "list");
+      EXPECT_TRUE(std::ranges::equal(list.copy(list.all()), model, {}, &NamedValue::value));
+    });
+  }
+  EXPECT_GT(model.size(), PartLimits().ordered_elements);
+  EXPECT_FALSE(is_in_parts("list"));
+}
+
+// Scores are few, so that names often decide.
+class SortedSetModel {
+ public:
+  explicit SortedSetModel(Random& random) : random_(random) {}
+
+  void change(Tick& tick) {
+    std::vector<std::string> names(random_.one_in(20) ? random_.below(100) : 1);
+    std::ranges::generate(names, [&] { return any_name(); });
+    std::vector<std::string> scores;
+    scores.reserve(names.size());
+    std::vector<ElementChange> changes;
+    for (const std::string& name : names) {
+      if (const auto old = scores_.extract(name)) order_.erase(old.mapped() + name);
+      if (random_.one_in(4)) {
+        changes.push_back({name, ElementChange::What::kRemove, {}});
+        continue;
+      }
+      scores.push_back(scores_[name] = any_score());
+      order_.insert(scores.back() + name);
+      changes.push_back({name, ElementChange::What::kPut, scores.back()});
+    }
+    tick.change_elements(0, "ranking", RowKind::kSortedSet, changes);
+  }
+
+  void check(Tick& tick) {
+    const SortedSet set(tick, 0, "ranking");
+    ASSERT_EQ(set.size(), order_.size());
+    std::vector<std::string> keys;
+    for (const NamedValue& member : set.copy(set.all())) keys.push_back(member.value + member.name);
+    ASSERT_TRUE(std::ranges::equal(keys, order_));
+    const std::string name = any_name();
+    const std::string key = (scores_.contains(name) ? scores_[name] : any_score()) + name;
+    ASSERT_EQ(set.rank(key),
+              static_cast<uint64_t>(std::ranges::lower_bound(keys, key) - keys.begin()));
+  }
+
+ private:
+  std::string any_name() { return "member:" + std::to_string(random_.below(1000)); }
+  std::string any_score() { return encode_score(static_cast<double>(random_.below(60))); }
+
+  Random& random_;
+  std::map<std::string, std::string> scores_;  // encoded
+  std::set<std::string> order_;                // score and name
+};
+
+TEST_F(WideRowsTest, SortedSetKeepsItsOrderThroughEditsAndKills) {
+  SortedSetModel model(random_);
+  for (uint64_t i = 1; i <= testing::soak_rounds(1500) && !HasFailure(); ++i) {
+    run([&](Tick& tick) { random_.one_in(3) ? model.check(tick) : model.change(tick); },
+        1 + random_.below(4));
+    if (i % 300 == 0) restart();
+  }
+  EXPECT_FALSE(is_in_parts("ranking"));
+
+  // An edit hands the ranks on, so that the next read need not sort.
+  run([&](Tick& tick) { model.check(tick); });
+  const ScoredMember added{1, "new"};
+  run([&](Tick& tick) { SortedSet(tick, 0, "ranking").add({&added, 1}, {}); });
+  run([](Tick& tick) {
+    const uint64_t size = SortedSet(tick, 0, "ranking").size();
+    EXPECT_GT(size, 500U);
+    EXPECT_EQ(tick.store().rows().located().row->memo().size(),
+              size * (ElementIndex::kBytesPerElement + ScoreRanks::kBytesPerMember));
+  });
+}
+
+}  // namespace
+}  // namespace syntropy
