@@ -63,8 +63,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
     if (edited.living == 0 && !terms_.has_copies) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-    } else if (!fits_row(bytes, edited.count) &&
-               !(fits_wide_row(bytes, edited.count) && stays_wide(present))) {
+    } else if (!is_one_row(bytes, edited.count, present)) {
       return false;
     } else if (present) {
       splice(splices, bytes, edited.count, index);
@@ -154,7 +153,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
     made.row =
         expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
   }
-  if (fits_row(made.row.size(), made.count) || fits_wide_row(made.row.size(), made.count)) {
+  if (is_one_row(made.row.size(), made.count, std::nullopt)) {
     store_.write_encoded(at_, made.row);
   } else {
     spread(*decode_row(made.row));
@@ -195,14 +194,20 @@ bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
   return shared.part_limits.fits_row(owner_.kind, elements, bytes, shared.sends_whole_rows());
 }
 
-bool CollectionWriter::fits_wide_row(size_t bytes, uint32_t elements) const {
-  return store_.shared().fits_wide_row(owner_.kind, elements, bytes);
+// Whether a new row of that size is written as it is. `present`: the row that it is an edit of.
+bool CollectionWriter::is_one_row(size_t bytes, uint32_t elements,
+                                  const std::optional<RowView>& present) const {
+  if (fits_row(bytes, elements)) return true;
+  if (!store_.shared().fits_wide_row(owner_.kind, elements, bytes)) return false;
+  if (present && !fits_row(at_.row->value_bytes(), parse_collection(*present)->count))
+    return stays_wide(*present);
+  // In a store that outgrows the cache, a read of one element would often fetch all of the row.
+  return store_.shared().cache.is_half_empty(at_.hash);
 }
 
-// Whether the row is still cheaper to change than parts would be.
-bool CollectionWriter::stays_wide(const std::optional<RowView>& present) const {
-  if (!present) return true;
-  if (has_expiring_elements(*present)) return false;  // each change would decode all elements
+// Whether the wide row is still cheaper to change than parts would be.
+bool CollectionWriter::stays_wide(const RowView& present) const {
+  if (has_expiring_elements(present)) return false;  // each change would decode all elements
   if (at_.written || !store_.shared().engine.is_costly_to_change(*at_.row.get())) return true;
   // To spread a row takes many times as long as to write it once more. So only some changes do that.
   constexpr uint64_t kChangesPerSpreading = 4;

@@ -35,8 +35,8 @@ class CollectionWriter {
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
   void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
   bool fits_row(size_t bytes, uint32_t elements) const;
-  bool fits_wide_row(size_t bytes, uint32_t elements) const;
-  bool stays_wide(const std::optional<RowView>& present) const;
+  bool is_one_row(size_t bytes, uint32_t elements, const std::optional<RowView>& present) const;
+  bool stays_wide(const RowView& present) const;
   void spread(RowView row);
 
   TickStore& store_;

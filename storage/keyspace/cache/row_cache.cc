@@ -384,6 +384,12 @@ size_t RowCache::capacity() const {
   return shards_[0].capacity * kShards;
 }
 
+bool RowCache::is_half_empty(uint64_t hash) const {
+  Shard& shard = shard_of(hash);
+  const std::lock_guard lock(shard.mutex);
+  return 2 * shard.all_bytes() + kReadersBytes / kShards < shard.capacity;
+}
+
 RowCacheStats RowCache::stats() const {
   RowCacheStats sum;
   for (size_t i = 0; i < kShards; ++i) {

@@ -143,6 +143,8 @@ class RowCache {
   size_t capacity() const;
   /// A row with a greater footprint is never held.
   size_t max_row_bytes() const { return capacity() / kShards / kRowsPerShard; }
+  /// Whether rows take less than half of what written ones may, in the shard of that hash.
+  bool is_half_empty(uint64_t hash) const;
   RowCacheStats stats() const;
 
  private:

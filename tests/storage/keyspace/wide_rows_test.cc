@@ -40,6 +40,7 @@ class WideRowsTest : public ::testing::Test {
     KeyspaceOptions options;
     options.databases = 1;
     options.new_writer_id = 7;
+    options.row_cache_bytes = size_t{256} << 20;
     keyspace_ = std::move(*Keyspace::open(disk_.engine(), clock_, purge_, options));
   }
 
@@ -99,6 +100,21 @@ TEST_F(WideRowsTest, NextChangeSpreadsARowThatTheCacheCannotHold) {
   keyspace_->set_row_cache_bytes(size_t{8} << 20);
   set_field("hash", "7", "new");
   EXPECT_TRUE(is_in_parts("hash"));
+}
+
+TEST_F(WideRowsTest, NoRowBecomesWideOnceTheCacheIsHalfFull) {
+  keyspace_->set_row_cache_bytes(RowCache::kReadersBytes + (size_t{8} << 20));
+  fill_hash("early");
+  fill_hash("growing", PartLimits().elements, 1);
+  for (int key = 0; key < 5000; ++key)
+    run([&](Tick& tick) {
+      tick.put(0, std::to_string(key), RowKind::kString, std::string(2000, 'v'), 0);
+    });
+  fill_hash("late");
+  for (const char* const key : {"early", "growing"}) set_field(key, "one more", "v");
+  EXPECT_FALSE(is_in_parts("early"));
+  EXPECT_TRUE(is_in_parts("growing"));
+  EXPECT_TRUE(is_in_parts("late"));
 }
 
 TEST_F(WideRowsTest, NextChangeSpreadsTheRowOfAStoreThatHasJoinedACluster) {
