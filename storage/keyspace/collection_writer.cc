@@ -88,7 +88,7 @@ void CollectionWriter::splice(Splices splices, size_t bytes, uint32_t count,
   ElementIndex::Buffer buffer;
   std::string_view memo = index ? index.after(splices, count, &buffer) : std::string_view();
   ScoreRanks::MemoBuffer with_ranks;
-  if (has_scores(owner_.kind) && !memo.empty()) {
+  if (has_scores(owner_.kind) && count > ScoreRanks::kMaxScannedElements && !memo.empty()) {
     if (const std::optional<ScoreRanks> ranks = ScoreRanks::in_memo(*at_.row.get(), index))
       memo = ranks->memo_after(splices, memo, &with_ranks);
   }

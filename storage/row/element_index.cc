@@ -82,18 +82,16 @@ void ElementIndex::prefetch(uint32_t number) const {
 std::optional<uint32_t> ElementIndex::find(std::string_view name) const {
   const std::string_view fingerprints(index_, count_);
   const char wanted = fingerprint_of(name);
+  const size_t first = fingerprints.find(wanted);
   // Among many elements several have the fingerprint. The waits for their memory overlap.
-  std::array<uint32_t, 8> candidates{};
-  const size_t most_at_once = count_ > UINT8_MAX ? candidates.size() : 1;
-  for (size_t from = 0; from < count_;) {
-    size_t found = 0;
-    while (found < most_at_once && (from = fingerprints.find(wanted, from)) < count_) {
-      candidates[found] = static_cast<uint32_t>(from++);
-      prefetch(candidates[found++]);
-    }
-    for (const uint32_t number : std::span(candidates).first(found)) {
-      if (equal_short(at(number).name, name)) return number;
-    }
+  if (count_ > UINT8_MAX) {
+    for (size_t match = first; match < count_; match = fingerprints.find(wanted, match + 1))
+      prefetch_line(elements_.data() + offset(static_cast<uint32_t>(match)));
+  }
+  for (size_t match = first; match < count_; match = fingerprints.find(wanted, match + 1)) {
+    const auto number = static_cast<uint32_t>(match);
+    prefetch(number);
+    if (equal_short(at(number).name, name)) return number;
   }
   return std::nullopt;
 }

@@ -3,8 +3,9 @@
 //
 //   ranks := number:u16*living        numbers of the row's ElementIndex, from the lowest member on
 //
-// They follow that index in the memo of the row's block. An edit makes the new row's ranks from the old
-// ones; a merge drops them. So a short row is sorted only after a few reads have scanned it unchanged.
+// They follow that index in the memo of the row's block. A row of many elements is sorted by its first
+// read, and each edit makes the new ranks from the old ones. A shorter row is quick to scan. An edit drops
+// its ranks, and it is sorted only after a few reads have scanned it unchanged.
 //
 // Thread safety: a value. Any thread may call kept().
 #pragma once
@@ -23,7 +24,7 @@ class ScoreRanks {
  public:
   static constexpr size_t kBytesPerMember = sizeof(uint16_t);
   static constexpr uint8_t kScansBeforeSorting = 3;
-  /// A row with more elements is sorted by its first read.
+  /// The most elements of such a shorter row.
   static constexpr uint32_t kMaxScannedElements = 128;
   /// An edit that adds or changes more members drops the ranks.
   static constexpr size_t kMaxAddedMembers = 64;
