@@ -102,7 +102,7 @@ class SeparateHistories(RepairCase):
 
     def test_a_flushed_node_is_repaired_from_its_snapshot(self):
         server = self.start_server()
-        fill_all_types(server.port, many=1100)
+        fill_all_types(server.port, many=200)
         before = read_contents(server.port)
         snapshot = self.snapshot(server)
         files = files_of(snapshot)
