@@ -210,7 +210,7 @@ bool CollectionWriter::stays_wide(const RowView& present) const {
   if (has_expiring_elements(present)) return false;  // each change would decode all elements
   if (at_.written || !store_.shared().engine.is_costly_to_change(*at_.row.get())) return true;
   // To spread a row takes many times as long as to write it once more. So only some changes do that.
-  constexpr uint64_t kChangesPerSpreading = 4;
+  constexpr uint64_t kChangesPerSpreading = 8;
   return !SeededRandom(at_.hash ^ terms_.version.stamp).one_in(kChangesPerSpreading);
 }
 

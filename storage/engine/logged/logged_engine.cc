@@ -357,6 +357,12 @@ void LoggedEngine::note_appended(size_t bytes) {
                     encoder_.replay_share()});
 }
 
+// While memory ends the segments, each long row in them makes all other dirty keys be written more often.
+bool LoggedEngine::is_costly_to_change(const RowBlock& stored) const {
+  const uint64_t share_bytes = options_.buffer_bytes / (was_crowded_ ? 16 : 2);
+  return rewritten_bytes_ > share_bytes && !dirty_.is_active(stored);
+}
+
 // The writer has had its turn. It pays for the room that it took, so that the next one finds some.
 void LoggedEngine::after_write(WritePacer::Duration delay) {
   if (!options_.background) {
@@ -502,6 +508,8 @@ Status LoggedEngine::begin_segment() {
 
 // The log is in its new segment already. `sequence` is the last commit of the one before.
 void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
+  was_crowded_ = static_cast<double>(active_->bytes()) >=
+                 WritePacer::kFreezeFill * static_cast<double>(options_.buffer_bytes);
   frozen_.push_back({std::exchange(active_, std::move(next)), sequence, log_->segment(),
                      options_.purge, bulk_.wants_write_back()});
   bulk_.note_frozen();

@@ -109,9 +109,7 @@ class LoggedEngine final : public Engine {
     return backlog_ > 0 || fill_ >= (has_frozen_ ? WritePacer::kPacedFill * 0.9 : 0.9) ||
            bulk_.must_wait();
   }
-  bool is_costly_to_change(const RowBlock& stored) const override {
-    return rewritten_bytes_ > options_.buffer_bytes / 2 && !dirty_.is_active(stored);
-  }
+  bool is_costly_to_change(const RowBlock& stored) const override;
   void tend(uint64_t now_ms) override;
   CacheUse block_cache_use() const override { return tables_->block_cache_use(); }
   void set_block_cache_bytes(uint64_t bytes) override { tables_->set_block_cache_bytes(bytes); }
@@ -181,6 +179,7 @@ class LoggedEngine final : public Engine {
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};
+  std::atomic<bool> was_crowded_{false};      // the last segment was frozen for its memory
   std::atomic<uint64_t> segment_bytes_{0};    // of the active one
   std::atomic<uint64_t> rewritten_bytes_{0};  // of the same: see CommitEncoder
   std::atomic<uint64_t> logged_bytes_{0};     // since the start, as the three below
