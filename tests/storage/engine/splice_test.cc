@@ -59,7 +59,7 @@ TEST(Splice, LongBlockTakesChangesAtAnyPlace) {
   std::string value = SpliceCase::text(random, RowBlock::kMinSlidingFootprint + 1000);
   RowRef block = RowBlock::make(1, "key", value);
   int slid = 0;
-  for (uint64_t i = 0; i < testing::soak_rounds(3000) && !HasFailure(); ++i) {
+  for (uint64_t i = 0; i < 3000 && !HasFailure(); ++i) {
     const SpliceCase one(random, value, random.one_in(2) ? 0 : random.below(value.size()));
     const RowRef other =
         random.one_in(20) ? block->make_spliced(one.splices) : block->make_partial(one.splices);

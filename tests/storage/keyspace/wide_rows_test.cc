@@ -20,7 +20,6 @@
 #include "storage/types/sorted_set.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/memory_disk.h"
-#include "tests/support/soak.h"
 
 namespace syntropy {
 namespace {
@@ -203,7 +202,7 @@ TEST_F(WideRowsTest, ListIsADequeThroughKills) {
       }
     }
   };
-  for (uint64_t i = 1; i <= testing::soak_rounds(4000) && !HasFailure(); ++i) {
+  for (uint64_t i = 1; i <= 4000 && !HasFailure(); ++i) {
     run(command, 1 + random_.below(4));
     if (i % 500 == 0) restart();
     if (i % 50 != 0) continue;
@@ -263,7 +262,7 @@ class SortedSetModel {
 
 TEST_F(WideRowsTest, SortedSetKeepsItsOrderThroughEditsAndKills) {
   SortedSetModel model(random_);
-  for (uint64_t i = 1; i <= testing::soak_rounds(1500) && !HasFailure(); ++i) {
+  for (uint64_t i = 1; i <= 1500 && !HasFailure(); ++i) {
     run([&](Tick& tick) { random_.one_in(3) ? model.check(tick) : model.change(tick); },
         1 + random_.below(4));
     if (i % 300 == 0) restart();
