@@ -7,6 +7,7 @@
 
 #include "storage/base/compare_short.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/sectioned_search.h"
 
 namespace syntropy {
 namespace {
@@ -106,20 +107,13 @@ uint32_t ElementIndex::place_of_new(std::string_view name) const {
   return compare_short(at(count_ - 1).name, name) < 0 ? count_ : search(name);
 }
 
-// Each round probes several elements, so that the waits for their memory overlap.
 uint32_t ElementIndex::search(std::string_view name) const {
-  constexpr uint32_t kSections = 6;
-  uint32_t low = 0;
-  for (uint32_t high = count_; low < high;) {
-    const uint32_t step = (high - low + kSections - 1) / kSections;
-    for (uint32_t probe = low + step - 1; probe < high; probe += step)
-      prefetch_line(elements_.data() + offset(probe));
-    while (low + step <= high && compare_short(at(low + step - 1).name, name) < 0) low += step;
-    high = std::min(high, low + step - 1);
-  }
-  return low;
+  return sectioned_search<6>(
+      count_, [&](uint32_t number) { prefetch_line(elements_.data() + offset(number)); },
+      [&](uint32_t number) { return compare_short(at(number).name, name) < 0; });
 }
 
+// The number of the element at the offset `begin`, which is `from` or a later one; or count().
 uint32_t ElementIndex::number_at(size_t begin, uint32_t from) const {
   for (uint32_t end = count_; from < end;) {
     const uint32_t middle = from + (end - from) / 2;
@@ -146,28 +140,22 @@ bool ElementIndex::keeps_layout(size_t begin, const Splice& splice) const {
 
 std::string_view ElementIndex::after(Splices splices, uint32_t count, Buffer* out) const {
   const size_t head_bytes = splices.front().dropped;
-  splices = splices.subspan(1);
+  const Splices of_elements = splices.subspan(1);
   const auto keeps = [&](const Splice& splice) {
     return keeps_layout(splice.offset - head_bytes, splice);
   };
-  if (std::all_of(splices.begin(), splices.end(), keeps))
+  if (std::all_of(of_elements.begin(), of_elements.end(), keeps))
     return {index_, count_ * kBytesPerElement};
-  if (!suits(spliced_bytes(head_bytes + elements_.size(), splices) - head_bytes, count)) return {};
+  if (!suits(spliced_bytes(head_bytes + elements_.size(), of_elements) - head_bytes, count))
+    return {};
   IndexWriter writer(count, out);
-  uint32_t next = 0;  // the first old element that is neither copied nor dropped yet
-  size_t shift = 0;   // wraps around if the elements move to the front
-  const auto copy_up_to = [&](uint32_t end) {
-    writer.copy({index_ + next, end - next}, offset_bytes(next), static_cast<uint16_t>(shift));
-    next = end;
-  };
-  for (const Splice& splice : splices) {
-    const size_t begin = splice.offset - head_bytes;
-    copy_up_to(number_at(begin, next));
-    writer.add(splice.added, begin + shift);
-    while (offset(next) < begin + splice.dropped) ++next;
-    shift += splice.added.size() - splice.dropped;
-  }
-  copy_up_to(count_);
+  walk_edit(
+      splices,
+      [&](uint32_t first, uint32_t end, size_t shift) {
+        writer.copy({index_ + first, end - first}, offset_bytes(first),
+                    static_cast<uint16_t>(shift));
+      },
+      [&](std::string_view elements, size_t begin) { writer.add(elements, begin); });
   return writer.finish();
 }
 

@@ -55,8 +55,6 @@ class ElementIndex {
   uint32_t lower_bound(std::string_view name) const;
   /// The same for a name that no element has. It is quickest at the two ends, where a list grows.
   uint32_t place_of_new(std::string_view name) const;
-  /// The number of the element at the offset `begin`, which is `from` or a later one; or count().
-  uint32_t number_at(size_t begin, uint32_t from) const;
   /// Where an element begins among the elements. For count(), that is their end.
   size_t offset(uint32_t number) const {
     return number == count_ ? elements_.size() : load_le<uint16_t>(offset_bytes(number));
@@ -68,11 +66,18 @@ class ElementIndex {
   /// The index of the row after an edit: the bytes of this one, or new ones in `out`. Empty: the new row
   /// doesn't suit. The splices are those of a RowTaker (collection_edit.h), and leave `count` elements.
   std::string_view after(Splices splices, uint32_t count, Buffer* out) const;
+  /// Goes through the row after such an edit, from its first element on.
+  /// `kept(first, end, shift)`: the old elements with these numbers follow, and may be none. Their
+  /// offsets grow by `shift`, which wraps around if they move to the front.
+  /// `added(elements, begin)`: these encoded elements follow, at that new offset, and may be none.
+  template <typename Kept, typename Added>
+  void walk_edit(Splices splices, Kept kept, Added added) const;
 
  private:
   const char* offset_bytes(uint32_t number) const {
     return index_ + count_ + number * sizeof(uint16_t);
   }
+  uint32_t number_at(size_t begin, uint32_t from) const;
   bool keeps_layout(size_t begin, const Splice& splice) const;
   uint32_t search(std::string_view name) const;
 
@@ -80,5 +85,22 @@ class ElementIndex {
   const char* index_ = nullptr;
   uint32_t count_ = 0;
 };
+
+template <typename Kept, typename Added>
+void ElementIndex::walk_edit(Splices splices, Kept kept, Added added) const {
+  const size_t head_bytes = splices.front().dropped;
+  uint32_t next = 0;  // the first old element that is neither kept nor dropped yet
+  size_t shift = 0;
+  for (const Splice& splice : splices.subspan(1)) {
+    const size_t begin = splice.offset - head_bytes;
+    const uint32_t end = number_at(begin, next);
+    kept(next, end, shift);
+    added(splice.added, begin + shift);
+    next = end;
+    while (offset(next) < begin + splice.dropped) ++next;
+    shift += splice.added.size() - splice.dropped;
+  }
+  kept(next, count_, shift);
+}
 
 }  // namespace syntropy

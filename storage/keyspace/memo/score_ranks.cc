@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/base/compare_short.h"
+#include "storage/base/sectioned_search.h"
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/row/ordered_element.h"
 
@@ -44,28 +45,26 @@ struct Renumbering {
 
   // False if the edit adds too many members.
   bool read(const ElementIndex& index, Splices splices) {
-    const size_t head_bytes = splices.front().dropped;
     uint32_t next_old = 0;
     uint16_t next_new = 0;
-    const auto keep_up_to = [&](uint32_t end) {
-      std::iota(new_number.data() + next_old, new_number.data() + end, next_new);
-      next_new = static_cast<uint16_t>(next_new + end - next_old);
+    bool fits = true;
+    const auto keep = [&](uint32_t first, uint32_t end, size_t /*shift*/) {
+      std::fill(new_number.data() + next_old, new_number.data() + first, kDropped);
+      std::iota(new_number.data() + first, new_number.data() + end, next_new);
+      next_new = static_cast<uint16_t>(next_new + end - first);
       next_old = end;
     };
-    for (const Splice& splice : splices.subspan(1)) {
-      const size_t begin = splice.offset - head_bytes;
-      keep_up_to(index.number_at(begin, next_old));
-      while (index.offset(next_old) < begin + splice.dropped) new_number[next_old++] = kDropped;
-      ElementReader reader(splice.added);
-      for (ElementView member; reader.next(&member); ++next_new) {
+    const auto add = [&](std::string_view elements, size_t /*begin*/) {
+      ElementReader reader(elements);
+      for (ElementView member; fits && reader.next(&member); ++next_new) {
         if (member.is_tombstone()) continue;
-        if (added.size() == ScoreRanks::kMaxAddedMembers) return false;
-        added.push_back({{score_number(member), next_new}, member.name});
+        fits = added.size() < ScoreRanks::kMaxAddedMembers;
+        if (fits) added.push_back({{score_number(member), next_new}, member.name});
       }
-    }
-    keep_up_to(index.count());
+    };
+    index.walk_edit(splices, keep, add);
     std::ranges::sort(added, {}, &Added::order);
-    return true;
+    return fits;
   }
 
   // Writes the new numbers of old `ranks` to `out`, which has room for one more. Returns their end.
@@ -126,23 +125,15 @@ uint64_t ScoreRanks::rank(uint64_t score, std::string_view name) const {
   return at / kBytesPerMember;
 }
 
-// Each round probes several members, so that the waits for their memory overlap.
 uint64_t ScoreRanks::search(uint64_t score, std::string_view name) const {
-  const auto is_below = [&](uint64_t rank) {
+  const auto is_below = [&](uint32_t rank) {
     const ElementView member = at(rank);
     const uint64_t its_score = score_number(member);
     return its_score != score ? its_score < score : compare_short(member.name, name) < 0;
   };
-  constexpr uint64_t kSections = 4;
-  uint64_t low = 0;
-  for (uint64_t high = size(); low < high;) {
-    const uint64_t step = (high - low + kSections - 1) / kSections;
-    for (uint64_t probe = low + step - 1; probe < high; probe += step)
-      index_.prefetch(number_at(probe));
-    while (low + step <= high && is_below(low + step - 1)) low += step;
-    high = std::min(high, low + step - 1);
-  }
-  return low;
+  return sectioned_search<4>(
+      static_cast<uint32_t>(size()), [&](uint32_t rank) { index_.prefetch(number_at(rank)); },
+      is_below);
 }
 
 std::string_view ScoreRanks::memo_after(Splices splices, std::string_view new_index,

@@ -4,6 +4,7 @@ syntropy_test(
           compare_short_test.cc
           hlc_test.cc
           random_test.cc
+          sectioned_search_test.cc
           slot_ranges_test.cc
           slot_stamps_test.cc
           slot_test.cc
