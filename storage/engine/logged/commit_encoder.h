@@ -7,6 +7,7 @@
 // Thread safety: one thread at a time. That thread also writes the dirty set.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <span>
 
@@ -35,8 +36,8 @@ class CommitEncoder {
   double replay_share() const;
   /// By how many bytes compression has shortened the segment.
   uint64_t saved_bytes() const { return saved_bytes_; }
-  /// Of the long rows that the segment has whole, though only some of their bytes were changed.
-  uint64_t rewritten_bytes() const { return rewritten_bytes_; }
+  /// Of the long rows that the segment has whole, though only some of their bytes were changed. Any thread.
+  uint64_t rewritten_bytes() const { return rewritten_bytes_.load(std::memory_order_relaxed); }
 
  private:
   void encode(const DirtyChange& change);
@@ -46,7 +47,7 @@ class CommitEncoder {
   CommitBuilder commit_;
   uint64_t replay_work_ = 0;  // of the segment, in bytes that could be copied in that time
   uint64_t saved_bytes_ = 0;
-  uint64_t rewritten_bytes_ = 0;
+  std::atomic<uint64_t> rewritten_bytes_{0};
 };
 
 }  // namespace syntropy

@@ -348,7 +348,6 @@ void LoggedEngine::note_appended(size_t bytes) {
   encoder_.shrink();
   segment_bytes_ += bytes;
   logged_bytes_ += bytes;
-  rewritten_bytes_.store(encoder_.rewritten_bytes(), std::memory_order_relaxed);
   const auto share = [](uint64_t part, uint64_t whole) {
     return static_cast<double>(part) / static_cast<double>(whole);
   };
@@ -360,7 +359,7 @@ void LoggedEngine::note_appended(size_t bytes) {
 // While memory ends the segments, each long row in them makes all other dirty keys be written more often.
 bool LoggedEngine::is_costly_to_change(const RowBlock& stored) const {
   const uint64_t share_bytes = options_.buffer_bytes / (was_crowded_ ? 16 : 2);
-  return rewritten_bytes_ > share_bytes && !dirty_.is_active(stored);
+  return encoder_.rewritten_bytes() > share_bytes && !dirty_.is_active(stored);
 }
 
 // The writer has had its turn. It pays for the room that it took, so that the next one finds some.
@@ -516,7 +515,6 @@ void LoggedEngine::freeze(std::shared_ptr<DirtyTable> next, uint64_t sequence) {
   dirty_.push(active_, log_->sequence());
   encoder_.begin_segment();
   segment_bytes_ = 0;
-  rewritten_bytes_ = 0;
   const std::lock_guard lock(wake_mutex_);
   fill_ = 0;
   has_frozen_ = true;

@@ -179,10 +179,9 @@ class LoggedEngine final : public Engine {
   std::atomic<double> fill_{0};     // of the active segment: see WritePacer
   std::atomic<double> backlog_{0};  // of compactions, as of the last write-back or tend()
   std::atomic<bool> has_frozen_{false};
-  std::atomic<bool> was_crowded_{false};      // the last segment was frozen for its memory
-  std::atomic<uint64_t> segment_bytes_{0};    // of the active one
-  std::atomic<uint64_t> rewritten_bytes_{0};  // of the same: see CommitEncoder
-  std::atomic<uint64_t> logged_bytes_{0};     // since the start, as the three below
+  std::atomic<bool> was_crowded_{false};    // the last segment was frozen for its memory
+  std::atomic<uint64_t> segment_bytes_{0};  // of the active one
+  std::atomic<uint64_t> logged_bytes_{0};   // since the start, as the three below
   std::atomic<uint64_t> write_backs_{0};
   std::atomic<uint64_t> delayed_us_{0};
   std::atomic<uint64_t> recoveries_{0};

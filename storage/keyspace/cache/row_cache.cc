@@ -370,6 +370,7 @@ void RowCache::abort_commit(uint64_t hash, std::string_view key) {
 }
 
 void RowCache::set_capacity(size_t capacity_bytes) {
+  capacity_.store(capacity_bytes / kShards * kShards, std::memory_order_relaxed);
   for (size_t i = 0; i < kShards; ++i) {
     std::lock_guard lock(shards_[i].mutex);
     shards_[i].capacity = capacity_bytes / kShards;
@@ -377,11 +378,6 @@ void RowCache::set_capacity(size_t capacity_bytes) {
     shards_[i].ghosts.set_max_bytes(max_ghost_bytes(capacity_bytes / kShards));
     shards_[i].evict();
   }
-}
-
-size_t RowCache::capacity() const {
-  std::lock_guard lock(shards_[0].mutex);
-  return shards_[0].capacity * kShards;
 }
 
 bool RowCache::is_half_empty(uint64_t hash) const {

@@ -140,7 +140,7 @@ class RowCache {
   void abort_commit(uint64_t hash, std::string_view key);
 
   void set_capacity(size_t capacity_bytes);
-  size_t capacity() const;
+  size_t capacity() const { return capacity_.load(std::memory_order_relaxed); }
   /// A row with a greater footprint is never held.
   size_t max_row_bytes() const { return capacity() / kShards / kRowsPerShard; }
   /// Whether rows take less than half of what written ones may, in the shard of that hash.
@@ -156,6 +156,7 @@ class RowCache {
   Shard& shard_of(uint64_t hash) const;
 
   std::unique_ptr<Shard[]> shards_;
+  std::atomic<size_t> capacity_{0};  // of all shards, for those who hold no shard's lock
 };
 
 }  // namespace syntropy
