@@ -9,6 +9,7 @@ syntropy_library(
           tick_expiry.cc
           overlay.cc
           collection_writer.cc
+          large/spreading_rule.cc
           version_clock.cc
           key_counts.cc
           field_expiry.cc

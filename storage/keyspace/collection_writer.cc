@@ -4,10 +4,10 @@
 #include <cassert>
 #include <string>
 
-#include "storage/base/random.h"
 #include "storage/keyspace/checked_row.h"
 #include "storage/keyspace/large/part_expiry.h"
 #include "storage/keyspace/large/parts.h"
+#include "storage/keyspace/large/spreading_rule.h"
 #include "storage/keyspace/memo/row_memo.h"
 #include "storage/keyspace/memo/score_ranks.h"
 
@@ -63,7 +63,7 @@ size_t CollectionWriter::change(std::span<ElementChange> changes) {
   const auto take = [&](size_t bytes, const EditedCollection& edited, Splices splices) {
     if (edited.living == 0 && !terms_.has_copies) {
       if (at_.row) store_.write_row(at_, {RowKind::kTombstone, terms_.version, 0, {}});
-    } else if (!is_one_row(bytes, edited.count, present)) {
+    } else if (!is_one_row(store_.shared(), at_, {owner_.kind, edited.count, bytes}, present)) {
       return false;
     } else if (present) {
       splice(splices, bytes, edited.count, index);
@@ -153,7 +153,7 @@ bool CollectionWriter::replace(std::span<ElementChange> elements, uint64_t expir
     made.row =
         expire_collection(*decode_row(made.row), terms_.version, expires_at_ms, terms_.has_copies);
   }
-  if (is_one_row(made.row.size(), made.count, std::nullopt)) {
+  if (is_one_row(store_.shared(), at_, {owner_.kind, made.count, made.row.size()}, std::nullopt)) {
     store_.write_encoded(at_, made.row);
   } else {
     spread(*decode_row(made.row));
@@ -187,31 +187,6 @@ Version CollectionWriter::renew_head() {
   store_.write_head(
       at_, edit_head(present, parse_collection(present)->head, /*was_empty=*/false, terms_));
   return terms_.version;
-}
-
-bool CollectionWriter::fits_row(size_t bytes, uint32_t elements) const {
-  const SharedState& shared = store_.shared();
-  return shared.part_limits.fits_row(owner_.kind, elements, bytes, shared.sends_whole_rows());
-}
-
-// Whether a new row of that size is written as it is. `present`: the row that it is an edit of.
-bool CollectionWriter::is_one_row(size_t bytes, uint32_t elements,
-                                  const std::optional<RowView>& present) const {
-  if (fits_row(bytes, elements)) return true;
-  if (!store_.shared().fits_wide_row(owner_.kind, elements, bytes)) return false;
-  if (present && !fits_row(at_.row->value_bytes(), parse_collection(*present)->count))
-    return stays_wide(*present);
-  // In a store that outgrows the cache, a read of one element would often fetch all of the row.
-  return store_.shared().cache.is_half_empty(at_.hash);
-}
-
-// Whether the wide row is still cheaper to change than parts would be.
-bool CollectionWriter::stays_wide(const RowView& present) const {
-  if (has_expiring_elements(present)) return false;  // each change would decode all elements
-  if (at_.written || !store_.shared().engine.is_costly_to_change(*at_.row.get())) return true;
-  // To spread a row takes many times as long as to write it once more. So only some changes do that.
-  constexpr uint64_t kChangesPerSpreading = 8;
-  return !SeededRandom(at_.hash ^ terms_.version.stamp).one_in(kChangesPerSpreading);
 }
 
 void CollectionWriter::spread(RowView row) {

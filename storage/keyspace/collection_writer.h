@@ -1,5 +1,5 @@
 // CollectionWriter: changes the collection at a key. storage/row/collection_edit.h says what becomes of
-// the elements; this says under which terms, and whether they lie in the row or in parts.
+// the elements; this says under which terms, and writes them to the row or to parts.
 //
 // Thread safety: as the tick, which holds the keyspace's lock exclusively.
 #pragma once
@@ -34,9 +34,6 @@ class CollectionWriter {
   std::optional<RowView> continued_row();
   size_t change_parts(const RowView& present, std::span<ElementChange> changes);
   void splice(Splices splices, size_t bytes, uint32_t count, const ElementIndex& index);
-  bool fits_row(size_t bytes, uint32_t elements) const;
-  bool is_one_row(size_t bytes, uint32_t elements, const std::optional<RowView>& present) const;
-  bool stays_wide(const RowView& present) const;
   void spread(RowView row);
 
   TickStore& store_;

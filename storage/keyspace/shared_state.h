@@ -89,7 +89,7 @@ struct PartLimits {
   size_t replicated_ordered_elements = 32;
   size_t replicated_ordered_bytes = size_t{2} << 10;
   /// A standalone store may keep a collection of any kind in a *wide row*, up to these limits of an
-  /// ElementIndex. See SharedState::fits_wide_row().
+  /// ElementIndex. storage/keyspace/large/spreading_rule.h says when.
   size_t wide_elements = 1024;
   size_t wide_bytes = UINT16_MAX;
   /// A longer string, once some of its bytes are changed...
@@ -143,13 +143,6 @@ struct SharedState {
   /// Whether the log can have no patches, because an older node or another site reads it.
   bool sends_whole_rows() const {
     return has_copies() && (site.is_linked() || !formats.allows(FormatLevel::kPatches));
-  }
-  /// Whether a collection that PartLimits::fits_row() refuses may be one row all the same. Only a cached
-  /// row changes in place, and nodes with copies would hash all of the row for each change.
-  bool fits_wide_row(RowKind kind, size_t count, size_t bytes) const {
-    return count <= part_limits.wide_elements && bytes <= part_limits.wide_bytes &&
-           !kind_entry(kind).is_always_spread && !has_copies() &&
-           2 * bytes <= cache.max_row_bytes();
   }
   /// Keyspace::unheard_up_to(), but another site may always have rows that never came here.
   HlcStamp unheard_up_to() const {

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "storage/keyspace/large/part_expiry.h"
+#include "storage/keyspace/large/spreading_rule.h"
 #include "storage/merge/copy_version.h"
 #include "storage/row/counter.h"
 
@@ -167,9 +168,8 @@ bool ElementMerger::must_spread(const ValueImage& image) const {
     bytes += row.size() + name.size();
     if (kept != kept_.end()) bytes -= name.size() + kept->second.size();
   }
-  const SharedState& shared = store_.shared();
-  return !shared.part_limits.fits_row(kind_, elements, bytes, shared.sends_whole_rows()) &&
-         !shared.fits_wide_row(kind_, elements, bytes);
+  return !is_one_row(store_.shared(), ours_.place(), {kind_, elements, bytes},
+                     continues_ ? ours_.value() : std::nullopt);
 }
 
 // Parts of an earlier value may be left, and must not join this one.

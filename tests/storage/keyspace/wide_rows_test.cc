@@ -13,6 +13,7 @@
 
 #include "storage/keyspace/tick.h"
 #include "storage/merge/log_applier.h"
+#include "storage/merge/value_merger.h"
 #include "storage/row/score.h"
 #include "storage/types/collection_reader.h"
 #include "storage/types/hash.h"
@@ -75,6 +76,24 @@ class WideRowsTest : public ::testing::Test {
     run([&](Tick& tick) { set_fields(tick, 0, key, pair); });
   }
 
+  void fill_half_of_the_cache() {
+    keyspace_->set_row_cache_bytes(RowCache::kReadersBytes + (size_t{8} << 20));
+    for (int key = 0; key < 5000; ++key)
+      run([&](Tick& tick) {
+        tick.put(0, std::to_string(key), RowKind::kString, std::string(2000, 'v'), 0);
+      });
+  }
+
+  // As if another store had the value of `from` at `to`.
+  void repair(const std::string& from, const std::string& to) {
+    ValueImage image = [&] {
+      Tick tick(*keyspace_);
+      return *read_image(tick, {.key = from}, clock_.wall_ms());
+    }();
+    image.key = to;
+    run([&](Tick& tick) { EXPECT_EQ(*ValueMerger(tick).merge(image), ValueChange::kTaken); });
+  }
+
   SeededRandom random_{1};
   testing::ManualClock clock_;
   testing::MemoryDisk disk_{1, nullptr};
@@ -102,17 +121,28 @@ TEST_F(WideRowsTest, NextChangeSpreadsARowThatTheCacheCannotHold) {
 }
 
 TEST_F(WideRowsTest, NoRowBecomesWideOnceTheCacheIsHalfFull) {
-  keyspace_->set_row_cache_bytes(RowCache::kReadersBytes + (size_t{8} << 20));
   fill_hash("early");
   fill_hash("growing", PartLimits().elements, 1);
-  for (int key = 0; key < 5000; ++key)
-    run([&](Tick& tick) {
-      tick.put(0, std::to_string(key), RowKind::kString, std::string(2000, 'v'), 0);
-    });
+  fill_half_of_the_cache();
   fill_hash("late");
   for (const char* const key : {"early", "growing"}) set_field(key, "one more", "v");
   EXPECT_FALSE(is_in_parts("early"));
   EXPECT_TRUE(is_in_parts("growing"));
+  EXPECT_TRUE(is_in_parts("late"));
+}
+
+TEST_F(WideRowsTest, RepairFollowsTheRuleOfCommands) {
+  fill_hash("source");
+  repair("source", "early");
+  fill_half_of_the_cache();
+  set_field("source", "one more", "v");
+  for (const char* const key : {"early", "late"}) {
+    repair("source", key);
+    run([&](Tick& tick) {
+      EXPECT_EQ(CollectionReader(tick, 0, key, RowKind::kHash).size(), kFields + 1);
+    });
+  }
+  EXPECT_FALSE(is_in_parts("early"));
   EXPECT_TRUE(is_in_parts("late"));
 }
 
