@@ -21,6 +21,8 @@ function(syntropy_precompiled name)
     <cassert>
     <charconv>
     <chrono>
+    <cmath>
+    <condition_variable>
     <cstdint>
     <cstring>
     <deque>
@@ -33,6 +35,8 @@ function(syntropy_precompiled name)
     <span>
     <string>
     <string_view>
+    <thread>
+    <unordered_map>
     <utility>
     <variant>
     <vector>

@@ -49,6 +49,10 @@ endif()
 add_library(syntropy_flags INTERFACE)
 target_compile_options(syntropy_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow)
 target_include_directories(syntropy_flags INTERFACE ${PROJECT_SOURCE_DIR})
+# GCC first collects its garbage at twice this size, in KiB. Its own choice is a quarter of it, which
+# saves a little memory and takes more time.
+target_compile_options(syntropy_flags
+                       INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=524288>)
 # Files of more than 2 GiB on any machine.
 target_compile_definitions(syntropy_flags INTERFACE _FILE_OFFSET_BITS=64)
 
