@@ -14,6 +14,24 @@ from harness.replica_set import SET_NAME
 from harness.resp import Connection
 
 OK = ("+", b"OK")
+WIDE = 800  # elements: only a standalone node keeps so many in one row
+
+
+def write_wide_rows(client, name):
+    numbers = range(WIDE)
+    pairs = [word for i in numbers for word in (i % 7 * WIDE + i, f"value{i}")]
+    run(client, ["HSET", f"hash:{name}", *pairs], ["ZADD", f"zset:{name}", *pairs],
+        ["SADD", f"set:{name}", *numbers], ["RPUSH", f"list:{name}", *numbers])
+
+
+def change_wide_rows(client, name):
+    run(client, f"HDEL hash:{name} 0", f"HINCRBY hash:{name} count 2", f"SREM set:{name} 5 6",
+        f"ZINCRBY zset:{name} 9000 value3", f"ZPOPMIN zset:{name} 2", f"LPOP list:{name} 3",
+        f"LINSERT list:{name} AFTER 77 new")
+
+
+def is_one_row(client, key):
+    return plain(client.call("HSCAN", key, 0, "COUNT", 1))[0] == "0"
 
 
 class FirstMember(BackupCase):
@@ -117,6 +135,28 @@ class FirstMember(BackupCase):
         self.await_archived()
         self.restore(target)
         self.assert_same(other.server, target)
+
+    def test_wide_rows_are_changed_before_and_after_a_failover(self):
+        alone = self.start_server()
+        client, reference = self.client(), self.connect(alone)
+        for one, name in itertools.product((client, reference), ("early", "late", "kept")):
+            write_wide_rows(one, name)
+        run(client, self.join)
+        other, third = self.members.start().replicas()
+        for one in (client, reference):
+            change_wide_rows(one, "early")
+            run(one, "PEXPIREAT hash:late 4000000000000", "COPY zset:kept zset:copy")
+        self.assertFalse(is_one_row(client, "hash:early"))
+        self.assertEqual(client.integer("WAIT", 2, 30_000), 2)
+
+        self.first.kill()
+        client = self.connect(other.server)
+        self.assertTrue(is_one_row(client, "hash:late"))
+        for one in (client, reference):
+            change_wide_rows(one, "late")
+        self.assert_same(other.server, alone)
+        code, text, error = cli("compare", f"localhost:{other.port}", f"localhost:{third.port}")
+        self.assertEqual(code, 0, text + error)
 
     def test_it_serves_while_no_seed_answers(self):
         self.first.text("SET", "n", 0)
