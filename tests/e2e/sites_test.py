@@ -91,7 +91,8 @@ class Conflicts(SitesCase):
             self.assertEqual((client.hgetall("hash"), client.type("types")), ({"new": "2"}, "set"))
             self.assertGreater(client.ttl("timed"), 9000)
         self.assertEqual(eu.do("compare"), "us: equal\n")
-        self.assertGreater(eu.total("us", "conflicts") + us.total("eu", "conflicts"), 0)
+        self.eventually(lambda: eu.total("us", "conflicts") + us.total("eu", "conflicts") > 0,
+                        "the next report counts the conflicts")
         shown = "".join(site.cli("set-aside", "show", "--all")[1] for site in (eu, us))
         self.assertIn('"string" = "1"', shown)
 
