@@ -155,6 +155,7 @@ class FirstMember(BackupCase):
         for one in (client, reference):
             change_wide_rows(one, "late")
         self.assert_same(other.server, alone)
+        self.assertEqual(client.integer("WAIT", 1, 30_000), 1)
         code, text, error = cli("compare", f"localhost:{other.port}", f"localhost:{third.port}")
         self.assertEqual(code, 0, text + error)
 

@@ -1,8 +1,8 @@
 // The spreading rule: whether a collection is written as one row, or is spread into parts. Commands and
 // repairs both ask it. docs/large-values.md has the cases.
 //
-// A collection within PartLimits::fits_row() is always one row. A standalone store may also keep a
-// larger one in a *wide row*, as long as that is cheaper than parts would be.
+// A collection is not spread while it is within PartLimits::fits_row(). A standalone store may also keep
+// a larger one in a *wide row*. A spread collection stays spread, however small it becomes.
 //
 // Thread safety: the caller holds the keyspace's lock exclusively.
 #pragma once
