@@ -15,7 +15,7 @@ class ManualClock final : public Clock {
   explicit ManualClock(uint64_t wall_ms = 1'700'000'000'000) : wall_us_(wall_ms * 1000) {}
 
   uint64_t wall_us() const override { return wall_us_.load(); }
-  uint64_t monotonic_us() const override { return monotonic_us_.load(); }
+  uint64_t monotonic_us() const override { return monotonic_us_.fetch_add(step_us_.load()); }
   uint64_t boottime_us() const override { return monotonic_us_.load() + suspended_us_.load(); }
 
   /// Time passes: all clocks move.
@@ -23,6 +23,8 @@ class ManualClock final : public Clock {
     wall_us_.fetch_add(ms * 1000);
     monotonic_us_.fetch_add(ms * 1000);
   }
+  /// From now on, each monotonic_us() moves that clock on: work that looks at the time seems slow.
+  void set_step_ms(uint64_t ms) { step_us_.store(ms * 1000); }
   /// The machine was suspended for so long.
   void suspend_ms(uint64_t ms) {
     wall_us_.fetch_add(ms * 1000);
@@ -33,7 +35,8 @@ class ManualClock final : public Clock {
 
  private:
   std::atomic<uint64_t> wall_us_;
-  std::atomic<uint64_t> monotonic_us_{0};
+  mutable std::atomic<uint64_t> monotonic_us_{0};
+  std::atomic<uint64_t> step_us_{0};
   std::atomic<uint64_t> suspended_us_{0};
 };
 

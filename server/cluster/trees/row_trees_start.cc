@@ -109,9 +109,8 @@ bool RowTrees::load_file(uint64_t stored) {
 // The journal lacks changes of rows at these positions. Their leaves are summed up from the rows. If
 // that would delay the start, their slots are read in the background instead.
 void RowTrees::correct_leaves(const std::vector<uint64_t>& positions) {
-  constexpr size_t kMaxReadBytes = size_t{1} << 30;
-  constexpr size_t kBytesPerSeek = size_t{16} << 10;  // take about as long
-  constexpr size_t kBytesPerRow = 1024;
+  constexpr uint64_t kMaxDelayUs = 1'000'000;
+  const uint64_t deadline_us = keyspace_.clock().monotonic_us() + kMaxDelayUs;
   std::set<std::pair<uint64_t, uint64_t>> leaves;  // the first position, and the end
   for (const uint64_t position : positions) {
     const unsigned level = kSlotLevel + tree_->depth(slot_of_position(position));
@@ -119,20 +118,17 @@ void RowTrees::correct_leaves(const std::vector<uint64_t>& positions) {
     leaves.emplace(first_position(level, index), first_position(level, index + 1));
   }
   const CoveredRows rows(keyspace_.engine(), nullptr, keyspace_.coverage(), databases());
-  size_t read_bytes = 0;
   for (const auto& [first, end] : leaves) {
     const uint16_t slot = slot_of_position(first);
     if (stale_[slot]) continue;
     const std::span<const Summary> of_slot = tree_->leaves(slot);
     Summary difference = of_slot[first / (end - first) % of_slot.size()];
     difference.rows = 0 - difference.rows;
-    const auto add = [&](const RowMark& mark, std::string_view, std::string_view value) {
+    const auto add = [&](const RowMark& mark, std::string_view, std::string_view) {
       difference.add(mark);
-      read_bytes += kBytesPerRow + value.size();
       return true;
     };
-    read_bytes += kBytesPerSeek;
-    if (read_bytes <= kMaxReadBytes && rows.visit(first, end, add).ok()) {
+    if (keyspace_.clock().monotonic_us() < deadline_us && rows.visit(first, end, add).ok()) {
       tree_->correct(first, difference);
     } else {
       make_stale(slot);

@@ -68,6 +68,23 @@ TEST_F(UnhashedRowsTest, TreesAreReadyAfterACrash) {
   }
 }
 
+TEST_F(UnhashedRowsTest, SlowDiskDelaysTheStartByASecondAndLeavesTheRestToTheBackground) {
+  for (uint64_t number = 0; number < 50; ++number)
+    node_.put(std::to_string(number), std::string(3000, 'v'));
+  ASSERT_TRUE(node_.trees().make_ready().ok());
+  ASSERT_TRUE(node_.trees().save().ok());
+  const uint64_t at_ms = node_.clock().wall_ms() + 500;
+  for (uint64_t number = 0; number < 50; ++number)
+    ASSERT_TRUE(node_.run([&](Tick& tick) { tick.set_expiry(0, std::to_string(number), at_ms); }));
+  node_.clock().set_step_ms(100);
+  node_.crash();
+  node_.clock().set_step_ms(0);
+  EXPECT_GE(node_.trees().stats().stale_slots, 40U);
+  EXPECT_LT(node_.trees().stats().stale_slots, 50U);
+  ASSERT_TRUE(node_.trees().make_ready().ok());
+  EXPECT_EQ(node_.expect_right(), 50U);
+}
+
 TEST_F(UnhashedRowsTest, AreSavedWithTheirNewestValue) {
   put_long(1);
   ASSERT_TRUE(renew(1));
